@@ -3,8 +3,10 @@
 use crate::escape::hex;
 use tachometer_engine::Exemplar;
 
-/// The label names of an exemplar. Names and values total 63 characters; OpenMetrics allows 128.
+/// The name of an exemplar's trace ID label. The two labels, including their values, take 63 of the
+/// 128 characters that OpenMetrics allows.
 pub(crate) const TRACE_ID: &str = "trace_id";
+/// The name of an exemplar's span ID label.
 pub(crate) const SPAN_ID: &str = "span_id";
 
 /// Returns the latest exemplar whose value is in `(bounds[at - 1], bounds[at]]`. An `at` past the

@@ -141,7 +141,8 @@ impl<V: Hashed> Table<V> {
     /// Moves the entries to a new array of `len` elements. The caller must hold the mutex.
     fn rebuild(&self, len: usize) {
         let array: Array<V> = (0..len).map(|_| AtomicPtr::new(null_mut())).collect();
-        // SAFETY: the mutex is held.
+        // SAFETY: the current array owns a reference to each entry, and keeps it while the mutex is
+        // held.
         self.entries().for_each(|entry| store_entry(&array, unsafe { &*entry }.hash(), entry));
         let old = self.array.swap(Box::into_raw(Box::new(array)), Ordering::Release);
         if !old.is_null() {
@@ -168,7 +169,8 @@ impl<V: Hashed> Table<V> {
 /// `entry` is from `Arc::into_raw`, and that reference outlasts the call.
 #[inline(always)]
 unsafe fn share<V>(entry: *mut V) -> Arc<V> {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that `entry` is from `Arc::into_raw` and is still alive. The
+    // new `Arc` owns the count that is added here.
     unsafe {
         Arc::increment_strong_count(entry);
         Arc::from_raw(entry)

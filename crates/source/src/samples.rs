@@ -311,9 +311,11 @@ impl Sample {
 }
 
 impl SampleValue {
-    /// Converts a histogram from another engine. The bounds of a float histogram must be `'static`,
-    /// so they are interned in a table of limited size. If the table is full or a bound is
-    /// negative, returns a classic histogram instead.
+    /// Converts a histogram from another engine.
+    ///
+    /// The bounds of a float histogram must be `'static`, so `set_exported_bounds` interns them in
+    /// a table of limited size. If the table is full or a bound is negative, the exported bounds
+    /// are `Buckets::Auto`, and this function returns a classic histogram instead.
     fn from_received_histogram(mut histogram: HistogramSnapshot) -> SampleValue {
         if let Some(explicit) = histogram.explicit().cloned() {
             histogram.set_exported_bounds(explicit.bounds());

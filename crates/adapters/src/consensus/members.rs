@@ -61,8 +61,10 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         self.list.read().clone()
     }
 
-    /// Sets the time of each follower's last response. Called before each metrics snapshot, because
-    /// the exported time excludes idle periods and so advances even while the node is idle.
+    /// Sets the time of each follower's last response. Called before each metrics snapshot.
+    ///
+    /// The exported time is the current time minus the time spent waiting for the follower. An idle
+    /// node is not waiting, so the exported time advances even without new responses.
     pub fn publish_last_responses(&self) {
         let (now, members) = (wall_time(), self.list.read());
         let peers = members.iter().filter_map(|(_, member)| member.peer.get());
@@ -71,8 +73,9 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         }
     }
 
-    /// Removes members that have left and have no open connection. A connected peer is kept,
-    /// because a connection can be opened before the peer appears in the membership.
+    /// Removes each node for which `is_member` returns `false`, unless it has an open connection. A
+    /// connected node may be about to join, because a connection can be opened before the node
+    /// appears in the membership.
     pub fn retain(&self, is_member: impl Fn(&Id) -> bool) {
         // An open connection holds a reference to its member.
         let has_left = |(id, member): &(_, _)| !is_member(id) && Arc::strong_count(member) == 1;

@@ -92,9 +92,9 @@ impl Sleeper {
             if self.mailbox.is_stopping() || remaining.is_zero() {
                 return self.mailbox.is_stopping();
             }
-            let must_poll = (state.must_poll || is_busy) && self.period < remaining;
-            drop(self.mailbox.wait_timeout(state, if must_poll { self.period } else { remaining }));
-            if must_poll {
+            let will_poll = (state.must_poll || is_busy) && self.period < remaining;
+            drop(self.mailbox.wait_timeout(state, if will_poll { self.period } else { remaining }));
+            if will_poll {
                 let _working = Working::begin(Work::Cuts);
                 self.period = next_period(self.period, locks::cutter().poll());
             }

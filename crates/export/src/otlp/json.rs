@@ -37,14 +37,14 @@ impl Format for Json {
         let part = &mut self.part;
         part.clear();
         part.extend_from_slice(b"{\"resource\":{");
-        attributes(part, &settings.resource);
+        write_attributes(part, &settings.resource);
         part.extend_from_slice(b"},\"scopeMetrics\":[{\"scope\":{");
-        string_field(part, b"name", SCOPE_NAME);
+        write_string_field(part, b"name", SCOPE_NAME);
         part.push(b',');
-        string_field(part, b"version", env!("CARGO_PKG_VERSION"));
+        write_string_field(part, b"version", env!("CARGO_PKG_VERSION"));
         if !settings.scope.is_empty() {
             part.push(b',');
-            attributes(part, &settings.scope);
+            write_attributes(part, &settings.scope);
         }
         part.extend_from_slice(b"},\"metrics\":[");
     }
@@ -94,25 +94,25 @@ impl Format for Json {
     fn histogram(&mut self, out: &mut Vec<u8>, first: bool, point: &HistogramPoint<'_>) {
         write_separator(out, first);
         out.extend_from_slice(&self.metrics[point.text.clone()]);
-        quoted_integer(out, b"\"startTimeUnixNano\":\"", point.start);
-        quoted_integer(out, b",\"timeUnixNano\":\"", point.time);
-        quoted_integer(out, b",\"count\":\"", point.count);
-        float(out, b",\"sum\":", point.sum);
+        write_quoted_integer(out, b"\"startTimeUnixNano\":\"", point.start);
+        write_quoted_integer(out, b",\"timeUnixNano\":\"", point.time);
+        write_quoted_integer(out, b",\"count\":\"", point.count);
+        write_float(out, b",\"sum\":", point.sum);
         match point.buckets {
-            PointBuckets::Exponential(buckets) => exponential(out, buckets),
-            PointBuckets::Explicit(buckets) => explicit(out, buckets),
+            PointBuckets::Exponential(buckets) => write_exponential(out, buckets),
+            PointBuckets::Explicit(buckets) => write_explicit(out, buckets),
         }
         if let Some(exemplars) = point.exemplars() {
             out.extend_from_slice(b",\"exemplars\":[");
             for (index, (time, value, recorded)) in exemplars.enumerate() {
                 write_separator(out, index == 0);
-                exemplar(out, time, value, recorded);
+                write_exemplar(out, time, value, recorded);
             }
             out.push(b']');
         }
         if let Some((min, max)) = point.extremes {
-            float(out, b",\"min\":", min);
-            float(out, b",\"max\":", max);
+            write_float(out, b",\"min\":", min);
+            write_float(out, b",\"max\":", max);
         }
         out.push(b'}');
     }
@@ -127,30 +127,30 @@ impl Format for Json {
     ) {
         let value = |series: &Scalar| snapshot.map_or(0.0, |snapshot| series.value(snapshot));
         write_separator(out, first);
-        metadata(out, &metric.definition);
+        write_metadata(out, &metric.definition);
         out.extend_from_slice(b",\"summary\":{\"dataPoints\":[");
         for (index, point) in metric.points.iter().enumerate() {
             write_separator(out, index == 0);
             open_point(out, point.labels());
             let start = nanoseconds(point.count.series.created()).min(time);
-            quoted_integer(out, b"\"startTimeUnixNano\":\"", start);
-            quoted_integer(out, b",\"timeUnixNano\":\"", time);
-            quoted_integer(
+            write_quoted_integer(out, b"\"startTimeUnixNano\":\"", start);
+            write_quoted_integer(out, b",\"timeUnixNano\":\"", time);
+            write_quoted_integer(
                 out,
                 b",\"count\":\"",
                 snapshot.map_or(0, |snapshot| point.count(snapshot)),
             );
-            float(out, b",\"sum\":", value(&point.sum));
+            write_float(out, b",\"sum\":", value(&point.sum));
             out.extend_from_slice(b",\"quantileValues\":[");
             for (index, (quantile, series)) in point.quantiles.iter().enumerate() {
                 write_separator(out, index == 0);
-                float(out, b"{\"quantile\":", *quantile);
-                float(out, b",\"value\":", value(series));
+                write_float(out, b"{\"quantile\":", *quantile);
+                write_float(out, b",\"value\":", value(series));
                 out.push(b'}');
             }
             out.push(b']');
             if snapshot.is_none() {
-                int32(out, b",\"flags\":", NO_RECORDED_VALUE as i32);
+                write_int32(out, b",\"flags\":", NO_RECORDED_VALUE as i32);
             }
             out.push(b'}');
         }
@@ -165,7 +165,7 @@ impl Format for Json {
             open_point(out, &point.labels);
             if metric.definition.kind == Kind::FloatHistogram {
                 out.extend_from_slice(b"\"count\":\"0\",\"sum\":0.0");
-                explicit(out, Explicit::ended(&metric.definition));
+                write_explicit(out, Explicit::ended(&metric.definition));
                 out.push(b',');
             }
             let start = point.created.map(|created| created.min(time));
@@ -175,48 +175,48 @@ impl Format for Json {
     }
 }
 
-fn exponential(out: &mut Vec<u8>, buckets: &Buckets) {
-    int32(out, b",\"scale\":", buckets.scale);
-    quoted_integer(out, b",\"zeroCount\":\"", buckets.zero_count);
-    int32(out, b",\"positive\":{\"offset\":", buckets.offset);
+fn write_exponential(out: &mut Vec<u8>, buckets: &Buckets) {
+    write_int32(out, b",\"scale\":", buckets.scale);
+    write_quoted_integer(out, b",\"zeroCount\":\"", buckets.zero_count);
+    write_int32(out, b",\"positive\":{\"offset\":", buckets.offset);
     out.extend_from_slice(b",\"bucketCounts\":[");
     for (index, &count) in buckets.counts.iter().enumerate() {
         write_separator(out, index == 0);
-        quoted_integer(out, b"\"", count);
+        write_quoted_integer(out, b"\"", count);
     }
     out.extend_from_slice(b"]}");
 }
 
-fn explicit(out: &mut Vec<u8>, buckets: Explicit<'_>) {
+fn write_explicit(out: &mut Vec<u8>, buckets: Explicit<'_>) {
     out.extend_from_slice(b",\"bucketCounts\":[");
     for (index, count) in buckets.counts().enumerate() {
         write_separator(out, index == 0);
-        quoted_integer(out, b"\"", count);
+        write_quoted_integer(out, b"\"", count);
     }
     out.extend_from_slice(b"],\"explicitBounds\":[");
     for (index, bound) in buckets.bounds.iter().enumerate() {
         write_separator(out, index == 0);
-        float(out, b"", *bound);
+        write_float(out, b"", *bound);
     }
     out.push(b']');
 }
 
 /// Opens a metric and writes its name, description and unit.
-fn metadata(out: &mut Vec<u8>, definition: &Definition) {
+fn write_metadata(out: &mut Vec<u8>, definition: &Definition) {
     out.push(b'{');
-    string_field(out, b"name", &definition.name);
+    write_string_field(out, b"name", &definition.name);
     for (key, text) in [(&b"description"[..], &*definition.help), (b"unit", ucum_unit(definition))]
     {
         if !text.is_empty() {
             out.push(b',');
-            string_field(out, key, text);
+            write_string_field(out, key, text);
         }
     }
 }
 
 /// Writes a metric up to its first point.
 fn write_metric_prefix(out: &mut Vec<u8>, definition: &Definition, temporality: Temporality) {
-    metadata(out, definition);
+    write_metadata(out, definition);
     let is_gauge = is_gauge(definition.kind);
     out.extend_from_slice(match definition.kind {
         _ if is_gauge => b",\"gauge\":{",
@@ -225,7 +225,7 @@ fn write_metric_prefix(out: &mut Vec<u8>, definition: &Definition, temporality: 
         _ => b",\"sum\":{",
     });
     if !is_gauge {
-        int32(out, b"\"aggregationTemporality\":", temporality_number(temporality) as i32);
+        write_int32(out, b"\"aggregationTemporality\":", temporality_number(temporality) as i32);
         out.push(b',');
     }
     if is_counter(definition.kind) {
@@ -238,7 +238,7 @@ fn write_metric_prefix(out: &mut Vec<u8>, definition: &Definition, temporality: 
 fn open_point(out: &mut Vec<u8>, labels: &Labels) {
     out.push(b'{');
     if !labels.is_empty() {
-        attributes(out, labels);
+        write_attributes(out, labels);
         out.push(b',');
     }
 }
@@ -246,19 +246,19 @@ fn open_point(out: &mut Vec<u8>, labels: &Labels) {
 /// Writes a scalar point's timestamps and its value, or the no-value flag, and closes the point.
 fn end_point(out: &mut Vec<u8>, start: Option<u64>, time: u64, number: Option<Number>) {
     if let Some(start) = start {
-        quoted_integer(out, b"\"startTimeUnixNano\":\"", start);
+        write_quoted_integer(out, b"\"startTimeUnixNano\":\"", start);
         out.push(b',');
     }
-    quoted_integer(out, b"\"timeUnixNano\":\"", time);
+    write_quoted_integer(out, b"\"timeUnixNano\":\"", time);
     match number {
         Some(number) => write_value(out, number),
-        None => int32(out, b",\"flags\":", NO_RECORDED_VALUE as i32),
+        None => write_int32(out, b",\"flags\":", NO_RECORDED_VALUE as i32),
     }
     out.push(b'}');
 }
 
-fn exemplar(out: &mut Vec<u8>, time: u64, number: Number, exemplar: &Exemplar) {
-    quoted_integer(out, b"{\"timeUnixNano\":\"", time);
+fn write_exemplar(out: &mut Vec<u8>, time: u64, number: Number, exemplar: &Exemplar) {
+    write_quoted_integer(out, b"{\"timeUnixNano\":\"", time);
     write_value(out, number);
     let (trace, span) = ids(exemplar);
     if exemplar.span_id != [0; 8] {
@@ -278,21 +278,21 @@ fn write_separator(out: &mut Vec<u8>, first: bool) {
 }
 
 /// Writes `"attributes":[…]`.
-fn attributes(out: &mut Vec<u8>, attributes: &[(String, String)]) {
+fn write_attributes(out: &mut Vec<u8>, attributes: &[(String, String)]) {
     out.extend_from_slice(b"\"attributes\":[");
     for (index, (key, value)) in attributes.iter().enumerate() {
         write_separator(out, index == 0);
         out.push(b'{');
-        string_field(out, b"key", key);
+        write_string_field(out, b"key", key);
         out.extend_from_slice(b",\"value\":{");
-        string_field(out, b"stringValue", value);
+        write_string_field(out, b"stringValue", value);
         out.extend_from_slice(b"}}");
     }
     out.push(b']');
 }
 
 /// Writes `"key":"text"`.
-fn string_field(out: &mut Vec<u8>, key: &[u8], text: &str) {
+fn write_string_field(out: &mut Vec<u8>, key: &[u8], text: &str) {
     out.push(b'"');
     out.extend_from_slice(key);
     out.extend_from_slice(b"\":");
@@ -300,27 +300,27 @@ fn string_field(out: &mut Vec<u8>, key: &[u8], text: &str) {
 }
 
 /// Writes `prefix` and a 64-bit integer as a string. `prefix` must end with the opening quote.
-fn quoted_integer(out: &mut Vec<u8>, prefix: &[u8], value: impl itoa::Integer) {
+fn write_quoted_integer(out: &mut Vec<u8>, prefix: &[u8], value: impl itoa::Integer) {
     out.extend_from_slice(prefix);
     number::integer(out, value);
     out.push(b'"');
 }
 
 /// Writes `prefix` and a 32-bit integer.
-fn int32(out: &mut Vec<u8>, prefix: &[u8], value: i32) {
+fn write_int32(out: &mut Vec<u8>, prefix: &[u8], value: i32) {
     out.extend_from_slice(prefix);
     number::integer(out, value);
 }
 
 fn write_value(out: &mut Vec<u8>, number: Number) {
     match number {
-        Number::Int(value) => quoted_integer(out, b",\"asInt\":\"", value),
-        Number::Double(value) => float(out, b",\"asDouble\":", value),
+        Number::Int(value) => write_quoted_integer(out, b",\"asInt\":\"", value),
+        Number::Double(value) => write_float(out, b",\"asDouble\":", value),
     }
 }
 
 /// Writes `prefix` and the shortest representation of `value` that round-trips.
-fn float(out: &mut Vec<u8>, prefix: &[u8], value: f64) {
+fn write_float(out: &mut Vec<u8>, prefix: &[u8], value: f64) {
     out.extend_from_slice(prefix);
     // Writing to a `Vec` cannot fail.
     let _ = match value {

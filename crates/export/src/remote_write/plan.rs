@@ -133,8 +133,9 @@ impl SeriesFormat {
     }
 }
 
-/// One of the remote write series that a metric's series is sent as. Only a classic histogram has
-/// more than one.
+/// One remote write series, without the labels that come from the snapshot. A classic histogram has
+/// a part for each bucket, one for the sum and one for the count. Any other metric has a single
+/// part.
 pub(super) struct Part {
     name: String,
     le: Option<String>,
@@ -169,8 +170,8 @@ impl Part {
 /// series holds native histograms.
 #[derive(Clone, Copy, Debug)]
 struct Series {
-    label_refs: usize,
-    v1_labels: usize,
+    label_refs_end: usize,
+    v1_labels_end: usize,
     native: bool,
 }
 
@@ -225,7 +226,7 @@ impl SeriesPlan {
         let first_stale = self.items.last().map_or(0, |item| item.series + item.len());
         self.series.truncate(first_stale);
         let (label_refs, v1_labels) =
-            self.series.last().map_or((0, 0), |last| (last.label_refs, last.v1_labels));
+            self.series.last().map_or((0, 0), |last| (last.label_refs_end, last.v1_labels_end));
         self.label_refs.truncate(label_refs);
         self.v1_labels.truncate(v1_labels);
         for item in &mut self.items {
@@ -267,8 +268,11 @@ impl SeriesPlan {
     fn ranges(&self, series: usize) -> (Range<usize>, Range<usize>) {
         let previous = series.checked_sub(1).map(|at| self.series[at]);
         let (label_refs, v1_labels) =
-            previous.map_or((0, 0), |ends| (ends.label_refs, ends.v1_labels));
-        (label_refs..self.series[series].label_refs, v1_labels..self.series[series].v1_labels)
+            previous.map_or((0, 0), |ends| (ends.label_refs_end, ends.v1_labels_end));
+        (
+            label_refs..self.series[series].label_refs_end,
+            v1_labels..self.series[series].v1_labels_end,
+        )
     }
 
     /// Returns the labels of a series, encoded as 1.0 messages.
@@ -293,9 +297,9 @@ struct PlanBuilder {
 }
 
 impl PlanBuilder {
-    fn new(plan: SeriesPlan, all: &[Ended]) -> Self {
+    fn new(plan: SeriesPlan, ended_series: &[Ended]) -> Self {
         let mut ended = [HashMap::new(), HashMap::new()];
-        for (at, Ended { labels, native }) in all.iter().enumerate() {
+        for (at, Ended { labels, native }) in ended_series.iter().enumerate() {
             let mut v1_labels = Vec::new();
             for (name, value) in labels {
                 v1_labels.pair(1, name.as_bytes(), value.as_bytes());
@@ -382,8 +386,9 @@ impl PlanBuilder {
             self.plan.label_refs.extend(label_refs);
             self.plan.v1_labels.pair(1, key.as_bytes(), value.as_bytes());
         }
-        let (label_refs, v1_labels) = (self.plan.label_refs.len(), self.plan.v1_labels.len());
-        self.plan.series.push(Series { label_refs, v1_labels, native });
+        let (label_refs_end, v1_labels_end) =
+            (self.plan.label_refs.len(), self.plan.v1_labels.len());
+        self.plan.series.push(Series { label_refs_end, v1_labels_end, native });
     }
 
     /// Adds a staleness marker.

@@ -23,12 +23,12 @@ pub(super) struct Job {
 /// The statistics of a log.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Counts {
-    /// The total size and the number of segments.
+    /// The total size of all segments.
     pub(crate) bytes: u64,
     pub(crate) segments: usize,
     pub(crate) written_bytes: u64,
     pub(crate) rows: u64,
-    /// The number of rows dropped because the queue was full.
+    /// The number of rows dropped because too many earlier rows were waiting to be written.
     pub(crate) dropped_waiting: u64,
     /// The number of rows dropped because of an I/O error or the size limit.
     pub(crate) dropped_failed: u64,
@@ -45,7 +45,8 @@ pub(crate) struct Counts {
 struct TierStatus {
     /// Whether the tier's last row was dropped before it was queued.
     skipped: bool,
-    /// Whether the writer has no open segment, although the encoder started one.
+    /// Whether a write has failed since the last row was admitted. The writer then has no open
+    /// segment, so the next row must start one.
     failed: bool,
     /// The reason why the last write failed, if it did.
     reason: Option<String>,
@@ -98,8 +99,11 @@ impl Queue {
         self.state.lock()
     }
 
-    /// Returns `None` if the next row of `tier` must be dropped. Otherwise returns whether it must
-    /// start a segment because earlier rows are missing.
+    /// Decides whether the next row of `tier` may be queued, and updates the tier's status.
+    ///
+    /// Returns `None`, and counts the row as dropped, if it may not. Otherwise returns
+    /// `Some(starts_segment)`, which is `true` if the row must start a segment because earlier rows
+    /// are missing.
     pub(super) fn admits(&self, tier: usize) -> Option<bool> {
         let mut state = self.lock();
         let state = &mut *state;

@@ -113,7 +113,8 @@ impl SeriesCache {
         (self.windows.clone(), max_bytes)
     }
 
-    /// The size limit of one part of the cache, in bytes, if the cache is to grow by `extra_bytes`.
+    /// Requests enough of the memory budget for the cache to grow by `extra_bytes`, and returns the
+    /// resulting size limit of `part`, in bytes.
     fn limit(&mut self, store: &Store, extra_bytes: usize, part: Part) -> usize {
         let has_rules = !store.admission.interests.is_empty();
         let shares = if has_rules { SHARES_WITH_RULES } else { SHARES_WITHOUT_RULES };
@@ -175,9 +176,9 @@ impl SeriesCache {
             let others: Vec<_> =
                 matchers.iter().filter(|matcher| matcher.metric() != name).collect();
             let all = &*cached.entries;
-            let parts = if cached.is_uniform { narrow(all, &others) } else { vec![all] };
-            let mut found = Vec::with_capacity(parts.iter().map(|part| part.len()).sum());
-            for entry in parts.into_iter().flatten() {
+            let slices = if cached.is_uniform { narrow(all, &others) } else { vec![all] };
+            let mut found = Vec::with_capacity(slices.iter().map(|slice| slice.len()).sum());
+            for entry in slices.into_iter().flatten() {
                 if others.iter().all(|matcher| matcher.matches(&entry.labels)) {
                     found.extend(store.get(entry.id).map(|series| (series, entry.labels.clone())));
                 }
@@ -284,22 +285,23 @@ fn scan<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<Item = &'a 
 /// Interns labels, so that series share them and can compare them by address.
 #[derive(Debug, Default)]
 struct LabelInterner {
-    /// By name, and then by value.
-    all: ByText<(Arc<str>, ByText<SharedLabel>)>,
+    /// Maps each label name to its shared copy and to the labels with that name, keyed by value.
+    by_name: StringMap<(Arc<str>, StringMap<SharedLabel>)>,
     bytes: usize,
     /// The size after the last pruning.
     pruned_bytes: usize,
 }
 
-type ByText<T> = HashMap<Arc<str>, T, foldhash::fast::RandomState>;
+type StringMap<T> = HashMap<Arc<str>, T, foldhash::fast::RandomState>;
 
 impl LabelInterner {
     fn intern(&mut self, name: &str, value: &str) -> SharedLabel {
-        if let Some(label) = self.all.get(name).and_then(|(_, values)| values.get(value)) {
+        if let Some(label) = self.by_name.get(name).and_then(|(_, values)| values.get(value)) {
             return label.clone();
         }
         let (name, value): (Arc<str>, Arc<str>) = (name.into(), value.into());
-        let (name, values) = self.all.entry(name.clone()).or_insert((name, ByText::default()));
+        let (name, values) =
+            self.by_name.entry(name.clone()).or_insert((name, StringMap::default()));
         let new = SharedLabel::new(name.clone(), value.clone());
         self.bytes += label_bytes(&new);
         values.insert(value, new.clone());
@@ -316,11 +318,12 @@ impl LabelInterner {
 
     /// Drops the labels that no series uses.
     fn prune(&mut self) {
-        self.all.retain(|_, (_, values)| {
+        self.by_name.retain(|_, (_, values)| {
             values.retain(|_, label| label.is_shared());
             !values.is_empty()
         });
-        self.bytes = self.all.values().flat_map(|(_, all)| all.values()).map(label_bytes).sum();
+        self.bytes =
+            self.by_name.values().flat_map(|(_, labels)| labels.values()).map(label_bytes).sum();
         self.pruned_bytes = self.bytes;
     }
 }

@@ -23,13 +23,12 @@ const MODEL: bool = cfg!(tachometer_loom);
 
 /// The thread's state in this bank: zero, [`UPDATING`], [`GROUPED`] or [`STAGED`].
 pub(crate) const STATE: usize = 0;
-/// The gate for counters: those whose slot is below this word may use the fast path. Like the other
-/// gates, it is closed while it is zero.
+/// The gate for counters. A *gate* is a word that holds a slot limit: a metric may use the fast
+/// path only if its slot is less than the limit. A gate that holds zero is closed.
 pub(crate) const SCALAR_GATE: usize = 8;
-/// The gate for gauges: those whose slot is below this word may use the fast path. Groups use the
-/// fast path while this gate is open.
+/// The gate for gauges. Groups also use the fast path while this gate is open.
 pub(crate) const GAUGE_GATE: usize = 16;
-/// The gate for histograms: those whose slot is below this word may use the fast path.
+/// The gate for histograms.
 pub(crate) const HISTOGRAM_GATE: usize = 24;
 /// Where the thread writes its next journal entry, relative to [`JOURNAL`].
 pub(crate) const JOURNAL_HEAD: usize = 32;
@@ -46,7 +45,8 @@ pub(crate) const JOURNAL_TAIL: usize = 64;
 pub(crate) const POOL_USED: usize = 72;
 /// Not zero if an allocation from the pool has failed.
 pub(crate) const POOL_EXHAUSTED: usize = 80;
-/// Flags for groups that were open across a flip: [`TORN`] and [`DEFERRED`].
+/// Flags for groups that were open across a *flip*, the switch from one epoch to the next: [`TORN`]
+/// and [`DEFERRED`].
 pub(crate) const OVERLAP: usize = 88;
 /// The start and the length of the journal (in the upper and the lower 32 bits) if it lies in the
 /// pool, or else zero.
@@ -69,7 +69,7 @@ pub(crate) const DEFERRED: u64 = 2;
 
 /// The number of positions that a value's highest bit can have.
 pub(crate) const POSITIONS: usize = if MODEL { 3 } else { 64 };
-/// A head in the pool has this many bytes before its directory.
+/// The offset of the directory within a head.
 pub(crate) const DIRECTORY: usize = if MODEL { 40 } else { 64 };
 /// The size of one entry of the directory.
 pub(crate) const ENTRY_BYTES: usize = 16;
@@ -126,12 +126,12 @@ pub(crate) struct Extent {
 }
 
 impl Extent {
-    /// The slots of a process that has enough address space.
+    /// The capacity when there is enough address space.
     pub(crate) const LARGE: Extent = Extent { scalars: MAX_SCALARS, histograms: MAX_HISTOGRAMS };
-    /// The slots of a shard or a process that has less address space.
+    /// The capacity when the address space of a shard, or of the process, is limited.
     pub(crate) const MEDIUM: Extent =
         if MODEL { Extent::LARGE } else { Extent { scalars: 1 << 20, histograms: 1 << 17 } };
-    /// The slots of a shard or a process that has very little address space.
+    /// The capacity when there is too little address space for [`Extent::MEDIUM`].
     pub(crate) const SMALL: Extent =
         if MODEL { Extent::LARGE } else { Extent { scalars: 1 << 17, histograms: 1 << 13 } };
 }

@@ -88,17 +88,19 @@ impl Snapshot {
     /// Returns the number of threads whose open `Group` was deferred to the next snapshot. It is
     /// nearly always zero.
     ///
-    /// The number matters if a thread sends a message from inside a group, and the receiver records
-    /// an update in response. If the number is zero, a complete snapshot that contains that update
-    /// also contains the group. The number is zero only if there was a moment when no group was
-    /// open. The engine waits for such a moment until the cut timeout, and may not find one if some
-    /// thread is nearly always inside a group. To avoid depending on this, send messages after
-    /// closing the group.
+    /// This matters if a thread sends a message from inside a group, and the receiver records an
+    /// update in response. A complete snapshot that contains the receiver's update is guaranteed to
+    /// contain the sender's group only if this method returns zero.
+    ///
+    /// A result of zero requires a moment when no group was open. The engine waits for such a
+    /// moment until the cut timeout, and may not find one if some thread is nearly always inside a
+    /// group. To avoid depending on this, send messages after closing the group.
     pub fn deferred_groups(&self) -> usize {
         self.deferred
     }
 
-    /// Returns the number of shards that were read while a thread was in the middle of an update.
+    /// Returns the number of shards that were read while a thread was in the middle of an update. A
+    /// *shard* is the storage in which one thread records its updates.
     pub fn moving_shards(&self) -> usize {
         self.moving
     }

@@ -1,6 +1,6 @@
-//! Parses the parts of a gRPC response other than its status: the length-prefixed message, the
-//! percent-encoded `grpc-message`, and the retry delay from `google.rpc.RetryInfo` in
-//! `grpc-status-details-bin`.
+//! Builds the length prefix of a gRPC request, and parses the parts of a response other than its
+//! status: the length-prefixed message, the percent-encoded `grpc-message`, and the retry delay
+//! from `google.rpc.RetryInfo` in `grpc-status-details-bin`.
 
 use base64::Engine as _;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};

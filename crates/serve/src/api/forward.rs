@@ -20,6 +20,8 @@ pub(super) fn answer(
     mut settings: Settings,
     form: &Form,
 ) -> Result<Option<Reply>, ApiError> {
+    // The parsers `parse_range`, `metadata_limits`, `time` and `limit` are called only to reject
+    // invalid parameters. The backend receives the original text.
     const LIST_PARAMETERS: &[&str] = &["start", "end", "limit"];
     let (owned_path, timeout);
     let (path, shape, parameter_names): (_, _, &[&'static str]) = match &call.endpoint {

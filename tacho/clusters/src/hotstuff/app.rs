@@ -81,8 +81,9 @@ fn last_nonce(state: &AppBlockTreeView<'_, Store>, account: u64) -> u64 {
 impl App<Store> for Accounts {
     fn produce_block(&mut self, request: ProduceBlockRequest<'_, Store>) -> ProduceBlockResponse {
         let mempool = self.ledger.mempool();
-        // A block commits only after further blocks have been built on it. This wait does not delay
-        // those, because the block's transactions stay in the pool until it commits.
+        // Wait for a transaction, so that an idle cluster produces few empty blocks. This does not
+        // delay the commit of earlier blocks, which needs further blocks on top of them: their
+        // transactions stay in the pool until they commit, so the wait returns at once.
         mempool.wait_until(Instant::now() + IDLE_BLOCK_EVERY);
         // Skip the transactions that an ancestor block already contains.
         let is_new_to_chain = |transaction: &Transaction| {

@@ -1,4 +1,5 @@
-//! Series for queries, in memory and in a real Prometheus.
+//! Support for PromQL tests: test series, an in-memory query source, and a client for a real
+//! Prometheus server.
 
 pub mod data;
 pub mod memory;

@@ -78,10 +78,10 @@ fn warn_invalid(value: f64) {
 /// was registered with.
 ///
 /// It is part of the consistent cut, and joins the thread's open [group](crate::group). It also
-/// counts its values in HDR buckets, so snapshots and queries have quantiles within 1 % and
-/// extremes to nine decimal places. If a time range contains a value that those buckets
-/// [cannot hold](crate::HistogramSnapshot), such as a negative one, its quantiles come from the
-/// bounds instead.
+/// counts its values in HDR buckets. Snapshots and queries therefore report quantiles with a
+/// relative error of at most 1 %, and the minimum and maximum to nine decimal places. If a time
+/// range contains a value that those buckets [cannot hold](crate::HistogramSnapshot), such as a
+/// negative one, its quantiles come from the bounds instead.
 ///
 /// ```
 /// let registry = tachometer::Registry::new();
@@ -106,7 +106,7 @@ impl FloatHistogram {
         FloatHistogram { cells, bounds, held }
     }
 
-    /// Records `value`. NaN counts above all bounds, and makes the sum NaN.
+    /// Records `value`. A NaN is counted in the `+Inf` bucket, and makes the sum NaN.
     #[inline]
     pub fn record(&self, value: f64) {
         if !self.cells.try_observe(self.bounds, value) {
