@@ -25,8 +25,7 @@ const RETRY_GENERATIONS: u64 = 60;
 /// Ended series may take a quarter of the memory limit, or this many bytes if that is more.
 const MIN_ENDED_BYTES: usize = 1 << 20;
 /// The reserve for alerts is the memory limit divided by this number. Even with this reserve, all
-/// series together stay below three quarters of the limit, above which
-/// [`Store::enforce_memory_limit`] evicts even series that rules read.
+/// series together are admitted only below three quarters of the limit, to leave room for rows.
 const ALERT_RESERVE_DIVISOR: usize = 16;
 /// The tables that are indexed by ID grow by their length divided by this number.
 const GROWTH_DIVISOR: usize = 32;
@@ -335,6 +334,16 @@ impl Store {
     ///
     /// If live series were removed, [`Store::count_refused`] must be called afterwards.
     pub(crate) fn evict(&mut self, target: usize, max_eviction: Eviction) -> u64 {
+        self.evict_if(target, max_eviction, |_, _| true)
+    }
+
+    /// Like [`Store::evict`], but considers only the series that satisfy `is_candidate`.
+    fn evict_if(
+        &mut self,
+        target: usize,
+        max_eviction: Eviction,
+        is_candidate: impl Fn(&Store, &Series) -> bool,
+    ) -> u64 {
         if self.fixed_bytes() <= target {
             return 0;
         }
@@ -352,7 +361,8 @@ impl Store {
                 (true, _) => (Eviction::All, 0, live_order),
             }
         };
-        let ranked = self.series.iter().flatten().map(|series| (rank(series), series.id));
+        let candidates = self.series.iter().flatten().filter(|series| is_candidate(self, series));
+        let ranked = candidates.map(|series| (rank(series), series.id));
         let mut victims: Vec<_> = ranked.filter(|(rank, _)| rank.0 <= max_eviction).collect();
         victims.sort_unstable();
         let mut live = 0;
@@ -389,16 +399,23 @@ impl Store {
     pub(crate) fn shed(&mut self, target: usize, max_eviction: Eviction) -> bool {
         let before = self.fixed_bytes();
         self.evict(target, Eviction::Ended);
+        // Evicting a live constant series makes no room for rows, because its table entry remains.
+        // It is still evicted before any live series that rules read.
+        let is_candidate = |store: &Store, series: &Series| {
+            max_eviction == Eviction::All
+                || !series.live
+                || store.tiers.iter().any(|tier| tier.tracks.columns(series.id).is_some())
+        };
         let is_removable = |series: &Series| match max_eviction {
             Eviction::Ended => false,
-            Eviction::Unread => series.reach == 0,
+            Eviction::Unread => series.reach == 0 && is_candidate(self, series),
             Eviction::All => true,
         };
         if self.fixed_bytes() == before
             && before > target
             && self.series.iter().flatten().any(is_removable)
         {
-            self.evict(target, max_eviction);
+            self.evict_if(target, max_eviction, is_candidate);
             self.count_refused();
             self.admission.ceiling = Some(self.fixed_bytes());
             self.admission.retry_at = self.counts.generations + 10 * RETRY_GENERATIONS;
