@@ -279,7 +279,6 @@ fn the_heap_stays_within_the_limit_after_many_constant_series_change_or_end() {
             let before = LIVE.load(Ordering::Relaxed);
             drop(history);
             let heap = (before - LIVE.load(Ordering::Relaxed)) as usize;
-            eprintln!("HEAP {heap} {longest_retention:?}");
             assert!(heap <= LIMIT / 10 * 11, "{heap} bytes; series end: {series_end}");
         }
     });

@@ -185,10 +185,10 @@ impl ListenerBuilder {
     /// the `health` feature.
     ///
     /// - `/health` returns the full report. The status is 200, or 503 if health is at
-    /// [`unhealthy_from`](tachometer_health::HealthBuilder::unhealthy_from) or worse. -
-    /// `/health/ready` returns a summary. The status is 503 unless the node is
-    /// [ready](tachometer_health::HealthReport::ready). - `/health/live` is unaffected, and reports
-    /// only whether the engine is working.
+    ///   [`unhealthy_from`](tachometer_health::HealthBuilder::unhealthy_from) or worse.
+    /// - `/health/ready` returns a summary. The status is 503 unless the node is
+    ///   [ready](tachometer_health::HealthReport::ready).
+    /// - `/health/live` is unaffected, and reports only whether the engine is working.
     ///
     /// If the listener requires credentials and [health is not
     /// protected](ListenerBuilder::protect_health), unauthenticated clients receive only a summary
