@@ -160,16 +160,20 @@ impl HistoryBuilder {
     /// ```
     /// use std::time::Duration;
     /// use tachometer::{Engine, History, ManualClock, Registry};
-    /// # let folder = std::env::temp_dir().join(format!("tachometer-doc-open-{}",
-    /// std::process::id())); let registry = Registry::new(); let clock =
-    /// ManualClock::at(Duration::from_secs(1_700_000_000)); let engine =
-    /// Engine::builder().registry(&registry).manual(&clock).start()?; let history =
-    /// History::builder().directory(&folder).start(&engine)?; registry.counter("jobs_total",
-    /// "Jobs.")?.add(5); clock.advance(Duration::from_secs(1)); engine.refresh();
-    /// history.flush(Duration::from_secs(5))?; // In another process, while the first one is
-    /// running: let seen = History::builder().directory(&folder).open()?;
-    /// assert_eq!(seen.window("jobs_total", &[], Duration::from_secs(60))?.increase()?, 5); #
-    /// std::fs::remove_dir_all(folder)?; # Ok::<(), Box<dyn std::error::Error>>(())
+    /// # let folder = std::env::temp_dir().join(format!("tachometer-doc-open-{}", std::process::id()));
+    /// let registry = Registry::new();
+    /// let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
+    /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
+    /// let history = History::builder().directory(&folder).start(&engine)?;
+    /// registry.counter("jobs_total", "Jobs.")?.add(5);
+    /// clock.advance(Duration::from_secs(1));
+    /// engine.refresh();
+    /// history.flush(Duration::from_secs(5))?;
+    /// // In another process, while the first one is running:
+    /// let seen = History::builder().directory(&folder).open()?;
+    /// assert_eq!(seen.window("jobs_total", &[], Duration::from_secs(60))?.increase()?, 5);
+    /// # std::fs::remove_dir_all(folder)?;
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     ///
     /// # Errors
