@@ -20,8 +20,8 @@ pub fn fingerprint<'a>(texts: impl Iterator<Item = &'a str>) -> String {
 
 /// Decodes the contents of a text file.
 ///
-/// # Errors If the text is in an unsupported encoding, returns a message with the line number and
-/// advice.
+/// # Errors
+/// If the text is in an unsupported encoding, returns a message with the line number and advice.
 pub fn decoded(bytes: &[u8]) -> Result<String, String> {
     String::from_utf8(utf8(bytes).into_owned()).map_err(|error| {
         let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
