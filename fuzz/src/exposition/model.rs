@@ -1,79 +1,16 @@
-//! Fuzzes the text format with arbitrary definitions, labels and values. Invalid metrics must be
-//! rejected without affecting the output. A strict parser ([`crate::text_parser`]) must read back
-//! all others exactly.
+//! Predicts which metrics the registry accepts, and what the text format shows for them.
 //!
 //! The model reimplements validation from the documentation: Prometheus's naming rules, and the
 //! engine's rules for units, limits and conflicting definitions.
 
-use crate::histogram::expected_below;
-use crate::naive::{NaiveHistogram, precision};
-use crate::openmetrics::ids;
-use crate::operations::Amount;
-use crate::text::{LabelName, MetricName, Text};
-use crate::text_parser::{self, Sample};
-use arbitrary::Arbitrary;
 use std::collections::BTreeMap;
-use std::time::Duration;
-use tachometer::{
-    Buckets, Counter, Engine, Error, Family, Gauge, Histogram, Kind, ManualClock, MetricBuilder,
-    Registry, Snapshot, TextEncoder, Unit, UpDownCounter, limits,
-};
 
-/// The fuzz input.
-#[derive(Arbitrary, Debug)]
-pub struct Plan {
-    /// The engine's constant labels.
-    engine: Vec<(LabelName, Text)>,
-    /// The labels of the scope in which every metric is registered.
-    scope: Vec<(LabelName, Text)>,
-    metrics: Vec<Metric>,
-}
+use tachometer::{Buckets, Kind, Unit, limits};
 
-/// A metric and the values to record in it.
-#[derive(Arbitrary, Clone, Debug)]
-pub struct Metric {
-    name: MetricName,
-    help: Text,
-    kind: Type,
-    unit: u8,
-    /// Selects the precision of a histogram, in significant figures.
-    figures: u8,
-    buckets: u8,
-    labels: Vec<(LabelName, Text)>,
-    amounts: Vec<Amount>,
-}
-
-#[derive(Arbitrary, Clone, Copy, Debug, PartialEq, Eq)]
-enum Type {
-    Counter,
-    UpDown,
-    Gauge,
-    Callback,
-    Histogram,
-    /// A counter family with one dynamic label, `KEY`. The values in `Metric::labels` become the
-    /// values of that label.
-    Family,
-}
-
-const UNITS: [Unit; 5] = [Unit::None, Unit::Nanoseconds, Unit::Seconds, Unit::Bytes, Unit::Ratio];
-const KEY: &str = "key";
-/// Bucket bounds, and whether they are valid: finite, not negative, strictly ascending.
-const BUCKETS: [(Buckets, bool); 9] = [
-    (Buckets::Auto, true),
-    (Buckets::Fixed(&[]), true),
-    (Buckets::Fixed(&[0.0, 1e-9, 0.1, 0.3, 2.5, 1e9, 1e300]), true),
-    (Buckets::Fixed(&[1.0 / 3.0, 123456.789, f64::MAX]), true),
-    (Buckets::Fixed(&[1.0, 1.0]), false),
-    (Buckets::Fixed(&[2.0, 1.0]), false),
-    (Buckets::Fixed(&[-1.0, 1.0]), false),
-    (Buckets::Fixed(&[1.0, f64::INFINITY]), false),
-    (Buckets::Fixed(&[1.0, f64::NAN]), false),
-];
-/// Metrics and amounts beyond these limits are ignored.
-const MAX_METRICS: usize = 24;
-const MAX_AMOUNTS: usize = 16;
-
-type Labels = Vec<(String, String)>;
+use super::{KEY, Labels, Metric, Type, without_empty};
+use crate::histogram::expected_below;
+use crate::naive::NaiveHistogram;
+use crate::text_parser::{self, Sample};
 
 /// The expected value of a series.
 #[derive(Debug)]
@@ -85,7 +22,7 @@ enum Expected {
 
 /// The model of the registry.
 #[derive(Debug)]
-struct Model {
+pub struct Model {
     scope: Labels,
     families: BTreeMap<String, ModelFamily>,
 }
@@ -98,76 +35,6 @@ struct ModelFamily {
     figures: u8,
     buckets: Buckets,
     series: BTreeMap<Labels, (Type, Expected)>,
-    /// Whether it was registered as a family with the dynamic label.
-    dynamic: bool,
-}
-
-/// Runs one input, and panics if the output differs from the model.
-pub fn run(plan: &Plan) {
-    let registry = Registry::new();
-    let scope = pairs(&plan.scope);
-    let scoped_registry = registry.scope(scope.clone());
-    assert_eq!(scoped_registry.is_ok(), labels_are_valid(&scope, true), "{scoped_registry:?}");
-    let (scope, scoped_registry) = scoped_registry
-        .map_or((Vec::new(), registry.clone()), |scoped_registry| {
-            (without_empty(scope), scoped_registry)
-        });
-    let mut model = Model { scope, families: BTreeMap::new() };
-    for metric in plan.metrics.iter().take(MAX_METRICS) {
-        let expected = model.accepts(metric);
-        let result = metric.register(&scoped_registry);
-        if let Err(error) = &result {
-            assert!(!error.to_string().is_empty());
-        }
-        assert_eq!(result.is_ok(), expected, "{metric:?}: {result:?}");
-        if expected {
-            model.register(metric);
-        }
-    }
-    let clock = ManualClock::at(Duration::ZERO);
-    let start = |labels: &[(String, String)]| {
-        let builder = Engine::builder().registry(&registry).manual(&clock);
-        labels.iter().fold(builder, |builder, (k, v)| builder.label(k, v)).start()
-    };
-    let mut constant = pairs(&plan.engine);
-    let mut engine = start(&constant);
-    assert_eq!(engine.is_ok(), labels_are_valid(&constant, true), "{engine:?}");
-    constant = without_empty(constant);
-    // It is the application's mistake if a constant label makes two series identical.
-    if engine.is_err() || model.collides(&constant) {
-        drop(engine);
-        constant.clear();
-        engine = start(&constant);
-    }
-    let engine = engine.expect("no labels");
-    let first = engine.refresh();
-    let mut encoder = TextEncoder::new();
-    let text = encode(&mut encoder, &first);
-    model.check(&text, &constant);
-    // An encoder that has cached another layout must produce the same output as a new one.
-    registry.gauge("another", "Another.").ok();
-    let second = engine.refresh();
-    assert_eq!(encode(&mut encoder, &second), encode(&mut TextEncoder::new(), &second));
-    assert_eq!(encode(&mut encoder, &first), text);
-}
-
-fn encode(encoder: &mut TextEncoder, snapshot: &Snapshot) -> Vec<u8> {
-    let mut text = Vec::new();
-    encoder.encode(snapshot, &mut text);
-    text
-}
-
-fn pairs(labels: &[(LabelName, Text)]) -> Labels {
-    let mut pairs: Labels = labels.iter().map(|(k, v)| (k.0.clone(), v.0.clone())).collect();
-    // Keep duplicates possible, but rare.
-    pairs.dedup_by(|a, b| a.0 == b.0 && a.1 == b.1);
-    pairs
-}
-
-/// Removes labels with empty values, which do not identify a series.
-fn without_empty(mut labels: Labels) -> Labels {
-    labels.retain(|(_, value)| !value.is_empty());
-    labels
 }
 
 /// Returns whether `name` matches `[a-zA-Z_][a-zA-Z0-9_]*`. Metric names may also contain colons.
@@ -180,7 +47,7 @@ fn name_is_valid(name: &str, is_metric: bool) -> bool {
 }
 
 /// Returns whether a series may have all of these labels. Histograms reserve `le`.
-fn labels_are_valid(labels: &[(String, String)], histogram: bool) -> bool {
+pub fn labels_are_valid(labels: &[(String, String)], histogram: bool) -> bool {
     let mut names: Vec<_> = labels.iter().map(|label| &label.0).collect();
     names.sort();
     names.dedup();
@@ -194,114 +61,14 @@ fn labels_are_valid(labels: &[(String, String)], histogram: bool) -> bool {
         })
 }
 
-impl Metric {
-    fn kind(&self) -> Kind {
-        match self.kind {
-            Type::Counter | Type::Family => Kind::Counter,
-            Type::UpDown => Kind::UpDownCounter,
-            Type::Gauge | Type::Callback => Kind::Gauge,
-            Type::Histogram => Kind::Histogram,
-        }
-    }
-
-    fn unit(&self) -> Unit {
-        UNITS[usize::from(self.unit) % UNITS.len()]
-    }
-
-    fn figures(&self) -> u8 {
-        if self.kind == Type::Histogram { self.figures % 3 + 1 } else { 2 }
-    }
-
-    fn buckets(&self) -> (Buckets, bool) {
-        match self.kind {
-            Type::Histogram => BUCKETS[usize::from(self.buckets) % BUCKETS.len()],
-            _ => BUCKETS[0],
-        }
-    }
-
-    fn amounts(&self) -> &[Amount] {
-        &self.amounts[..self.amounts.len().min(MAX_AMOUNTS)]
-    }
-
-    /// The labels to register the metric with. In a family, only the members have labels.
-    fn labels(&self) -> Labels {
-        if self.kind == Type::Family { Vec::new() } else { pairs(&self.labels) }
-    }
-
-    /// The values of a family's label.
-    fn members(&self) -> impl Iterator<Item = &str> {
-        let values = self.labels.iter().map(|label| label.1.0.as_str());
-        values.filter(|value| value.len() <= limits::MAX_LABEL_VALUE_BYTES).take(4)
-    }
-
-    /// The value that a callback gauge returns.
-    fn level(&self) -> f64 {
-        self.amounts().last().map_or(0.0, |amount| amount.level().1)
-    }
-
-    /// Registers the metric and records its values.
-    pub(crate) fn register(&self, registry: &Registry) -> Result<(), Error> {
-        let metric = registry.metric(&self.name.0, &self.help.0).unit(self.unit());
-        let metric = metric.precision(precision(self.figures())).buckets(self.buckets().0);
-        let labels = self.labels();
-        let metric = labels.iter().fold(metric, |metric, (k, v)| metric.label(k, v));
-        self.build_and_record(metric)
-    }
-
-    fn build_and_record(&self, metric: MetricBuilder<'_>) -> Result<(), Error> {
-        match self.kind {
-            Type::Counter => {
-                let counter: Counter = metric.counter()?;
-                for amount in self.amounts() {
-                    counter.add(amount.count());
-                }
-            }
-            Type::UpDown => {
-                let counter: UpDownCounter = metric.up_down_counter()?;
-                for amount in self.amounts() {
-                    counter.add(amount.signed());
-                }
-            }
-            Type::Gauge => {
-                let gauge: Gauge = metric.gauge()?;
-                for amount in self.amounts() {
-                    gauge.set(amount.level().1);
-                }
-            }
-            Type::Callback => {
-                let level = self.level();
-                metric.gauge_from(move || level)?;
-            }
-            Type::Histogram => {
-                let histogram: Histogram = metric.histogram()?;
-                for amount in self.amounts() {
-                    let (trace, span) = ids(amount.value);
-                    match amount.times {
-                        // Add exemplars to some values, for the formats that support them.
-                        1 => histogram.record_with_exemplar(amount.value, trace, span),
-                        times => histogram.record_n(amount.value, times.into()),
-                    }
-                }
-            }
-            Type::Family => {
-                let family: Family<Counter, 1> = metric.family([KEY])?;
-                for value in self.members() {
-                    // Use handles, because a lookup would leak a thread-local table for this
-                    // family.
-                    let counter = family.handle([value]);
-                    for amount in self.amounts() {
-                        counter.add(amount.count());
-                    }
-                }
-            }
-        }
-        Ok(())
-    }
-}
-
 impl Model {
+    /// Creates an empty registry whose metrics all get the labels of `scope`.
+    pub fn new(scope: Labels) -> Self {
+        Self { scope, families: BTreeMap::new() }
+    }
+
     /// Whether `metric` must be accepted.
-    fn accepts(&self, metric: &Metric) -> bool {
+    pub fn accepts(&self, metric: &Metric) -> bool {
         let histogram = metric.kind == Type::Histogram;
         let labels = self.labels_of(metric.labels());
         let name = &metric.name.0;
@@ -365,7 +132,7 @@ impl Model {
         labels
     }
 
-    fn register(&mut self, metric: &Metric) {
+    pub fn register(&mut self, metric: &Metric) {
         let labels = self.labels_of(metric.labels());
         let members: Vec<_> = match metric.kind {
             Type::Family => metric
@@ -381,9 +148,7 @@ impl Model {
             figures: metric.figures(),
             buckets: metric.buckets().0,
             series: BTreeMap::new(),
-            dynamic: false,
         });
-        family.dynamic |= metric.kind == Type::Family;
         for labels in members.into_iter().map(without_empty) {
             let zero = || (metric.kind, Expected::zero(metric));
             let (_, series) = family.series.entry(labels).or_insert_with(zero);
@@ -392,7 +157,7 @@ impl Model {
     }
 
     /// Whether the engine's labels make two series of one metric the same.
-    fn collides(&self, constant: &Labels) -> bool {
+    pub fn collides(&self, constant: &Labels) -> bool {
         self.families.values().any(|family| {
             let mut all: Vec<_> =
                 family.series.keys().map(|labels| with_constant(labels, constant)).collect();
@@ -401,7 +166,7 @@ impl Model {
         })
     }
 
-    fn check(&self, text: &[u8], constant: &Labels) {
+    pub fn check(&self, text: &[u8], constant: &Labels) {
         let families = text_parser::read(text).unwrap_or_else(|error| {
             panic!("{error}, on the page {}", String::from_utf8_lossy(text));
         });
