@@ -1,0 +1,148 @@
+//! The hooks for blocks, views, votes and client confirmations.
+
+use std::time::Duration;
+
+use tachometer::group;
+
+use super::{ByzantineBehavior, Probe, SafetyViolation, ViewChange, VotePhase, elapsed_ns, ns};
+use crate::clock::Stamp;
+use crate::hotstuff::config::ReplicaId;
+use crate::hotstuff::transaction::Transaction;
+use crate::profiler::enter_hook;
+
+/// A committed block.
+#[derive(Clone, Copy, Debug)]
+pub struct Commit<'a> {
+    pub height: u64,
+    pub transactions: &'a [Transaction],
+    /// The time since the block's insertion, or `None` if the block is no longer cached, as after a
+    /// restart.
+    pub since_inserted: Option<Duration>,
+    /// The time since this replica proposed the block, or `None` if another replica did.
+    pub since_proposed: Option<Duration>,
+}
+
+impl Probe {
+    /// This replica proposed a block. `took` is the time since it entered the view.
+    pub fn block_proposed(&self, took: Option<Duration>) {
+        let _section = enter_hook();
+        let Some(handles) = self.recording() else { return };
+        let group = group();
+        group.add(&handles.metrics.consensus.blocks_proposed, 1);
+        if let Some(took) = took {
+            group.record(&handles.metrics.consensus.block_proposal_duration, ns(took));
+        }
+    }
+
+    /// This replica committed a block.
+    pub fn block_committed(&self, commit: &Commit<'_>) {
+        let _section = enter_hook();
+        let Some(handles) = self.recording() else { return };
+        let (consensus, performance) = (&handles.metrics.consensus, &handles.metrics.performance);
+        consensus.committed_height.set(commit.height as f64);
+        let now = Stamp::now();
+        let group = group();
+        group.add(&consensus.blocks_committed, 1);
+        group.record(&consensus.block_transactions, commit.transactions.len() as u64);
+        group.add(&performance.transactions_committed, commit.transactions.len() as u64);
+        if let Some(since) = commit.since_inserted {
+            group.record(&consensus.block_commit_duration, ns(since));
+        }
+        if let Some(since) = commit.since_proposed {
+            group.record(&performance.block_finalization_duration, ns(since));
+        }
+        for transaction in commit.transactions {
+            if transaction.submitted_at != Stamp::NONE {
+                let took = now.ns_since(transaction.submitted_at);
+                group.record(&performance.transaction_confirmation_duration, took);
+            }
+        }
+    }
+
+    /// This replica saw a certificate with a higher view than any before.
+    pub fn certified(&self) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording() {
+            handles.metrics.consensus.quorum_certificates.inc();
+        }
+    }
+
+    pub fn view_entered(&self, view: u64) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording() {
+            handles.metrics.consensus.current_view.set(view as f64);
+        }
+    }
+
+    /// A view ended without its phase certificate.
+    pub fn view_changed(&self, reason: ViewChange) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording() {
+            handles.metrics.consensus.view_changes.at(reason).inc();
+        }
+    }
+
+    /// A proposal arrived, the first since one or more views failed.
+    pub fn view_change_finished(&self, took: Duration) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording() {
+            handles.metrics.consensus.view_change_duration.record(ns(took));
+        }
+    }
+
+    /// A view timed out.
+    pub fn view_timed_out(&self) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording() {
+            handles.metrics.consensus.liveness_timeouts.inc();
+        }
+    }
+
+    pub fn vote_sent(&self, phase: VotePhase) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording() {
+            handles.metrics.consensus.votes_sent.at(phase).inc();
+        }
+    }
+
+    pub fn vote_received(&self, validator: ReplicaId, phase: VotePhase) {
+        let _section = enter_hook();
+        if let Some(member) = self.recording().and_then(|handles| handles.member(validator)) {
+            member.validator.votes(phase).inc();
+        }
+    }
+
+    /// A vote was checked and counted.
+    pub fn vote_processed(&self, took: Duration) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording() {
+            handles.metrics.consensus.vote_processing_duration.record(ns(took));
+        }
+    }
+
+    /// Another replica committed a different block.
+    pub fn safety_violated(&self, kind: SafetyViolation) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording() {
+            handles.metrics.consensus.safety_violations.at(kind).inc();
+        }
+    }
+
+    /// `validator` violated the protocol.
+    pub fn misbehaved(&self, validator: ReplicaId, kind: ByzantineBehavior) {
+        let _section = enter_hook();
+        if let Some(member) = self.recording().and_then(|handles| handles.member(validator)) {
+            member.validator.misbehaved(kind).inc();
+        }
+    }
+
+    /// A client of this replica received its confirmation.
+    pub fn transaction_confirmed(&self, submitted_at: Stamp) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording()
+            && let Some(took) = elapsed_ns(submitted_at)
+        {
+            handles.metrics.performance.end_to_end_duration.record(took);
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! The instrumentation hooks: one method for each event that the `hotstuff2` bundles record.
+//!
+//! Only this module maps events to metrics. A disabled probe costs one branch, and returns
+//! [`Stamp::NONE`] without reading the clock. An enabled probe can be paused, so that one cluster
+//! can be measured with and without metrics. A paused hook costs a load and two branches.
+//!
+//! Most hooks call `enter_hook`, so that the [profiler](crate::profiler) attributes their time to
+//! instrumentation. For the other hooks, the caller does so instead, which also covers the time
+//! that it takes to prepare the arguments.
+
+mod consensus;
+mod network;
+mod storage;
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+pub use tachometer::catalogue::hotstuff2::{
+    ByzantineBehavior, CacheResult, Connection, ConnectionError, Disconnection, KeyType,
+    Message as MessageKind, Outcome, SafetyViolation, StorageOperation, Validity, ViewChange,
+    VotePhase,
+};
+use tachometer::{Registry, Sampler};
+
+pub use self::consensus::Commit;
+use super::config::ReplicaId;
+use super::handles::Handles;
+use super::store::Size;
+use crate::clock::Stamp;
+use crate::profiler::enter_hook;
+
+/// One replica's hooks. Clones share their state, and the default records nothing.
+#[derive(Clone, Debug, Default)]
+pub struct Probe {
+    handles: Option<Arc<Handles>>,
+}
+
+/// The periodically sampled state of a replica.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Observation {
+    pub size: Size,
+    pub cache_bytes: usize,
+    /// The number of messages in the replica's inbox.
+    pub waiting: usize,
+}
+
+/// Returns the nanoseconds since `started`, or `None` if the operation is not timed.
+#[inline]
+fn elapsed_ns(started: Stamp) -> Option<u64> {
+    (started != Stamp::NONE).then(|| Stamp::now().ns_since(started))
+}
+
+fn ns(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+}
+
+impl Probe {
+    /// Creates a probe that records into `registry`.
+    pub fn register(registry: &Registry, replica: ReplicaId) -> Result<Self, tachometer::Error> {
+        Ok(Self { handles: Some(Arc::new(Handles::register(registry, replica)?)) })
+    }
+
+    /// Pauses or resumes recording. An operation that starts during a pause is not timed, and is
+    /// not counted if its count is recorded together with its duration.
+    pub fn pause(&self, is_paused: bool) {
+        if let Some(handles) = &self.handles {
+            // Relaxed, here and in `recording`: threads need not see the change at the same time.
+            handles.is_paused.store(is_paused, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns whether the probe is enabled, even if it is paused.
+    pub fn is_registered(&self) -> bool {
+        self.handles.is_some()
+    }
+
+    /// Returns the handles, unless the probe is disabled or paused.
+    #[inline]
+    fn recording(&self) -> Option<&Handles> {
+        // Relaxed: see `pause`.
+        self.handles.as_deref().filter(|handles| !handles.is_paused.load(Ordering::Relaxed))
+    }
+
+    /// Returns whether the probe is enabled and not paused.
+    #[inline]
+    pub fn is_recording(&self) -> bool {
+        self.recording().is_some()
+    }
+
+    /// Returns the current time, or [`Stamp::NONE`] if the probe is not recording.
+    #[inline]
+    pub fn stamp(&self) -> Stamp {
+        let _section = enter_hook();
+        if self.is_recording() { Stamp::now() } else { Stamp::NONE }
+    }
+
+    /// Like [`Probe::stamp`], but only for the events that `sampler` selects.
+    #[inline]
+    pub fn stamp_sampled(&self, sampler: &mut Sampler) -> Stamp {
+        if self.is_recording() && sampler.draw().is_some() { Stamp::now() } else { Stamp::NONE }
+    }
+
+    /// Sets the gauges that are sampled periodically.
+    pub fn set_sampled_gauges(&self, observation: &Observation) {
+        let Some(handles) = self.recording() else { return };
+        let metrics = &handles.metrics;
+        metrics.storage.storage_size.set(observation.size.bytes as f64);
+        metrics.storage.cache_size.set(observation.cache_bytes as f64);
+        metrics.state.state_size.set(observation.size.state_bytes as f64);
+        metrics.state.accounts.set(observation.size.accounts as f64);
+        metrics.network.message_queue_length.set(observation.waiting as f64);
+    }
+
+    /// Sets the storage capacity.
+    pub fn set_capacity(&self, bytes: u64) {
+        if let Some(handles) = &self.handles {
+            handles.metrics.storage.storage_capacity.set(bytes as f64);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tachometer::{Engine, ManualClock};
+
+    use super::*;
+
+    #[test]
+    fn a_paused_probe_records_nothing_and_reads_no_clock() {
+        let registry = Registry::new();
+        let clock = ManualClock::at(Duration::ZERO);
+        let engine = Engine::builder()
+            .registry(&registry)
+            .manual(&clock)
+            .start()
+            .expect("the engine starts");
+        let probe = Probe::register(&registry, 1).expect("the metrics register");
+        let snapshot = || {
+            let snapshot = engine.refresh();
+            let batches = snapshot.histogram("hotstuff_storage_batch_duration_seconds");
+            let certificates = snapshot.counter("hotstuff_quorum_certificates_total");
+            (certificates.unwrap_or(0), batches.map_or(0, |batches| batches.count()))
+        };
+        // Clones share their state.
+        let record = |started| {
+            probe.clone().certified();
+            probe.clone().batch_written(1, 1, 0, started);
+        };
+        record(probe.stamp());
+        assert_eq!(snapshot(), (1, 1));
+        probe.pause(true);
+        let paused_stamp = probe.stamp();
+        assert_eq!(paused_stamp, Stamp::NONE);
+        record(paused_stamp);
+        assert!(!probe.is_recording());
+        assert_eq!(snapshot(), (1, 1));
+        probe.pause(false);
+        // The batch started during the pause, so its duration is unknown.
+        record(paused_stamp);
+        assert_eq!(snapshot(), (2, 1));
+        record(probe.stamp());
+        assert_eq!(snapshot(), (3, 2));
+    }
+}

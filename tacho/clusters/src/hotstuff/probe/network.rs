@@ -1,0 +1,105 @@
+//! The hooks for connections and messages.
+
+use std::time::Duration;
+
+use tachometer::group;
+
+use super::{Connection, ConnectionError, Disconnection, MessageKind, Probe, ns};
+use crate::clock::Stamp;
+use crate::hotstuff::config::ReplicaId;
+use crate::profiler::enter_hook;
+
+impl Probe {
+    /// A connection was opened, either by the peer or by this replica.
+    pub fn peer_connected(&self, by_peer: bool) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording() {
+            let direction = if by_peer { Connection::Inbound } else { Connection::Outbound };
+            handles.metrics.network.peer_connections.at(direction).inc();
+        }
+    }
+
+    pub fn peer_disconnected(&self, reason: Disconnection) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording() {
+            handles.metrics.network.peer_disconnections.at(reason).inc();
+        }
+    }
+
+    /// Sets the number of reachable peers, and the number of peers that are running but cut off by
+    /// a partition.
+    pub fn set_peer_counts(&self, reachable: usize, partitioned: usize) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording() {
+            handles.metrics.network.active_peers.set(reachable as f64);
+            handles.metrics.network.partition_affected_peers.set(partitioned as f64);
+        }
+    }
+
+    /// The network was partitioned.
+    pub fn network_partitioned(&self) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording() {
+            handles.metrics.network.network_partitions.inc();
+        }
+    }
+
+    /// A message is about to be delivered to `to`.
+    pub fn message_sent(&self, to: ReplicaId, kind: MessageKind, bytes: usize) {
+        let _section = enter_hook();
+        if let Some(member) = self.recording().and_then(|handles| handles.member(to))
+            && let Some(peer) = &member.peer
+        {
+            let group = group();
+            group.add(peer.sent(kind), 1);
+            group.add(&peer.bytes_sent, bytes as u64);
+        }
+    }
+
+    /// A message could not be delivered to `to`.
+    pub fn message_lost(&self, to: ReplicaId, kind: MessageKind, error: ConnectionError) {
+        let _section = enter_hook();
+        let Some(handles) = self.recording() else { return };
+        let group = group();
+        if let Some(member) = handles.member(to)
+            && let Some(peer) = &member.peer
+        {
+            group.add(peer.sent(kind), 1);
+        }
+        group.add(&handles.metrics.network.messages_lost, 1);
+        group.add(handles.metrics.network.connection_failures.at(error), 1);
+    }
+
+    /// A message from `from` was taken out of the inbox.
+    pub fn message_received(&self, from: ReplicaId, kind: MessageKind, bytes: usize) {
+        let _section = enter_hook();
+        if let Some(member) = self.recording().and_then(|handles| handles.member(from))
+            && let Some(peer) = &member.peer
+        {
+            let group = group();
+            group.add(peer.received(kind), 1);
+            group.add(&peer.bytes_received, bytes as u64);
+        }
+    }
+
+    /// Records the latency of a message that this replica sent at `sent_at` and that `peer` took
+    /// from its inbox at `taken_at`. The receiver calls this hook on the sender's probe, so no
+    /// acknowledgement message is needed.
+    pub fn message_arrived(&self, peer: ReplicaId, taken_at: Stamp, sent_at: Stamp) {
+        let _section = enter_hook();
+        if sent_at != Stamp::NONE
+            && let Some(member) = self.recording().and_then(|handles| handles.member(peer))
+            && let Some(peer) = &member.peer
+        {
+            peer.latency.record(taken_at.ns_since(sent_at));
+        }
+    }
+
+    /// A message was handled.
+    pub fn message_processed(&self, kind: MessageKind, took: Duration) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording() {
+            handles.metrics.network.message_processing_duration.at(kind).record(ns(took));
+        }
+    }
+}

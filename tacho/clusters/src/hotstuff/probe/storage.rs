@@ -1,0 +1,114 @@
+//! The hooks for the store and for the application's state.
+
+use tachometer::{Sampler, group};
+
+use super::{CacheResult, KeyType, Outcome, Probe, StorageOperation, Validity, elapsed_ns};
+use crate::clock::Stamp;
+use crate::hotstuff::app::ONE_CHECK_IN;
+use crate::hotstuff::store::{ONE_READ_IN, ONE_WRITE_IN};
+use crate::profiler::enter_hook;
+
+impl Probe {
+    /// Counts a read that is about to start. Returns the current time if `sampler` selects the read
+    /// for timing, and otherwise [`Stamp::NONE`].
+    #[inline]
+    pub fn read_started(&self, sampler: &mut Sampler) -> Stamp {
+        let Some(handles) = self.recording() else { return Stamp::NONE };
+        handles.metrics.storage.storage_operations.at((StorageOperation::Read, Outcome::Ok)).inc();
+        if sampler.draw().is_some() { Stamp::now() } else { Stamp::NONE }
+    }
+
+    /// A timed read finished. It represents [`ONE_READ_IN`] reads.
+    #[cold]
+    pub fn timed_read_finished(&self, key: KeyType, started: Stamp) {
+        if let Some(took) = elapsed_ns(started)
+            && let Some(handles) = self.recording()
+        {
+            let histogram = handles.metrics.storage.storage_read_duration.at(key);
+            histogram.record_n(took, ONE_READ_IN.get().into());
+        }
+    }
+
+    /// A timed write of a key finished. It represents [`ONE_WRITE_IN`] writes. This records only
+    /// the duration, because `batch_written` counts the writes.
+    #[cold]
+    pub fn timed_write_finished(&self, key: KeyType, started: Stamp) {
+        let _section = enter_hook();
+        if let Some(took) = elapsed_ns(started)
+            && let Some(handles) = self.recording()
+        {
+            let histogram = handles.metrics.storage.storage_write_duration.at(key);
+            histogram.record_n(took, ONE_WRITE_IN.get().into());
+        }
+    }
+
+    /// A batch with `operations` changes was written. `set` and `deleted` are the numbers of keys
+    /// that it set and deleted. `deleted` includes the keys of pruned blocks.
+    pub fn batch_written(&self, operations: u64, set: u64, deleted: u64, started: Stamp) {
+        let _section = enter_hook();
+        let Some(handles) = self.recording() else { return };
+        let Some(took) = elapsed_ns(started) else { return };
+        let storage = &handles.metrics.storage;
+        let group = group();
+        group.add(storage.storage_operations.at((StorageOperation::Write, Outcome::Ok)), set);
+        group.add(storage.storage_operations.at((StorageOperation::Delete, Outcome::Ok)), deleted);
+        group.record(&storage.storage_batch_duration, took);
+        group.record(&storage.storage_batch_operations, operations);
+    }
+
+    /// A block was looked up in the cache of recent blocks.
+    pub fn cache_lookup(&self, result: CacheResult) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording() {
+            handles.metrics.storage.cache_requests.at(result).inc();
+        }
+    }
+
+    /// A block's transactions were executed.
+    pub fn block_applied(&self, started: Stamp) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording()
+            && let Some(took) = elapsed_ns(started)
+        {
+            let group = group();
+            group.add(&handles.metrics.state.state_transitions, 1);
+            group.record(&handles.metrics.state.state_transition_duration, took);
+        }
+    }
+
+    /// A transaction was validated. One in [`ONE_CHECK_IN`] is timed.
+    pub fn transaction_checked(&self, validity: Validity, started: Stamp) {
+        let _section = enter_hook();
+        let Some(handles) = self.recording() else { return };
+        let state = &handles.metrics.state;
+        state.transaction_validations.at(validity).inc();
+        if let Some(took) = elapsed_ns(started) {
+            let weight = ONE_CHECK_IN.get().into();
+            state.transaction_validation_duration.record_n(took, weight);
+        }
+    }
+
+    /// A client queried an account.
+    pub fn state_queried(&self, started: Stamp) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording()
+            && let Some(took) = elapsed_ns(started)
+        {
+            let group = group();
+            group.add(&handles.metrics.state.state_queries, 1);
+            group.record(&handles.metrics.state.state_query_duration, took);
+        }
+    }
+
+    /// A snapshot of the store was taken.
+    pub fn snapshot_taken(&self, started: Stamp) {
+        let _section = enter_hook();
+        if let Some(handles) = self.recording()
+            && let Some(took) = elapsed_ns(started)
+        {
+            let group = group();
+            group.add(&handles.metrics.state.state_snapshots, 1);
+            group.record(&handles.metrics.state.state_snapshot_duration, took);
+        }
+    }
+}
