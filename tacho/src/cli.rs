@@ -241,8 +241,8 @@ pub struct HotStuffArgs {
     #[command(flatten)]
     pub run: RunArgs,
 
-    /// Repeatedly stop a replica that the quorum does not need for this duration (2s to 1m), then
-    /// run it for the same duration [default duration: 10s].
+    /// Repeatedly stop one replica for this duration (2s to 1m), then run it for the same duration.
+    /// The other replicas keep committing [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
     #[arg(value_parser = fault, conflicts_with_all = ["compare", "overhead"])]
     pub stop_replica: Option<Duration>,
