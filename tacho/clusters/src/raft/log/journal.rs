@@ -2,7 +2,7 @@
 //!
 //! When [`Journal::commit`] returns, its records are on disk, in order. Each segment starts with a
 //! record of the vote and the purged position. A segment is deleted only when all its entries are
-//! purged and a later segment has synced that first record.
+//! purged, and a later segment has synced both that first record and the purge.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -83,8 +83,8 @@ impl Journal {
         self.add(RecordRef::Truncate(from))
     }
 
-    /// Records a purge. This needs no sync, because entries that reappear after a crash are purged
-    /// again.
+    /// Records a purge. This needs no sync unless it deletes a segment, because entries that
+    /// reappear after a crash are purged again.
     pub fn purge(&mut self, upto: LogId) -> io::Result<()> {
         self.purged = self.purged.max(Some(upto));
         self.add(RecordRef::Purge(upto))
@@ -124,6 +124,8 @@ impl Journal {
         let Some(purged) = self.purged else { return Ok(()) };
         let is_purged = |segment: &mut SegmentInfo| segment.last_index <= Some(purged.index);
         while let Some(segment) = self.closed.pop_front_if(is_purged) {
+            // If a power failure lost the purge record, recovery would find entries missing.
+            self.active.sync()?;
             fs::remove_file(segment::path(&self.folder, segment.number))?;
         }
         Ok(())
@@ -142,4 +144,36 @@ fn create_segment(
     let mut file = LogFile::create(&segment::path(folder, number), &first)?;
     file.sync()?;
     Ok(file)
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::{CommittedLeaderId, EntryPayload};
+
+    use super::*;
+
+    fn log_id(index: u64) -> LogId {
+        LogId::new(CommittedLeaderId::new(1, 1), index)
+    }
+
+    #[test]
+    fn a_purge_is_synced_only_if_it_deletes_a_segment() {
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path();
+        let mut journal = Journal::create(folder.into(), VecDeque::new(), 1, None, None).unwrap();
+        let entry = |index| Entry { log_id: log_id(index), payload: EntryPayload::Blank };
+        journal.append(&[entry(0), entry(1)]).unwrap();
+        journal.commit().unwrap();
+        journal.roll().unwrap();
+
+        journal.purge(log_id(0)).unwrap();
+        journal.commit().unwrap();
+        assert_eq!(segment::list(folder).unwrap(), [1, 2]);
+        assert!(!journal.active.is_synced());
+
+        journal.purge(log_id(1)).unwrap();
+        journal.commit().unwrap();
+        assert_eq!(segment::list(folder).unwrap(), [2]);
+        assert!(journal.active.is_synced());
+    }
 }
