@@ -7,6 +7,7 @@ use arbitrary::Arbitrary;
 use serde_json::Value;
 use tachometer::testing::artifact::{Fact, Run};
 use tachometer::{Error, JsonSnapshot};
+use tachometer_support::input::text::utf8;
 
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
@@ -58,7 +59,9 @@ fn check(bytes: &[u8]) {
         }
         Err(other) => panic!("{other}"),
     };
-    let tree: Value = serde_json::from_slice(bytes).expect("an accepted artifact is valid JSON");
+    // The parser also accepts UTF-16 and byte order marks, which `serde_json` rejects.
+    let tree: Value =
+        serde_json::from_slice(&utf8(bytes)).expect("an accepted artifact is valid JSON");
     assert_eq!(
         (&tree["format"], &tree["name"]),
         (&"tachometer-artifact".into(), &run.name.as_str().into())
@@ -95,4 +98,19 @@ fn check(bytes: &[u8]) {
 fn number(value: &Value) -> u128 {
     let text = value.as_str().map(|text| text.parse().expect("digits"));
     text.unwrap_or_else(|| value.as_u64().expect("a number").into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_with_a_byte_order_mark_agrees_with_the_oracle() {
+        let text = format!("\u{feff}{VALID}");
+        let utf16 = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [text.into_bytes(), utf16] {
+            assert!(Run::parse(&bytes).is_ok());
+            check(&bytes);
+        }
+    }
 }

@@ -6,6 +6,7 @@
 use serde_json::Value;
 use tachometer::backend::parse_answer;
 use tachometer::query::{Answer, Labels, Sample};
+use tachometer_support::input::text::utf8;
 
 /// Per series: the labels, the time and bits of each float, and the number of histograms.
 type FlatSeries = Vec<(Labels, Vec<(i64, u64)>, usize)>;
@@ -13,8 +14,9 @@ type FlatSeries = Vec<(Labels, Vec<(i64, u64)>, usize)>;
 pub fn run(text: &str) {
     match parse_answer(text) {
         Ok(answer) => {
-            let tree: Value =
-                serde_json::from_str(text).expect("an accepted response is valid JSON");
+            // The parser also accepts a byte order mark, which `serde_json` rejects.
+            let tree: Value = serde_json::from_slice(&utf8(text.as_bytes()))
+                .expect("an accepted response is valid JSON");
             assert_eq!(tree["status"], "success");
             let kind = match &answer {
                 Answer::Scalar { .. } => "scalar",
@@ -97,4 +99,17 @@ fn flatten_json(data: &Value) -> FlatSeries {
         (labels, floats, histograms)
     };
     all.iter().map(series).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_response_with_a_byte_order_mark_agrees_with_the_oracle() {
+        let json = r#"{"status":"success","data":{"resultType":"scalar","result":[1,"2"]}}"#;
+        let text = format!("\u{feff}{json}");
+        assert!(parse_answer(&text).is_ok());
+        run(&text);
+    }
 }
