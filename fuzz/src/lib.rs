@@ -70,6 +70,8 @@ mod coverage;
 mod naive;
 mod openmetrics_parser;
 #[cfg(test)]
+mod random_inputs;
+#[cfg(test)]
 mod replay;
 mod text;
 mod text_parser;

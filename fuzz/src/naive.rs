@@ -145,29 +145,4 @@ impl NaiveHistogram {
             assert_eq!((self.sum - actual.sum()) % (1 << 64), 0, "a sum is right modulo 2⁶⁴");
         }
     }
-
-    /// Panics unless `actual` contains all values of `self`, and only values of `all`.
-    pub fn check_between(&self, all: &NaiveHistogram, actual: &HistogramSnapshot) {
-        assert!((self.count..=all.count).contains(&actual.count()), "count between");
-        let mut total = 0;
-        for (low, _, count) in actual.buckets() {
-            let least = self.buckets.get(&low).copied().unwrap_or(0);
-            let most = all.buckets.get(&low).copied().unwrap_or(0);
-            assert!((least..=most).contains(&count), "bucket {low} between: {count}");
-            total += count;
-        }
-        assert_eq!(total, actual.count(), "the count equals the sum of the buckets");
-        // In an incomplete snapshot the sum can lag behind the buckets, so the engine treats a
-        // residual of 2⁶³ or more as negative. Such sums cannot be checked.
-        if all.residual_sum < 1 << 63 {
-            assert!((self.sum..=all.sum).contains(&actual.sum()), "sum between");
-        }
-        let bounds = actual.min().zip(actual.max()).zip(all.extremes);
-        assert_eq!(bounds.is_some(), actual.count() > 0, "extremes exist with values");
-        if let Some(((min, max), (least, most))) = bounds {
-            assert!(least <= min && max <= most, "extremes between");
-            let (low, high) = self.extremes.unwrap_or((u64::MAX, 0));
-            assert!(min <= low && max >= high, "the extremes cover the required values");
-        }
-    }
 }

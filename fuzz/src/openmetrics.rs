@@ -262,22 +262,16 @@ fn check_exemplar(series: &SeriesView<'_>, exported: &openmetrics_parser::Exempl
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use arbitrary::Unstructured;
+
+    use super::*;
+    use crate::random_inputs::RandomBytes;
 
     #[test]
     fn random_inputs_agree_with_their_oracles() {
-        let mut state = 0x9E37_79B9_7F4A_7C15u64;
+        let mut random = RandomBytes::new();
         for _ in 0..3_000 {
-            let bytes: Vec<u8> = (0..1_500)
-                .map(|_| {
-                    state ^= state << 13;
-                    state ^= state >> 7;
-                    state ^= state << 17;
-                    (state >> 32) as u8
-                })
-                .collect();
-            if let Ok(plan) = Plan::arbitrary(&mut Unstructured::new(&bytes)) {
+            if let Ok(plan) = Plan::arbitrary(&mut Unstructured::new(&random.take(1_500))) {
                 run(&plan);
             }
         }

@@ -154,29 +154,11 @@ pub fn spool(plan: &Spool) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use arbitrary::Unstructured;
-
-    /// Runs a few thousand pseudo-random inputs without libFuzzer.
-    fn run_random_inputs<T: for<'a> Arbitrary<'a>>(run: impl Fn(&T)) {
-        let mut random = 0x9E37_79B9_7F4A_7C15_u64;
-        for round in 0..3_000 {
-            let bytes: Vec<u8> = (0..round % 300)
-                .map(|_| {
-                    random ^= random << 13;
-                    random ^= random >> 7;
-                    random ^= random << 17;
-                    (random >> 32) as u8
-                })
-                .collect();
-            if let Ok(plan) = T::arbitrary_take_rest(Unstructured::new(&bytes)) {
-                run(&plan);
-            }
-        }
-    }
+    use crate::random_inputs::run_random_inputs;
 
     #[test]
     fn random_inputs_agree_with_their_oracles() {
-        run_random_inputs(url);
-        run_random_inputs(spool);
+        run_random_inputs(3_000, 300, url);
+        run_random_inputs(3_000, 300, spool);
     }
 }

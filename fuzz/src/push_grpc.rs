@@ -172,24 +172,10 @@ fn check_retry_delay(plan: &Details) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use arbitrary::Unstructured;
+    use crate::random_inputs::run_random_inputs;
 
-    /// Runs a few thousand pseudo-random inputs without libFuzzer.
     #[test]
     fn random_inputs_agree_with_their_oracles() {
-        let mut random = 0x9E37_79B9_7F4A_7C15_u64;
-        for round in 0..5_000 {
-            let bytes: Vec<u8> = (0..round % 200)
-                .map(|_| {
-                    random ^= random << 13;
-                    random ^= random >> 7;
-                    random ^= random << 17;
-                    (random >> 32) as u8
-                })
-                .collect();
-            if let Ok(plan) = Answer::arbitrary_take_rest(Unstructured::new(&bytes)) {
-                run(&plan);
-            }
-        }
+        run_random_inputs(5_000, 200, run);
     }
 }
