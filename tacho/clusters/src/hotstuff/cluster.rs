@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use hotstuff_rs::replica::Replica;
 use tokio::sync::Mutex;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::MissedTickBehavior;
 
 use super::client::Client;
@@ -89,29 +89,21 @@ impl Cluster {
         for id in 1..=REPLICAS {
             self.restart(id).await?;
         }
-        let has_committed = async || {
-            let mut progresses = self.slots.iter().map(Slot::progress);
-            progresses.all(|progress| progress.is_ok_and(|state| state.committed_height.is_some()))
-        };
-        self.wait_until(START_TIMEOUT, has_committed)
-            .await
-            .context("no block was committed by all replicas")
-    }
-
-    async fn wait_until(
-        &self,
-        timeout: Duration,
-        mut condition: impl AsyncFnMut() -> bool,
-    ) -> anyhow::Result<()> {
-        let wait = tokio::time::timeout(timeout, async {
-            while !condition().await {
+        let has_committed =
+            |slot: &Slot| slot.progress().is_ok_and(|progress| progress.committed_height.is_some());
+        let first_commit = tokio::time::timeout(START_TIMEOUT, async {
+            while !self.slots.iter().all(has_committed) {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         });
-        wait.await.with_context(|| format!("timed out after {timeout:?}"))
+        first_commit
+            .await
+            .with_context(|| format!("timed out after {START_TIMEOUT:?}"))
+            .context("no block was committed by all replicas")
     }
 
-    fn slot(&self, id: ReplicaId) -> anyhow::Result<&Slot> {
+    /// Returns a replica's state, even if it is stopped.
+    pub fn replica(&self, id: ReplicaId) -> anyhow::Result<&Slot> {
         let position = usize::try_from(id).ok().and_then(|id| id.checked_sub(1));
         let slot = position.and_then(|position| self.slots.get(position));
         slot.with_context(|| format!("there is no replica {id}"))
@@ -135,21 +127,18 @@ impl Cluster {
 
     /// Disconnects replica `id` and then stops it.
     pub async fn stop(&self, id: ReplicaId) -> anyhow::Result<()> {
-        self.slot(id)?;
+        self.replica(id)?;
         let mut threads = self.threads.lock().await;
         let replica = threads[id as usize - 1].take();
         let replica = replica.with_context(|| format!("replica {id} is not running"))?;
-        self.stop_threads(id, replica).await
-    }
-
-    async fn stop_threads(&self, id: ReplicaId, replica: Replica<Store>) -> anyhow::Result<()> {
+        self.switch.disconnect(id);
         let slots = self.slots.clone();
         run_blocking(move || slots[id as usize - 1].stop(replica)).await?
     }
 
     /// Starts replica `id` from its stored state.
     pub async fn restart(&self, id: ReplicaId) -> anyhow::Result<()> {
-        self.slot(id)?;
+        self.replica(id)?;
         let mut threads = self.threads.lock().await;
         let running = &mut threads[id as usize - 1];
         if running.is_some() {
@@ -162,12 +151,7 @@ impl Cluster {
 
     /// Returns a replica's progress, even if it is stopped.
     pub fn progress(&self, id: ReplicaId) -> anyhow::Result<Progress> {
-        self.slot(id)?.progress()
-    }
-
-    /// Returns a replica's state, even if it is stopped.
-    pub fn replica(&self, id: ReplicaId) -> anyhow::Result<&Slot> {
-        self.slot(id)
+        self.replica(id)?.progress()
     }
 
     /// Returns the cluster's state for the status line.
@@ -190,9 +174,8 @@ impl Cluster {
     /// Returns an error if a replica has stopped unexpectedly.
     pub async fn check(&self) -> anyhow::Result<()> {
         let threads = self.threads.lock().await;
-        for (slot, (id, running)) in self.slots.iter().zip((1..).zip(threads.iter())) {
-            let id: ReplicaId = id;
-            if running.is_some() && !slot.is_running() {
+        for (id, running) in (1..).zip(threads.iter()) {
+            if running.is_some() && !self.replica(id)?.is_running() {
                 bail!("replica {id} has stopped unexpectedly");
             }
         }
@@ -201,12 +184,18 @@ impl Cluster {
 
     /// Stops all replicas.
     pub async fn shutdown(self) -> anyhow::Result<()> {
-        let mut result = Ok(());
-        let mut threads = self.threads.lock().await;
-        for (id, running) in (1..).zip(threads.iter_mut()) {
-            if let Some(replica) = running.take() {
-                result = result.and(self.stop_threads(id, replica).await);
+        // A replica notices that it should stop only when it receives a message or its view times
+        // out. Stop them all at once and disconnect them afterwards, to avoid those timeouts.
+        let mut stopping = JoinSet::new();
+        for (position, running) in self.threads.into_inner().into_iter().enumerate() {
+            if let Some(replica) = running {
+                let slots = self.slots.clone();
+                stopping.spawn_blocking(move || slots[position].stop(replica));
             }
+        }
+        let result = stopping.join_all().await.into_iter().collect();
+        for id in 1..=REPLICAS {
+            self.switch.disconnect(id);
         }
         if let Some(task) = &self.gauge_task {
             task.abort();

@@ -82,7 +82,6 @@ impl Slot {
     /// Stops the replica's threads and keeps its store. Blocks until the replica's current view
     /// ends or the replica receives a message.
     pub fn stop(&self, replica: Replica<Store>) -> anyhow::Result<()> {
-        self.switch.disconnect(self.id);
         // Dropping a replica joins its threads, and panics if one of them has panicked.
         let stopped = panic::catch_unwind(AssertUnwindSafe(|| drop(replica)));
         self.ledger.clear();
