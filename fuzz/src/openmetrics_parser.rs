@@ -251,13 +251,15 @@ fn check_histograms(family: &Family) -> Result<()> {
                 {
                     return Err(format!("{exemplar:?} is not between {from} and {le}"));
                 }
-                (bound, previous_count) = (Some(le), sample.value);
+                bound = Some(le);
+                previous_count = sample.value;
             }
             "_count" => {
                 if bound != Some(f64::INFINITY) || previous_count != sample.value {
                     return Err("the last bucket differs from the count".to_owned());
                 }
-                (bound, previous_count) = (None, 0.0);
+                bound = None;
+                previous_count = 0.0;
             }
             _ => {}
         }

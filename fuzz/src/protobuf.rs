@@ -171,7 +171,8 @@ fn check_histogram(actual: &protobuf::Histogram, values: &HistogramSnapshot) {
             let (from, to) = (position(low).floor() as i64, position(high).ceil() as i64 + 1);
             assert!((from..=to).contains(index), "{low}..{high} in bucket {index}");
             let taken = count.min(*left);
-            (count, *left) = (count - taken, *left - taken);
+            count -= taken;
+            *left -= taken;
         }
     }
     assert!(current.is_none_or(|(_, left)| left == 0) && native.next().is_none());

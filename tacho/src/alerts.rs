@@ -46,7 +46,8 @@ pub fn configure_rules(
     if files.is_empty() || !are_regular || !config.history.enabled {
         return Ok(Some(files));
     }
-    (config.rules.files, config.alerts) = (paths.to_vec(), AlertConfig::default());
+    config.rules.files = paths.to_vec();
+    config.alerts = AlertConfig::default();
     Ok(None)
 }
 
@@ -61,9 +62,15 @@ pub struct Alerts(Mutex<Buffer>);
 #[derive(Debug, Default)]
 struct Buffer {
     events: Vec<Event>,
-    /// For each rule that reads a missing metric: the Unix time in milliseconds since which the
-    /// metric has been missing, and whether a warning has been reported.
-    missing: BTreeMap<String, (i64, bool)>,
+    /// The rules that read a missing metric, by name.
+    missing: BTreeMap<String, MissingMetric>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct MissingMetric {
+    /// The Unix time in milliseconds since which the metric has been missing.
+    since_ms: i64,
+    is_reported: bool,
 }
 
 impl Alerts {
@@ -80,11 +87,11 @@ impl RuleObserver for Alerts {
         let mut missing = BTreeMap::new();
         let mut warnings = Vec::new();
         for (_, rule, note) in rules.notes() {
-            let (since, was_reported) =
-                buffer.missing.get(rule).copied().unwrap_or((now_ms, false));
-            let is_due = now_ms - since >= MISSING_METRIC_GRACE_MS;
-            missing.insert(rule.to_owned(), (since, is_due));
-            if is_due && !was_reported {
+            let newly_missing = MissingMetric { since_ms: now_ms, is_reported: false };
+            let previous = buffer.missing.get(rule).copied().unwrap_or(newly_missing);
+            let is_due = now_ms - previous.since_ms >= MISSING_METRIC_GRACE_MS;
+            missing.insert(rule.to_owned(), MissingMetric { is_reported: is_due, ..previous });
+            if is_due && !previous.is_reported {
                 let (rule, note) = (rule.to_owned(), note.to_owned());
                 warnings.push(Event::RuleMetricMissing { rule, note });
             }

@@ -44,7 +44,8 @@ pub fn settings(listen: Option<Listen>, configured: &ListenerConfig) -> Listener
         None => {}
         Some(Listen::Off) => settings.enabled = false,
         Some(Listen::At(address)) => {
-            (settings.enabled, settings.address) = (true, address);
+            settings.enabled = true;
+            settings.address = address;
         }
     }
     settings

@@ -103,7 +103,9 @@ impl Monitor {
         inner.stop();
         let last = inner.engine().stop();
         let mut engine = report::facts(&last, usage);
-        if let Some((history, rules)) = inner.history().zip(inner.rules()) {
+        if let Some(history) = inner.history()
+            && let Some(rules) = inner.rules()
+        {
             engine.extend(report::history_facts(history, rules));
         }
         let handlers = inner.notifier().into_iter().flat_map(|notifier| notifier.status());

@@ -185,7 +185,8 @@ impl<'a> StatusLine<'a> {
         };
         printer.show(&S::DESCRIPTOR, &events, &reading);
         self.events += events.len();
-        (self.totals, self.elapsed) = (totals, elapsed);
+        self.totals = totals;
+        self.elapsed = elapsed;
     }
 }
 

@@ -76,7 +76,8 @@ fn add(existing: &mut Row<'_>, row: Row<'_>) {
         (Row::Counter(total), Row::Counter(value)) => *total = total.saturating_add(value),
         (Row::FloatCounter(total), Row::FloatCounter(value)) => *total += value,
         (Row::Level(min_value, max_value), Row::Level(low, high)) => {
-            (*min_value, *max_value) = (min_value.min(low), max_value.max(high));
+            *min_value = min_value.min(low);
+            *max_value = max_value.max(high);
         }
         (Row::Histogram(total), Row::Histogram(value)) => {
             // Merging fails only if the precisions differ, which needs an edited file. The first

@@ -126,28 +126,30 @@ impl<'a, S: System> TrialRunner<'a, S> {
         'rounds: while paused.len() < wanted_rounds {
             let mut order = [INSTRUMENTED, UNINSTRUMENTED];
             order.rotate_left(paused.len() % 2);
-            let (stalled_before, mut trials) = (self.stalled, Vec::new());
+            let stalled_before = self.stalled;
+            let mut with_metrics = Vec::new();
+            let mut with_paused_probe = Vec::new();
+            let mut with_no_probe = Vec::new();
             for schedule in order {
                 let Some(measured) = self.run_cluster(schedule).await? else { break 'rounds };
                 for (mode, trial) in schedule.into_iter().zip(measured) {
                     self.report(mode, &trial)?;
-                    trials.push((mode, trial));
+                    match mode {
+                        Mode::Recording => with_metrics.push(trial),
+                        // The engine's threads keep running while the probe is paused.
+                        Mode::Paused => {
+                            with_paused_probe.push(trial.without_engine(self.is_paced()))
+                        }
+                        Mode::NoProbe => with_no_probe.push(trial),
+                    }
                 }
                 if self.stalled != stalled_before {
                     eprintln!("the cluster stalled; repeating this round");
                     continue 'rounds;
                 }
             }
-            let trials_in = |wanted| {
-                trials.iter().filter(move |(mode, _)| *mode == wanted).map(|trial| trial.1)
-            };
-            let with: Vec<_> = trials_in(Mode::Recording).collect();
-            // The engine's threads keep running while the probe is paused.
-            let without: Vec<_> = trials_in(Mode::Paused)
-                .map(|trial| trial.without_engine(self.is_paced()))
-                .collect();
-            paused.push(trial::round(&with, &without));
-            no_probe.push(trial::round(&with, &trials_in(Mode::NoProbe).collect::<Vec<_>>()));
+            paused.push(trial::round(&with_metrics, &with_paused_probe));
+            no_probe.push(trial::round(&with_metrics, &with_no_probe));
         }
         Ok(Rounds { paused, no_probe, stalled: self.stalled })
     }
@@ -174,12 +176,8 @@ impl<'a, S: System> TrialRunner<'a, S> {
         system: &S,
         load: &Load,
     ) -> Option<[Trial; 4]> {
-        let segments = if self.is_paced() {
-            self.duration.div_duration_f64(SEGMENT_DURATION) as u32
-        } else {
-            1
-        }
-        .max(1);
+        let paced_segments = self.duration.div_duration_f64(SEGMENT_DURATION) as u32;
+        let segments = if self.is_paced() { paced_segments.max(1) } else { 1 };
         let mut trials = schedule.map(|_| Vec::new());
         for _ in 0..segments {
             for (mode, trial) in schedule.into_iter().zip(&mut trials) {

@@ -80,8 +80,7 @@ mod tests {
         let trial = Trial { per_second: 990.0, cpu_ns: 1e6, cores: 2.0, engine_share: Some(0.02) };
         let without = trial.without_engine(false);
         assert!((without.per_second - 1000.0).abs() < 1e-9, "{without:?}");
-        // In one second, the 990 operations took 0.99 s of CPU time, of which the engine used 0.02
-        // s.
+        // The 990 operations of one second took 0.99 s of CPU time, of which the engine used 20 ms.
         assert!((without.cpu_ns * 990.0 - 0.97e9).abs() < 1.0, "{without:?}");
         // Paced clients would not have sent more operations.
         assert_eq!(trial.without_engine(true).per_second, trial.per_second);

@@ -114,7 +114,8 @@ impl State {
     }
 
     fn select_tab(&mut self, tab: usize) {
-        (self.tab, self.top) = (tab, 0);
+        self.tab = tab;
+        self.top = 0;
     }
 
     fn widen(&mut self) {

@@ -119,7 +119,9 @@ impl Observer {
             }
         }
         self.record_processing_time(MessageKind::AdvanceView, views.ended_at.take(), at);
-        (views.view, views.entered_at, views.timed_out_at) = (view, Some(at), None);
+        views.view = view;
+        views.entered_at = Some(at);
+        views.timed_out_at = None;
     }
 
     fn advance_view_received(&self, event: &ReceiveAdvanceViewEvent) {

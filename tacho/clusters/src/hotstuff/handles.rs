@@ -61,21 +61,12 @@ pub fn shipped_rules() -> anyhow::Result<Vec<tachometer::rules::RuleFile>> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
-    use tachometer::{Engine, ManualClock};
-
     use super::*;
 
     #[test]
     fn each_member_has_its_own_series() {
         let registry = Registry::new();
-        let clock = ManualClock::at(Duration::ZERO);
-        let engine = Engine::builder()
-            .registry(&registry)
-            .manual(&clock)
-            .start()
-            .expect("the engine starts");
+        let engine = test_support::manual_engine(&registry);
         let handles = Handles::register(&registry, 1).expect("the metrics register");
         let snapshot = engine.refresh();
         let has = |label: &str, value: &str| {

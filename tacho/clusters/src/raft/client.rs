@@ -99,7 +99,8 @@ impl Client {
 
     /// Sends the following writes to the group that `router` belongs to.
     pub fn switch_to(&mut self, router: Arc<Router>) {
-        (self.router, self.leader) = (router, None);
+        self.router = router;
+        self.leader = None;
     }
 
     /// Stores `value` under `key`, and waits until the write is committed and applied.

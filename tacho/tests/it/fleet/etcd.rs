@@ -228,7 +228,8 @@ fn start_fleet(folder: &Path, members: &[Member]) -> Fleet {
     }
     fs::write(folder.join("fleet.toml"), config).expect("the file is written");
     let mut args = args(&[]);
-    (args.config, args.rules) = (Some(folder.join("fleet.toml")), vec![folder.join("rules.yml")]);
+    args.config = Some(folder.join("fleet.toml"));
+    args.rules = vec![folder.join("rules.yml")];
     Fleet::start(&args).expect("the fleet starts")
 }
 

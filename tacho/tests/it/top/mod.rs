@@ -45,7 +45,8 @@ fn take_picture(terminal: &mut Terminal) {
     terminal.wait("an unchanged screen", |screen| {
         let contents = screen.contents_formatted();
         if contents != last {
-            (last, since) = (contents, std::time::Instant::now());
+            last = contents;
+            since = std::time::Instant::now();
         }
         (since.elapsed().as_millis() > 300).then_some(())
     });

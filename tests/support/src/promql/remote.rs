@@ -180,7 +180,8 @@ fn histogram(time: i64, native: Option<&Native>) -> Vec<u8> {
             number(&mut span, 2, 1);
             bytes(&mut out, spans_field, &span);
             varint(&mut packed, zigzag(count as i64 - previous_count));
-            (next_index, previous_count) = (index + 1, count as i64);
+            next_index = index + 1;
+            previous_count = count as i64;
         }
         if !packed.is_empty() {
             bytes(&mut out, deltas_field, &packed);

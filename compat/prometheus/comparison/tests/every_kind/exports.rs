@@ -128,7 +128,8 @@ impl Receiver {
         }
         for allowed in expected.values_mut().filter(|allowed| allowed.may_be_nan && self.omits_nan)
         {
-            (allowed.may_be_nan, allowed.may_be_missing) = (false, true);
+            allowed.may_be_nan = false;
+            allowed.may_be_missing = true;
         }
         compare(self.format, &actual, expected, self.has_part);
         if self.marks_ended_series {

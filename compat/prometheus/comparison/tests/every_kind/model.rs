@@ -82,7 +82,8 @@ impl Model {
             current.values.iter().sum::<f64>() - last_published.values.iter().sum::<f64>();
         if increase < 0.0 {
             self.last_id += 1;
-            (current.id, current.baseline) = (self.last_id, None);
+            current.id = self.last_id;
+            current.baseline = None;
         } else {
             current.values = [&last_published.values[..], &[increase]].concat();
         }

@@ -122,19 +122,12 @@ impl Probe {
 
 #[cfg(test)]
 mod tests {
-    use tachometer::{Engine, ManualClock};
-
     use super::*;
 
     #[test]
     fn a_paused_probe_records_nothing_and_reads_no_clock() {
         let registry = Registry::new();
-        let clock = ManualClock::at(Duration::ZERO);
-        let engine = Engine::builder()
-            .registry(&registry)
-            .manual(&clock)
-            .start()
-            .expect("the engine starts");
+        let engine = test_support::manual_engine(&registry);
         let probe = Probe::register(&registry, 1).expect("the metrics register");
         let snapshot = || {
             let snapshot = engine.refresh();

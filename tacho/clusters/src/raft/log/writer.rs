@@ -148,9 +148,10 @@ fn write_until_closed(mut journal: Journal, jobs: &Receiver<Job>) {
                 written.and_then(|()| journal.commit()).err().map(|error| error.to_string());
         }
         for waiter in waiters.drain(..) {
-            waiter.notify(
-                error_message.clone().map_or(Ok(()), |message| Err(io::Error::other(message))),
-            );
+            waiter.notify(match &error_message {
+                Some(message) => Err(io::Error::other(message.clone())),
+                None => Ok(()),
+            });
         }
     }
 }
