@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt};
+use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
 use openraft::testing::{StoreBuilder, Suite};
 use openraft::{CommittedLeaderId, EntryPayload};
 use tacho_clusters::clock::Stamp;
@@ -53,16 +53,70 @@ impl StoreBuilder<Types, LogStore, StateMachine, TempDir> for OnDisk {
     }
 }
 
-// openraft's suite sleeps for eight seconds in all.
-
-#[test]
-fn openraft_accepts_the_log_in_memory_with_its_hooks() {
-    Suite::test_all(InMemory).expect("the suite passes");
+/// Runs the same tests as `Suite::test_all`, but on the caller's runtime. They sleep for eight
+/// seconds in all, and `test_all` offers no way to pause the clock. Compare this list with
+/// `Suite::test_store` when upgrading openraft.
+async fn run_suite<L, M, B, G>(builder: B)
+where
+    L: RaftLogStorage<Types>,
+    M: RaftStateMachine<Types>,
+    B: StoreBuilder<Types, L, M, G>,
+    G: Send + Sync,
+{
+    macro_rules! run {
+        ($($test:ident,)*) => {$({
+            let (_guard, log, machine) = builder.build().await.expect("an empty store");
+            let test = Box::pin(Suite::<Types, L, M, B, G>::$test(log, machine));
+            test.await.expect(stringify!($test));
+        })*};
+    }
+    run! {
+        last_membership_in_log_initial,
+        last_membership_in_log,
+        last_membership_in_log_multi_step,
+        get_membership_initial,
+        get_membership_from_log_and_empty_sm,
+        get_membership_from_empty_log_and_sm,
+        get_membership_from_log_le_sm_last_applied,
+        get_membership_from_log_gt_sm_last_applied_1,
+        get_membership_from_log_gt_sm_last_applied_2,
+        get_initial_state_without_init,
+        get_initial_state_membership_from_log_and_sm,
+        get_initial_state_with_state,
+        get_initial_state_last_log_gt_sm,
+        get_initial_state_last_log_lt_sm,
+        get_initial_state_log_ids,
+        get_initial_state_re_apply_committed,
+        save_vote,
+        get_log_entries,
+        limited_get_log_entries,
+        try_get_log_entry,
+        initial_logs,
+        get_log_state,
+        get_log_id,
+        last_id_in_log,
+        last_applied_state,
+        purge_logs_upto_0,
+        purge_logs_upto_5,
+        purge_logs_upto_20,
+        delete_logs_since_11,
+        delete_logs_since_0,
+        append_to_log,
+        snapshot_meta,
+        apply_single,
+        apply_multiple,
+    }
+    Suite::transfer_snapshot(&builder).await.expect("transfer_snapshot");
 }
 
-#[test]
-fn openraft_accepts_the_log_on_disk() {
-    Suite::test_all(OnDisk).expect("the suite passes");
+#[tokio::test(start_paused = true)]
+async fn openraft_accepts_the_log_in_memory_with_its_hooks() {
+    run_suite(InMemory).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn openraft_accepts_the_log_on_disk() {
+    run_suite(OnDisk).await;
 }
 
 fn open(folder: &Path) -> Result<LogStore, RecoveryError> {
