@@ -1,12 +1,11 @@
 //! The `tacho` command as a user runs it.
 
-use std::io::{BufRead, BufReader};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
-use std::process::{Child, Stdio};
 use test_support::loopback::{free_address, wait_for, wait_until};
 
-use crate::common::command::{has_in_order, interrupt, last_round, output, output_until, tacho};
+use crate::common::command::{has_in_order, last_round, output, output_until, tacho};
+use crate::common::process::Process;
 use crate::common::scrape::{ScrapeResponse, get};
 
 fn is_empty(folder: &Path) -> bool {
@@ -75,30 +74,18 @@ fn a_measured_run_has_figures_in_its_summary() {
     assert_eq!((fact("incomplete cuts"), fact("overflow records")), ("0".into(), "0".into()));
 }
 
-/// Starts a run and waits for the first line of standard error that `wanted` accepts.
-fn spawn_until<T>(line: &str, wanted: impl Fn(&str) -> Option<T>) -> (Child, T) {
-    let mut command = tacho(line);
-    let mut child =
-        command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the command runs");
-    let mut lines = BufReader::new(child.stderr.take().expect("a pipe")).lines();
-    let found = lines.find_map(|line| wanted(&line.expect("text"))).expect("the line is printed");
-    // Drain the rest, so that the run never blocks on the pipe.
-    std::thread::spawn(move || lines.for_each(drop));
-    (child, found)
-}
-
 #[test]
 fn metrics_are_served_during_a_run() {
     let line = format!("--clients 8 --log memory --for 90s --listen {}", free_address());
-    let (mut child, address) = spawn_until(&line, parse_listen_address);
+    let mut run = Process::spawn(&mut tacho(&line));
+    let address = run.find_line("the listener", parse_listen_address);
     // The listener starts before the cluster, so poll until there is a commit.
     let is_filled =
         |scraped: &ScrapeResponse| scraped.sum("raft_commit_latency_seconds_count") > 0.0;
     let scraped = wait_for("a commit", || Some(ScrapeResponse::fetch(address)).filter(is_filled));
     scraped.assert_histograms_are_consistent();
     assert!(ScrapeResponse::fetch(address).sum("tachometer_generations_total") > 0.0);
-    interrupt(&child);
-    assert!(child.wait().expect("the process exits").success());
+    assert!(run.stop_with(libc::SIGINT).success());
     assert!(TcpStream::connect(address).is_err());
 }
 
@@ -150,7 +137,8 @@ fn rules_fire_and_resolve_while_a_follower_is_cut_off() {
 #[test]
 fn a_running_cluster_serves_queries() {
     let line = "--clients 8 --log memory --for 90s --listen 127.0.0.1:0";
-    let (mut child, address) = spawn_until(line, parse_listen_address);
+    let mut run = Process::spawn(&mut tacho(line));
+    let address = run.find_line("the listener", parse_listen_address);
     let query = |expression: &str| {
         let mut command = tacho(&format!("query --url http://{address} --json"));
         command.arg(expression);
@@ -170,8 +158,7 @@ fn a_running_cluster_serves_queries() {
     let (_, health) =
         wait_for("health", || Some(fetch("/health")).filter(|(status, _)| *status == 200));
     assert!(health.contains("\"consensus\""), "{health}");
-    interrupt(&child);
-    assert!(child.wait().expect("the process exits").success());
+    assert!(run.stop_with(libc::SIGINT).success());
 }
 
 #[test]
@@ -194,12 +181,11 @@ fn an_invalid_rule_file_is_reported() {
 fn without_metrics_nothing_is_served() {
     let address = free_address();
     let line = format!("--clients 8 --log memory --for 90s --no-metrics --listen {address}");
-    let (mut child, line) =
-        spawn_until(&line, |line| line.contains("writes/s").then(|| line.to_owned()));
+    let mut run = Process::spawn(&mut tacho(&line));
+    let line = run.wait_for_line("writes/s");
     assert!(!line.contains("commit p99"), "{line}");
     assert!(TcpStream::connect(address).is_err());
-    interrupt(&child);
-    assert!(child.wait().expect("the process exits").success());
+    assert!(run.stop_with(libc::SIGINT).success());
 }
 
 #[test]

@@ -1,12 +1,11 @@
 //! Tests `tacho open` on the history directories of killed, stopped and running processes.
 
-use std::io::{BufRead as _, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::common::command::{output, tacho};
+use crate::common::process::Process;
 use serde_json::Value;
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::config::Config;
@@ -18,20 +17,6 @@ use tachometer::{
 use test_support::loopback::wait_until;
 use test_support::own_process;
 
-/// A child process that is killed on drop.
-struct Running(Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-fn spawn_piped(command: &mut Command) -> Running {
-    Running(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the command runs"))
-}
-
 /// Runs a cluster with an isolated follower, and kills it once the alert for that follower is on
 /// disk.
 fn run_and_kill_cluster(folder: &Path) {
@@ -40,13 +25,8 @@ fn run_and_kill_cluster(folder: &Path) {
     let text = format!("[history]\ndirectory = {:?}\n", directory.display().to_string());
     std::fs::write(&config, text).expect("a file");
     let line = "raft --log memory --rate 200 --isolate-follower 40s --listen 127.0.0.1:0 --config";
-    let mut cluster = spawn_piped(tacho(line).arg(&config));
-    let lines = BufReader::new(cluster.0.stderr.take().expect("a pipe")).lines();
-    let mut lines = lines.map(|line| line.expect("text"));
-    assert!(
-        lines.any(|line| line.contains("RaftFollowerSilent")),
-        "the silent follower raises an alert"
-    );
+    let mut cluster = Process::spawn(tacho(line).arg(&config));
+    cluster.wait_for_line("RaftFollowerSilent");
     // Rows reach the disk on another thread, which may lag behind the alert.
     wait_until("the alert on disk", || {
         let firing = [("alertname", "RaftFollowerSilent"), ("alertstate", "firing")];
@@ -55,23 +35,15 @@ fn run_and_kill_cluster(folder: &Path) {
             .and_then(|history| history.window("ALERTS", &firing, Duration::from_secs(60)))
             .is_ok()
     });
-    cluster.0.kill().expect("SIGKILL");
+    cluster.stop_with(libc::SIGKILL);
 }
 
 /// Runs `tacho open`, and returns the process, its URL and its startup message.
-fn start_open(arguments: &[&str]) -> (Running, String, String) {
-    let mut command = tacho("open --listen 127.0.0.1:0");
-    let mut open = spawn_piped(command.args(arguments));
-    let (mut message, began) = (String::new(), Instant::now());
-    for line in BufReader::new(open.0.stderr.take().expect("a pipe")).lines() {
-        let line = line.expect("text");
-        if let Some((_, url)) = line.split_once(": http") {
-            return (open, format!("http{}", url.trim_end_matches('/')), message);
-        }
-        message += &line;
-        assert!(began.elapsed() < Duration::from_secs(60), "{message}");
-    }
-    panic!("tacho open exited: {message}");
+fn start_open(arguments: &[&str]) -> (Process, String, String) {
+    let mut open = Process::spawn(tacho("open --listen 127.0.0.1:0").args(arguments));
+    let url = format!("http://{}", open.wait_for_address());
+    let message = open.log().into_iter().take_while(|line| !line.contains(&url)).collect();
+    (open, url, message)
 }
 
 fn get(url: &str) -> Value {
@@ -102,8 +74,7 @@ fn a_killed_cluster_opens_with_its_last_state() {
     let (_open, url, message) = start_open(&[&node]);
     assert!(message.starts_with("node: ") && message.contains(" series, "), "{message}");
     assert_eq!(values(&url, "raft_current_term").len(), 3);
-    let alerts = get(&format!("{url}/api/v1/alerts"));
-    let alerts = alerts["data"]["alerts"].as_array().expect("a list");
+    let alerts = alerts(&url);
     let silent = alerts.iter().find(|one| one["labels"]["alertname"] == "RaftFollowerSilent");
     assert_eq!(silent.expect("the alert is stored")["state"], "firing");
     assert_eq!(get(&format!("{url}/api/v1/bundles"))["data"][0]["id"], "raft");
@@ -248,8 +219,7 @@ fn a_service_that_died_with_a_firing_alert_is_critical() {
         message.contains("alert firing: KvSlow{") && !message.contains("not stored"),
         "{message}"
     );
-    let alerts = get(&format!("{url}/api/v1/alerts"));
-    let alerts = alerts["data"]["alerts"].as_array().expect("a list");
+    let alerts = alerts(&url);
     assert_eq!(alerts.len(), 1, "{alerts:?}");
     assert_eq!(
         (&alerts[0]["labels"]["alertname"], &alerts[0]["state"]),
@@ -302,7 +272,7 @@ fn a_node_between_two_of_its_snapshots_has_not_ended() {
 
 /// Runs a Raft node for a minute with `leader` as its current leader, stops it, and opens its
 /// history.
-fn run_and_open(leader: f64, builder: MonitorBuilder) -> (Running, String, String) {
+fn run_and_open(leader: f64, builder: MonitorBuilder) -> (Process, String, String) {
     let folder = tempfile::tempdir().expect("a folder");
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(START)));
     let raft = RaftMetrics::register(&registry).expect("its own registry");

@@ -1,9 +1,6 @@
 //! `tacho raft --stall` and `tacho slowest`: a stalled write is listed with its node and stage, in the
 //! running process and in `tacho open` after the process was killed.
 
-use std::io::{BufRead as _, BufReader};
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
 
 use serde_json::Value;
@@ -11,41 +8,14 @@ use tachometer::History;
 use test_support::loopback::{wait_for, wait_until};
 
 use crate::common::command::{has_in_order, output, tacho};
+use crate::common::process::Process;
 
-/// A process that serves HTTP, and is killed on drop.
-struct Server {
-    child: Child,
-    url: String,
-    /// The lines of its standard error.
-    lines: Receiver<String>,
-}
-
-impl Server {
-    fn start(command: &mut Command) -> Server {
-        let mut child =
-            command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the command runs");
-        let (errors, (sender, lines)) = (child.stderr.take().expect("a pipe"), mpsc::channel());
-        let errors = BufReader::new(errors).lines().map_while(Result::ok);
-        std::thread::spawn(move || errors.for_each(|line| drop(sender.send(line))));
-        let mut server = Server { child, url: String::new(), lines };
-        let url = |line: String| Some(line[line.find("http://")?..].strip_suffix('/')?.to_owned());
-        server.url = server.lines.iter().find_map(url).expect("the process prints its URL");
-        server
-    }
-
-    fn slowest(&self) -> Vec<Value> {
-        let url = format!("{}/api/v1/slowest?metric=raft_write_duration_seconds&limit=0", self.url);
-        let text = ureq::get(url).call().expect("an answer").body_mut().read_to_string();
-        let answer: Value = serde_json::from_str(&text.expect("text")).expect("JSON");
-        answer["data"].as_array().expect("a list").clone()
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
+/// Returns the slowest writes of the process at `url`.
+fn slowest(url: &str) -> Vec<Value> {
+    let url = format!("{url}/api/v1/slowest?metric=raft_write_duration_seconds&limit=0");
+    let text = ureq::get(url).call().expect("an answer").body_mut().read_to_string();
+    let answer: Value = serde_json::from_str(&text.expect("text")).expect("JSON");
+    answer["data"].as_array().expect("a list").clone()
 }
 
 fn seconds(json: &Value) -> f64 {
@@ -60,18 +30,18 @@ fn check_stall_is_found(flags: &str, stage: &str) {
     let text = format!("[history]\ndirectory = {:?}\n", directory.display().to_string());
     std::fs::write(&config, text).expect("a file");
     let mut command = tacho(&format!("raft {flags} --clients 2 --rate 100 --listen 127.0.0.1:0"));
-    let cluster =
-        Server::start(command.arg("--folder").arg(folder.path()).arg("--config").arg(&config));
+    let mut cluster =
+        Process::spawn(command.arg("--folder").arg(folder.path()).arg("--config").arg(&config));
+    let url = format!("http://{}", cluster.wait_for_address());
 
     // On a busy machine, leaders can change and other writes can be slow too.
-    let mut stalled = Vec::new();
     let write = wait_for("a stalled write", || {
         let node = |line: String| {
             let (before, _) = line.split_once(", the leader of demo/0, stalls")?;
             Some(before.rsplit(' ').next()?.to_owned())
         };
-        stalled.extend(cluster.lines.try_iter().filter_map(node));
-        cluster.slowest().into_iter().find(|write| {
+        let stalled: Vec<_> = cluster.log().into_iter().filter_map(node).collect();
+        slowest(&url).into_iter().find(|write| {
             let mut stages = write["stages"].as_array().expect("a list").iter();
             write["labels"]["group"] == "demo/0"
                 && stalled.iter().any(|node| write["labels"]["replica"] == **node)
@@ -94,10 +64,10 @@ fn check_stall_is_found(flags: &str, stage: &str) {
     });
     drop(cluster);
 
-    let opened = Server::start(tacho("open --listen 127.0.0.1:0").arg(&directory));
-    assert!(opened.slowest().contains(&write), "{write}");
-    let list =
-        |selector| output(tacho(&format!("slowest --limit 0 --url {} {selector}", opened.url)));
+    let mut opened = Process::spawn(tacho("open --listen 127.0.0.1:0").arg(&directory));
+    let url = format!("http://{}", opened.wait_for_address());
+    assert!(slowest(&url).contains(&write), "{write}");
+    let list = |selector| output(tacho(&format!("slowest --limit 0 --url {url} {selector}")));
     let (_, out, err) = list("{group=\"demo/0\"}");
     assert!(has_in_order(&out, &["group=\"demo/0\"", &format!("id {id}\n"), stage]), "{out}{err}");
     assert!(list("{group=\"none\"}").1.starts_with("no operations"));

@@ -328,11 +328,11 @@ fn dashboard_shows_a_cluster_and_reports_its_loss() {
         "{requested:?}"
     );
 
-    cluster.signal(libc::SIGSTOP);
+    cluster.process.signal(libc::SIGSTOP);
     wait_for_state(&browser, "stale");
     let banner = browser.text("#stale").expect("a banner");
     assert!(banner.contains("No data has arrived since"), "{banner}");
-    cluster.signal(libc::SIGCONT);
+    cluster.process.signal(libc::SIGCONT);
     wait_for_state(&browser, "live");
     drop(cluster);
     wait_for_state(&browser, "gone");

@@ -51,7 +51,7 @@ fn stalled_nodes(cluster: &Cluster) -> Vec<String> {
         let (before, _) = line.split_once(", the leader of demo/0, stalls")?;
         Some(format!("node {}", before.rsplit(' ').next()?))
     };
-    cluster.log().iter().filter_map(node).collect()
+    cluster.process.log().iter().filter_map(node).collect()
 }
 
 /// Whether the list has a row for `write`, with a bar and a description of its stall.

@@ -3,6 +3,7 @@
 
 pub mod broker;
 pub mod command;
+pub mod process;
 pub mod running;
 pub mod scrape;
 

@@ -1,10 +1,10 @@
 //! Runs `tacho raft` with periodic leader kills and a rule that fires at each election.
 
-use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::sync::{Arc, Mutex};
+use std::process::Command;
+
+use super::process::Process;
 
 /// A rule that fires for a few seconds after each election.
 pub const RULES: &str = "groups: [{name: test, rules: [{alert: ElectionHeld, \
@@ -26,9 +26,8 @@ pub fn rules(folder: &Path) -> Vec<String> {
 
 /// A `tacho` process with a dashboard, which receives SIGKILL on drop.
 pub struct Cluster {
-    child: Child,
+    pub process: Process,
     pub address: SocketAddr,
-    log: Arc<Mutex<Vec<String>>>,
 }
 
 impl Cluster {
@@ -43,45 +42,12 @@ impl Cluster {
 
     /// Runs `tacho raft` or `tacho open`, and waits until it prints the address of its dashboard.
     pub fn spawn(command: &mut Command) -> Self {
-        let spawned = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
-        let mut child = spawned.expect("the command runs");
-        let mut lines = BufReader::new(child.stderr.take().expect("a pipe")).lines();
-        let mut log = Vec::new();
-        let address = lines.find_map(|line| {
-            let line = line.expect("text");
-            log.push(line.clone());
-            line.split_once(" http://")?.1.strip_suffix('/')?.parse().ok()
-        });
-        let address =
-            address.unwrap_or_else(|| panic!("no dashboard address was printed: {log:?}"));
-        let log = Arc::new(Mutex::new(log));
-        let shared = Arc::clone(&log);
-        std::thread::spawn(move || {
-            for line in lines.map_while(Result::ok) {
-                shared.lock().expect("no panic").push(line);
-            }
-        });
-        Self { child, address, log }
-    }
-
-    /// The lines that the process has written to standard error so far.
-    pub fn log(&self) -> Vec<String> {
-        self.log.lock().expect("no panic").clone()
+        let mut process = Process::spawn(command);
+        let address = process.wait_for_address();
+        Self { process, address }
     }
 
     pub fn dashboard_url(&self) -> String {
         format!("http://{}/", self.address)
-    }
-
-    /// Sends a signal, such as `libc::SIGSTOP`.
-    pub fn signal(&self, signal: libc::c_int) {
-        test_support::process::signal(&self.child, signal);
-    }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

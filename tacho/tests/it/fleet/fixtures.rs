@@ -55,6 +55,12 @@ pub trait Listening {
     fn listen_address(&self) -> SocketAddr;
 }
 
+impl Listening for SocketAddr {
+    fn listen_address(&self) -> SocketAddr {
+        *self
+    }
+}
+
 impl Listening for Fleet {
     fn listen_address(&self) -> SocketAddr {
         self.address().expect("the listener is running")

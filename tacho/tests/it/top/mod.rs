@@ -120,9 +120,9 @@ fn top_follows_a_cluster_through_a_restart() {
     terminal.wait_without("PAUSED");
 
     // Suspend the process, resume it, kill it, and start a new one.
-    cluster.signal(libc::SIGSTOP);
+    cluster.process.signal(libc::SIGSTOP);
     terminal.wait_for_row(&["NO RESPONSE for "]);
-    cluster.signal(libc::SIGCONT);
+    cluster.process.signal(libc::SIGCONT);
     terminal.wait_without("NO RESPONSE");
     let before = terminal.wait("a generation", generation);
     drop(cluster);
