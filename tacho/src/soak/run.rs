@@ -63,37 +63,32 @@ async fn soak<W: Workload>(args: &SoakArgs) -> anyhow::Result<Report> {
     let seed = args.seed.unwrap_or_else(random_seed);
     terminal::note_line(format_args!("soak of {}, seed {seed}", W::NAME));
     // Create the artifact first, so that an unwritable file fails before anything starts.
-    let artifact = args
-        .artifact
-        .as_ref()
-        .map(|file| artifact_builder::<W>(args, seed).create(file))
-        .transpose()?;
-    match start_workload::<W>(args, seed).await {
-        Ok((settings, workload)) => {
-            let Settings { engine, timeline, .. } = settings;
-            let limits = args.limits();
-            let (memory, baseline_memory, reported_events) = (Vec::new(), None, 0);
-            Soak {
-                args,
-                seed,
-                engine,
-                timeline,
-                artifact,
-                limits,
-                memory,
-                baseline_memory,
-                reported_events,
-            }
-            .run_workload(workload)
-            .await
-        }
+    let artifact = match &args.artifact {
+        Some(file) => Some(artifact_builder::<W>(args, seed).create(file)?),
+        None => None,
+    };
+    let (settings, workload) = match start_workload::<W>(args, seed).await {
+        Ok(started) => started,
         Err(error) => {
             if let Some(artifact) = artifact {
                 artifact.fail(format!("{error:#}"))?;
             }
-            Err(error)
+            return Err(error);
         }
-    }
+    };
+    let Settings { engine, timeline, .. } = settings;
+    let soak = Soak {
+        args,
+        seed,
+        engine,
+        timeline,
+        artifact,
+        limits: args.limits(),
+        memory: Vec::new(),
+        baseline_memory: None,
+        reported_events: 0,
+    };
+    soak.run_workload(workload).await
 }
 
 /// Picks a seed for a run without `--seed`.
@@ -204,8 +199,9 @@ impl Soak<'_> {
         let mut ticks = tokio::time::interval(CHECK_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         self.read_memory();
-        let (mut previous, mut next_minute, mut next_line) =
-            (self.engine.snapshot(), MINUTE, Duration::ZERO);
+        let mut previous = self.engine.snapshot();
+        let mut next_minute = MINUTE;
+        let mut next_line = Duration::ZERO;
         let result = loop {
             tokio::select! {
                 ended = &mut end => break ended.map(|end| (end, Vec::new())),

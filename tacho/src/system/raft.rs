@@ -166,13 +166,11 @@ impl System for Groups {
 }
 
 fn config(args: &RaftArgs, metrics: Option<&Registry>, sample_every: NonZeroU32) -> ClusterConfig {
-    let (metrics, parent_folder) = (metrics.cloned(), args.folder.clone());
-    let follower_delay = args.slow_follower;
     ClusterConfig {
-        metrics,
-        parent_folder,
+        metrics: metrics.cloned(),
+        parent_folder: args.folder.clone(),
         sample_every,
-        follower_delay,
+        follower_delay: args.slow_follower,
         ..ClusterConfig::new(args.log)
     }
 }
