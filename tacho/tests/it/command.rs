@@ -4,7 +4,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use test_support::loopback::{free_address, wait_for, wait_until};
 
-use crate::common::command::{has_in_order, last_round, output, output_until, tacho};
+use crate::common::command::{has_in_order, output, output_until, tacho};
 use crate::common::process::Process;
 use crate::common::scrape::{ScrapeResponse, get};
 
@@ -102,8 +102,8 @@ fn rules_fire_and_resolve_while_a_follower_is_cut_off() {
     let rules = "groups: [{name: test, rules: [{alert: Lonely, \
                  expr: raft_current_leader < 0 and raft_running == 1, labels: {severity: page}}]}]";
     std::fs::write(&file, rules).expect("the file is written");
-    let line =
-        "--clients 8 --log memory --for 90s --isolate-follower 2500ms --listen off --json --rules";
+    let line = "--clients 8 --rate 200 --log memory --for 90s --isolate-follower 2500ms \
+                --listen off --json --rules";
     let (output, out, err) = output_until(tacho(line).arg(&file), |err| {
         has_in_order(err, &["was cut off", "firing: Lonely{", "resolved: Lonely{"])
     });
@@ -186,29 +186,6 @@ fn without_metrics_nothing_is_served() {
     assert!(!line.contains("commit p99"), "{line}");
     assert!(TcpStream::connect(address).is_err());
     assert!(run.stop_with(libc::SIGINT).success());
-}
-
-#[test]
-fn a_comparison_prints_the_ratio() {
-    for rate in ["", " --rate 2000"] {
-        check_comparison(&format!(
-            "--compare --rounds 1 --clients 8 --log memory --for 300ms --json{rate}"
-        ));
-    }
-}
-
-fn check_comparison(line: &str) {
-    let (output, out, err) = output(tacho(line));
-    assert!(output.status.success(), "{err}");
-    let comparison: serde_json::Value = serde_json::from_str(&out).expect("JSON");
-    assert!(comparison["median_ratio"].as_f64().is_some_and(|ratio| ratio > 0.0), "{out}");
-    for name in ["median_with_metrics_ns", "median_without_metrics_ns"] {
-        assert!(comparison[name].as_f64().is_some_and(|ns| ns > 0.0), "{out}");
-    }
-    let (stated, extra) = (&comparison["stated"], comparison["median_extra_ns"].as_f64());
-    let share = extra.map(|ns| ns * 10_000.0 / 1e9);
-    assert_eq!((stated["per_second"].as_f64(), stated["extra_share"].as_f64()), (Some(1e4), share));
-    assert_eq!(last_round(&err).matches("metrics:").count(), 4, "{err}");
 }
 
 #[test]

@@ -10,6 +10,26 @@ fn trials(progress: &str) -> Vec<&str> {
     lines.filter_map(|line| Some(line.split_once(':')?.0.trim())).collect()
 }
 
+/// Checks the figures that summarize all rounds.
+fn assert_has_ratio(json: &Value) {
+    assert!(json["median_ratio"].as_f64().is_some_and(|ratio| ratio > 0.0), "{json}");
+    for name in ["median_with_metrics_ns", "median_without_metrics_ns"] {
+        assert!(json[name].as_f64().is_some_and(|ns| ns > 0.0), "{json}");
+    }
+    let share = json["median_extra_ns"].as_f64().map(|ns| ns * 10_000.0 / 1e9);
+    assert_eq!(json["stated"]["per_second"].as_f64(), Some(1e4));
+    assert_eq!(json["stated"]["extra_share"].as_f64(), share);
+}
+
+#[test]
+fn a_comparison_at_a_fixed_rate_prints_the_ratio() {
+    let line = "--compare --rounds 1 --clients 8 --log memory --for 300ms --json --rate 2000";
+    let (output, out, err) = output(tacho(line));
+    assert!(output.status.success(), "{err}");
+    assert_has_ratio(&serde_json::from_str(&out).unwrap());
+    assert_eq!(last_round(&err).matches("metrics:").count(), 4, "{err}");
+}
+
 #[test]
 fn clusters_with_and_without_a_probe_are_interleaved() {
     // The engine restarts in every round, but process-wide settings can only be applied once.
@@ -30,6 +50,7 @@ fn clusters_with_and_without_a_probe_are_interleaved() {
     assert!(instrumented.contains(&trials(&err)[0]), "{err}");
 
     let json: Value = serde_json::from_str(&out).unwrap();
+    assert_has_ratio(&json);
     for round in 0..2 {
         let (paused, no_probe) = (&json["rounds"][round], &json["no_probe"]["rounds"][round]);
         assert_eq!(paused["with_metrics"], no_probe["with_metrics"], "{out}");

@@ -233,7 +233,7 @@ fn stopping_a_replica_fires_and_resolves_alerts() {
 
 #[test]
 fn a_comparison_reports_the_ratios_to_the_paused_probe() {
-    let line = "hotstuff --compare --rounds 1 --clients 8 --for 2s --json";
+    let line = "hotstuff --compare --rounds 1 --clients 8 --for 1s --json";
     let (output, out, err) = output(tacho(line));
     assert!(output.status.success(), "{err}");
     let comparison: serde_json::Value = serde_json::from_str(&out).expect("JSON");

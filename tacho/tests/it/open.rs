@@ -17,6 +17,18 @@ use tachometer::{
 use test_support::loopback::wait_until;
 use test_support::own_process;
 
+/// Like the built-in rule of the same name, but it fires after one second instead of eight. It
+/// keeps firing, so that the process can be killed even after the follower has reconnected.
+const SILENT_FOLLOWER_RULE: &str = "
+groups:
+- name: raft
+  rules:
+  - alert: RaftFollowerSilent
+    expr: timestamp(raft_follower_last_heartbeat_timestamp_seconds)
+      - (raft_follower_last_heartbeat_timestamp_seconds > 0) > 1
+    keep_firing_for: 1h
+";
+
 /// Runs a cluster with an isolated follower, and kills it once the alert for that follower is on
 /// disk.
 fn run_and_kill_cluster(folder: &Path) {
@@ -24,9 +36,11 @@ fn run_and_kill_cluster(folder: &Path) {
     let config = folder.join("tacho.toml");
     let text = format!("[history]\ndirectory = {:?}\n", directory.display().to_string());
     std::fs::write(&config, text).expect("a file");
-    let line = "raft --log memory --rate 200 --isolate-follower 40s --listen 127.0.0.1:0 --config";
-    let mut cluster = Process::spawn(tacho(line).arg(&config));
-    cluster.wait_for_line("RaftFollowerSilent");
+    let rules = folder.join("rules.yml");
+    std::fs::write(&rules, SILENT_FOLLOWER_RULE).expect("a file");
+    let line = "raft --log memory --rate 200 --isolate-follower 3s --listen 127.0.0.1:0 --config";
+    let mut cluster = Process::spawn(tacho(line).arg(&config).arg("--rules").arg(&rules));
+    cluster.wait_for_line("alert firing: RaftFollowerSilent");
     // Rows reach the disk on another thread, which may lag behind the alert.
     wait_until("the alert on disk", || {
         let firing = [("alertname", "RaftFollowerSilent"), ("alertstate", "firing")];

@@ -32,7 +32,7 @@ fn raft_reads_the_clock_twice_per_write() {
 
 #[test]
 fn hotstuff_is_profiled() {
-    measure("hotstuff --overhead --clients 8 --for 10s --json");
+    measure("hotstuff --overhead --clients 8 --for 6s --json");
 }
 
 #[test]

@@ -24,7 +24,7 @@ fn run_artifact_command(line: &str, files: &[&Path]) -> String {
 }
 
 #[test]
-fn a_soak_counts_measures_and_leaves_an_artifact() {
+fn passed_and_failed_soaks_leave_artifacts_that_can_be_compared() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("run.json");
     let (output, report, err) = soak_record_workload("--seed 7", &file);
@@ -74,9 +74,7 @@ fn a_soak_counts_measures_and_leaves_an_artifact() {
     assert!(run_artifact_command("show --all", &[&file]).contains("tachometer_generations_total"));
 
     let other = folder.path().join("other.json");
-    let (output, report, _) = soak_record_workload("--seed 8 --max-p99 1ns", &other);
-    assert_eq!(output.status.code(), Some(1));
-    assert_eq!(report["status"], "failed");
+    check_exceeded_limit_fails_the_run(&other);
     let diff = run_artifact_command("diff", &[&file, &other]);
     assert!(
         diff.contains("        passed\n") && diff.contains("        failed: the 99th percentile"),
@@ -95,12 +93,11 @@ fn a_soak_counts_measures_and_leaves_an_artifact() {
     assert!(same.contains('=') && !same.contains(" % "), "{same}");
 }
 
-#[test]
-fn an_exceeded_limit_fails_the_run() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = folder.path().join("run.json");
+/// Runs a soak with seed 8 that exceeds a limit, and leaves its artifact in `file`.
+fn check_exceeded_limit_fails_the_run(file: &Path) {
     let (output, report, err) =
-        soak_record_workload("--max-p99 1ns --max-error-rate 0.1% --seed 1", &file);
+        soak_record_workload("--max-p99 1ns --max-error-rate 0.1% --seed 8", file);
+    assert_eq!(report["status"], "failed");
     assert_eq!(output.status.code(), Some(1));
     let error = report["errors"][0].as_str().expect("an error");
     assert!(
@@ -108,7 +105,7 @@ fn an_exceeded_limit_fails_the_run() {
             && error.ends_with("the limit is 1 ns")
     );
     assert!(err.contains("tacho: the soak failed: the 99th percentile"), "{err}");
-    let run = Run::read(&file).expect("an artifact");
+    let run = Run::read(file).expect("an artifact");
     assert_eq!((run.status, run.error.as_deref()), (Status::Failed, Some(error)));
 }
 
@@ -201,7 +198,7 @@ fn a_kill_leaves_an_artifact_that_can_be_shown() {
 /// Soaks a cluster with the flags in `line`. Returns the report and its event names, which must
 /// match the artifact's.
 fn soak_cluster(line: &str, file: &Path) -> (Value, Vec<String>) {
-    let line = format!("soak --seed 3 --json {line} --artifact");
+    let line = format!("soak --seed 8 --json {line} --artifact");
     let (output, out, err) = output(tacho(&line).arg(file));
     assert!(output.status.success(), "{err}");
     let report: Value = serde_json::from_str(&out).expect("JSON");
@@ -220,7 +217,8 @@ fn soak_cluster(line: &str, file: &Path) -> (Value, Vec<String>) {
 fn a_raft_cluster_is_soaked_with_the_faults_of_a_seed() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("run.json");
-    let line = "--for 8s --clients 8 --log memory --rate 300 --faults 2s";
+    // The seed kills the leader after 1.3 s, and isolates a follower after 3.7 s.
+    let line = "--for 5s --clients 8 --log memory --rate 300 --faults 2s";
     let (report, names) = soak_cluster(line, &file);
     assert_eq!(report["workload"], "raft");
     assert!(report["succeeded"].as_u64() > Some(100), "{report}");

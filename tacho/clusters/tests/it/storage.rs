@@ -106,7 +106,7 @@ where
         apply_single,
         apply_multiple,
     }
-    Suite::transfer_snapshot(&builder).await.expect("transfer_snapshot");
+    Suite::<Types, L, M, B, G>::transfer_snapshot(&builder).await.expect("transfer_snapshot");
 }
 
 #[tokio::test(start_paused = true)]

@@ -12,7 +12,7 @@ use crate::browser::{
     LATENCY, TIMELINE, check_elections, check_latency, check_phone_layout, check_query_box, pixels,
     save_screenshot, set_theme, wait_for_panels, wait_for_state,
 };
-use crate::common::running::{BUILT_IN_RULES, Cluster, RULES};
+use crate::common::running::{BUILT_IN_RULES, Cluster, election_rule};
 use test_support::servers::Server;
 
 const CONFIG: &str = "
@@ -31,7 +31,7 @@ fn prometheus() -> Server {
         };
         write("prometheus.yml", CONFIG);
         write("targets.json", "[]");
-        write("rules.yml", RULES);
+        write("rules.yml", &election_rule("4s"));
         std::fs::copy(BUILT_IN_RULES, folder.join("shipped.yml")).expect("the file is copied");
         let mut command = Command::new("prometheus");
         command

@@ -292,7 +292,7 @@ fn set_theme(browser: &Browser, theme: &str) {
 fn dashboard_shows_a_cluster_and_reports_its_loss() {
     let folder = tempfile::tempdir().expect("a folder");
     let address = free_address().to_string();
-    let cluster = Cluster::start(&address, "9s", &rules(folder.path()));
+    let cluster = Cluster::start(&address, "9s", &rules(folder.path(), "4s"));
     let url = cluster.dashboard_url();
     let browser = Browser::start(1440, 1200);
     browser.go(&url);
@@ -337,7 +337,7 @@ fn dashboard_shows_a_cluster_and_reports_its_loss() {
     drop(cluster);
     wait_for_state(&browser, "gone");
     assert!(browser.text("#state").is_some_and(|text| text == "no response"));
-    let _cluster = Cluster::start(&address, "9s", &rules(folder.path()));
+    let _cluster = Cluster::start(&address, "9s", &rules(folder.path(), "4s"));
     wait_for_state(&browser, "live");
     // The restarted process has a new history, which the dashboard must load in full.
     wait_for_panels(&browser);

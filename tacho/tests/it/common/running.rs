@@ -6,21 +6,34 @@ use std::process::Command;
 
 use super::process::Process;
 
-/// A rule that fires for a few seconds after each election.
-pub const RULES: &str = "groups: [{name: test, rules: [{alert: ElectionHeld, \
-                     expr: 'max(raft_current_term) > max(raft_current_term offset 4s)', \
-                     labels: {severity: warning, component: consensus}, \
-                     annotations: {summary: An election was held, description: 'Term {{ $value }} began.', \
-                     action: Look who lost the leader.}}]}]";
+/// Returns a rule file whose alert fires for `window`, such as `4s`, after each election.
+pub fn election_rule(window: &str) -> String {
+    format!(
+        "
+groups:
+- name: test
+  rules:
+  - alert: ElectionHeld
+    expr: max(raft_current_term) > max(raft_current_term offset {window})
+    labels:
+      severity: warning
+      component: consensus
+    annotations:
+      summary: An election was held
+      description: Term {{{{ $value }}}} began.
+      action: Look who lost the leader.
+"
+    )
+}
 
 /// The path of the built-in Raft rules.
 pub const BUILT_IN_RULES: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/rules/src/raft.yml");
 
-/// Writes [`RULES`] to `folder`, and returns the flags that load them and the built-in rules.
-pub fn rules(folder: &Path) -> Vec<String> {
+/// Writes [`election_rule`] to `folder`, and returns the flags that load it and the built-in rules.
+pub fn rules(folder: &Path, window: &str) -> Vec<String> {
     let rules = folder.join("rules.yml");
-    std::fs::write(&rules, RULES).expect("the file is written");
+    std::fs::write(&rules, election_rule(window)).expect("the file is written");
     ["--rules", BUILT_IN_RULES, "--rules", &rules.display().to_string()].map(str::to_owned).into()
 }
 

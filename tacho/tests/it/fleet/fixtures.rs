@@ -11,7 +11,6 @@ use tachometer::catalogue::event_store::EventStoreMetrics;
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::{Engine, Listener, Registry};
 
-pub const TIMEOUT: Duration = Duration::from_secs(60);
 /// The scrape interval, which is also the timeout of a poll.
 pub const INTERVAL: Duration = Duration::from_secs(1);
 

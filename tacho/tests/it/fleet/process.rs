@@ -14,6 +14,7 @@ fn start_fleet(arguments: &[&str]) -> (Process, SocketAddr) {
     let mut process =
         Process::spawn(tacho("fleet --interval 1s --listen 127.0.0.1:0").args(arguments));
     let address = process.wait_for_address();
+    assert!(process.log()[0].contains(&address.to_string()), "{:?}", process.log());
     (process, address)
 }
 

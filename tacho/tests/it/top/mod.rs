@@ -7,13 +7,19 @@ mod picture;
 mod scale;
 mod terminal;
 
+use std::path::Path;
+
 use crate::common::running::{Cluster, rules};
 use terminal::{ENTER, RIGHT, Terminal, row_with, rows};
 use test_support::loopback::free_address;
 use vt100::Screen;
 
-/// The interval between leader kills.
-const KILL_INTERVAL: &str = "9s";
+/// Starts a cluster under a light load. Its election alert fires for two of every six seconds.
+fn start_cluster(address: &str, folder: &Path) -> Cluster {
+    let mut arguments = rules(folder, "2s");
+    arguments.push("--rate=200".to_owned());
+    Cluster::start(address, "6s", &arguments)
+}
 
 fn top(url: &str) -> Terminal {
     Terminal::start(env!("CARGO_BIN_EXE_tacho"), &["top", url, "--range", "1m"], (120, 40))
@@ -57,7 +63,7 @@ fn take_picture(terminal: &mut Terminal) {
 fn top_follows_a_cluster_through_a_restart() {
     let folder = tempfile::tempdir().expect("a folder");
     let address = free_address().to_string();
-    let cluster = Cluster::start(&address, KILL_INTERVAL, &rules(folder.path()));
+    let cluster = start_cluster(&address, folder.path());
     let url = format!("http://{address}");
     let mut terminal = top(&url);
 
@@ -128,7 +134,7 @@ fn top_follows_a_cluster_through_a_restart() {
     drop(cluster);
     terminal.wait_for_row(&["GONE"]);
     terminal.wait_for_row(&["Showing the last data received."]);
-    let _cluster = Cluster::start(&address, KILL_INTERVAL, &rules(folder.path()));
+    let _cluster = start_cluster(&address, folder.path());
     terminal.wait("the new process", |screen| generation(screen).filter(|at| *at < before));
     terminal.wait_without("GONE");
 
