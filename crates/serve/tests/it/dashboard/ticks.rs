@@ -1,0 +1,239 @@
+//! `/api/v1/live`: the stream of dashboard updates (*ticks*).
+
+use super::{Fixture, START};
+use serde_json::{Value, json};
+use std::io::{BufRead, BufReader, Write};
+use std::net::{SocketAddr, TcpStream};
+use tachometer::Gauge;
+use tachometer::limits::{MAX_HTTP_LIVE_QUERIES, MAX_HTTP_LIVE_STREAMS};
+use tachometer::rules::RuleFile;
+use tachometer::serve::Responder;
+use test_support::http::client::get;
+use test_support::loopback::{self, wait_until};
+
+const FORM_HEADER: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
+
+/// A client of the dashboard's stream.
+struct Viewer(BufReader<TcpStream>);
+
+impl Viewer {
+    fn open(address: SocketAddr, form: &str) -> Result<Viewer, u16> {
+        let mut stream = TcpStream::connect(address).unwrap();
+        stream.set_read_timeout(Some(loopback::PATIENCE)).unwrap();
+        let len = form.len();
+        write!(
+            stream,
+            "POST /api/v1/live HTTP/1.1\r\nHost: a\r\n{FORM_HEADER}Content-Length: {len}\r\n\r\n{form}"
+        )
+        .unwrap();
+        let mut viewer = Viewer(BufReader::new(stream));
+        let head = viewer.line();
+        let status = head[9..12].parse().unwrap();
+        let mut is_stream = false;
+        loop {
+            match viewer.line().as_str() {
+                "" => break,
+                line => is_stream |= line == "Content-Type: text/event-stream",
+            }
+        }
+        if is_stream { Ok(viewer) } else { Err(status) }
+    }
+
+    fn line(&mut self) -> String {
+        let mut line = String::new();
+        assert_ne!(self.0.read_line(&mut line).unwrap(), 0, "the stream ended");
+        line.trim_end().to_owned()
+    }
+
+    /// Reads the next tick.
+    fn tick(&mut self) -> Value {
+        loop {
+            if let Some(text) = self.line().strip_prefix("data: ") {
+                let mut tick: Value = serde_json::from_str(text).unwrap();
+                assert_eq!(tick["status"], "success", "{tick}");
+                return tick["data"].take();
+            }
+        }
+    }
+
+    /// Reads ticks until one meets `condition`.
+    fn tick_until(&mut self, condition: impl Fn(&Value) -> bool) -> Value {
+        loop {
+            let tick = self.tick();
+            if condition(&tick) {
+                return tick;
+            }
+        }
+    }
+}
+
+#[test]
+fn each_snapshot_produces_a_tick_with_current_values() {
+    let fixture = Fixture::new();
+    fixture.step(1.0);
+    let listener = fixture.listener();
+    let form =
+        "query=level&query=level%20%2B&query=1%2B1&heatmap=increase(wait_seconds[3s])&quantile=0.5";
+    let mut viewer = Viewer::open(listener.local_addr(), form).unwrap();
+    let first = viewer.tick();
+    assert_eq!((&first["time"], &first["interval"]), (&json!(START + 1), &json!(1)));
+    assert_eq!(first["health"]["status"], "healthy");
+    assert_eq!(first["alerts"], json!([]));
+    let value = |tick: &Value| tick["values"][0]["result"][0]["value"][1].clone();
+    assert_eq!(value(&first), "1");
+    assert!(
+        first["values"][1]["error"].as_str().is_some_and(|error| error.contains("invalid query")),
+        "{first}"
+    );
+    assert_eq!(first["values"][2]["result"][1], "2");
+
+    fixture.wait.record(1_000_000);
+    fixture.step(9.0);
+    let fired = viewer.tick_until(|tick| tick["time"] == json!(START + 2));
+    assert_eq!(value(&fired), "9");
+    assert_eq!(
+        (&fired["alerts"][0]["labels"]["alertname"], &fired["alerts"][0]["state"]),
+        (&json!("High"), &json!("firing"))
+    );
+    assert_eq!(fired["run"], first["run"]);
+    assert!(fired["generation"].as_u64() > first["generation"].as_u64());
+    fixture.step(2.0);
+    let resolved = viewer.tick_until(|tick| tick["time"] == json!(START + 3));
+    assert_eq!((value(&resolved), &resolved["alerts"]), (json!("2"), &json!([])));
+    assert_eq!(
+        resolved["heatmaps"][0]["columns"][0]["counts"].as_array().map(Vec::len),
+        Some(1),
+        "{resolved}"
+    );
+
+    // The stream continues after the engine stops, and reports that state.
+    fixture.engine.stop();
+    let ended = viewer.tick_until(|tick| tick["health"]["status"] == "failing");
+    assert_eq!(ended["health"]["state"], "stopped", "{ended}");
+}
+
+#[test]
+fn viewers_are_limited_and_slots_are_reused() {
+    let fixture = Fixture::new();
+    fixture.step(1.0);
+    let listener = fixture.listener();
+    let address = listener.local_addr();
+    // Check this first, because the status is 503 once all slots are taken.
+    let too_many_queries = "query=1&".repeat(MAX_HTTP_LIVE_QUERIES + 1);
+    assert_eq!(Viewer::open(address, &too_many_queries).err(), Some(400));
+    let open = || Viewer::open(address, "query=level");
+    let mut viewers: Vec<Viewer> = (0..MAX_HTTP_LIVE_STREAMS).map(|_| open().unwrap()).collect();
+    for viewer in &mut viewers {
+        drop(viewer.tick());
+    }
+    assert_eq!(open().err(), Some(503));
+    // Other requests are still served.
+    assert_eq!(get(address, "/api/v1/query?query=level").status, 200);
+    drop(viewers.pop());
+    wait_until("a free slot", || {
+        // A disconnect is detected by the next tick.
+        fixture.step(1.0);
+        open().is_ok()
+    });
+    let metrics = get(address, "/metrics");
+    let counts_rejection = |line: &str| {
+        let has_label = |label: &str| line.contains(label);
+        line.starts_with("tachometer_http_requests_total{")
+            && has_label("path=\"/api/v1\"")
+            && has_label("code=\"503\"")
+            && !line.ends_with(" 0")
+    };
+    assert!(metrics.body.lines().any(counts_rejection), "{metrics:?}");
+}
+
+#[test]
+fn stalled_viewer_blocks_neither_other_viewers_nor_stopping() {
+    let fixture = Fixture::new();
+    fixture.step(1.0);
+    let listener = fixture.listener();
+    let mut viewer = Viewer::open(listener.local_addr(), "query=level").unwrap();
+    // This viewer never reads, unlike the first.
+    let stalled =
+        Viewer::open(listener.local_addr(), &"query=rate(level[1m])&".repeat(100)).unwrap();
+    viewer.tick();
+    for time in 2..5 {
+        fixture.step(time as f64);
+        viewer.tick_until(|tick| tick["time"] == json!(START + time));
+    }
+    drop(stalled);
+    listener.stop();
+    let mut rest = Vec::new();
+    assert!(std::io::Read::read_to_end(&mut viewer.0, &mut rest).is_ok());
+}
+
+#[test]
+fn responder_returns_a_single_tick() {
+    let fixture = Fixture::new();
+    fixture.step(3.0);
+    let responder: Responder = fixture.builder().responder(&fixture.engine).unwrap();
+    let headers = [("Content-Type", &b"application/x-www-form-urlencoded"[..])];
+    let tick = responder.respond_with("POST", "/api/v1/live", headers, b"query=level".to_vec());
+    assert_eq!(tick.status(), 200);
+    let tick: Value = serde_json::from_slice(tick.body()).unwrap();
+    assert_eq!(tick["data"]["values"][0]["result"][0]["value"][1], "3");
+    let script = responder.respond("GET", "/page/app.js", []);
+    assert!(script.status() == 200 && script.body().starts_with(b"//"));
+}
+
+#[test]
+fn rule_with_a_missing_metric_has_unknown_health_and_a_note() {
+    let fixture = Fixture::new();
+    let rules = "groups: [{name: g, rules: [{alert: High, expr: level > 5}, {alert: Odd, expr: levle > 5}]}]";
+    fixture.manager.replace([RuleFile::parse("rules.yml", rules).unwrap()]);
+    fixture.step(3.0);
+    let responder: Responder = fixture.builder().responder(&fixture.engine).unwrap();
+    let data = |path: &str| {
+        let response = responder.respond("GET", path, []);
+        serde_json::from_slice::<Value>(response.body()).unwrap()["data"].take()
+    };
+    let listed_rules = data("/api/v1/rules")["groups"][0]["rules"].take();
+    let health = |at: usize| (listed_rules[at]["health"].clone(), listed_rules[at]["note"].clone());
+    let note = "there is no metric levle so far, the nearest is level";
+    assert_eq!(health(0), (json!("ok"), Value::Null));
+    assert_eq!(health(1), (json!("unknown"), json!(note)));
+    assert_eq!(data("/api/v1/live")["notes"], json!([["Odd", note]]));
+}
+
+#[test]
+fn tick_groups_alerts_by_cause_and_lists_the_worst() {
+    let fixture = Fixture::new();
+    let rules = "groups: [{name: g, rules: [{alert: Lag, expr: lag > 0, labels: {severity: critical}}, \
+                 {alert: Room, expr: 100 - lag < 100, for: 1h}]}]";
+    fixture.manager.replace([RuleFile::parse("rules.yml", rules).unwrap()]);
+    let lag = |group: u32| {
+        let labels = [("group", &*group.to_string()), ("follower", "3")];
+        let lag = fixture.engine.registry().scope(labels).unwrap().gauge("lag", "Lag.").unwrap();
+        lag.set(group.into());
+        lag
+    };
+    let _gauges: Vec<Gauge> = (1..=50).map(lag).collect();
+    fixture.step(0.0);
+    let responder: Responder = fixture.builder().responder(&fixture.engine).unwrap();
+    let tick = |form: &str| {
+        let response = responder.respond("GET", &format!("/api/v1/live?{form}"), []);
+        serde_json::from_slice::<Value>(response.body()).unwrap()["data"].take()
+    };
+    let listed = |tick: &Value| -> Vec<Value> {
+        let alerts = tick["alerts"].as_array().unwrap().iter();
+        alerts.map(|alert| alert["labels"]["group"].clone()).collect()
+    };
+    let worst = tick("limit=2");
+    assert_eq!(listed(&worst), ["50", "49", "50", "49"]);
+    let expected = json!([{
+        "node": "node 3", "state": "firing", "severity": "critical", "groups": 50,
+        "since": "2023-11-14T22:13:21Z", "alerts": [0, 1, 2, 3],
+        "rules": [{"name": "Lag", "firing": 50, "pending": 0}, {"name": "Room", "firing": 0, "pending": 50}],
+    }]);
+    assert_eq!(worst["causes"], expected);
+    assert_eq!(listed(&tick("")).len(), 100);
+    let filtered = tick("limit=2&group=7");
+    assert_eq!(
+        (listed(&filtered), &filtered["causes"][0]["groups"]),
+        (vec![json!("7"); 2], &json!(50))
+    );
+}
