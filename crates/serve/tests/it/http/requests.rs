@@ -3,7 +3,7 @@
 use crate::http::fixture::{Fixture, SCRAPE};
 use std::thread;
 use std::time::{Duration, Instant};
-use tachometer::limits;
+use tachometer::{Listener, limits};
 use test_support::http::client::get;
 
 #[test]
@@ -180,13 +180,15 @@ fn a_head_that_is_too_large_gets_431() {
 
 #[test]
 fn incomplete_request_gets_408() {
-    let fixture = Fixture::with_own_metrics();
+    // `src/tests.rs` checks the default timeout, without waiting for it.
+    let timeout = Duration::from_secs(2);
+    let fixture = Fixture::from_builder(Listener::builder().request_time(timeout), true);
     let start = Instant::now();
     let mut slow = fixture.connect();
     slow.send("GET /metrics HTTP/1.1\r\nHo");
     let mut silent = fixture.connect();
     let response = slow.answer();
-    assert!(start.elapsed() >= limits::HTTP_HEADER_TIMEOUT);
+    assert!(start.elapsed() >= timeout);
     assert_eq!(response.status, 408);
     assert!(slow.has_ended());
     assert!(silent.has_ended(), "an idle connection must close without a response");
