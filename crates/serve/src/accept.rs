@@ -56,11 +56,12 @@ impl MediaType {
 /// broken by specificity, then by order in the header, then by order in `formats`.
 pub(super) fn preferred_format<'a>(
     accept: &str,
-    formats: impl Iterator<Item = &'a MediaType> + Clone,
+    formats: impl Iterator<Item = &'a MediaType>,
 ) -> usize {
     let ranges: Vec<(MediaType, Weight)> =
         split_unquoted(accept, ',').filter_map(parse_media_range).collect();
-    let (mut best_score, mut best_index) = ((0, 0, 0), 0);
+    let mut best_score = (0, 0, 0);
+    let mut best_index = 0;
     for (index, format) in formats.enumerate() {
         let matches = ranges.iter().enumerate().filter_map(|(position, (range, weight))| {
             // Earlier ranges rank higher.
@@ -71,7 +72,8 @@ pub(super) fn preferred_format<'a>(
         // When formats are compared, weight takes precedence over specificity.
         let score = (weight, specificity, rank);
         if weight > 0 && score > best_score {
-            (best_score, best_index) = (score, index);
+            best_score = score;
+            best_index = index;
         }
     }
     best_index
@@ -79,25 +81,20 @@ pub(super) fn preferred_format<'a>(
 
 /// Returns the coding that an `Accept-Encoding` header prefers, or `None` if it rejects all of
 /// them, including identity. Ties go to the best compression: zstd, then gzip, then identity.
-pub(super) fn preferred_coding(accept: Option<&str>) -> Option<Coding> {
-    let Some(accept) = accept else { return Some(Coding::Identity) };
+pub(super) fn preferred_coding(accept: &str) -> Option<Coding> {
     let elements: Vec<_> = split_unquoted(accept, ',').filter_map(parse_element).collect();
-    let first_weight = |predicate: &dyn Fn(&str) -> bool| {
-        elements.iter().find(|(name, ..)| predicate(name)).map(|(.., weight)| *weight)
+    let wildcard = elements.iter().find(|(name, ..)| *name == "*");
+    let weight = |coding: &Coding| {
+        match elements.iter().find(|(name, ..)| coding.has_name(name)).or(wildcard) {
+            // Weights are doubled, so that an unlisted `identity` ranks below every listed coding
+            // with a non-zero weight.
+            Some((.., weight)) => 2 * weight,
+            // `identity` is acceptable even if the header does not list it.
+            None => Weight::from(*coding == Coding::Identity),
+        }
     };
-    let wildcard = first_weight(&|name| name == "*");
-    let listed_weight = |coding: Coding| first_weight(&|name| coding.has_name(name)).or(wildcard);
-    let weight = |coding: Coding| match (listed_weight(coding), coding) {
-        // Weights are doubled, so that an unlisted `identity`, which gets 1, ranks below every
-        // listed coding with a non-zero weight.
-        (Some(weight), _) => u32::from(weight) * 2,
-        // `identity` is acceptable even if the header does not list it.
-        (None, Coding::Identity) => 1,
-        (None, _) => 0,
-    };
-    let all = Coding::ALL.iter().copied().map(|coding| (weight(coding), coding));
     // `max_by_key` returns the last of equal elements, which is the strongest compression.
-    all.filter(|(weight, _)| *weight > 0).max_by_key(|(weight, _)| *weight).map(|(_, c)| c)
+    Coding::ALL.iter().copied().filter(|coding| weight(coding) > 0).max_by_key(weight)
 }
 
 fn parse_media_range(text: &str) -> Option<(MediaType, Weight)> {
@@ -130,16 +127,10 @@ fn parse_element(text: &str) -> Option<(&str, Parameters, Weight)> {
 /// Parses a quality value: `0` to `1`, with up to three decimal places.
 fn parse_quality(text: &str) -> Option<Weight> {
     let (integer, fraction) = text.split_once('.').unwrap_or((text, ""));
-    let integer: Weight = match integer {
-        "0" => 0,
-        "1" => MAX_WEIGHT,
-        _ => return None,
-    };
-    if fraction.len() > 3 || !fraction.bytes().all(|b| b.is_ascii_digit()) {
+    if !matches!(integer, "0" | "1") || fraction.len() > 3 {
         return None;
     }
-    let digits: Weight = if fraction.is_empty() { 0 } else { fraction.parse().ok()? };
-    let weight = integer + digits * [MAX_WEIGHT, 100, 10, 1][fraction.len()];
+    let weight = format!("{integer}{fraction:0<3}").parse().ok()?;
     (weight <= MAX_WEIGHT).then_some(weight)
 }
 

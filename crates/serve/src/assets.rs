@@ -8,12 +8,13 @@
 
 use super::coding::Coding;
 use super::metrics::Code;
-use super::service::{Body, Reply};
+use super::reply::{Body, Reply};
 use std::sync::{Arc, OnceLock};
 
 /// Allows only this listener's scripts, styles and data, and no frames or forms.
-const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
-                      base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
+    img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'none'; \
+    frame-ancestors 'none'";
 
 /// The placeholder in the index page for the relative path from that page to the other files.
 const ROOT: &str = "{{root}}";
@@ -73,19 +74,12 @@ const FILES: &[File] = if cfg!(not(feature = "page")) {
 
 const INDEX: &str = if cfg!(feature = "page") { include_str!("assets/index.html") } else { "" };
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone)]
 pub(super) enum Asset {
     /// The index page. `root` replaces the [`ROOT`] placeholder.
     Index { root: String },
     /// An index into [`FILES`].
     File(usize),
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct AssetRequest {
-    pub(super) asset: Asset,
-    pub(super) coding: Coding,
-    pub(super) if_none_match: Option<String>,
 }
 
 impl Asset {
@@ -106,6 +100,32 @@ impl Asset {
             }
         }
     }
+
+    /// Returns the file, or status 304 if its `ETag` is in the list `if_none_match`.
+    pub(super) fn reply(&self, coding: Coding, if_none_match: &str) -> Reply {
+        let (content_type, compressed) = match self {
+            Asset::Index { root } => (HTML, compress(INDEX.replace(ROOT, root).as_bytes(), coding)),
+            Asset::File(index) => (FILES[*index].1, compressed_file(*index, coding)),
+        };
+        let Some(Compressed { bytes, etag }) = compressed else {
+            return Reply::error(Code::Unavailable, "not enough memory to compress the dashboard");
+        };
+        // Tags are compared weakly (RFC 9110, 13.1.2).
+        let mut tags = if_none_match.split(',').map(|tag| tag.trim().trim_start_matches("W/"));
+        let reply = if tags.any(|tag| tag == "*" || tag == etag) {
+            Reply::new(Code::NotModified, String::new())
+        } else {
+            coding
+                .label(Reply::new(Code::Ok, Body::Bytes(bytes)).with("Content-Type", content_type))
+        };
+        reply
+            .with("ETag", etag)
+            .with("Cache-Control", "no-cache")
+            .with("Vary", "Accept-Encoding")
+            .with("Content-Security-Policy", CONTENT_SECURITY_POLICY)
+            .with("X-Content-Type-Options", "nosniff")
+            .with("Referrer-Policy", "no-referrer")
+    }
 }
 
 /// A compressed file and its `ETag`.
@@ -121,56 +141,11 @@ fn compress(content: &[u8], coding: Coding) -> Option<Compressed> {
 }
 
 /// Returns the compressed form of `FILES[index]`.
-fn compressed_file(index: usize, coding: Coding) -> Option<&'static Compressed> {
+fn compressed_file(index: usize, coding: Coding) -> Option<Compressed> {
     /// Indexed by file and coding.
     static CACHE: [[OnceLock<Option<Compressed>>; Coding::ALL.len()]; FILES.len()] =
         [const { [const { OnceLock::new() }; Coding::ALL.len()] }; FILES.len()];
-    let coding_index = Coding::ALL.iter().position(|candidate| *candidate == coding)?;
-    CACHE.get(index)?[coding_index].get_or_init(|| compress(FILES[index].2, coding)).as_ref()
-}
-
-pub(super) fn reply(request: &AssetRequest) -> Reply {
-    let (content_type, compressed) = match &request.asset {
-        Asset::Index { root } => {
-            (HTML, compress(INDEX.replace(ROOT, root).as_bytes(), request.coding))
-        }
-        Asset::File(index) => (FILES[*index].1, compressed_file(*index, request.coding).cloned()),
-    };
-    let Some(Compressed { bytes, etag }) = compressed else {
-        return Reply::error(Code::Unavailable, "not enough memory to compress the dashboard");
-    };
-    let is_cached = request
-        .if_none_match
-        .as_deref()
-        .is_some_and(|if_none_match| matches_etag(&etag, if_none_match));
-    let mut headers = vec![
-        ("ETag", etag),
-        ("Cache-Control", "no-cache".to_owned()),
-        ("Vary", "Accept-Encoding".to_owned()),
-        ("Content-Security-Policy", CONTENT_SECURITY_POLICY.to_owned()),
-        ("X-Content-Type-Options", "nosniff".to_owned()),
-        ("Referrer-Policy", "no-referrer".to_owned()),
-    ];
-    if is_cached {
-        return Reply {
-            code: Code::NotModified,
-            headers,
-            body: Body::Text(String::new()),
-            reservation: None,
-        };
-    }
-    headers.push(("Content-Type", content_type.to_owned()));
-    if let Some(coding) = request.coding.name() {
-        headers.push(("Content-Encoding", coding.to_owned()));
-    }
-    Reply { code: Code::Ok, headers, body: Body::Shared(bytes), reservation: None }
-}
-
-/// Whether `etag` matches an `If-None-Match` list by weak comparison (RFC 9110, 13.1.2).
-fn matches_etag(etag: &str, if_none_match: &str) -> bool {
-    let mut tags =
-        if_none_match.split(',').map(|candidate| candidate.trim().trim_start_matches("W/"));
-    tags.any(|candidate| candidate == "*" || candidate == etag)
+    CACHE.get(index)?[coding as usize].get_or_init(|| compress(FILES[index].2, coding)).clone()
 }
 
 #[cfg(all(test, feature = "page"))]

@@ -1,6 +1,8 @@
 //! Basic and bearer authentication (RFC 7617, RFC 6750). Credentials are compared in constant time:
 //! see [`Secret`].
 
+use crate::metrics::Code;
+use crate::reply::Reply;
 use std::sync::Arc;
 use tachometer_net::reload::Reloading;
 use tachometer_net::secret::Secret;
@@ -37,20 +39,21 @@ impl Auth {
         secrets.iter().fold(false, |matched, secret| matched | secret.get().is(credentials))
     }
 
-    /// Describes the kinds of credentials that are accepted.
-    pub(super) fn accepted(&self) -> &'static str {
-        match (self.basic.is_empty(), self.bearer.is_empty()) {
+    /// Returns the response to a request without valid credentials.
+    pub(super) fn challenge(&self) -> Reply {
+        let accepted = match (self.basic.is_empty(), self.bearer.is_empty()) {
             (false, false) => "a user name and password, or a bearer token",
             (false, true) => "a user name and password",
             (true, _) => "a bearer token",
+        };
+        let reason = format!("authentication required: send {accepted}");
+        let mut reply = Reply::error(Code::Unauthorized, &reason);
+        if !self.basic.is_empty() {
+            reply = reply.with("WWW-Authenticate", r#"Basic realm="tachometer", charset="UTF-8""#);
         }
-    }
-
-    /// The values of `WWW-Authenticate`.
-    pub(super) fn challenges(&self) -> impl Iterator<Item = &'static str> {
-        let basic = "Basic realm=\"tachometer\", charset=\"UTF-8\"";
-        let bearer = "Bearer realm=\"tachometer\"";
-        let all = [(basic, !self.basic.is_empty()), (bearer, !self.bearer.is_empty())];
-        all.into_iter().filter(|(_, is_enabled)| *is_enabled).map(|(challenge, _)| challenge)
+        if !self.bearer.is_empty() {
+            reply = reply.with("WWW-Authenticate", r#"Bearer realm="tachometer""#);
+        }
+        reply
     }
 }

@@ -2,12 +2,15 @@
 
 mod events;
 
-use super::{Answer, ListenerBuilder, Responder};
+use crate::request::{self, Route};
+use crate::{Answer, ListenerBuilder, Responder};
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::{Request, State};
+use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode, header::HeaderName};
 use axum::response::{IntoResponse as _, Response};
+use axum::routing::any;
 use std::sync::Arc;
 use tachometer_engine::{Engine, Error};
 use tachometer_support::limits::MAX_HTTP_FORM_BYTES;
@@ -57,8 +60,8 @@ impl ListenerBuilder {
     ///
     /// Returns the same errors as [`router`]. Also fails if a setting is invalid.
     pub fn router(self, engine: &Engine) -> Result<Router, Error> {
-        let config = self.config.clone();
         let responder = self.responder(engine)?;
+        let config = &responder.0.config;
         let has_api = config.api || config.alerts;
         let mut paths = vec!["/metrics", "/health", "/health/live", "/health/ready", "/stats"];
         if has_api {
@@ -78,14 +81,13 @@ impl ListenerBuilder {
         if !config.prefix.is_empty() {
             paths.push("");
         }
-        let prefixed = |path: &str| format!("{}{path}", config.prefix);
         let mut router = Router::new();
         if config.alerts {
-            router = router
-                .route(&prefixed("/api/v1/events"), axum::routing::any(events::handle_request));
+            let path = format!("{}/api/v1/events", config.prefix);
+            router = router.route(&path, any(events::handle_request));
         }
         for path in paths {
-            router = router.route(&prefixed(path), axum::routing::any(handle_request));
+            router = router.route(&format!("{}{path}", config.prefix), any(handle_request));
         }
         Ok(router.with_state(responder))
     }
@@ -94,22 +96,21 @@ impl ListenerBuilder {
 async fn handle_request(State(responder): State<Responder>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
     // Only API calls read a body, as in the listener.
-    let is_call = parts.method == "POST" && parts.uri.path().contains("/api/v1/");
-    let body = if is_call {
-        axum::body::to_bytes(body, MAX_HTTP_FORM_BYTES).await
-    } else {
-        Ok(Bytes::new())
-    };
-    let Ok(body) = body else { return StatusCode::PAYLOAD_TOO_LARGE.into_response() };
-    let body = body.to_vec();
+    let mut form = Vec::new();
+    if parts.method == "POST" && parts.uri.path().contains("/api/v1/") {
+        match axum::body::to_bytes(body, MAX_HTTP_FORM_BYTES).await {
+            Ok(bytes) => form = bytes.into(),
+            Err(_) => return StatusCode::PAYLOAD_TOO_LARGE.into_response(),
+        }
+    }
     // The server drops this future when the client disconnects, and `guard` with it. That cancels
     // the query, because `requester` can no longer be upgraded.
     let guard = Arc::new(());
     let requester = Arc::downgrade(&guard);
     let respond = move || {
-        let target = parts.uri.path_and_query().map_or("/", |target| target.as_str());
-        let headers = parts.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
-        responder.respond_to(parts.method.as_str(), target, headers, body, Some(requester))
+        let (head, mut route) = route(&responder, &parts);
+        route.set_body(form);
+        responder.answer(head.path, route, Some(requester))
     };
     match tokio::task::spawn_blocking(respond).await {
         Ok(answer) => to_response(answer),
@@ -118,13 +119,23 @@ async fn handle_request(State(responder): State<Responder>, request: Request) ->
     }
 }
 
+fn route(responder: &Responder, parts: &Parts) -> (request::Head, Route) {
+    let headers = parts.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
+    let request = request::Request {
+        method: parts.method.as_str(),
+        target: parts.uri.path_and_query().map_or("/", |target| target.as_str()),
+        headers: headers.collect(),
+    };
+    request.route(&responder.0.config)
+}
+
 fn to_response(answer: Answer) -> Response {
     let status = StatusCode::from_u16(answer.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let mut response = Response::new(Body::empty());
     *response.status_mut() = status;
     for (name, value) in answer.headers() {
-        if let (Ok(name), Ok(value)) =
-            (HeaderName::from_bytes(name.as_bytes()), HeaderValue::from_str(value))
+        if let Ok(name) = HeaderName::from_bytes(name.as_bytes())
+            && let Ok(value) = HeaderValue::from_str(value)
         {
             response.headers_mut().append(name, value);
         }

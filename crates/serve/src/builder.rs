@@ -10,17 +10,14 @@ use super::Listener;
 use super::api::QueryConfig;
 use super::formats::OPENMETRICS;
 use super::network::Network;
-use super::request::ServiceConfig;
-use super::service::NodeHealth;
-use super::settings::Limits;
+use super::settings::{Config, is_plain_path};
 #[cfg(feature = "tls")]
 use std::path::Path;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::Error;
-use tachometer_engine::Kind;
 use tachometer_engine::naming::{check_label_name, check_pattern};
+use tachometer_engine::{Error, Kind};
 use tachometer_export::{Encoder, OpenMetricsEncoder};
 use tachometer_net::secret::{Credential, Secret, basic_pair};
 
@@ -41,11 +38,9 @@ use tachometer_net::secret::{Credential, Secret, basic_pair};
 #[derive(Clone, Debug, Default)]
 #[must_use = "nothing listens until `bind`"]
 pub struct ListenerBuilder {
-    pub(super) config: ServiceConfig,
-    pub(super) limits: Limits,
+    pub(super) config: Config,
     #[cfg(feature = "promql")]
     pub(super) queries: QueryConfig,
-    pub(super) health: Option<Arc<dyn NodeHealth>>,
     allowed: Vec<Network>,
     /// Defaults to `0o600`.
     socket_mode: Option<u32>,
@@ -62,15 +57,20 @@ impl ListenerBuilder {
     pub fn prefix(mut self, prefix: impl Into<String>) -> Self {
         let prefix = prefix.into();
         let prefix = prefix.strip_suffix('/').unwrap_or(&prefix);
-        let is_path_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
-        let is_path = prefix.is_empty() || (prefix.starts_with('/') && !prefix.contains("//"));
-        if !is_path || !prefix.bytes().all(is_path_byte) {
-            let reason = format!(
-                "{prefix:?} is invalid; use a path that begins with a slash and contains only letters, digits, '-', '.', '_' and '~', such as /internal"
-            );
-            self.first_error.get_or_insert(Error::InvalidSetting { setting: "prefix", reason });
-        }
         self.config.prefix = prefix.to_owned();
+        if prefix.is_empty() || is_plain_path(prefix) {
+            return self;
+        }
+        let reason = format!(
+            "{prefix:?} is invalid; use a path that begins with a slash and contains only \
+             letters, digits, '-', '.', '_' and '~', such as /internal"
+        );
+        self.checked(Err(Error::InvalidSetting { setting: "prefix", reason }))
+    }
+
+    /// Keeps the first error of the settings, for `bind` to report.
+    fn checked(mut self, result: Result<(), Error>) -> Self {
+        self.first_error = self.first_error.or(result.err());
         self
     }
 
@@ -89,15 +89,15 @@ impl ListenerBuilder {
     ///
     /// Media type parameters distinguish versions: a client that requests a different parameter
     /// value does not receive this format.
+    ///
+    /// If the encoder panics, the scrape receives status 500, and the next one uses a new encoder.
     pub fn format(
         mut self,
         media_type: &str,
         encoder: impl Fn() -> Box<dyn Encoder> + Send + Sync + 'static,
     ) -> Self {
-        if let Err(error) = self.config.formats.add(media_type, encoder) {
-            self.first_error.get_or_insert(error);
-        }
-        self
+        let added = self.config.formats.add(media_type, encoder);
+        self.checked(added)
     }
 
     /// Sums the counters and histograms of `metrics` over `label` in `/metrics`, like PromQL's
@@ -133,7 +133,8 @@ impl ListenerBuilder {
             let pattern = pattern.as_ref();
             if check_pattern(pattern).is_err() {
                 problem.get_or_insert(format!(
-                    "{pattern:?} is neither a metric name nor a prefix followed by '*', such as raft_*"
+                    "{pattern:?} is neither a metric name nor a prefix followed by '*', such as \
+                     raft_*"
                 ));
             }
             self.config.sum_over.add(label, pattern);
@@ -142,29 +143,27 @@ impl ListenerBuilder {
         if is_empty {
             problem.get_or_insert(format!("no metrics are given for {label:?}; use \"*\" for all"));
         }
-        if let Some(reason) = problem {
-            self.first_error.get_or_insert(Error::InvalidSetting { setting: "sum_over", reason });
-        }
-        self
+        let Some(reason) = problem else { return self };
+        self.checked(Err(Error::InvalidSetting { setting: "sum_over", reason }))
     }
 
     tachometer_engine::setters! {
         /// Sets the maximum number of concurrent connections. Defaults to
         /// [`MAX_HTTP_CONNECTIONS`](tachometer_support::limits::MAX_HTTP_CONNECTIONS).
-        connections(max: usize) => limits.connections;
+        connections(max: usize) => config.limits.connections;
         /// Sets the maximum size of the request line and headers, in bytes. Defaults to
         /// [`MAX_HTTP_HEADER_BYTES`](tachometer_support::limits::MAX_HTTP_HEADER_BYTES).
-        header_bytes(max: usize) => limits.header_bytes;
+        header_bytes(max: usize) => config.limits.header_bytes;
         /// Sets the timeout for receiving a request, from its first byte to its last, including the
         /// TLS handshake. Defaults to
         /// [`HTTP_HEADER_TIMEOUT`](tachometer_support::limits::HTTP_HEADER_TIMEOUT).
-        request_time(max: Duration) => limits.request_time;
+        request_time(max: Duration) => config.limits.request_time;
         /// Sets how many distinct scrape responses (by format, content encoding and filter) are
         /// rendered at a time. Further scrapes wait.
         ///
         /// Defaults to [`MAX_HTTP_RENDERS`](tachometer_support::limits::MAX_HTTP_RENDERS) and must
         /// not exceed [`MAX_HTTP_PAGES`](tachometer_support::limits::MAX_HTTP_PAGES).
-        concurrent_renders(max: usize) => limits.renders;
+        concurrent_renders(max: usize) => config.limits.renders;
     }
 
     /// Adds `network` to the allow list. Can be called multiple times.
@@ -197,18 +196,14 @@ impl ListenerBuilder {
         let user = user.to_owned();
         let pair = password.follow("basic_auth", move |password| {
             if user.contains(':') || password.is_empty() {
-                return Err(
-                    "the user must not contain a colon, and the password must not be empty"
-                        .to_owned(),
-                );
+                let reason =
+                    "the user must not contain a colon, and the password must not be empty";
+                return Err(reason.to_owned());
             }
             Ok(Secret::new(basic_pair(&user, password)))
         });
-        match pair {
-            Ok(pair) => self.config.auth.basic.push(Arc::new(pair)),
-            Err(error) => self.first_error = self.first_error.or(Some(error)),
-        }
-        self
+        let added = pair.map(|pair| self.config.auth.basic.push(Arc::new(pair)));
+        self.checked(added)
     }
 
     /// Requires authentication, and accepts `token` in an `Authorization: Bearer …` header.
@@ -228,17 +223,13 @@ impl ListenerBuilder {
         let token = token.follow("bearer_token", |token| {
             let is_printable = |byte: u8| byte.is_ascii_graphic() || byte == b' ';
             if token.is_empty() || !token.bytes().all(is_printable) {
-                return Err(
-                    "a token must consist of one or more visible ASCII characters".to_owned()
-                );
+                let reason = "a token must consist of one or more visible ASCII characters";
+                return Err(reason.to_owned());
             }
             Ok(Secret::new(token.trim()))
         });
-        match token {
-            Ok(token) => self.config.auth.bearer.push(Arc::new(token)),
-            Err(error) => self.first_error = self.first_error.or(Some(error)),
-        }
-        self
+        let added = token.map(|token| self.config.auth.bearer.push(Arc::new(token)));
+        self.checked(added)
     }
 
     /// Sets whether `/health` and the paths below it also require credentials.

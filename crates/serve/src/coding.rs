@@ -5,6 +5,7 @@
 //! feature. Both use their fastest level, because compression runs on the thread that serves all
 //! clients.
 
+use crate::reply::Reply;
 use std::io::Write as _;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -31,6 +32,14 @@ impl Coding {
             Coding::Gzip => Some("gzip"),
             #[cfg(feature = "zstd")]
             Coding::Zstd => Some("zstd"),
+        }
+    }
+
+    /// Adds the `Content-Encoding` header, unless the coding is identity.
+    pub(super) fn label(self, reply: Reply) -> Reply {
+        match self.name() {
+            Some(name) => reply.with("Content-Encoding", name),
+            None => reply,
         }
     }
 

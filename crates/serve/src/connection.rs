@@ -2,12 +2,11 @@
 //!
 //! | From | On | To |
 //! |---|---|---|
-//! | `Reading` | a complete request | `RequestReady` |
-//! | `Reading` | a request head with a form to follow | `Form` |
-//! | `Reading`, `Form` | an invalid, oversized or late request | `Sending` |
-//! | `Form` | the end of the form | `RequestReady` |
-//! | `RequestReady` | `answer` | `Sending`, or `Streaming` for events |
-//! | `RequestReady` | `take_call` | `Evaluating` |
+//! | `Reading` | a complete request, including its form | `Pending` |
+//! | `Reading` | an invalid, oversized or late request | `Sending` |
+//! | `Pending` | `respond` | `Sending` |
+//! | `Pending` | `open_events` | `Streaming` |
+//! | `Pending` | `await_call` | `Evaluating` |
 //! | `Evaluating` | `deliver` | `Sending`, or `Live` for a dashboard's first tick |
 //! | `Sending` | the end of the response | `Reading` with keep-alive, otherwise `Closing` |
 //!
@@ -15,10 +14,11 @@
 //! pool handles, and a *tick* is an update of the dashboard. A `Live` connection repeats its call
 //! for each tick.
 //!
-//! Every state has a deadline, so a stalled connection always ends:
+//! Every state that waits for the client or the pool has a deadline, so a stalled connection always
+//! ends:
 //!
-//! - `Reading` and `Form`: the request timeout (status 408 if a request has begun), or the idle
-//!   timeout between requests.
+//! - `Reading`: the request timeout (status 408 if a request has begun), or the idle timeout
+//!   between requests.
 //! - `Evaluating`: the query timeout plus a grace period, shortened if the client half-closes. The
 //!   client then gets an error and the connection closes. Leaving this state cancels the call.
 //! - `Sending`: the write timeout.
@@ -34,250 +34,205 @@
 //!
 //! Time is an argument and the stream is a trait, so tests need neither sockets nor sleeps.
 
-use super::calls::{client_closed, timed_out};
-use super::events::{EventStream, HEARTBEAT, PREAMBLE};
-use super::live::LiveStream;
-use super::metrics::{Code, Limit, ListenerMetrics, Path};
-use super::request::{Parsed, Request, Route, parse};
-use super::response::Outbox;
-use super::scrape::{Scrape, ScrapeKey};
-use super::service::{Body, Reply, Service};
-use super::settings::Limits;
-use std::io::{ErrorKind, Read, Write};
-use std::sync::Arc;
-use std::time::Instant;
-use tachometer_support::limits::{
-    HTTP_IDLE_TIMEOUT, HTTP_LINGER, HTTP_WRITE_TIMEOUT, MAX_HTTP_REQUESTS,
-};
-
-mod call;
-mod extra;
 mod streams;
 
-/// A connection's stream.
-pub(super) trait Stream: Read + Write {
-    /// Shuts down the write half.
-    fn shutdown_write(&mut self);
-}
+use crate::calls::{ApiError, Call, Lane};
+use crate::events::{EventStream, HEARTBEAT};
+use crate::live::LiveStream;
+use crate::metrics::{Code, Limit};
+use crate::outbox::Outbox;
+use crate::reply::Reply;
+use crate::request::{Head, Parsed, Route, parse};
+use crate::service::Service;
+use crate::transport::Stream;
+use std::io::ErrorKind;
+use std::sync::{Arc, Weak};
+use std::time::Instant;
+use tachometer_support::limits::{
+    HTTP_IDLE_TIMEOUT, HTTP_LEAVE_PATIENCE, HTTP_LINGER, HTTP_WRITE_TIMEOUT, MAX_HTTP_REQUESTS,
+};
+
+/// The maximum number of bytes to read at once.
+const READ_BYTES: usize = 8 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Progress {
-    /// Nothing to do until the stream is ready or the deadline passes.
+pub(crate) enum Progress {
+    /// Nothing to do until the stream is ready, the worker responds or the deadline passes.
     Waiting,
     /// More work may be possible. Step again after the other connections.
     Again,
-    /// A request is waiting for [`Connection::answer`].
-    RequestReady,
     /// The connection has ended; drop it.
     Ended,
 }
 
-pub(super) struct Connection<S> {
-    stream: S,
-    limits: Limits,
+pub(crate) struct Connection<S: ?Sized = dyn Stream> {
+    pub(crate) stream: Box<S>,
+    pub(crate) deadline: Instant,
+    /// Whether the connection was accepted beyond the connection limit. Such a connection may send
+    /// one request, so that a listener at its limit still answers health probes.
+    pub(crate) is_extra: bool,
+    /// The head of the current request.
+    pub(crate) head: Head,
+    /// The route of a request that has just been read. The worker takes it and must respond.
+    pub(crate) route: Option<Route>,
+    /// Whether the connection has a query that is queued, running or being sent.
+    pub(crate) is_query: bool,
+    pub(crate) output: Outbox,
+    state: State,
     /// Bytes of the next request, and of any pipelined ones.
-    buffer: Box<[u8]>,
-    /// The number of bytes in use at the start of `buffer`.
-    filled: usize,
+    input: Vec<u8>,
+    /// The length of the next request, if its head has arrived but its form has not.
+    request_len: Option<usize>,
     /// Whether the client has closed its write half.
     read_closed: bool,
     responses_started: u32,
-    /// Whether the connection was accepted beyond the connection limit. If so, the worker decides
-    /// whether to admit it when its first request arrives.
-    is_extra: bool,
-    /// When the connection was accepted, or its last response was sent.
-    idle_since: Instant,
-    state: State,
-    deadline: Instant,
+    /// When the connection was accepted, or last finished reading a request or sending a response.
+    last_active: Instant,
+    /// Set while the pool has a call of this connection. Dropping it cancels the call.
+    requester: Option<Arc<()>>,
 }
 
 enum State {
     Reading,
-    RequestReady {
-        request: Request,
-        since: Instant,
-    },
-    /// The request head is parsed, and `missing` bytes of its form have yet to arrive.
-    Form {
-        request: Request,
-        missing: usize,
-    },
-    /// The pool is handling the call.
+    Pending,
+    /// `is_live` is set if the call is the first tick of a stream.
     Evaluating {
-        request: Request,
-        #[expect(dead_code, reason = "dropping it cancels the evaluation")]
-        requester: Arc<()>,
+        is_live: bool,
     },
-    Sending {
-        response: Outbox,
-        keep_alive: bool,
-        /// If this is the response to a scrape, when its request was read.
-        scrape_start: Option<Instant>,
-        /// Whether this is the response to a query.
-        is_query: bool,
-    },
-    Streaming {
-        events: EventStream,
-        out: Outbox,
-    },
+    Sending,
+    Streaming(EventStream),
     Live(LiveStream),
     Closing,
 }
 
-impl<S: Stream> Connection<S> {
-    pub(super) fn new(stream: S, limits: Limits, now: Instant) -> Self {
+impl<S: Stream + ?Sized> Connection<S> {
+    pub(crate) fn new(stream: Box<S>, now: Instant, service: &Service) -> Self {
         Connection {
             stream,
-            limits,
-            buffer: Box::default(),
-            filled: 0,
+            deadline: now + service.config.limits.request_time,
+            is_extra: false,
+            head: Head::UNKNOWN,
+            route: None,
+            is_query: false,
+            output: Outbox::default(),
+            state: State::Reading,
+            input: Vec::new(),
+            request_len: None,
             read_closed: false,
             responses_started: 0,
-            is_extra: false,
-            idle_since: now,
-            state: State::Reading,
-            deadline: now + limits.request_time,
+            last_active: now,
+            requester: None,
         }
     }
 
-    pub(super) fn stream(&mut self) -> &mut S {
-        &mut self.stream
+    /// Whether the client has yet to send a complete request.
+    pub(crate) fn awaits_request(&self) -> bool {
+        matches!(self.state, State::Reading)
     }
 
-    pub(super) fn deadline(&self) -> Instant {
-        self.deadline
+    /// Returns when the connection became idle, or `None` if it is in use.
+    pub(crate) fn idle_since(&self) -> Option<Instant> {
+        (self.awaits_request() && self.input.is_empty()).then_some(self.last_active)
     }
 
     /// Makes progress until the stream blocks or one request is ready.
-    pub(super) fn step(&mut self, now: Instant, service: &Service) -> Progress {
+    pub(crate) fn step(&mut self, now: Instant, service: &Service) -> Progress {
         match self.state {
-            State::Reading => self.read(now, service),
-            State::RequestReady { .. } => Progress::RequestReady,
-            State::Form { .. } => self.read_form(now, service),
-            State::Evaluating { .. } => self.poll_disconnect(now),
-            State::Sending { .. } => self.send(now, &service.metrics),
-            State::Streaming { .. } => self.send_events(now, &service.metrics),
+            State::Reading => self.read_request(now, service),
+            State::Pending => Progress::Waiting,
+            State::Evaluating { .. } => self.poll_disconnect(now, service),
+            State::Sending => self.send_response(now, service),
+            State::Streaming(_) => self.send_events(now, service),
             State::Live(_) => self.send_live(),
-            State::Closing => self.drain(),
+            State::Closing => self.discard_input(),
         }
     }
 
-    /// Returns the ID of the scrape response that is being sent.
-    pub(super) fn sending_scrape(&self) -> Option<u64> {
-        let State::Sending { response, .. } = &self.state else { return None };
-        response.scrape_id()
-    }
-
-    /// Returns the key of the waiting request, if it is a scrape.
-    pub(super) fn requested_scrape(&self) -> Option<&ScrapeKey> {
-        match &self.state {
-            State::RequestReady { request: Request { route: Route::Scrape(key), .. }, .. } => {
-                Some(key)
-            }
-            _ => None,
-        }
-    }
-
-    /// Responds to the waiting request. `scrape` is `None` once the engine has stopped.
-    pub(super) fn answer(
-        &mut self,
-        scrape: Option<Scrape>,
-        now: Instant,
-        service: &Service,
-    ) -> Progress {
-        let State::RequestReady { request, since } = &self.state else { return Progress::Waiting };
-        let (request, since) = (request.clone(), *since);
-        if let Route::Events(last_id) = &request.route
-            && !request.is_head
-        {
-            return match service.events(last_id.as_deref()) {
-                Ok((events, reply)) => {
-                    self.state = State::Streaming { events, out: Outbox::stream(&reply, PREAMBLE) };
-                    self.deadline = now + HTTP_WRITE_TIMEOUT;
-                    self.send_events(now, &service.metrics)
-                }
-                Err(reply) => self.respond(request, reply, since, now, service),
-            };
-        }
-        let reply = service.reply(&request, scrape, None, now);
-        self.respond(request, reply, since, now, service)
-    }
-
-    /// Responds to `request`, which was read at `since`.
-    fn respond(
-        &mut self,
-        mut request: Request,
-        reply: Reply,
-        since: Instant,
-        now: Instant,
-        service: &Service,
-    ) -> Progress {
+    /// Responds to the current request, and counts it.
+    pub(crate) fn respond(&mut self, reply: Reply, now: Instant, service: &Service) -> Progress {
+        service.metrics.record_response(self.head.path, reply.code);
         self.responses_started += 1;
-        if request.keep_alive && self.responses_started == MAX_HTTP_REQUESTS {
+        if self.head.keep_alive && self.responses_started == MAX_HTTP_REQUESTS {
             service.metrics.record_closed(Limit::Requests);
-            request.keep_alive = false;
+            self.head.keep_alive = false;
         }
-        self.start_response(reply, Some((&request, since)), now);
-        self.send(now, &service.metrics)
+        self.start_response(reply, now, service)
     }
 
-    /// Handles the current state's timeout, if the deadline has passed.
-    pub(super) fn expire(&mut self, now: Instant, service: &Service) -> Progress {
-        if now < self.deadline {
+    /// Responds with status 503 and closes the connection.
+    pub(crate) fn reject_over_limit(&mut self, now: Instant, service: &Service) -> Progress {
+        service.metrics.record_refused();
+        self.head = Head::UNKNOWN;
+        self.start_response(Reply::overloaded("too many open connections"), now, service)
+    }
+
+    /// Waits until `deadline` for the pool to handle `call`. The returned reference can be upgraded
+    /// only while the client is waiting.
+    pub(crate) fn await_call(&mut self, call: &Call, deadline: Instant) -> Weak<()> {
+        if let State::Pending = self.state {
+            self.state = State::Evaluating { is_live: call.is_tick() && !self.head.omits_body };
+        }
+        self.is_query = call.lane() == Lane::Queries;
+        self.deadline = deadline;
+        Arc::downgrade(self.requester.insert(Arc::new(())))
+    }
+
+    /// Sends the response to `call`, unless the client has stopped waiting for it.
+    pub(crate) fn deliver(
+        &mut self,
+        call: Call,
+        reply: Reply,
+        now: Instant,
+        service: &Service,
+    ) -> Progress {
+        if self.requester.take().is_none() {
             return Progress::Waiting;
         }
         match self.state {
-            State::Reading | State::Form { .. } if self.is_extra => {
-                self.reject_over_limit(now, service)
+            State::Evaluating { is_live } if !is_live || reply.code != Code::Ok => {
+                self.respond(reply, now, service)
             }
-            State::Reading if self.filled == 0 => {
-                service.metrics.record_closed(Limit::Idle);
-                Progress::Ended
-            }
-            State::Reading | State::Form { .. } => {
-                let reason = "timed out while reading the request";
-                self.reject_invalid(Code::RequestTimeout, reason, now, service)
-            }
-            State::Evaluating { ref mut request, .. } => {
-                // The result may still arrive, and must not be mistaken for that of a later call.
-                request.keep_alive = false;
-                let reply = if self.read_closed { client_closed() } else { timed_out() };
-                self.deliver(reply, false, now, service)
-            }
-            State::Streaming { ref mut out, .. } if out.is_empty() => {
-                out.text().extend_from_slice(HEARTBEAT);
-                self.deadline = now + HTTP_WRITE_TIMEOUT;
-                self.send_events(now, &service.metrics)
-            }
-            // Between ticks, `tick` maintains the deadline.
-            State::Live(ref live) if live.out.is_empty() && live.in_flight.is_none() => {
-                Progress::Waiting
-            }
-            // The client is not reading, or the source of a dashboard tick hangs.
-            State::Sending { .. } | State::Streaming { .. } | State::Live(_) => {
-                service.metrics.record_closed(Limit::Write);
-                Progress::Ended
-            }
-            State::RequestReady { .. } => Progress::RequestReady,
-            State::Closing => Progress::Ended,
+            _ => self.send_tick(call, reply, now, service),
         }
     }
 
-    /// Starts sending `reply`. `request` is the request being answered and the time at which it was
-    /// read. If it is `None`, the connection closes after the response.
-    fn start_response(&mut self, reply: Reply, request: Option<(&Request, Instant)>, now: Instant) {
-        let (is_head, keep_alive) =
-            request.map_or((false, false), |(request, _)| (request.is_head, request.keep_alive));
-        let scrape_start =
-            request.filter(|_| matches!(reply.body, Body::Scrape(_))).map(|(_, since)| since);
-        let is_query = request.is_some_and(|(request, _)| request.is_query());
-        self.state = State::Sending {
-            response: Outbox::new(reply, is_head, keep_alive),
-            keep_alive,
-            scrape_start,
-            is_query,
-        };
-        self.deadline = now + HTTP_WRITE_TIMEOUT;
+    /// Handles the current state's timeout, if the deadline has passed.
+    pub(crate) fn expire(&mut self, now: Instant, service: &Service) -> Progress {
+        if now < self.deadline {
+            return Progress::Waiting;
+        }
+        let is_flushed = self.output.buffer.is_empty();
+        match self.state {
+            State::Reading if self.is_extra => self.reject_over_limit(now, service),
+            State::Reading if self.input.is_empty() => {
+                service.metrics.record_closed(Limit::Idle);
+                Progress::Ended
+            }
+            State::Reading => {
+                let reason = "timed out while reading the request";
+                self.reject_invalid(Code::RequestTimeout, reason, now, service)
+            }
+            State::Pending => Progress::Waiting,
+            State::Evaluating { .. } => {
+                self.requester = None;
+                // The result may still arrive, and must not be mistaken for that of a later call.
+                self.head.keep_alive = false;
+                self.respond(abandoned_call(self.read_closed).into_reply(), now, service)
+            }
+            State::Streaming(_) if is_flushed => {
+                self.output.buffer.extend_from_slice(HEARTBEAT);
+                self.deadline = now + HTTP_WRITE_TIMEOUT;
+                self.send_events(now, service)
+            }
+            // Between ticks, `take_due_tick` maintains the deadline.
+            State::Live(_) if is_flushed && self.requester.is_none() => Progress::Waiting,
+            // The client is not reading, or the source of a dashboard tick hangs.
+            State::Sending | State::Streaming(_) | State::Live(_) => {
+                service.metrics.record_closed(Limit::Write);
+                Progress::Ended
+            }
+            State::Closing => Progress::Ended,
+        }
     }
 
     /// Rejects an invalid request and closes the connection, because it is unknown where the next
@@ -289,29 +244,36 @@ impl<S: Stream> Connection<S> {
         now: Instant,
         service: &Service,
     ) -> Progress {
-        service.metrics.record_response(Path::Other, code);
-        self.start_response(Reply::error(code, reason), None, now);
-        self.send(now, &service.metrics)
+        self.head = Head::UNKNOWN;
+        self.respond(Reply::error(code, reason), now, service)
     }
 
-    fn send(&mut self, now: Instant, metrics: &ListenerMetrics) -> Progress {
-        let State::Sending { response, keep_alive, scrape_start, .. } = &mut self.state else {
-            return Progress::Again;
-        };
-        match response.send(&mut self.stream) {
-            Ok(()) if response.refill() => return Progress::Again,
+    fn start_response(&mut self, reply: Reply, now: Instant, service: &Service) -> Progress {
+        self.output = Outbox::new(reply, self.head);
+        self.state = State::Sending;
+        self.deadline = now + HTTP_WRITE_TIMEOUT;
+        self.send_response(now, service)
+    }
+
+    fn send_response(&mut self, now: Instant, service: &Service) -> Progress {
+        match self.output.send(&mut self.stream) {
+            Ok(()) if self.output.refill() => return Progress::Again,
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::WouldBlock => return Progress::Waiting,
             Err(_) => return Progress::Ended,
         }
-        if let Some(since) = scrape_start {
-            metrics.record_scrape(since.elapsed());
+        if self.output.scrape_id.is_some() {
+            service.metrics.record_scrape(self.last_active.elapsed());
         }
-        if *keep_alive {
-            (self.state, self.idle_since) = (State::Reading, now);
-            let has_input = self.filled > 0;
-            self.deadline =
-                now + if has_input { self.limits.request_time } else { HTTP_IDLE_TIMEOUT };
+        // This releases the response's memory reservation.
+        self.output = Outbox::default();
+        self.is_query = false;
+        self.last_active = now;
+        if self.head.keep_alive {
+            let request_time = service.config.limits.request_time;
+            let timeout = if self.input.is_empty() { HTTP_IDLE_TIMEOUT } else { request_time };
+            self.state = State::Reading;
+            self.deadline = now + timeout;
         } else {
             self.stream.shutdown_write();
             self.state = State::Closing;
@@ -320,63 +282,100 @@ impl<S: Stream> Connection<S> {
         Progress::Again
     }
 
-    fn read(&mut self, now: Instant, service: &Service) -> Progress {
-        if self.buffer.is_empty() {
-            self.buffer = vec![0; self.limits.header_bytes].into();
-        }
+    fn read_request(&mut self, now: Instant, service: &Service) -> Progress {
+        let limits = &service.config.limits;
         loop {
-            match parse(&self.buffer[..self.filled], &service.config) {
-                Parsed::Complete(request, len) => {
-                    self.buffer.copy_within(len..self.filled, 0);
-                    self.filled -= len;
-                    self.state = State::RequestReady { request, since: now };
-                    return Progress::RequestReady;
-                }
-                Parsed::Head(mut request, len, form_len) => {
-                    let buffered = form_len.min(self.filled - len);
-                    let Route::Api(call) = &mut request.route else { return Progress::Ended };
-                    call.body.extend_from_slice(&self.buffer[len..len + buffered]);
-                    self.buffer.copy_within(len + buffered..self.filled, 0);
-                    self.filled -= len + buffered;
-                    self.state = State::Form { request, missing: form_len - buffered };
-                    return self.read_form(now, service);
-                }
-                Parsed::Refused(code, reason) => {
-                    return self.reject_invalid(code, reason, now, service);
-                }
-                Parsed::Partial if self.filled == self.buffer.len() => {
-                    let reason = "the request line and headers are too long";
-                    return self.reject_invalid(Code::HeaderTooLarge, reason, now, service);
-                }
-                Parsed::Partial if self.read_closed => return Progress::Ended,
-                Parsed::Partial => {}
-            }
-            match self.stream.read(&mut self.buffer[self.filled..]) {
-                Ok(0) => self.read_closed = true,
-                Ok(len) => {
-                    // The first byte of a later request replaces the idle timeout with the request
-                    // timeout.
-                    if self.filled == 0 && self.responses_started > 0 {
-                        self.deadline = now + self.limits.request_time;
+            // Do not parse the head again for each part of a form.
+            if self.input.len() >= self.request_len.unwrap_or(1) {
+                match parse(&self.input, &service.config) {
+                    Parsed::Complete { head, route, len } => {
+                        self.input.drain(..len);
+                        self.input.shrink_to(limits.header_bytes);
+                        self.request_len = None;
+                        self.head = head;
+                        self.route = Some(route);
+                        self.state = State::Pending;
+                        self.last_active = now;
+                        return Progress::Waiting;
                     }
-                    self.filled += len;
+                    Parsed::Partial { len } => self.request_len = len,
+                    Parsed::Invalid(code, reason) => {
+                        return self.reject_invalid(code, reason, now, service);
+                    }
                 }
-                Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return Progress::Waiting,
-                Err(_) => return Progress::Ended,
+            }
+            let max_len = self.request_len.unwrap_or(limits.header_bytes);
+            if self.input.len() >= max_len {
+                let reason = "the request line and headers are too long";
+                return self.reject_invalid(Code::HeaderTooLarge, reason, now, service);
+            }
+            if self.read_closed && self.request_len.is_some() {
+                let reason = "the request body is shorter than its Content-Length";
+                return self.reject_invalid(Code::BadRequest, reason, now, service);
+            }
+            if self.read_closed {
+                return Progress::Ended;
+            }
+            let was_idle = self.input.is_empty() && self.responses_started > 0;
+            let progress = self.read_input(max_len);
+            // The first byte of a later request replaces the idle timeout with the request timeout.
+            if was_idle && !self.input.is_empty() {
+                self.deadline = now + limits.request_time;
+            }
+            if progress != Progress::Again {
+                return progress;
             }
         }
     }
 
-    /// Discards one buffer of input, and detects whether the client has closed the connection.
-    fn drain(&mut self) -> Progress {
-        let mut discarded = [0; 4096];
-        match self.stream.read(&mut discarded) {
-            Ok(0) => Progress::Ended,
-            Ok(_) => Progress::Again,
-            Err(error) if error.kind() == ErrorKind::Interrupted => Progress::Again,
-            Err(error) if error.kind() == ErrorKind::WouldBlock => Progress::Waiting,
-            Err(_) => Progress::Ended,
+    /// Detects a disconnect during a call. Any input is buffered for the next request.
+    fn poll_disconnect(&mut self, now: Instant, service: &Service) -> Progress {
+        let max_len = service.config.limits.header_bytes;
+        while !self.read_closed && self.input.len() < max_len {
+            let progress = self.read_input(max_len);
+            if progress != Progress::Again {
+                return progress;
+            }
+            if self.read_closed {
+                // A client that closed only its write half can still read, so give the call a
+                // short time to finish.
+                self.deadline = self.deadline.min(now + HTTP_LEAVE_PATIENCE);
+            }
         }
+        Progress::Waiting
     }
+
+    /// Discards one buffer of input, and detects whether the client has closed the connection.
+    fn discard_input(&mut self) -> Progress {
+        self.input.clear();
+        let progress = self.read_input(READ_BYTES);
+        if self.read_closed { Progress::Ended } else { progress }
+    }
+
+    /// Reads from the stream once, so that `input` grows to at most `max_len` bytes. It must be
+    /// shorter than that.
+    fn read_input(&mut self, max_len: usize) -> Progress {
+        let mut buffer = [0; READ_BYTES];
+        let wanted = READ_BYTES.min(max_len - self.input.len());
+        match self.stream.read(&mut buffer[..wanted]) {
+            Ok(0) => self.read_closed = true,
+            Ok(len) => self.input.extend_from_slice(&buffer[..len]),
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            Err(error) if error.kind() == ErrorKind::WouldBlock => return Progress::Waiting,
+            Err(_) => return Progress::Ended,
+        }
+        Progress::Again
+    }
+}
+
+/// Returns the error for a call that missed its deadline. A half-close usually means that the
+/// client has disconnected.
+fn abandoned_call(is_half_closed: bool) -> ApiError {
+    if is_half_closed {
+        let reason =
+            "the query was cancelled because the client closed or half-closed the connection";
+        return ApiError::new("canceled", reason);
+    }
+    let reason = "reading the series timed out; request fewer series or a shorter range";
+    ApiError::new("timeout", reason)
 }

@@ -36,6 +36,8 @@ pub(super) struct Events {
     /// The prefix of each event ID. It differs between runs of the process, so that an ID from an
     /// earlier run is not mistaken for a current one.
     run_id: String,
+    /// Has one more reference for each dashboard stream.
+    watchers: Arc<()>,
     inner: Mutex<Inner>,
 }
 
@@ -75,7 +77,8 @@ impl Inner {
 
 impl Events {
     pub(super) fn new() -> Events {
-        Events { run_id: format!("{:x}", unix_now().as_millis()), inner: Mutex::default() }
+        let run_id = format!("{:x}", unix_now().as_millis());
+        Events { run_id, watchers: Arc::default(), inner: Mutex::default() }
     }
 
     /// Appends the events of one evaluation and wakes the subscribers.
@@ -91,18 +94,26 @@ impl Events {
             inner.latest_generation = generation;
         }
         inner.subscribers.retain(|subscriber| subscriber.strong_count() > 0);
-        // Do not wake subscribers while no stream is open.
-        let subscribers = inner.subscribers.iter().filter(|_| inner.open_streams > 0);
-        let subscribers: Vec<_> = subscribers.filter_map(Weak::upgrade).collect();
+        if inner.open_streams == 0 && Arc::strong_count(&self.watchers) == 1 {
+            return;
+        }
+        let subscribers: Vec<_> = inner.subscribers.iter().filter_map(Weak::upgrade).collect();
         drop(inner);
         for subscriber in &subscribers {
             subscriber.wake();
         }
     }
 
-    /// Wakes `subscriber` after each evaluation, until it is dropped.
-    pub(super) fn subscribe(&self, subscriber: Weak<dyn Subscriber>) {
+    /// Wakes `subscriber` after each evaluation while any stream is open, until it is dropped.
+    pub(super) fn subscribe<S: Subscriber + 'static>(&self, subscriber: &Arc<S>) {
+        let subscriber: Weak<S> = Arc::downgrade(subscriber);
         self.inner.lock().subscribers.push(subscriber);
+    }
+
+    /// Returns a guard that counts as an open stream for waking subscribers. A dashboard stream
+    /// reads no events, but must learn of each new snapshot.
+    pub(super) fn watch(&self) -> Arc<()> {
+        self.watchers.clone()
     }
 
     /// Opens a stream of the events after the ID `last`, or of new events if there is no ID.
@@ -113,28 +124,23 @@ impl Events {
             return None;
         }
         inner.open_streams += 1;
-        let mut stream =
-            EventStream { events: self.clone(), next: 0, generation_count: 0, missed: None };
-        let sequence_number =
-            |id: &str| id.strip_prefix(&*self.run_id)?.strip_prefix('-')?.parse::<u64>().ok();
-        stream.next = match last {
-            None => inner.next,
-            Some(id) => match sequence_number(id).and_then(|last| last.checked_add(1)) {
-                Some(next) if next <= inner.next => {
-                    let missed = inner.oldest().saturating_sub(next);
-                    stream.missed = (missed > 0).then(|| missed.to_string());
-                    next.max(inner.oldest())
-                }
-                // The ID is invalid or from another run. Replay the ring, and report an unknown
-                // number of missed events.
-                _ => {
-                    stream.missed = Some("null".to_owned());
-                    inner.oldest()
-                }
-            },
+        let oldest = inner.oldest();
+        let (next, missed) = match last.map(|id| self.sequence_number(id)) {
+            None => (inner.next, None),
+            Some(Some(last)) if last < inner.next => {
+                let missed = oldest.saturating_sub(last + 1);
+                (oldest.max(last + 1), (missed > 0).then(|| missed.to_string()))
+            }
+            // The ID is invalid or from another run. Replay the ring, and report an unknown number
+            // of missed events.
+            Some(_) => (oldest, Some("null".to_owned())),
         };
-        drop(inner);
-        Some(stream)
+        Some(EventStream { events: self.clone(), next, generation_count: 0, missed })
+    }
+
+    /// Returns the sequence number in an event ID of this run.
+    fn sequence_number(&self, id: &str) -> Option<u64> {
+        id.strip_prefix(&*self.run_id)?.strip_prefix('-')?.parse().ok()
     }
 }
 
@@ -147,7 +153,7 @@ pub(super) enum ReadOutcome {
 }
 
 pub(super) struct EventStream {
-    events: Arc<Events>,
+    pub(super) events: Arc<Events>,
     /// The sequence number of the next event to read.
     next: u64,
     /// The value of `Inner::generation_count` when this stream last read a `generation` event.
@@ -157,11 +163,6 @@ pub(super) struct EventStream {
 }
 
 impl EventStream {
-    #[cfg(feature = "axum")]
-    pub(super) fn subscribe(&self, subscriber: Weak<dyn Subscriber>) {
-        self.events.subscribe(subscriber);
-    }
-
     /// Whether the next event has left the ring because the client was too slow. Events that the
     /// latest evaluation itself pushed out do not count: no client could have read them.
     pub(super) fn is_lagging(&self) -> bool {
@@ -181,9 +182,8 @@ impl EventStream {
             self.next = oldest;
         }
         if let Some(missed) = self.missed.take() {
-            out.extend_from_slice(
-                format!("event: missed\ndata: {{\"missed\":{missed}}}\n\n").as_bytes(),
-            );
+            let event = format!("event: missed\ndata: {{\"missed\":{missed}}}\n\n");
+            out.extend_from_slice(event.as_bytes());
         }
         while self.next < inner.next && out.len() < HTTP_EVENT_BATCH_BYTES {
             let text = &inner.ring[(self.next - oldest) as usize];

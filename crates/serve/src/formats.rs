@@ -1,7 +1,6 @@
 //! The formats of `/metrics`, each with a media type and an encoder.
 
 use super::accept::{self, MediaType};
-use std::fmt;
 use std::sync::Arc;
 use tachometer_engine::Error;
 #[cfg(feature = "json")]
@@ -22,7 +21,8 @@ const BUILT_IN: &[(&str, NewEncoder)] = &[
     ("text/plain; version=0.0.4", || Box::new(TextEncoder::new())),
     (OPENMETRICS, || Box::new(OpenMetricsEncoder::new())),
     (
-        "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; encoding=delimited",
+        "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; \
+         encoding=delimited",
         || Box::new(ProtobufEncoder::new()),
     ),
     #[cfg(feature = "json")]
@@ -38,11 +38,7 @@ struct Format {
     encoder: Arc<dyn Fn() -> Box<dyn Encoder> + Send + Sync>,
 }
 
-impl fmt::Debug for Format {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
-    }
-}
+tachometer_engine::debug! { Format { text } }
 
 #[derive(Clone, Debug)]
 pub(super) struct Formats(Vec<Format>);
@@ -78,10 +74,6 @@ impl Formats {
         Ok(())
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.0.len()
-    }
-
     /// Returns the index of the format that a client with this `Accept` header prefers.
     pub(super) fn choose(&self, accept: &str) -> usize {
         accept::preferred_format(accept, self.0.iter().map(|format| &format.media))
@@ -104,7 +96,7 @@ mod tests {
     #[test]
     fn content_types_select_their_own_encoder() {
         let formats = Formats::default();
-        assert_eq!(formats.len(), BUILT_IN.len(), "built-in media types must be distinct");
+        assert_eq!(formats.0.len(), BUILT_IN.len(), "built-in media types must be distinct");
         for (index, format) in formats.0.iter().enumerate() {
             let encoder = formats.encoder(index);
             // Requesting an encoder's own content type selects that encoder.
@@ -119,7 +111,7 @@ mod tests {
         formats.add("application/x-own", || Box::new(TextEncoder::new())).unwrap();
         assert_eq!(formats.choose("application/x-own"), BUILT_IN.len());
         formats.add("text/plain;version=\"0.0.4\"", || Box::new(TextEncoder::new())).unwrap();
-        assert_eq!(formats.len(), BUILT_IN.len() + 1);
+        assert_eq!(formats.0.len(), BUILT_IN.len() + 1);
         let error = formats.add("text", || Box::new(TextEncoder::new())).unwrap_err();
         assert!(error.to_string().contains("\"text\" is not a media type"), "{error}");
     }

@@ -1,4 +1,7 @@
 //! A small JSON writer for status pages and query API responses.
+//!
+//! Unlike `serde_json`, which the `http` feature does not depend on, it stops at a size limit and
+//! formats numbers as Prometheus does.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -16,27 +19,34 @@ pub(super) struct Json {
 /// A value that can be written as JSON. Closures implement it to write arbitrary text.
 pub(super) trait Value {
     fn write(self, out: &mut Json);
+
+    /// Whether an object leaves out a field with this value.
+    fn is_omitted(&self) -> bool {
+        false
+    }
+}
+
+/// Serializes a value that is known to be small.
+pub(super) fn to_string(value: impl Value) -> String {
+    let mut out = Json::new(MAX_HTTP_ANSWER_BYTES);
+    value.write(&mut out);
+    out.text
 }
 
 impl Json {
-    pub(super) fn from_value(value: impl Value) -> Json {
-        Json::with_limit(MAX_HTTP_ANSWER_BYTES, value)
-    }
-
-    /// Like [`Json::from_value`], but truncates lists after about `max` bytes.
-    pub(super) fn with_limit(max: usize, value: impl Value) -> Json {
-        let mut out = Json { text: String::with_capacity(256), max, is_truncated: false };
-        value.write(&mut out);
-        out
+    /// Returns a buffer that truncates lists after about `max` bytes.
+    pub(super) fn new(max: usize) -> Json {
+        Json { text: String::with_capacity(256), max, is_truncated: false }
     }
 
     /// Adds a field to the object that is being written.
-    pub(super) fn field(&mut self, name: &str, value: impl Value) -> &mut Json {
-        self.separate();
-        name.write(self);
-        self.text.push(':');
-        value.write(self);
-        self
+    pub(super) fn field(&mut self, name: &str, value: impl Value) {
+        if !value.is_omitted() {
+            self.separate();
+            name.write(self);
+            self.text.push(':');
+            value.write(self);
+        }
     }
 
     /// Writes a comma, unless a list or object was just opened. Checking the last character is
@@ -48,12 +58,50 @@ impl Json {
     }
 }
 
-pub(super) fn object(fields: impl FnOnce(&mut Json) -> &mut Json) -> impl Value {
+/// An object with the given fields. The values are evaluated when the object is written, and
+/// variables are captured by move. A final `; ..rest` is a value that writes further fields.
+macro_rules! object {
+    ($($name:literal: $value:expr),* $(,)? $(; ..$rest:expr)?) => {
+        move |out: &mut $crate::json::Json| {
+            out.text.push('{');
+            $(out.field($name, $value);)*
+            $($crate::json::Value::write($rest, out);)?
+            out.text.push('}');
+        }
+    };
+}
+
+pub(super) use object;
+
+/// Writes names and values as fields of the enclosing object.
+pub(super) fn fields<'a>(pairs: impl IntoIterator<Item = (&'a str, impl Value)>) -> impl Value {
     |out: &mut Json| {
-        out.text.push('{');
-        fields(out);
-        out.text.push('}');
+        for (name, value) in pairs {
+            out.field(name, value);
+        }
     }
+}
+
+/// An object with the given names and values.
+pub(super) fn map<'a>(pairs: impl IntoIterator<Item = (&'a str, impl Value)>) -> impl Value {
+    object! { ; ..fields(pairs) }
+}
+
+/// The value of a field that is left out if it is `None`. A plain `Option` is written as null.
+pub(super) fn optional(value: Option<impl Value>) -> impl Value {
+    struct Optional<T>(Option<T>);
+
+    impl<T: Value> Value for Optional<T> {
+        fn write(self, out: &mut Json) {
+            self.0.write(out);
+        }
+
+        fn is_omitted(&self) -> bool {
+            self.0.is_none()
+        }
+    }
+
+    Optional(value)
 }
 
 pub(super) fn list(items: impl IntoIterator<Item = impl Value>) -> impl Value {
@@ -93,7 +141,7 @@ macro_rules! impl_value_via_display {
     };
 }
 
-impl_value_via_display!(bool, i32, u64, usize);
+impl_value_via_display!(bool, i32, i64, u64, usize);
 
 impl Value for f64 {
     /// Writes NaN and infinity as null, because JSON cannot represent them.
@@ -115,6 +163,12 @@ impl Value for &str {
     }
 }
 
+impl Value for String {
+    fn write(self, out: &mut Json) {
+        self.as_str().write(out);
+    }
+}
+
 impl<T: Value> Value for Option<T> {
     fn write(self, out: &mut Json) {
         match self {
@@ -131,12 +185,16 @@ mod tests {
     #[test]
     fn escapes_strings_and_writes_nan_as_null() {
         let text = "a \"b\" \\ \n \u{1} ü";
-        let json = Json::from_value(object(|out| {
-            let none = None::<bool>;
-            out.field("text", text).field("numbers", list([0.25, f64::NAN])).field("none", none);
-            out.field("{", list(["[", "{"])).field("empty", object(|out| out)).field("whole", 1_u64)
-        }));
+        let json = to_string(object! {
+            "text": text,
+            "numbers": list([0.25, f64::NAN]),
+            "none": None::<bool>,
+            "omitted": optional(None::<bool>),
+            "{": list(["[", "{"]),
+            "empty": map([("none", optional(None::<bool>))]);
+            ..fields([("whole", 1_u64)])
+        });
         let expected = r#"{"text":"a \"b\" \\ \n \u0001 ü","numbers":[0.25,null],"none":null,"{":["[","{"],"empty":{},"whole":1}"#;
-        assert_eq!(json.text, expected);
+        assert_eq!(json, expected);
     }
 }

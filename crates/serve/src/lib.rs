@@ -8,10 +8,10 @@
 //!
 //! `worker` accepts connections and handles their events. `transport` wraps a plain or encrypted
 //! (`tls`) socket, and `connection` does the I/O and enforces the deadlines for one client.
-//! `request` parses requests with the help of `accept`, `query` and `auth`. `service` produces
-//! responses, and `calls` runs the slow requests on a thread pool. `scrape` encodes snapshots in
-//! one of the `formats`, `response` writes response heads, and `metrics` records the listener's
-//! metrics.
+//! `request` parses and routes requests with the help of `accept`, `query` and `auth`. `service`
+//! produces a `reply` for each route, and `calls` runs the slow requests on a thread pool. `scrape`
+//! encodes snapshots in one of the `formats`, `outbox` buffers responses, and `metrics` records the
+//! listener's metrics.
 //!
 //! In each turn of its event loop, the worker first reads from all clients and then takes one
 //! snapshot for all pending scrapes. A hundred simultaneous scrapes cost one snapshot, plus one
@@ -40,14 +40,16 @@ mod coding;
 mod connection;
 mod events;
 mod formats;
+mod health;
 mod json;
 mod live;
 mod metrics;
 mod network;
+mod outbox;
 mod query;
+mod reply;
 mod request;
 mod responder;
-mod response;
 mod scrape;
 mod service;
 mod settings;
@@ -75,11 +77,9 @@ pub use window::rate_window;
 
 use mio::Waker;
 use std::fmt;
-use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_engine::diagnostics::Condition;
 use tachometer_engine::{Engine, Error};
 
@@ -161,9 +161,8 @@ impl fmt::Display for Address {
 #[must_use = "the listener stops when it is dropped"]
 pub struct Listener {
     address: Address,
-    /// Wakes the worker so that it checks `stopping`.
+    /// Wakes the worker so that it notices a request to stop.
     waker: Arc<Waker>,
-    stopping: Arc<AtomicBool>,
     thread: tachometer_support::worker::Worker,
     /// Keeps a failure of the worker in health reports until the listener is dropped.
     _failure: Arc<Condition>,
@@ -226,9 +225,7 @@ impl Listener {
     /// the thread and the sockets belong to the parent.
     pub fn stop(&self) {
         if !self.thread.is_forked() {
-            // Release pairs with the acquire in `worker::Worker::run`, so the worker sees all
-            // writes made before `stop`.
-            self.stopping.store(true, Ordering::Release);
+            self.thread.mailbox().stop();
             // This fails only if the worker has already exited.
             let _ = self.waker.wake();
             self.thread.join();
@@ -239,36 +236,5 @@ impl Listener {
 impl Drop for Listener {
     fn drop(&mut self) {
         self.stop();
-    }
-}
-
-/// Converts an error from binding `address`, and adds advice.
-fn bind_error(address: &(impl ToSocketAddrs + fmt::Debug), error: io::Error) -> Error {
-    let port = address
-        .to_socket_addrs()
-        .ok()
-        .and_then(|mut addresses| addresses.next())
-        .map_or(0, |a| a.port());
-    let advice = match error.kind() {
-        ErrorKind::AddrInUse => format!(
-            "another process is already listening there, perhaps an earlier run of this program \
-             (see `ss -ltnp 'sport = :{port}'`); choose another port, or 0 to let the system \
-             choose"
-        ),
-        ErrorKind::PermissionDenied => format!(
-            "port {port} may require privileges (ports below 1024 need CAP_NET_BIND_SERVICE); \
-             choose a higher port"
-        ),
-        ErrorKind::AddrNotAvailable => {
-            "no interface of this machine has that address; use 127.0.0.1 for local access only, \
-             or 0.0.0.0 for all interfaces"
-                .to_owned()
-        }
-        _ => "use an address of this machine and a port, such as 127.0.0.1:9464".to_owned(),
-    };
-    Error::Io {
-        attempt: format!("listen on {address:?}"),
-        kind: error.kind(),
-        reason: format!("{error}; {advice}"),
     }
 }

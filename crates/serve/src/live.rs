@@ -5,9 +5,9 @@
 //! gets the next tick only after reading the previous one. Every tick is complete, so skipping
 //! snapshots loses nothing.
 
-use super::calls::Call;
-use super::response::Outbox;
-use super::service::{Body, Reply};
+use crate::calls::Call;
+use crate::events::Events;
+use crate::service::Service;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_support::limits::{HTTP_LIVE_BACKEND_GAP, HTTP_LIVE_GAP, HTTP_LIVE_PATIENCE};
@@ -33,25 +33,24 @@ impl Pace {
 }
 
 pub(super) struct LiveStream {
-    pub(super) call: Call,
-    pub(super) out: Outbox,
-    /// Set while a tick is being evaluated. Dropping it cancels the evaluation.
-    pub(super) in_flight: Option<Arc<()>>,
-    /// When the last tick was requested, and for which snapshot generation.
-    pub(super) last_tick: (Instant, Option<u64>),
+    /// The call that produces a tick. It is `None` while the pool has it.
+    pub(super) next_call: Option<Call>,
+    /// When the last tick was requested.
+    pub(super) last_tick: Instant,
+    /// The generation of the latest snapshot at that time.
+    pub(super) generation: Option<u64>,
+    /// Makes each rule evaluation wake the listener.
+    _watch: Option<Arc<()>>,
 }
 
 impl LiveStream {
-    /// Queues a tick, or an error response in its place, for sending.
-    pub(super) fn push(&mut self, tick: &Reply) {
-        self.in_flight = None;
-        let out = self.out.text();
-        out.extend_from_slice(b"event: tick\ndata: ");
-        // The JSON is a single line, because newlines in strings are escaped.
-        if let Body::Text(text) = &tick.body {
-            out.extend_from_slice(text.as_bytes());
+    pub(super) fn new(call: Call, now: Instant, service: &Service) -> LiveStream {
+        LiveStream {
+            next_call: Some(call),
+            last_tick: now,
+            _watch: service.events.as_deref().map(Events::watch),
+            generation: service.generation(),
         }
-        out.extend_from_slice(b"\n\n");
     }
 }
 

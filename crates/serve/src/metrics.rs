@@ -4,8 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::{Condition, Level, Part};
-use tachometer_engine::runtime::EngineExt as _;
-use tachometer_engine::runtime::register_own_metrics;
+use tachometer_engine::runtime::{EngineExt as _, register_own_metrics};
 use tachometer_engine::{Counter, Engine, EnumFamily, Error, Histogram, Unit};
 
 tachometer_engine::labels! {
@@ -64,12 +63,11 @@ tachometer_engine::labels! {
 
 /// The listener's metrics. `handles` is `None` if self-monitoring is off, but `totals` is always
 /// updated for `/stats`.
-#[derive(Debug, Default)]
 pub(super) struct ListenerMetrics {
     handles: Option<Handles>,
     pub(super) totals: Totals,
     /// Reports failed scrapes in the log and in health reports.
-    scrape_failures: Option<Condition>,
+    scrape_failures: Condition,
 }
 
 /// Totals since the listener started. All accesses are relaxed, because they publish no other data.
@@ -111,22 +109,20 @@ pub fn own_declarations() -> Vec<Bundle> {
 impl ListenerMetrics {
     pub(super) fn register(engine: &Engine) -> Result<ListenerMetrics, Error> {
         let handles = register_own_metrics(engine.registry(), Handles::register)?;
-        let failures = engine.handle().condition(Part::Http, "scrapes no longer fail");
-        Ok(ListenerMetrics { handles, totals: Totals::default(), scrape_failures: Some(failures) })
+        let scrape_failures = engine.handle().condition(Part::Http, "scrapes no longer fail");
+        Ok(ListenerMetrics { handles, totals: Totals::default(), scrape_failures })
     }
 
-    /// Reports that a scrape failed because a limit was reached.
+    /// Reports that a scrape failed.
     pub(super) fn scrape_failed(&self, reason: &str) {
-        if let Some(failures) = &self.scrape_failures {
-            failures.occurred(Level::Warn, format_args!("scrapes fail: {reason}"));
-        }
+        self.scrape_failures.occurred(Level::Warn, format_args!("scrapes fail: {reason}"));
     }
 
     pub(super) fn record_response(&self, path: Path, code: Code) {
         self.totals.requests.fetch_add(1, Ordering::Relaxed);
-        self.totals
-            .errors
-            .fetch_add(u64::from(!matches!(code, Code::Ok | Code::NotModified)), Ordering::Relaxed);
+        if !matches!(code, Code::Ok | Code::NotModified) {
+            self.totals.errors.fetch_add(1, Ordering::Relaxed);
+        }
         if let Some(handles) = &self.handles {
             handles.requests.at((path, code)).inc();
         }

@@ -75,8 +75,8 @@ impl FromStr for Network {
         };
         let network = network.ok_or_else(|| {
             invalid(
-                "is not a network; write it as 10.0.0.0/8 (prefix 0 to 32), fd00::/8 (prefix 0 to 128), \
-                 or as one address",
+                "is not a network; write it as 10.0.0.0/8 (prefix 0 to 32), fd00::/8 (prefix 0 to \
+                 128), or as one address",
             )
         })?;
         if network != network.trunc() {
@@ -84,12 +84,12 @@ impl FromStr for Network {
         }
         // An IPv4-mapped network is treated as an IPv4 network. Its prefix length then excludes the
         // 96 bits of `::ffff:` that precede the IPv4 address.
-        let address = network.addr().to_canonical();
-        let ipv4_prefix_len =
-            network.prefix_len().checked_sub(96).filter(|_| address != network.addr());
-        Ok(Network(
-            ipv4_prefix_len.and_then(|prefix| IpNet::new(address, prefix).ok()).unwrap_or(network),
-        ))
+        match network.addr().to_canonical() {
+            ipv4 if ipv4 != network.addr() && network.prefix_len() >= 96 => {
+                Ok(Network(IpNet::new_assert(ipv4, network.prefix_len() - 96)))
+            }
+            _ => Ok(Network(network)),
+        }
     }
 }
 

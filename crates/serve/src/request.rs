@@ -1,121 +1,65 @@
 //! Parses and routes requests, without any I/O.
 
-use super::accept;
-use super::assets::{Asset, AssetRequest};
-use super::auth::Auth;
-use super::calls::{Call, CustomEndpoints, Endpoint, Lane};
-use super::formats::Formats;
-use super::metrics::{Code, Path};
-use super::query;
-use super::scrape::ScrapeKey;
+use crate::assets::Asset;
+use crate::calls::Call;
+use crate::coding::Coding;
+use crate::metrics::{Code, Path};
+use crate::reply::Reply;
+use crate::scrape::ScrapeKey;
+use crate::settings::Config;
+use crate::{accept, query};
 use tachometer_support::limits::{MAX_HTTP_FORM_BYTES, MAX_HTTP_HEADERS};
 
-/// The error message for an unsupported method on an endpoint that accepts forms.
-pub(super) const GET_OR_POST: &str = "only GET, HEAD and POST are supported";
-
-/// The error message for a client that accepts no coding.
-const NO_CODING_MESSAGE: &str =
-    "Accept-Encoding rejects every supported encoding, including identity";
-
-#[derive(Clone, Debug, Default)]
-pub(super) struct ServiceConfig {
-    /// The prefix of every path. Unless it is empty, it has a leading slash and no trailing one.
-    pub(super) prefix: String,
-    pub(super) formats: Formats,
-    pub(super) sum_over: tachometer_engine::columns::SumOver,
-    pub(super) auth: Auth,
-    /// The application's custom endpoints.
-    pub(super) custom: CustomEndpoints,
-    /// Whether the query API is served.
-    pub(super) api: bool,
-    /// Whether local rules and alerts are served.
-    pub(super) alerts: bool,
-    /// Whether queries go to a backend, which may have its own rules.
-    pub(super) has_backend: bool,
-    pub(super) dashboard_disabled: bool,
-}
-
-impl ServiceConfig {
-    /// Whether the dashboard is served. It needs queries or rules to display.
-    pub(super) fn has_dashboard(&self) -> bool {
-        cfg!(feature = "page") && !self.dashboard_disabled && (self.api || self.alerts)
-    }
-
-    /// Returns the endpoint at `path`, if it is enabled.
-    fn endpoint(&self, path: &str) -> Option<Endpoint> {
-        if self.custom.has(path) {
-            return Some(Endpoint::Custom(path.to_owned()));
-        }
-        Endpoint::from_path(path).filter(|endpoint| self.is_enabled(endpoint))
-    }
-
-    fn is_enabled(&self, endpoint: &Endpoint) -> bool {
-        match endpoint {
-            Endpoint::Rules | Endpoint::Alerts => self.alerts || self.has_backend,
-            Endpoint::Bundles | Endpoint::Heatmap | Endpoint::Live => self.has_dashboard(),
-            // Clients request this before any other endpoint, so it is served even if there are
-            // only rules.
-            Endpoint::Status("buildinfo") => self.api || self.alerts,
-            _ => self.api,
-        }
-    }
-}
-
-/// A routed request.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Request {
+/// The properties of a request that determine how its response is sent and counted.
+#[derive(Clone, Copy)]
+pub(crate) struct Head {
     /// The `path` label under which the request is counted.
-    pub(super) path: Path,
-    pub(super) route: Route,
-    /// Whether the method is `HEAD`, so that the response has no body.
-    pub(super) is_head: bool,
+    pub(crate) path: Path,
+    /// Whether the method is `HEAD`.
+    pub(crate) omits_body: bool,
     /// Whether the connection stays open after the response.
-    pub(super) keep_alive: bool,
+    pub(crate) keep_alive: bool,
 }
 
-impl Request {
-    /// Whether the request opens a stream of dashboard ticks.
-    pub(super) fn wants_live_stream(&self) -> bool {
-        matches!(&self.route, Route::Api(call) if call.endpoint == Endpoint::Live) && !self.is_head
-    }
-
-    /// Whether the request runs on the query threads.
-    pub(super) fn is_query(&self) -> bool {
-        matches!(&self.route, Route::Api(call) if call.lane() == Lane::Queries)
-    }
-
-    /// Adds the body, if the request is a call.
-    pub(super) fn with_body(mut self, body: Vec<u8>) -> Request {
-        if let Route::Api(call) = &mut self.route {
-            if body.len() > MAX_HTTP_FORM_BYTES {
-                let reason = format!("a form body must not exceed {MAX_HTTP_FORM_BYTES} bytes");
-                self.route = Route::Refused(Code::ContentTooLarge, reason);
-            } else {
-                call.body = body;
-            }
-        }
-        self
-    }
+impl Head {
+    /// Stands in for a request that is invalid or has not arrived.
+    pub(crate) const UNKNOWN: Head =
+        Head { path: Path::Other, omits_body: false, keep_alive: false };
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Route {
+/// What a request asks for.
+pub(crate) enum Route {
     Index,
-    /// A dashboard file.
-    Asset(AssetRequest),
     Scrape(ScrapeKey),
     Health(Probe),
     Stats,
-    Api(Call),
+    Call(Call),
     /// The event stream, with the client's `Last-Event-ID`.
     Events(Option<String>),
-    /// An error status and its message.
-    Refused(Code, String),
+    /// A response that depends only on the request, such as an error or a dashboard file.
+    Ready(Reply),
+}
+
+impl Route {
+    /// Adds the body, if the request is a call with a form. Other bodies are ignored.
+    pub(crate) fn set_body(&mut self, body: Vec<u8>) {
+        let Route::Call(call) = self else { return };
+        if body.len() > MAX_HTTP_FORM_BYTES {
+            *self = Route::Ready(form_too_large());
+        } else if let Some(form) = &mut call.form {
+            *form = body;
+        }
+    }
+}
+
+fn form_too_large() -> Reply {
+    let reason = format!("a form body must not exceed {MAX_HTTP_FORM_BYTES} bytes");
+    Reply::error(Code::ContentTooLarge, &reason)
 }
 
 /// The health endpoints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Probe {
+pub(crate) enum Probe {
     /// `/health` for an authorized client.
     Report,
     /// `/health` for an unauthenticated client, which gets only the overall status.
@@ -124,210 +68,202 @@ pub(super) enum Probe {
     Live,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Parsed {
-    Partial,
-    /// A request and its length in bytes.
-    Complete(Request, usize),
-    /// A request whose form has yet to be read, the length of its head, and the length of the form.
-    Head(Request, usize, usize),
+pub(crate) enum Parsed {
+    /// An incomplete request. Its length in bytes is known if only its form is missing.
+    Partial { len: Option<usize> },
+    /// A request of `len` bytes.
+    Complete { head: Head, route: Route, len: usize },
     /// An invalid request, after which the connection must close.
-    Refused(Code, &'static str),
+    Invalid(Code, &'static str),
 }
 
 /// Parses the request at the beginning of `bytes` (RFC 9112).
-pub(super) fn parse(bytes: &[u8], config: &ServiceConfig) -> Parsed {
+pub(crate) fn parse(bytes: &[u8], config: &Config) -> Parsed {
     let mut headers = [httparse::EMPTY_HEADER; MAX_HTTP_HEADERS];
-    let mut request = httparse::Request::new(&mut headers);
-    let len = match request.parse(bytes) {
+    let mut parsed = httparse::Request::new(&mut headers);
+    let head_len = match parsed.parse(bytes) {
         Ok(httparse::Status::Complete(len)) => len,
-        Ok(httparse::Status::Partial) => return Parsed::Partial,
+        Ok(httparse::Status::Partial) => return Parsed::Partial { len: None },
         Err(httparse::Error::TooManyHeaders) => {
-            return Parsed::Refused(Code::HeaderTooLarge, "too many headers");
+            return Parsed::Invalid(Code::HeaderTooLarge, "too many headers");
         }
-        Err(_) => return Parsed::Refused(Code::BadRequest, "this is not an HTTP/1 request"),
+        Err(_) => return Parsed::Invalid(Code::BadRequest, "this is not an HTTP/1 request"),
     };
-    // Keep-alive is opt-in for HTTP/1.0 and the default for HTTP/1.1.
-    let is_http_10 = request.version == Some(0);
-    let mut keep_alive = !is_http_10;
-    let mut host_headers = 0;
-    let mut has_transfer_encoding = false;
-    let mut content_length: Option<Result<usize, ()>> = None;
-    for header in request.headers.iter() {
-        let is_named = |name: &str| header.name.eq_ignore_ascii_case(name);
-        if is_named("host") {
-            host_headers += 1;
-        } else if is_named("connection") {
-            let has_token = |token: &[u8]| {
-                let mut tokens = header.value.split(|&byte| byte == b',');
-                tokens.any(|t| t.trim_ascii().eq_ignore_ascii_case(token))
+    let request = Request {
+        method: parsed.method.unwrap_or_default(),
+        target: parsed.path.unwrap_or_default(),
+        headers: parsed.headers.iter().map(|header| (header.name, header.value)).collect(),
+    };
+    let is_http_10 = parsed.version == Some(0);
+    let hosts = request.header_values("host").count();
+    if hosts > 1 || (hosts == 0 && !is_http_10) {
+        let reason = "an HTTP/1.1 request must have exactly one Host header";
+        return Parsed::Invalid(Code::BadRequest, reason);
+    }
+    let (mut head, mut route) = request.route(config);
+    head.keep_alive = request.keeps_alive(is_http_10);
+    let reads_body = request.method == "POST" && matches!(route, Route::Call(_));
+    let mut len = head_len;
+    match request.body_len() {
+        Ok(0) => {}
+        Ok(body_len) if reads_body => {
+            len += body_len;
+            let Some(body) = bytes.get(head_len..len) else {
+                return Parsed::Partial { len: Some(len) };
             };
-            keep_alive = (keep_alive || has_token(b"keep-alive")) && !has_token(b"close");
-        } else if is_named("content-length") {
-            let value = std::str::from_utf8(header.value.trim_ascii()).unwrap_or_default();
-            let is_numeric = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
-            // An overflowing length counts as too large. Conflicting lengths are invalid.
-            let parsed =
-                if is_numeric { Ok(value.parse::<usize>().unwrap_or(usize::MAX)) } else { Err(()) };
-            let conflicts = content_length.is_some_and(|earlier| earlier != parsed);
-            content_length = Some(if conflicts { Err(()) } else { parsed });
-        } else if is_named("transfer-encoding") {
-            has_transfer_encoding = true;
+            route.set_body(body.to_vec());
         }
+        Err(refusal) if reads_body => {
+            route = Route::Ready(refusal);
+            head.keep_alive = false;
+        }
+        // Close the connection after responding, instead of reading past an unused body.
+        _ => head.keep_alive = false,
     }
-    let content_length = content_length.unwrap_or(Ok(0));
-    if host_headers > 1 || (host_headers == 0 && !is_http_10) {
-        return Parsed::Refused(
-            Code::BadRequest,
-            "an HTTP/1.1 request must have exactly one Host header",
-        );
+    Parsed::Complete { head, route, len }
+}
+
+/// A request that is split into its parts.
+pub(crate) struct Request<'a> {
+    pub(crate) method: &'a str,
+    /// The path and the query string.
+    pub(crate) target: &'a str,
+    /// Names and values.
+    pub(crate) headers: Vec<(&'a str, &'a [u8])>,
+}
+
+impl Request<'_> {
+    pub(crate) fn route(&self, config: &Config) -> (Head, Route) {
+        let (path, query) = split_target(self.target, &config.prefix);
+        let label = path.map_or(Path::Other, |path| config.path_label(path));
+        let route = self.try_route(label, path.unwrap_or_default(), query, config);
+        let head = Head { path: label, omits_body: self.method == "HEAD", keep_alive: false };
+        (head, route.unwrap_or_else(Route::Ready))
     }
-    let headers: Vec<_> =
-        request.headers.iter().map(|header| (header.name, header.value)).collect();
-    let (method, target) = (request.method.unwrap_or_default(), request.path.unwrap_or_default());
-    let request = Request { keep_alive, ..route_request(method, target, &headers, config) };
-    if method == "POST" && matches!(request.route, Route::Api(_)) {
-        let refused = |code, reason: &str| {
-            let route = Route::Refused(code, reason.to_owned());
-            Parsed::Complete(Request { route, keep_alive: false, ..request.clone() }, len)
-        };
-        return match content_length {
-            _ if has_transfer_encoding => {
-                refused(Code::LengthRequired, "a form body requires a Content-Length header")
+
+    /// Returns the route for `path`, or the response that refuses the request.
+    fn try_route(
+        &self,
+        label: Path,
+        path: &str,
+        query: &str,
+        config: &Config,
+    ) -> Result<Route, Reply> {
+        let is_public = label == Path::Health && !config.auth.protect_health;
+        let is_authorized = config.auth.allows(self.header_values("authorization").next());
+        if !is_public && !is_authorized {
+            return Err(config.auth.challenge());
+        }
+        if label == Path::Other {
+            let prefix = &config.prefix;
+            let hint = if config.has_dashboard() { " (the dashboard)" } else { "" };
+            let reason = format!(
+                "not found; try {prefix}/{hint}, {prefix}/metrics, {prefix}/health or \
+                 {prefix}/stats"
+            );
+            return Err(Reply::error(Code::NotFound, &reason));
+        }
+        if let Some(endpoint) = config.endpoint(path) {
+            self.check_method(endpoint.accepts_post())?;
+            return Ok(Route::Call(Call {
+                endpoint,
+                path: path.to_owned(),
+                query: query.to_owned(),
+                form: self.has_form().then(Vec::new),
+                is_slow: false,
+            }));
+        }
+        self.check_method(false)?;
+        if config.has_dashboard()
+            && let Some(asset) = Asset::from_path(path, &config.prefix)
+        {
+            let if_none_match = self.joined_header("if-none-match");
+            return Ok(Route::Ready(asset.reply(self.coding()?, &if_none_match)));
+        }
+        Ok(match path {
+            "/health/live" => Route::Health(Probe::Live),
+            "/health/ready" => Route::Health(Probe::Ready),
+            "/health" if is_authorized => Route::Health(Probe::Report),
+            "/health" => Route::Health(Probe::Summary),
+            "/stats" => Route::Stats,
+            "/api/v1/events" if self.method == "HEAD" => Route::Ready(Reply::event_stream()),
+            "/api/v1/events" => {
+                let id = self.header_values("last-event-id").next().filter(|id| !id.is_empty());
+                Route::Events(id.map(|id| String::from_utf8_lossy(id).into_owned()))
             }
-            Err(()) => refused(Code::BadRequest, "Content-Length must be a single number"),
-            Ok(form_len) if form_len > MAX_HTTP_FORM_BYTES => refused(
-                Code::ContentTooLarge,
-                &format!("a form body must not exceed {MAX_HTTP_FORM_BYTES} bytes"),
-            ),
-            Ok(form_len) => Parsed::Head(request, len, form_len),
+            "/metrics" => Route::Scrape(ScrapeKey {
+                query: query::parse(query).map_err(|why| Reply::error(Code::BadRequest, &why))?,
+                format: config.formats.choose(&self.joined_header("accept")),
+                coding: self.coding()?,
+            }),
+            _ => Route::Index,
+        })
+    }
+
+    fn check_method(&self, accepts_post: bool) -> Result<(), Reply> {
+        let (reason, allowed) = match self.method {
+            "GET" | "HEAD" => return Ok(()),
+            "POST" if accepts_post => return Ok(()),
+            _ if accepts_post => ("only GET, HEAD and POST are supported", "GET, HEAD, POST"),
+            _ => ("only GET and HEAD are supported", "GET, HEAD"),
         };
+        Err(Reply::error(Code::MethodNotAllowed, reason).with("Allow", allowed))
     }
-    // No other endpoint reads a body. If there is one, close the connection after responding,
-    // instead of reading past it.
-    let keep_alive = keep_alive && !has_transfer_encoding && content_length == Ok(0);
-    Parsed::Complete(Request { keep_alive, ..request }, len)
-}
 
-/// Header names and values.
-pub(super) type Headers<'a> = [(&'a str, &'a [u8])];
+    fn coding(&self) -> Result<Coding, Reply> {
+        accept::preferred_coding(&self.joined_header("accept-encoding")).ok_or_else(|| {
+            let reason = "Accept-Encoding rejects every supported encoding, including identity";
+            Reply::error(Code::NotAcceptable, reason).with("Vary", "Accept, Accept-Encoding")
+        })
+    }
 
-/// Routes a request that is already split into its parts.
-pub(super) fn route_request(
-    method: &str,
-    target: &str,
-    headers: &Headers<'_>,
-    config: &ServiceConfig,
-) -> Request {
-    let (local_path, query) = split_target(target, &config.prefix);
-    let base_request =
-        |path| Request { path, route: Route::Index, is_head: method == "HEAD", keep_alive: false };
-    let refused = |path, code, reason: String| Request {
-        route: Route::Refused(code, reason),
-        ..base_request(path)
-    };
-    let endpoint = local_path.and_then(|path| config.endpoint(path));
-    let asset = local_path
-        .filter(|_| config.has_dashboard())
-        .and_then(|path| Asset::from_path(path, &config.prefix));
-    let path = match (&endpoint, local_path) {
-        (Some(Endpoint::Aggregated), _) => Path::Aggregated,
-        (Some(Endpoint::Custom(_)), _) => Path::Custom,
-        (Some(_), _) => Path::Api,
-        (None, Some("" | "/")) => Path::Root,
-        (None, Some("/metrics")) => Path::Metrics,
-        (None, Some("/health" | "/health/ready" | "/health/live")) => Path::Health,
-        (None, Some("/stats")) => Path::Stats,
-        (None, Some("/api/v1/events")) if config.alerts => Path::Events,
-        _ if asset.is_some() => Path::Dashboard,
-        _ => Path::Other,
-    };
-    let is_public = path == Path::Health && !config.auth.protect_health;
-    let is_authorized = config.auth.allows(header_values(headers, "authorization").next());
-    if !is_public && !is_authorized {
-        let reason = format!("authentication required: send {}", config.auth.accepted());
-        return refused(path, Code::Unauthorized, reason);
+    fn has_form(&self) -> bool {
+        let content_type = self.header_values("content-type").next().unwrap_or_default();
+        let media_type = content_type.split(|byte| *byte == b';').next().unwrap_or_default();
+        self.method == "POST"
+            && media_type.trim_ascii().eq_ignore_ascii_case(b"application/x-www-form-urlencoded")
     }
-    if path == Path::Other {
-        let prefix = &config.prefix;
-        let hint = if config.has_dashboard() { " (the dashboard)" } else { "" };
-        let reason = format!(
-            "not found; try {prefix}/{hint}, {prefix}/metrics, {prefix}/health or {prefix}/stats"
-        );
-        return refused(path, Code::NotFound, reason);
+
+    /// Whether the client wants to keep the connection open. That is opt-in for HTTP/1.0, and the
+    /// default for HTTP/1.1.
+    fn keeps_alive(&self, is_http_10: bool) -> bool {
+        let options = self.joined_header("connection");
+        let has = |name| options.split(',').any(|option| option.trim().eq_ignore_ascii_case(name));
+        (!is_http_10 || has("keep-alive")) && !has("close")
     }
-    if let Some(endpoint) = endpoint {
-        let accepts_post = endpoint.accepts_post();
-        if method != "GET" && method != "HEAD" && (method != "POST" || !accepts_post) {
-            let reason = if accepts_post { GET_OR_POST } else { "only GET and HEAD are supported" };
-            return refused(path, Code::MethodNotAllowed, reason.to_owned());
+
+    /// Returns the length of the body, or the response for a body that cannot be read.
+    fn body_len(&self) -> Result<usize, Reply> {
+        if self.header_values("transfer-encoding").next().is_some() {
+            let reason = "a form body requires a Content-Length header";
+            return Err(Reply::error(Code::LengthRequired, reason));
         }
-        let content_type = header_values(headers, "content-type").next().unwrap_or_default();
-        let content_type =
-            content_type.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();
-        let is_form = content_type.eq_ignore_ascii_case(b"application/x-www-form-urlencoded");
-        let has_form = is_form && method == "POST";
-        let (query, body) = (query.to_owned(), Vec::new());
-        let call = Call { endpoint, query, has_form, body, is_slow: false };
-        return Request { route: Route::Api(call), ..base_request(path) };
-    }
-    if method != "GET" && method != "HEAD" {
-        let reason = "only GET and HEAD are supported".to_owned();
-        return refused(path, Code::MethodNotAllowed, reason);
-    }
-    if let Some(asset) = asset {
-        let if_none_match = joined_header(headers, "if-none-match");
-        let accept = joined_header(headers, "accept-encoding");
-        let route = match accept::preferred_coding(accept.as_deref()) {
-            Some(coding) => Route::Asset(AssetRequest { asset, coding, if_none_match }),
-            None => Route::Refused(Code::NotAcceptable, NO_CODING_MESSAGE.to_owned()),
-        };
-        return Request { route, ..base_request(path) };
-    }
-    let route = match local_path {
-        Some("/health/live") => Route::Health(Probe::Live),
-        Some("/health/ready") => Route::Health(Probe::Ready),
-        Some("/health") if is_authorized => Route::Health(Probe::Report),
-        Some("/health") => Route::Health(Probe::Summary),
-        Some("/stats") => Route::Stats,
-        Some("/api/v1/events") => {
-            let last = header_values(headers, "last-event-id").next().map(String::from_utf8_lossy);
-            Route::Events(last.filter(|id| !id.is_empty()).map(|id| id.into_owned()))
+        let mut lengths = self.header_values("content-length").map(parse_length);
+        let first = lengths.next().unwrap_or(Some(0));
+        let is_unambiguous = lengths.all(|other| other == first);
+        match first {
+            Some(len) if is_unambiguous && len <= MAX_HTTP_FORM_BYTES => Ok(len),
+            Some(_) if is_unambiguous => Err(form_too_large()),
+            _ => Err(Reply::error(Code::BadRequest, "Content-Length must be a single number")),
         }
-        Some("/metrics") => match scrape_key(query, headers, config) {
-            Ok(key) => Route::Scrape(key),
-            Err((code, reason)) => Route::Refused(code, reason),
-        },
-        _ => Route::Index,
-    };
-    Request { route, ..base_request(path) }
+    }
+
+    fn header_values(&self, name: &str) -> impl Iterator<Item = &[u8]> {
+        let named = self.headers.iter().filter(move |header| header.0.eq_ignore_ascii_case(name));
+        named.map(|(_, value)| *value)
+    }
+
+    /// Returns all values of a header as one comma-separated list.
+    fn joined_header(&self, name: &str) -> String {
+        self.header_values(name).map(String::from_utf8_lossy).collect::<Vec<_>>().join(",")
+    }
 }
 
-fn scrape_key(
-    query: &str,
-    headers: &Headers<'_>,
-    config: &ServiceConfig,
-) -> Result<ScrapeKey, (Code, String)> {
-    let query = query::parse(query).map_err(|reason| (Code::BadRequest, reason))?;
-    let accept = joined_header(headers, "accept").unwrap_or_default();
-    let format = config.formats.choose(&accept);
-    let accept = joined_header(headers, "accept-encoding");
-    let coding = accept::preferred_coding(accept.as_deref());
-    let coding = coding.ok_or_else(|| (Code::NotAcceptable, NO_CODING_MESSAGE.to_owned()))?;
-    Ok(ScrapeKey { format, coding, query })
-}
-
-fn header_values<'a>(headers: &Headers<'a>, name: &str) -> impl Iterator<Item = &'a [u8]> {
-    headers
-        .iter()
-        .filter(move |(header, _)| header.eq_ignore_ascii_case(name))
-        .map(|(_, value)| *value)
-}
-
-/// Returns all values of a header as one comma-separated list.
-fn joined_header(headers: &Headers<'_>, name: &str) -> Option<String> {
-    let values: Vec<_> = header_values(headers, name).map(String::from_utf8_lossy).collect();
-    (!values.is_empty()).then(|| values.join(","))
+/// Parses a `Content-Length`. A length that overflows becomes `usize::MAX`.
+fn parse_length(value: &[u8]) -> Option<usize> {
+    let digits = str::from_utf8(value.trim_ascii()).ok()?;
+    let is_number = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
+    is_number.then(|| digits.parse().unwrap_or(usize::MAX))
 }
 
 /// Splits a request target into its path after `prefix` (`None` if the prefix is missing) and its

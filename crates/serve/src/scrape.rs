@@ -1,23 +1,29 @@
 //! Scrape responses. A snapshot is encoded once per format and coding, and shared by all scrapers.
 
-use super::coding::Coding;
-use super::formats::Formats;
-use super::query::Query;
-use super::service::Service;
+use crate::coding::Coding;
+use crate::formats::Formats;
+use crate::metrics::Code;
+use crate::query::Query;
+use crate::reply::{Body, Reply};
+use crate::settings::Config;
 use std::collections::HashMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Instant;
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{LabelSums, Outgoing, RemovedSeries};
 use tachometer_engine::resources::{Cache, Room, register_cache};
+use tachometer_engine::runtime::EngineHandle;
 use tachometer_export::Encoder;
 use tachometer_support::sync::Mutex;
 
 /// A snapshot, and the time at which it was taken.
-pub(super) type TimedSnapshot = (Arc<Snapshot>, Instant);
+pub(super) struct TimedSnapshot {
+    pub(super) snapshot: Arc<Snapshot>,
+    pub(super) taken_at: Instant,
+}
 
 /// The parts of a scrape request that determine its response.
-#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ScrapeKey {
     /// Index into the table of formats.
     pub(super) format: usize,
@@ -34,20 +40,41 @@ impl ScrapeKey {
 }
 
 /// An encoded snapshot. Clones share the bytes.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(super) struct Scrape {
-    /// Unique within a listener.
-    pub(super) id: u64,
+    /// Unique within a listener, and greater for later responses.
+    id: u64,
     pub(super) bytes: Arc<Vec<u8>>,
-    pub(super) content_type: Arc<str>,
+    content_type: Arc<str>,
     pub(super) coding: Coding,
     pub(super) generation: u64,
-    pub(super) complete: bool,
+    is_complete: bool,
     /// When the snapshot was taken.
-    pub(super) taken_at: Instant,
-    /// The memory that is reserved for `bytes` in the budget for requests. If the budget was
-    /// exhausted, this is `None` and `bytes` is empty.
-    pub(super) reservation: Option<Arc<Room>>,
+    taken_at: Instant,
+    /// The memory that is reserved for `bytes` in the budget for requests.
+    reservation: Arc<Room>,
+}
+
+#[derive(Debug)]
+pub(super) enum ScrapeError {
+    EngineStopped,
+    BudgetExhausted,
+    EncoderPanicked,
+}
+
+impl Scrape {
+    pub(super) fn reply(&self) -> Reply {
+        let age = self.taken_at.elapsed().as_secs_f64();
+        let body = Body::Bytes(self.bytes.clone());
+        let mut reply = Reply::uncached(Code::Ok, &self.content_type, body)
+            .with("Vary", "Accept, Accept-Encoding")
+            .with("X-Tachometer-Generation", self.generation.to_string())
+            .with("X-Tachometer-Age-Seconds", format!("{age:.6}"))
+            .with("X-Tachometer-Complete", self.is_complete.to_string());
+        reply.reservation = Some(self.reservation.clone());
+        reply.scrape_id = Some(self.id);
+        self.coding.label(reply)
+    }
 }
 
 /// Encodes snapshots and caches the last response for each format and coding. Scrapes of the same
@@ -60,13 +87,13 @@ pub(super) struct ScrapeRenderer {
     /// Prepares a snapshot for encoding, by omitting the self-monitoring counters that are still
     /// zero.
     outgoing: Outgoing,
-    /// Indexed by format, and created on first use.
-    encoders: Vec<Option<Box<dyn Encoder>>>,
+    /// Keyed by format, and created on first use.
+    encoders: HashMap<usize, Box<dyn Encoder>>,
     /// Applies the listener's `sum_over` settings, if it has any.
     sums: Option<LabelSums>,
     cache: Arc<ScrapeCache>,
     /// The number of responses rendered so far, which is also the ID of the latest one.
-    rendered: u64,
+    pub(super) rendered: u64,
 }
 
 /// The last response for each format and coding. Cleared when another request needs the memory.
@@ -82,126 +109,113 @@ impl Cache for ScrapeCache {
 }
 
 impl ScrapeRenderer {
-    pub(super) fn new(service: &Service) -> ScrapeRenderer {
-        let formats = service.config.formats.clone();
-        let encoders = (0..formats.len()).map(|_| None).collect();
-        let sums = LabelSums::new(&service.engine, &service.config.sum_over);
+    pub(super) fn new(engine: &EngineHandle, config: &Config) -> ScrapeRenderer {
         let cache = Arc::<ScrapeCache>::default();
-        let weak = Arc::downgrade(&cache);
-        register_cache(weak);
+        register_cache(Arc::<ScrapeCache>::downgrade(&cache));
         ScrapeRenderer {
-            formats,
+            formats: config.formats.clone(),
             outgoing: Outgoing::default(),
-            encoders,
-            sums,
+            encoders: HashMap::new(),
+            sums: LabelSums::new(engine, &config.sum_over),
             cache,
             rendered: 0,
         }
     }
 
-    #[cfg(test)]
-    pub(super) fn rendered(&self) -> u64 {
-        self.rendered
-    }
-
-    pub(super) fn render(&mut self, snapshot: &TimedSnapshot, key: &ScrapeKey) -> Scrape {
-        let summed = self.sums.as_mut().map(|sums| (sums.of(&snapshot.0), snapshot.1));
-        let (snapshot, filter) = (summed.as_ref().unwrap_or(snapshot), &key.query.filter);
-        if filter.is_empty() {
-            return self.render_unfiltered(snapshot, key.format, key.coding);
-        }
-        let filtered = snapshot.0.filtered(|name, labels| filter.matches(name, labels));
-        let mut encoder = self.formats.encoder(key.format);
-        let bytes = encoder.to_vec(&filtered);
-        let uncompressed = self.new_scrape(bytes, encoder.content_type().into(), snapshot);
-        self.compress(&uncompressed, key.coding).unwrap_or(uncompressed)
-    }
-
-    fn render_unfiltered(
+    pub(super) fn render(
         &mut self,
-        snapshot: &TimedSnapshot,
-        format: usize,
+        timed: &TimedSnapshot,
+        key: &ScrapeKey,
+    ) -> Result<Scrape, ScrapeError> {
+        let snapshot = match &mut self.sums {
+            Some(sums) => sums.of(&timed.snapshot),
+            None => timed.snapshot.clone(),
+        };
+        self.render_in(key.coding, &TimedSnapshot { snapshot, taken_at: timed.taken_at }, key)
+    }
+
+    /// Returns the response for `key` in `coding`, from the cache if possible.
+    fn render_in(
+        &mut self,
         coding: Coding,
-    ) -> Scrape {
-        let is_current = |scrape: &Scrape| scrape.generation == snapshot.0.generation();
-        let cached = self.cache.entries.lock().get(&(format, coding)).cloned();
-        if let Some(scrape) = cached.filter(is_current) {
-            return Scrape { taken_at: snapshot.1, ..scrape };
+        timed: &TimedSnapshot,
+        key: &ScrapeKey,
+    ) -> Result<Scrape, ScrapeError> {
+        let is_cacheable = key.query.filter.is_empty();
+        if is_cacheable
+            && let Some(cached) = self.cache.entries.lock().get(&(key.format, coding))
+            && cached.generation == timed.snapshot.generation()
+        {
+            return Ok(Scrape { taken_at: timed.taken_at, ..cached.clone() });
         }
         let scrape = if coding == Coding::Identity {
-            self.encode(snapshot, format)
+            // Custom encoders are application code and may panic. The panic hook reports it.
+            let encoded = catch_unwind(AssertUnwindSafe(|| self.encode(timed, key)));
+            encoded.unwrap_or(Err(ScrapeError::EncoderPanicked))?
         } else {
-            let uncompressed = self.render_unfiltered(snapshot, format, Coding::Identity);
-            match self.compress(&uncompressed, coding) {
-                Some(scrape) => scrape,
-                None => return uncompressed,
-            }
+            let plain = self.render_in(Coding::Identity, timed, key)?;
+            let Some(compressed) = coding.compress(&plain.bytes) else { return Ok(plain) };
+            let (bytes, reservation) = reserve(compressed)?;
+            Scrape { id: self.rendered + 1, bytes, coding, reservation, ..plain }
         };
-        self.cache.entries.lock().insert((format, coding), scrape.clone());
-        scrape
-    }
-
-    fn encode(&mut self, snapshot: &TimedSnapshot, format: usize) -> Scrape {
-        let previous = self.cache.entries.lock().remove(&(format, Coding::Identity));
-        let mut bytes = match previous {
-            Some(scrape) => match Arc::try_unwrap(scrape.bytes) {
-                Ok(bytes) => bytes,
-                // A connection is still sending the old response.
-                Err(shared) => Vec::with_capacity(shared.len()),
-            },
-            None => Vec::new(),
-        };
-        bytes.clear();
-        let encoder = self.encoders[format].get_or_insert_with(|| self.formats.encoder(format));
-        let (outgoing, _) = self.outgoing.of(&snapshot.0, &RemovedSeries::default(), false);
-        encoder.encode(&outgoing, &mut bytes);
-        let content_type = encoder.content_type().into();
-        self.new_scrape(bytes, content_type, snapshot)
-    }
-
-    /// Returns `None` if no compression is needed, or if there is not enough memory.
-    fn compress(&mut self, uncompressed: &Scrape, coding: Coding) -> Option<Scrape> {
-        // Without a reservation, the bytes were discarded. Compressing them would turn that failure
-        // into a successful empty response.
-        if coding == uncompressed.coding || uncompressed.reservation.is_none() {
-            return None;
+        self.rendered += 1;
+        if is_cacheable {
+            self.cache.entries.lock().insert((key.format, coding), scrape.clone());
         }
-        let (bytes, reservation) = reserve(coding.compress(&uncompressed.bytes)?);
-        self.rendered += 1;
-        Some(Scrape { id: self.rendered, bytes, coding, reservation, ..uncompressed.clone() })
+        Ok(scrape)
     }
 
-    fn new_scrape(
-        &mut self,
-        bytes: Vec<u8>,
-        content_type: Arc<str>,
-        snapshot: &TimedSnapshot,
-    ) -> Scrape {
-        self.rendered += 1;
-        let (bytes, reservation) = reserve(bytes);
-        Scrape {
-            id: self.rendered,
+    fn encode(&mut self, timed: &TimedSnapshot, key: &ScrapeKey) -> Result<Scrape, ScrapeError> {
+        let TimedSnapshot { snapshot, taken_at } = timed;
+        let filter = &key.query.filter;
+        let (bytes, content_type) = if filter.is_empty() {
+            // The encoder is put back only if it does not panic, which could corrupt its state.
+            let encoder = self.encoders.remove(&key.format);
+            let mut encoder = encoder.unwrap_or_else(|| self.formats.encoder(key.format));
+            let mut bytes = self.take_buffer(key.format);
+            let (outgoing, _) = self.outgoing.of(snapshot, &RemovedSeries::default(), false);
+            encoder.encode(&outgoing, &mut bytes);
+            let content_type = encoder.content_type().into();
+            self.encoders.insert(key.format, encoder);
+            (bytes, content_type)
+        } else {
+            let filtered = snapshot.filtered(|name, labels| filter.matches(name, labels));
+            let mut encoder = self.formats.encoder(key.format);
+            (encoder.to_vec(&filtered), encoder.content_type().into())
+        };
+        let (bytes, reservation) = reserve(bytes)?;
+        Ok(Scrape {
+            id: self.rendered + 1,
             bytes,
             content_type,
             coding: Coding::Identity,
-            generation: snapshot.0.generation(),
-            complete: snapshot.0.is_complete(),
-            taken_at: snapshot.1,
+            generation: snapshot.generation(),
+            is_complete: snapshot.is_complete(),
+            taken_at: *taken_at,
             reservation,
-        }
+        })
+    }
+
+    /// Returns an empty buffer with the capacity of the previous response in `format`.
+    fn take_buffer(&self, format: usize) -> Vec<u8> {
+        let previous = self.cache.entries.lock().remove(&(format, Coding::Identity));
+        let Some(previous) = previous else { return Vec::new() };
+        // The old buffer cannot be reused while a connection is still sending it.
+        let mut bytes = Arc::try_unwrap(previous.bytes)
+            .unwrap_or_else(|shared| Vec::with_capacity(shared.len()));
+        bytes.clear();
+        bytes
     }
 }
 
-/// Reserves request memory for `bytes`, or discards them if the budget is exhausted.
-fn reserve(mut bytes: Vec<u8>) -> (Arc<Vec<u8>>, Option<Arc<Room>>) {
+/// Reserves request memory for `bytes`.
+fn reserve(mut bytes: Vec<u8>) -> Result<(Arc<Vec<u8>>, Arc<Room>), ScrapeError> {
     // Release most of the spare capacity. The buffer is reused for the next response, which is
     // rarely much longer.
     bytes.shrink_to(bytes.len() + bytes.len() / 16 + 4096);
     let mut reservation = Room::default();
     // The second argument is the number of quarters of the budget that this kind of request may
     // fill. Unlike queries, scrapes may use all four.
-    match reservation.hold(bytes.capacity(), 4) {
-        Ok(()) => (Arc::new(bytes), Some(Arc::new(reservation))),
-        Err(_) => Default::default(),
-    }
+    reservation.hold(bytes.capacity(), 4).map_err(|_| ScrapeError::BudgetExhausted)?;
+    Ok((Arc::new(bytes), Arc::new(reservation)))
 }

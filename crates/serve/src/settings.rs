@@ -1,14 +1,86 @@
-//! The configurable limits of a listener.
+//! The settings of a listener.
 
-use super::json::Json;
+use crate::assets::Asset;
+use crate::auth::Auth;
+use crate::calls::{CustomEndpoints, Endpoint};
+use crate::formats::Formats;
+use crate::health::NodeHealth;
+use crate::metrics::Path;
 use std::fmt;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
+use tachometer_engine::columns::SumOver;
 use tachometer_support::limits::{
-    HTTP_HEADER_TIMEOUT, HTTP_IDLE_TIMEOUT, HTTP_WRITE_TIMEOUT, MAX_HTTP_CONNECTIONS,
-    MAX_HTTP_HEADER_BYTES, MAX_HTTP_PAGES, MAX_HTTP_RENDERS,
+    HTTP_HEADER_TIMEOUT, HTTP_IDLE_TIMEOUT, MAX_HTTP_CONNECTIONS, MAX_HTTP_HEADER_BYTES,
+    MAX_HTTP_PAGES, MAX_HTTP_RENDERS,
 };
+
+/// The settings that determine how requests are answered.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Config {
+    /// The prefix of every path. Unless it is empty, it has a leading slash and no trailing one.
+    pub(super) prefix: String,
+    pub(super) formats: Formats,
+    pub(super) sum_over: SumOver,
+    pub(super) auth: Auth,
+    pub(super) limits: Limits,
+    pub(super) health: Option<Arc<dyn NodeHealth>>,
+    pub(super) custom: CustomEndpoints,
+    /// Whether the query API is served.
+    pub(super) api: bool,
+    /// Whether local rules and alerts are served.
+    pub(super) alerts: bool,
+    /// Whether queries go to a backend, which may have its own rules.
+    pub(super) has_backend: bool,
+    pub(super) dashboard_disabled: bool,
+}
+
+impl Config {
+    /// Whether the dashboard is served. It needs queries or rules to display.
+    pub(super) fn has_dashboard(&self) -> bool {
+        cfg!(feature = "page") && !self.dashboard_disabled && (self.api || self.alerts)
+    }
+
+    /// Returns the endpoint at `path`, if it is enabled.
+    pub(super) fn endpoint(&self, path: &str) -> Option<Endpoint> {
+        if self.custom.has(path) {
+            return Some(Endpoint::Custom);
+        }
+        Endpoint::from_path(path).filter(|endpoint| match endpoint {
+            Endpoint::Rules | Endpoint::Alerts => self.alerts || self.has_backend,
+            Endpoint::Bundles | Endpoint::Heatmap | Endpoint::Live => self.has_dashboard(),
+            // Clients request this before any other endpoint, so it is served even if there are
+            // only rules.
+            Endpoint::BuildInfo => self.api || self.alerts,
+            _ => self.api,
+        })
+    }
+
+    /// Returns the label under which requests for `path` are counted. It is [`Path::Other`] if
+    /// nothing is served there.
+    pub(super) fn path_label(&self, path: &str) -> Path {
+        match (self.endpoint(path), path) {
+            (Some(Endpoint::Aggregated), _) => Path::Aggregated,
+            (Some(Endpoint::Custom), _) => Path::Custom,
+            (Some(_), _) => Path::Api,
+            (None, "" | "/") => Path::Root,
+            (None, "/metrics") => Path::Metrics,
+            (None, "/health" | "/health/ready" | "/health/live") => Path::Health,
+            (None, "/stats") => Path::Stats,
+            (None, "/api/v1/events") if self.alerts => Path::Events,
+            _ if self.has_dashboard() && Asset::from_path(path, "").is_some() => Path::Dashboard,
+            _ => Path::Other,
+        }
+    }
+}
+
+/// Whether `path` is absolute, has no empty segments and needs no percent-encoding.
+pub(super) fn is_plain_path(path: &str) -> bool {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
+    path.starts_with('/') && !path.contains("//") && path.bytes().all(is_plain)
+}
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
@@ -32,17 +104,6 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Writes the limits for `/stats`.
-    pub(super) fn write<'a>(&self, out: &'a mut Json) -> &'a mut Json {
-        out.field("connections", self.connections)
-            .field("header_bytes", self.header_bytes)
-            .field("request_seconds", self.request_time)
-            .field("idle_seconds", HTTP_IDLE_TIMEOUT)
-            .field("write_seconds", HTTP_WRITE_TIMEOUT)
-            .field("renders", self.renders)
-            .field("pages", MAX_HTTP_PAGES)
-    }
-
     pub(super) fn check(&self) -> Result<(), Error> {
         let request_times = Duration::from_millis(10)..=HTTP_IDLE_TIMEOUT;
         check_range("connections", self.connections, &(1..=1 << 16))?;

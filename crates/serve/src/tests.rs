@@ -1,12 +1,13 @@
 //! Tests of a connection's deadlines and limits, without sockets or sleeps.
 
-use super::coding::Coding;
-use super::connection::{Connection, Progress, Stream};
-use super::query::Query;
-use super::scrape::{Scrape, ScrapeKey, ScrapeRenderer};
-use super::service::Service;
-use super::settings::Limits;
-use std::cell::Cell;
+use crate::ListenerBuilder;
+use crate::coding::Coding;
+use crate::connection::{Connection, Progress};
+use crate::query::Query;
+use crate::request::Route;
+use crate::scrape::{ScrapeKey, ScrapeRenderer, TimedSnapshot};
+use crate::service::Service;
+use crate::transport::Stream;
 use std::io::{self, ErrorKind, Read, Write};
 use std::time::{Duration, Instant};
 use tachometer_engine::{Engine, ManualClock, Registry};
@@ -22,7 +23,7 @@ struct Client {
     closes_after_input: bool,
     received: Vec<u8>,
     capacity: usize,
-    is_shut_down: Cell<bool>,
+    is_shut_down: bool,
 }
 
 impl Read for Client {
@@ -55,7 +56,7 @@ impl Write for Client {
 
 impl Stream for Client {
     fn shutdown_write(&mut self) {
-        self.is_shut_down.set(true);
+        self.is_shut_down = true;
     }
 }
 
@@ -66,24 +67,22 @@ const AMPLE_CAPACITY: usize = 9999;
 
 fn connect(input: &[u8], capacity: usize, now: Instant) -> Connection<Client> {
     let client = Client { input: input.to_vec(), capacity, ..Client::default() };
-    Connection::new(client, Limits::default(), now)
+    Connection::new(Box::new(client), now, &service())
 }
 
 /// A service whose engine has stopped.
 fn service() -> Service {
-    Service::default()
+    let engine = Engine::builder().registry(&Registry::new()).manual(&ManualClock::at(SECOND));
+    Service::new(&engine.start().unwrap(), ListenerBuilder::default()).unwrap()
 }
 
-fn scrape() -> Scrape {
-    Scrape {
-        id: 1,
-        bytes: Vec::from("up 1\n").into(),
-        content_type: "text/plain".into(),
-        coding: Coding::Identity,
-        generation: 7,
-        complete: true,
-        taken_at: Instant::now(),
-        reservation: Some(Default::default()),
+/// Steps the connection, and responds if that reads a request.
+fn step(connection: &mut Connection<Client>, now: Instant, service: &Service) -> Progress {
+    let progress = connection.step(now, service);
+    match connection.route.take() {
+        Some(Route::Events(last_id)) => connection.open_events(last_id.as_deref(), now, service),
+        Some(route) => connection.respond(service.reply(route, None), now, service),
+        None => progress,
     }
 }
 
@@ -91,11 +90,7 @@ fn scrape() -> Scrape {
 fn run(connection: &mut Connection<Client>, now: Instant) -> Progress {
     let service = service();
     loop {
-        match connection.step(now, &service) {
-            Progress::RequestReady => match connection.answer(Some(scrape()), now, &service) {
-                Progress::Again => {}
-                progress => return progress,
-            },
+        match step(connection, now, &service) {
             Progress::Again => {}
             progress => return progress,
         }
@@ -103,7 +98,7 @@ fn run(connection: &mut Connection<Client>, now: Instant) -> Progress {
 }
 
 fn received(connection: &mut Connection<Client>) -> String {
-    String::from_utf8(connection.stream().received.clone()).unwrap()
+    String::from_utf8(connection.stream.received.clone()).unwrap()
 }
 
 fn expire(connection: &mut Connection<Client>, now: Instant) -> Progress {
@@ -118,7 +113,7 @@ fn slow_request_does_not_extend_the_deadline() {
     for byte in GET {
         // The request has more than 20 bytes, so the timeout passes before it is complete.
         now += HTTP_HEADER_TIMEOUT / 20;
-        connection.stream().input.push(*byte);
+        connection.stream.input.push(*byte);
         assert_eq!(run(&mut connection, now), Progress::Waiting);
         if now >= start + HTTP_HEADER_TIMEOUT {
             break;
@@ -127,9 +122,9 @@ fn slow_request_does_not_extend_the_deadline() {
     assert_eq!(expire(&mut connection, now), Progress::Again);
     assert!(received(&mut connection).starts_with("HTTP/1.1 408 "));
     // The remaining input is discarded, until the linger timeout.
-    connection.stream().input = vec![b'x'; 100_000];
+    connection.stream.input = vec![b'x'; 100_000];
     assert_eq!(run(&mut connection, now), Progress::Waiting);
-    assert!(connection.stream().input.is_empty());
+    assert!(connection.stream.input.is_empty());
     assert_eq!(expire(&mut connection, now + HTTP_LINGER), Progress::Ended);
 }
 
@@ -140,9 +135,9 @@ fn idle_timeout_applies_between_requests_and_header_timeout_within_one() {
     assert_eq!(run(&mut connection, now), Progress::Waiting);
     assert_eq!(expire(&mut connection, now + HTTP_IDLE_TIMEOUT - SECOND), Progress::Waiting);
     now += HTTP_IDLE_TIMEOUT / 2;
-    connection.stream().input = b"GET".to_vec();
+    connection.stream.input = b"GET".to_vec();
     assert_eq!(run(&mut connection, now), Progress::Waiting);
-    assert_eq!(connection.deadline(), now + HTTP_HEADER_TIMEOUT);
+    assert_eq!(connection.deadline, now + HTTP_HEADER_TIMEOUT);
 
     let mut idle = connect(GET, AMPLE_CAPACITY, now);
     run(&mut idle, now);
@@ -158,7 +153,7 @@ fn client_that_does_not_read_is_dropped_at_the_write_timeout() {
     assert_eq!(run(&mut connection, now), Progress::Waiting);
     assert_eq!(received(&mut connection).len(), 10);
     // Partial progress does not extend the deadline.
-    connection.stream().capacity = 10;
+    connection.stream.capacity = 10;
     let late = now + HTTP_WRITE_TIMEOUT - SECOND;
     assert_eq!(run(&mut connection, late), Progress::Waiting);
     assert_eq!(expire(&mut connection, late), Progress::Waiting);
@@ -172,15 +167,14 @@ fn each_step_handles_one_request_until_the_request_limit() {
     let service = service();
     let request_count = MAX_HTTP_REQUESTS as usize + 5;
     let mut connection = connect(&GET.repeat(request_count), usize::MAX, now);
-    assert_eq!(connection.step(now, &service), Progress::RequestReady);
-    assert_eq!(connection.answer(None, now, &service), Progress::Again);
+    assert_eq!(step(&mut connection, now, &service), Progress::Again);
     assert_eq!(received(&mut connection).matches("HTTP/1.1 200 OK").count(), 1);
 
     assert_eq!(run(&mut connection, now), Progress::Waiting);
     let responses = received(&mut connection);
     assert_eq!(responses.matches("HTTP/1.1 200 OK").count(), MAX_HTTP_REQUESTS as usize);
     assert_eq!(responses.matches("Connection: close").count(), 1);
-    assert!(connection.stream().is_shut_down.get());
+    assert!(connection.stream.is_shut_down);
 }
 
 #[test]
@@ -189,27 +183,28 @@ fn scrape_is_rendered_once_per_format_coding_and_snapshot() {
     registry.counter("events_total", "Events.").unwrap();
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
-    let mut renderer = ScrapeRenderer::new(&Service::default());
+    let service = service();
+    let mut renderer = ScrapeRenderer::new(&service.engine, &service.config);
     let key = |coding| ScrapeKey { format: 0, coding, query: Query::default() };
     let now = Instant::now();
     for generation in 1..=3 {
-        let snapshot = (engine.refresh(), now);
+        let snapshot = TimedSnapshot { snapshot: engine.refresh(), taken_at: now };
         for _ in 0..100 {
             for &coding in Coding::ALL {
-                let scrape = renderer.render(&snapshot, &key(coding));
+                let scrape = renderer.render(&snapshot, &key(coding)).unwrap();
                 assert_eq!((scrape.generation, scrape.coding), (generation, coding));
             }
         }
-        assert_eq!(renderer.rendered(), generation * Coding::ALL.len() as u64);
+        assert_eq!(renderer.rendered, generation * Coding::ALL.len() as u64);
     }
     // A filtered response is rendered separately, and leaves the cache intact.
-    let snapshot = (engine.snapshot(), now);
-    let rendered = renderer.rendered();
+    let snapshot = TimedSnapshot { snapshot: engine.snapshot(), taken_at: now };
+    let rendered = renderer.rendered;
     let query = super::query::parse("name[]=none").unwrap();
     let filtered = ScrapeKey { query, ..key(Coding::Identity) };
-    assert!(renderer.render(&snapshot, &filtered).bytes.is_empty());
-    assert!(!renderer.render(&snapshot, &key(Coding::Identity)).bytes.is_empty());
-    assert_eq!(renderer.rendered(), rendered + 1);
+    assert!(renderer.render(&snapshot, &filtered).unwrap().bytes.is_empty());
+    assert!(!renderer.render(&snapshot, &key(Coding::Identity)).unwrap().bytes.is_empty());
+    assert_eq!(renderer.rendered, rendered + 1);
 }
 
 #[test]
@@ -222,19 +217,16 @@ fn event_stream_sends_heartbeats_and_drops_a_stalled_client() {
     let engine = engine.start().unwrap();
     let history = tachometer_history::History::builder().start(&engine).unwrap();
     let manager = RuleManager::builder().start(&engine, &history).unwrap();
-    let service =
-        super::responder::service(&engine, super::ListenerBuilder::default().rules(&manager));
-    let service = service.unwrap();
+    let service = Service::new(&engine, ListenerBuilder::default().rules(&manager)).unwrap();
     let mut now = Instant::now();
     let request = b"GET /api/v1/events HTTP/1.1\r\nHost: h\r\n\r\n";
     let mut connection = connect(request, AMPLE_CAPACITY, now);
-    assert_eq!(connection.step(now, &service), Progress::RequestReady);
-    assert_eq!(connection.answer(None, now, &service), Progress::Waiting);
+    assert_eq!(step(&mut connection, now, &service), Progress::Waiting);
     assert!(
         connection.is_streaming() && received(&mut connection).ends_with("\r\n\r\nretry: 1000\n\n")
     );
     for _ in 0..3 {
-        assert_eq!(connection.deadline(), now + HTTP_EVENT_HEARTBEAT);
+        assert_eq!(connection.deadline, now + HTTP_EVENT_HEARTBEAT);
         now += HTTP_EVENT_HEARTBEAT;
         assert_eq!(connection.expire(now, &service), Progress::Waiting);
     }
@@ -246,14 +238,55 @@ fn event_stream_sends_heartbeats_and_drops_a_stalled_client() {
             .contains("data: {\"generation\":1,\"at\":\"1970-01-01T00:00:01Z\"}")
     );
     // The client stops reading, and new events do not extend its deadline.
-    connection.stream().capacity = 0;
+    connection.stream.capacity = 0;
     engine.refresh();
     assert_eq!(connection.step(now, &service), Progress::Waiting);
     let deadline = now + HTTP_WRITE_TIMEOUT;
     engine.refresh();
     assert_eq!(connection.step(deadline - SECOND, &service), Progress::Waiting);
     assert_eq!(
-        (connection.deadline(), connection.expire(deadline, &service)),
+        (connection.deadline, connection.expire(deadline, &service)),
         (deadline, Progress::Ended)
     );
+}
+
+#[test]
+#[cfg(feature = "page")]
+fn evaluation_wakes_the_listener_only_while_a_dashboard_is_open() {
+    use crate::events::Subscriber;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+    #[derive(Default)]
+    struct WakeCount(AtomicUsize);
+
+    impl Subscriber for WakeCount {
+        fn wake(&self) {
+            self.0.fetch_add(1, Relaxed);
+        }
+    }
+
+    let engine = Engine::builder().registry(&Registry::new()).manual(&ManualClock::at(SECOND));
+    let engine = engine.start().unwrap();
+    let history = tachometer_history::History::builder().start(&engine).unwrap();
+    let manager = tachometer_rules::RuleManager::builder().start(&engine, &history).unwrap();
+    let service = Service::new(&engine, ListenerBuilder::default().rules(&manager)).unwrap();
+    let wakes = Arc::new(WakeCount::default());
+    service.events.as_ref().unwrap().subscribe(&wakes);
+    let wakes_after_a_snapshot = || {
+        engine.refresh();
+        wakes.0.load(Relaxed)
+    };
+    assert_eq!(wakes_after_a_snapshot(), 0);
+
+    let now = Instant::now();
+    let mut viewer = connect(b"GET /api/v1/live HTTP/1.0\r\n\r\n", AMPLE_CAPACITY, now);
+    viewer.step(now, &service);
+    let Some(Route::Call(call)) = viewer.route.take() else { panic!("not a call") };
+    viewer.await_call(&call, now + SECOND);
+    let tick = service.calls.handle_inline(&call, None);
+    assert_eq!(viewer.deliver(call, tick, now, &service), Progress::Waiting);
+    assert_eq!(wakes_after_a_snapshot(), 1);
+    drop(viewer);
+    assert_eq!(wakes_after_a_snapshot(), 1);
 }

@@ -1,85 +1,82 @@
 //! Non-blocking TCP and Unix sockets, and their plain or encrypted connections.
 
-use super::connection::Stream;
-use mio::event::Source;
+use crate::network::Network;
 use mio::net::{TcpListener, TcpStream};
 use mio::{Interest, Registry, Token};
 use std::io::{self, Read, Write};
-use std::net::{IpAddr, Shutdown};
+use std::net::Shutdown;
 #[cfg(unix)]
 use {
-    super::unix::SocketFile,
+    crate::unix::SocketFile,
     mio::net::{UnixListener, UnixStream},
 };
 
+/// A plain or encrypted connection.
+pub(crate) trait Stream: Read + Write + Send {
+    /// Shuts down the write half. If that fails, the next read reports the broken connection.
+    fn shutdown_write(&mut self);
+}
+
+impl Stream for TcpStream {
+    fn shutdown_write(&mut self) {
+        let _ = self.shutdown(Shutdown::Write);
+    }
+}
+
+#[cfg(unix)]
+impl Stream for UnixStream {
+    fn shutdown_write(&mut self) {
+        let _ = self.shutdown(Shutdown::Write);
+    }
+}
+
+/// Wraps a connection in TLS. Fails if the session cannot be allocated.
+pub(crate) type Encryption = Box<dyn Fn(Box<dyn Stream>) -> io::Result<Box<dyn Stream>> + Send>;
+
 /// A listening socket.
-pub(super) enum Socket {
-    Tcp(TcpListener),
-    /// The socket file is removed when the socket is dropped.
+pub(crate) enum Socket {
+    /// An empty allow list allows all clients.
+    Tcp(TcpListener, Vec<Network>),
+    /// The permissions of the socket file control access. It is removed with the socket.
     #[cfg(unix)]
     Unix(UnixListener, #[allow(dead_code, reason = "dropped with the socket")] SocketFile),
 }
 
 impl Socket {
-    pub(super) fn register(&mut self, registry: &Registry, token: Token) -> io::Result<()> {
+    pub(crate) fn register(&mut self, registry: &Registry, token: Token) -> io::Result<()> {
         match self {
-            Socket::Tcp(socket) => registry.register(socket, token, Interest::READABLE),
+            Socket::Tcp(socket, _) => registry.register(socket, token, Interest::READABLE),
             #[cfg(unix)]
             Socket::Unix(socket, _) => registry.register(socket, token, Interest::READABLE),
         }
     }
 
-    /// Accepts a connection, and returns the peer's IP address if it has one.
-    pub(super) fn accept(&self) -> io::Result<(Transport, Option<IpAddr>)> {
+    /// Accepts a connection and registers it for events. If the client is not in the allow list,
+    /// closes the connection and returns `None`.
+    pub(crate) fn accept(
+        &self,
+        registry: &Registry,
+        token: Token,
+    ) -> io::Result<Option<Box<dyn Stream>>> {
+        let interests = Interest::READABLE | Interest::WRITABLE;
         match self {
-            Socket::Tcp(socket) => {
-                let (stream, address) = socket.accept()?;
+            Socket::Tcp(socket, allowed) => {
+                let (mut stream, peer) = socket.accept()?;
+                if !allowed.is_empty() && !allowed.iter().any(|net| net.contains(peer.ip())) {
+                    return Ok(None);
+                }
                 // The head and body are separate writes, so Nagle's algorithm would make each
                 // scrape wait for a delayed ACK. Failing to disable it only costs that latency.
                 let _ = stream.set_nodelay(true);
-                Ok((Box::new(stream), Some(address.ip())))
+                registry.register(&mut stream, token, interests)?;
+                Ok(Some(Box::new(stream)))
             }
             #[cfg(unix)]
-            Socket::Unix(socket, _) => Ok((Box::new(socket.accept()?.0), None)),
+            Socket::Unix(socket, _) => {
+                let (mut stream, _) = socket.accept()?;
+                registry.register(&mut stream, token, interests)?;
+                Ok(Some(Box::new(stream)))
+            }
         }
-    }
-}
-
-/// A plain or encrypted connection.
-pub(super) type Transport = Box<dyn SocketStream>;
-
-/// Wraps a connection in TLS. Fails if the session cannot be allocated.
-pub(super) type Encryption = Box<dyn Fn(Transport) -> io::Result<Transport> + Send>;
-
-pub(super) trait SocketStream: Read + Write + Send {
-    /// Returns the underlying socket, for registering readiness events.
-    fn socket(&mut self) -> &mut dyn Source;
-
-    /// Shuts down the write half.
-    fn shutdown_write(&mut self);
-}
-
-macro_rules! impl_socket_stream {
-    ($($socket:ty),+) => {
-        $(impl SocketStream for $socket {
-            fn socket(&mut self) -> &mut dyn Source {
-                self
-            }
-
-            fn shutdown_write(&mut self) {
-                // This fails only if the connection is broken, which the next read reports.
-                let _ = self.shutdown(Shutdown::Write);
-            }
-        })+
-    };
-}
-
-impl_socket_stream!(TcpStream);
-#[cfg(unix)]
-impl_socket_stream!(UnixStream);
-
-impl Stream for Transport {
-    fn shutdown_write(&mut self) {
-        (**self).shutdown_write();
     }
 }

@@ -17,8 +17,8 @@ pub(crate) enum Chart {
     Column,
 }
 
-/// The maximum number of a metric's series to examine.
-const PROBED_SERIES: usize = 4;
+/// The maximum number of series to examine for the sample spacing.
+pub(crate) const PROBED_SERIES: usize = 4;
 /// The maximum number of times to widen a window. A wider window may reach into an older tier of
 /// the history, whose samples are further apart, and must then be widened again.
 const MAX_TIERS: usize = 4;
@@ -60,16 +60,20 @@ pub fn rate_window(
     (start_ms, end_ms): (i64, i64),
     step: Duration,
 ) -> Duration {
-    let matcher = Matcher::new(METRIC_NAME, MatchOp::Equal, metric).ok();
     // A source that evaluates queries remotely would have to send all of its samples.
-    let matcher = matcher.filter(|_| !source.evaluates());
-    let spacing_from = |from_ms| {
-        let found = matcher.as_ref().and_then(|matcher| {
-            min_spacing(source, std::slice::from_ref(matcher), (from_ms, end_ms))
-        });
-        found.unwrap_or_default()
+    let Some(matchers) = equal_to([(METRIC_NAME, metric)]).filter(|_| !source.evaluates()) else {
+        return step;
     };
+    let spacing_from =
+        |from_ms| min_spacing(source, &matchers, (from_ms, end_ms)).unwrap_or_default();
     fit_window(spacing_from, start_ms, step, Chart::Line)
+}
+
+/// Returns the matchers for the series that have all of `labels`.
+pub(crate) fn equal_to<'a>(
+    labels: impl IntoIterator<Item = (&'a str, &'a str)>,
+) -> Option<Vec<Matcher>> {
+    labels.into_iter().map(|(name, value)| Matcher::new(name, MatchOp::Equal, value).ok()).collect()
 }
 
 /// Returns a window for evaluations that are `step` apart from `start_ms` on. `spacing_from`
@@ -103,11 +107,8 @@ pub(crate) fn min_spacing(
     (from_ms, to_ms): (i64, i64),
 ) -> Option<Duration> {
     let series = source.select(matchers, from_ms, to_ms).ok()?;
-    series
-        .iter()
-        .take(PROBED_SERIES)
-        .filter_map(|series| series_spacing(&**series, from_ms, to_ms))
-        .min()
+    let probed = series.iter().take(PROBED_SERIES);
+    probed.filter_map(|series| series_spacing(&**series, from_ms, to_ms)).min()
 }
 
 /// Returns the largest sample spacing among the scrape targets whose series `query` reads with a
@@ -120,8 +121,10 @@ pub(crate) fn max_spacing(
     let from_ms = from_ms.min(to_ms.saturating_sub(SCRAPE_LOOKBACK_MS));
     let mut widest = None;
     query.any_selector(|matchers, back_ms| {
-        let selected = (back_ms > 0).then(|| source.select(matchers, from_ms, to_ms).ok());
-        let selected = selected.flatten().unwrap_or_default();
+        if back_ms <= 0 {
+            return false;
+        }
+        let selected = source.select(matchers, from_ms, to_ms).unwrap_or_default();
         // All series of a target have the same interval, so it is enough to measure the first one
         // that has enough samples.
         let mut targets = HashSet::new();

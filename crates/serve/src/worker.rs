@@ -5,26 +5,29 @@
 //! the requests that it serves have arrived. Reading also precedes expiry, so that a client does
 //! not time out because this thread was slow. Each connection takes one step per turn.
 
-use super::calls::{self, Job, Lane, Pool};
-use super::connection::{Connection, Progress};
-use super::events::Subscriber;
-use super::metrics::Limit;
-use super::network::Network;
-use super::scrape::{Scrape, ScrapeKey, ScrapeRenderer};
-use super::service::Service;
-use super::transport::{Encryption, Socket, Transport};
-use mio::{Events, Interest, Poll, Token, Waker};
+use crate::calls::{Call, Job, Lane, Pool, too_many_queries, too_many_viewers};
+use crate::connection::{Connection, Progress};
+use crate::events::Subscriber;
+use crate::live::Pace;
+use crate::metrics::Limit;
+use crate::request::Route;
+use crate::scrape::ScrapeKey;
+use crate::service::Service;
+use crate::transport::{Encryption, Socket, Stream};
+use mio::{Events, Poll, Token, Waker};
 use std::collections::{BTreeSet, HashMap};
 use std::io::{self, ErrorKind};
-use std::net::IpAddr;
+use std::mem;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tachometer_engine::resources::{Work, Working};
+use tachometer_engine::runtime::EngineHandle;
 use tachometer_support::limits::{
     HTTP_ACCEPT_PAUSE, HTTP_IDLE_TIMEOUT, HTTP_LIVE_TIME_LIMIT, HTTP_QUERY_GRACE,
     MAX_HTTP_LIVE_STREAMS, MAX_HTTP_PAGES, MAX_HTTP_QUERIES, MAX_HTTP_REFUSALS,
 };
+use tachometer_support::worker::Mailbox;
 
 /// Other threads wake the worker with this token when it must stop, or when results or events are
 /// ready.
@@ -33,38 +36,29 @@ const ACCEPT: Token = Token(1);
 /// The token of the first connection. Later ones count up from it.
 const FIRST_CONNECTION: usize = 2;
 
-/// The listening socket, with its allow list and TLS configuration.
-pub(super) struct Acceptor {
-    pub(super) socket: Socket,
-    /// An empty list allows all clients.
-    pub(super) allowed: Vec<Network>,
-    pub(super) encryption: Option<Encryption>,
-}
-
-impl Acceptor {
-    /// Whether a client may connect. A client without an address uses a Unix socket, whose
-    /// permissions control access.
-    fn allows(&self, peer: Option<IpAddr>) -> bool {
-        self.allowed.is_empty()
-            || peer.is_none_or(|peer| self.allowed.iter().any(|network| network.contains(peer)))
-    }
-}
-
-pub(super) struct Worker {
+pub(crate) struct Worker {
     poll: Poll,
-    acceptor: Acceptor,
+    pub(crate) waker: Arc<Waker>,
+    socket: Socket,
+    encryption: Option<Encryption>,
     /// When to call `accept` again. It stays set while the backlog may hold connections, because
     /// readiness is edge-triggered and no further event would report them.
     accept_at: Option<Instant>,
     /// Keyed by token. Tokens are never reused.
-    connections: HashMap<usize, Connection<Transport>>,
+    connections: HashMap<usize, Connection>,
     next_token: usize,
     /// Connections to step in the next turn without an event.
     runnable: Vec<usize>,
-    renderer: ScrapeRenderer,
+    /// The pending scrapes, oldest first.
+    scrapes: Vec<ScrapeBatch>,
     service: Service,
-    stopping: Arc<AtomicBool>,
     pool: Option<Pool>,
+}
+
+/// Connections that wait for the same scrape response.
+struct ScrapeBatch {
+    key: ScrapeKey,
+    connections: Vec<usize>,
 }
 
 impl Subscriber for Waker {
@@ -75,41 +69,40 @@ impl Subscriber for Waker {
 }
 
 impl Worker {
-    pub(super) fn new(
-        mut acceptor: Acceptor,
+    pub(crate) fn new(
+        mut socket: Socket,
+        encryption: Option<Encryption>,
         service: Service,
-    ) -> io::Result<(Worker, Arc<Waker>, Arc<AtomicBool>)> {
+    ) -> io::Result<Worker> {
         let poll = Poll::new()?;
         let waker = Arc::new(Waker::new(poll.registry(), WAKE)?);
-        let stopping = Arc::<AtomicBool>::default();
-        acceptor.socket.register(poll.registry(), ACCEPT)?;
+        socket.register(poll.registry(), ACCEPT)?;
         let pool = if service.calls.is_empty() {
             None
         } else {
-            Some(Pool::start(service.calls.clone(), service.config.has_dashboard(), waker.clone())?)
+            Some(Pool::start(&service.calls, service.config.has_dashboard(), &waker)?)
         };
         if let Some(events) = &service.events {
-            let subscriber: Arc<dyn Subscriber> = waker.clone();
-            events.subscribe(Arc::downgrade(&subscriber));
+            events.subscribe(&waker);
         }
-        let worker = Worker {
+        Ok(Worker {
             poll,
-            acceptor,
+            waker,
+            socket,
+            encryption,
             accept_at: None,
             connections: HashMap::new(),
             next_token: FIRST_CONNECTION,
             runnable: Vec::new(),
-            renderer: ScrapeRenderer::new(&service),
+            scrapes: Vec::new(),
             service,
-            stopping: stopping.clone(),
             pool,
-        };
-        Ok((worker, waker, stopping))
+        })
     }
 
-    /// Runs the event loop until the listener is stopped or polling fails, then closes all
+    /// Runs the event loop until `mailbox` is stopped or polling fails, then closes all
     /// connections.
-    pub(super) fn run(mut self) -> io::Result<()> {
+    pub(crate) fn run(mut self, mailbox: &Mailbox) -> io::Result<()> {
         let mut events = Events::with_capacity(1024);
         loop {
             match self.poll.poll(&mut events, self.poll_timeout()) {
@@ -118,19 +111,13 @@ impl Worker {
                 // Other code in the process closed the poll descriptor, so serving is impossible.
                 Err(error) => return Err(error),
             }
-            let (now, _working) = (Instant::now(), Working::begin(Work::Pages));
-            let mut ready = std::mem::take(&mut self.runnable);
+            let _working = Working::begin(Work::Pages);
+            let now = Instant::now();
+            let mut ready = mem::take(&mut self.runnable);
             for event in &events {
                 match event.token() {
-                    // Acquire pairs with the release in `Listener::stop`.
-                    WAKE if self.stopping.load(Ordering::Acquire) => return Ok(()),
-                    WAKE => {
-                        let streams = self
-                            .connections
-                            .iter()
-                            .filter(|(_, connection)| connection.is_streaming());
-                        ready.extend(streams.map(|(id, _)| *id));
-                    }
+                    WAKE if mailbox.is_stopping() => return Ok(()),
+                    WAKE => ready.extend(self.ids_where(Connection::is_streaming)),
                     ACCEPT => self.accept_at = Some(now),
                     Token(id) => ready.push(id),
                 }
@@ -141,10 +128,10 @@ impl Worker {
 
     /// Returns how long to wait for events: zero if there is work, or until the next deadline.
     fn poll_timeout(&self) -> Option<Duration> {
-        if !self.runnable.is_empty() {
+        if !self.runnable.is_empty() || !self.scrapes.is_empty() {
             return Some(Duration::ZERO);
         }
-        let deadlines = self.connections.values().map(Connection::deadline);
+        let deadlines = self.connections.values().map(|connection| connection.deadline);
         let next = deadlines.chain(self.accept_at).min()?;
         Some(next.saturating_duration_since(Instant::now()))
     }
@@ -155,274 +142,253 @@ impl Worker {
         }
         ready.sort_unstable();
         ready.dedup();
-        let mut pending = Vec::new();
-        for id in ready {
-            self.with_connection(id, |connection, service| match connection.step(now, service) {
-                Progress::RequestReady => {
-                    pending.push(id);
-                    Progress::Waiting
-                }
-                progress => progress,
-            });
+        for &id in &ready {
+            self.with_connection(id, |connection, service| connection.step(now, service));
         }
-        pending.retain(|id| self.admit(*id, now));
-        self.dispatch_calls(&mut pending, now);
-        self.answer_pending(pending);
-        self.tick(now);
-        self.expire(now);
+        let mut calls = Vec::new();
+        for id in ready {
+            match self.take_request(id, now) {
+                None => {}
+                Some(Route::Scrape(key)) => self.queue_scrape(id, key),
+                Some(Route::Call(call)) => calls.push((id, call)),
+                Some(route) => self.with_connection(id, |connection, service| match route {
+                    Route::Events(last) => connection.open_events(last.as_deref(), now, service),
+                    route => connection.respond(service.reply(route, None), now, service),
+                }),
+            }
+        }
+        self.deliver_results(now);
+        self.submit_calls(calls, now);
+        self.answer_scrapes();
+        self.submit_ticks(now);
+        for id in self.ids_where(|connection| connection.deadline <= now) {
+            self.with_connection(id, |connection, service| connection.expire(now, service));
+        }
         // Relaxed: the value is only a statistic.
         self.service.metrics.totals.open.store(self.connections.len() as u64, Ordering::Relaxed);
     }
 
     /// Accepts pending connections, up to the limit for one turn.
     fn accept(&mut self, ready: &mut Vec<usize>, now: Instant) {
-        let mut extras = self.extras();
-        let mut free_slots =
-            self.service.limits.connections - (self.connections.len() - extras.len());
+        let limit = self.service.config.limits.connections;
+        let mut extras = self.ids_where(|connection| connection.is_extra);
         let first_new_token = self.next_token;
-        for _ in 0..self.service.limits.connections {
-            // `extras` are the connections beyond the connection limit. Once there are
-            // `MAX_HTTP_REFUSALS` of them, a new connection replaces the oldest.
-            let is_full = free_slots == 0 && extras.len() == MAX_HTTP_REFUSALS;
-            if is_full && extras.first().is_some_and(|oldest| *oldest >= first_new_token) {
+        for _ in 0..limit {
+            // Once there are `MAX_HTTP_REFUSALS` connections beyond the limit, a new connection
+            // replaces the oldest of them.
+            let is_extra = self.connections.len() - extras.len() == limit;
+            let must_evict = is_extra && extras.len() == MAX_HTTP_REFUSALS;
+            if must_evict && extras.first().is_some_and(|oldest| *oldest >= first_new_token) {
                 // Never evict a connection whose request has not been read yet. The next turn
                 // accepts the remaining connections.
                 return;
             }
-            let (stream, peer) = match self.acceptor.socket.accept() {
-                Ok(accepted) => accepted,
+            let id = self.next_token;
+            let stream = match self.accept_stream(Token(id)) {
+                Ok(Some(stream)) => stream,
+                Ok(None) => {
+                    self.service.metrics.record_closed(Limit::Network);
+                    continue;
+                }
                 // The client disconnected before it was accepted.
                 Err(error) if error.kind() == ErrorKind::ConnectionAborted => continue,
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 Err(error) => {
-                    // If descriptors or memory ran out, the connection stays queued. Retry after a
-                    // backoff.
+                    // If descriptors or memory ran out, retry after a backoff.
                     let needs_retry = error.kind() != ErrorKind::WouldBlock;
                     self.accept_at = needs_retry.then(|| now + HTTP_ACCEPT_PAUSE);
                     return;
                 }
             };
-            if !self.acceptor.allows(peer) {
-                self.service.metrics.record_closed(Limit::Network);
-                continue;
-            }
-            let encrypted = match &self.acceptor.encryption {
-                Some(encrypt) => encrypt(stream),
-                None => Ok(stream),
-            };
-            // Drop the connection if its TLS session cannot be allocated.
-            let Ok(stream) = encrypted else { continue };
-            let mut connection = if free_slots == 0 {
-                Connection::extra(stream, self.service.limits, now)
-            } else {
-                Connection::new(stream, self.service.limits, now)
-            };
-            let (socket, id) = (connection.stream().socket(), self.next_token);
-            let events = Interest::READABLE | Interest::WRITABLE;
-            // The connection cannot be served without events, so close it.
-            if self.poll.registry().register(socket, Token(id), events).is_err() {
-                continue;
-            }
-            if is_full {
+            if must_evict {
                 let oldest = extras.pop_first().and_then(|id| self.connections.remove(&id));
                 if oldest.is_some_and(|oldest| oldest.awaits_request()) {
                     self.service.metrics.record_refused();
                 }
             }
-            extras.extend(connection.is_extra().then_some(id));
-            free_slots = free_slots.saturating_sub(1);
+            let mut connection = Connection::new(stream, now, &self.service);
+            if is_extra {
+                connection.is_extra = true;
+                extras.insert(id);
+            }
             self.next_token += 1;
             self.connections.insert(id, connection);
             ready.push(id);
         }
     }
 
-    /// Returns the connections beyond the limit, oldest first.
-    fn extras(&self) -> BTreeSet<usize> {
-        self.connections
-            .iter()
-            .filter(|(_, connection)| connection.is_extra())
-            .map(|(id, _)| *id)
-            .collect()
+    /// Accepts one connection. Returns `None` if the client is not in the allow list.
+    fn accept_stream(&self, token: Token) -> io::Result<Option<Box<dyn Stream>>> {
+        match (self.socket.accept(self.poll.registry(), token)?, &self.encryption) {
+            (Some(stream), Some(encrypt)) => encrypt(stream).map(Some),
+            (stream, _) => Ok(stream),
+        }
     }
 
-    /// Returns `true` if the waiting request of connection `id` may be answered. Otherwise rejects
-    /// the request.
+    /// Returns the route of the request that connection `id` has just read, unless the request is
+    /// rejected because of the connection limit.
     ///
     /// A connection beyond the limit takes a free slot, or replaces the connection that has been
     /// idle longest. If neither is possible, only a health probe is answered.
-    fn admit(&mut self, id: usize, now: Instant) -> bool {
-        if !self.connections.get(&id).is_some_and(Connection::is_extra) {
-            return true;
+    fn take_request(&mut self, id: usize, now: Instant) -> Option<Route> {
+        let connection = self.connections.get_mut(&id)?;
+        let route = connection.route.take()?;
+        if !connection.is_extra {
+            return Some(route);
         }
-        let admitted = self.connections.len() - self.extras().len();
-        let has_slot = admitted < self.service.limits.connections || self.close_longest_idle(now);
-        let Some(connection) = self.connections.get_mut(&id) else { return false };
-        if has_slot {
-            connection.admit();
-        } else if !connection.prepare_if_probe() {
-            self.with_connection(id, |connection, service| {
-                connection.reject_over_limit(now, service)
-            });
-            return false;
+        let admitted = self.connections.values().filter(|other| !other.is_extra).count();
+        if admitted < self.service.config.limits.connections || self.close_longest_idle(now) {
+            self.connections.get_mut(&id)?.is_extra = false;
+        } else if matches!(route, Route::Health(_)) {
+            self.connections.get_mut(&id)?.head.keep_alive = false;
+        } else {
+            self.with_connection(id, |extra, service| extra.reject_over_limit(now, service));
+            return None;
         }
-        true
+        Some(route)
     }
 
+    /// Closes the connection that has been idle longest, provided that it has been idle for as long
+    /// as the request timeout. A client that has just used its connection is likely to use it
+    /// again.
     fn close_longest_idle(&mut self, now: Instant) -> bool {
-        let connections = self.connections.iter();
-        let idle = connections
-            .filter_map(|(id, connection)| Some((connection.replaceable_since(now)?, *id)));
-        let Some((_, id)) = idle.min() else { return false };
+        let admitted = self.connections.iter().filter(|(_, connection)| !connection.is_extra);
+        let idle = admitted.filter_map(|(id, connection)| Some((connection.idle_since()?, *id)));
+        let Some((idle_since, id)) = idle.min() else { return false };
+        if now < idle_since + self.service.config.limits.request_time {
+            return false;
+        }
         self.connections.remove(&id);
         self.service.metrics.record_closed(Limit::Idle);
         true
     }
 
-    /// Delivers the pool's results, and moves the calls among `pending` to the pool.
-    fn dispatch_calls(&mut self, pending: &mut Vec<usize>, now: Instant) {
-        for (Job { connection: id, call, .. }, reply) in
-            self.pool.as_ref().map(Pool::take_finished).unwrap_or_default()
-        {
-            self.with_connection(id, |connection, service| {
-                connection.deliver(reply, call.is_slow, now, service)
-            });
-        }
-        let Some(pool) = &self.pool else { return };
-        let mut refused = Vec::new();
-        let limit = self.service.calls.time_limit().saturating_add(HTTP_QUERY_GRACE);
-        let deadline = now.checked_add(limit).unwrap_or(now + HTTP_IDLE_TIMEOUT);
-        let mut query_count =
-            self.connections.values().filter(|connection| connection.has_query()).count();
-        let mut viewer_count =
-            self.connections.values().filter(|connection| connection.is_live()).count();
-        pending.retain(|id| {
-            let Some(connection) = self.connections.get_mut(id) else { return false };
-            let wants_live_stream = connection.wants_live_stream();
-            let Some((call, requester)) = connection.take_call(deadline) else { return true };
-            let is_query = call.lane() == Lane::Queries;
-            let refusal = if wants_live_stream && viewer_count >= MAX_HTTP_LIVE_STREAMS {
-                Some(calls::too_many_viewers())
-            } else {
-                (is_query && query_count >= MAX_HTTP_QUERIES).then(calls::too_many_queries)
-            };
-            match refusal {
-                Some(reply) => refused.push((*id, reply)),
-                None => {
-                    viewer_count += usize::from(connection.is_live());
-                    query_count += usize::from(is_query);
-                    pool.submit(Job { connection: *id, call, requester });
-                    // Step the connection again, because the client may already have disconnected.
-                    self.runnable.push(*id);
-                }
-            }
-            false
-        });
-        for (id, reply) in refused {
-            self.with_connection(id, |connection, service| {
-                connection.deliver(reply, false, now, service)
+    fn deliver_results(&mut self, now: Instant) {
+        while let Some((job, reply)) = self.pool.as_ref().and_then(Pool::next_finished) {
+            self.with_connection(job.connection, |connection, service| {
+                connection.deliver(job.call, reply, now, service)
             });
         }
     }
 
+    /// Submits each connection's call to the pool, or rejects it if a limit has been reached.
+    fn submit_calls(&mut self, calls: Vec<(usize, Call)>, now: Instant) {
+        if calls.is_empty() {
+            return;
+        }
+        let timeout = self.service.calls.time_limit.saturating_add(HTTP_QUERY_GRACE);
+        let deadline = now.checked_add(timeout).unwrap_or(now + HTTP_IDLE_TIMEOUT);
+        let mut queries = self.ids_where(|connection| connection.is_query).len();
+        let mut viewers = self.ids_where(Connection::is_live).len();
+        for (id, call) in calls {
+            let Some(connection) = self.connections.get_mut(&id) else { continue };
+            let is_viewer = call.is_tick() && !connection.head.omits_body;
+            let is_query = call.lane() == Lane::Queries;
+            let refusal = if is_viewer && viewers >= MAX_HTTP_LIVE_STREAMS {
+                too_many_viewers()
+            } else if is_query && queries >= MAX_HTTP_QUERIES {
+                too_many_queries()
+            } else {
+                viewers += usize::from(is_viewer);
+                queries += usize::from(is_query);
+                let requester = connection.await_call(&call, deadline);
+                if let Some(pool) = &self.pool {
+                    pool.submit(Job { connection: id, call, requester });
+                }
+                // Step the connection again, because the client may already have disconnected.
+                self.runnable.push(id);
+                continue;
+            };
+            self.with_connection(id, |refused, service| refused.respond(refusal, now, service));
+        }
+    }
+
     /// Submits the dashboard updates (*ticks*) that are due.
-    fn tick(&mut self, now: Instant) {
+    fn submit_ticks(&mut self, now: Instant) {
         let Some(pool) = &self.pool else { return };
         if !self.connections.values().any(Connection::is_live) {
             return;
         }
-        let (generation, pace) = (self.service.generation(), self.service.pace());
+        let generation = self.service.generation();
+        let interval = self.service.engine.if_alive().map(EngineHandle::interval);
+        let pace = Pace::new(interval, self.service.config.alerts, self.service.config.has_backend);
         let deadline = now + HTTP_LIVE_TIME_LIMIT + HTTP_QUERY_GRACE;
         for (id, connection) in &mut self.connections {
-            if let Some((call, requester)) = connection.tick(now, deadline, generation, pace) {
+            if let Some(call) = connection.take_due_tick(now, generation, pace) {
+                let requester = connection.await_call(&call, deadline);
                 pool.submit(Job { connection: *id, call, requester });
             }
         }
     }
 
-    /// Responds to the `pending` requests from one snapshot, rendering each combination of format,
-    /// coding and filter once. Scrapes beyond the render limit wait for the next turn.
-    fn answer_pending(&mut self, pending: Vec<usize>) {
-        let mut keys: Vec<ScrapeKey> = Vec::new();
-        let mut to_answer = Vec::with_capacity(pending.len());
-        for id in pending {
-            let requested = self.connections.get(&id).and_then(Connection::requested_scrape);
-            let key_index = match requested {
-                None => None,
-                Some(key) => match keys.iter().position(|other| other.is_same_response(key)) {
-                    Some(index) => {
-                        // Take a fresh snapshot if any of the requests needs one.
-                        keys[index].query.latest &= key.query.latest;
-                        Some(index)
-                    }
-                    None if keys.len() == self.service.limits.renders => {
-                        self.runnable.push(id);
-                        continue;
-                    }
-                    None => {
-                        keys.push(key.clone());
-                        Some(keys.len() - 1)
-                    }
-                },
-            };
-            to_answer.push((id, key_index));
-        }
-        let scrapes = self.render(&keys);
-        // Rendering may have taken a while.
-        let now = Instant::now();
-        for (id, index) in to_answer {
-            let scrape = index.and_then(|index| scrapes.get(index)).cloned();
-            self.with_connection(id, |connection, service| connection.answer(scrape, now, service));
+    fn queue_scrape(&mut self, id: usize, key: ScrapeKey) {
+        match self.scrapes.iter_mut().find(|batch| batch.key.is_same_response(&key)) {
+            Some(batch) => {
+                // Take a fresh snapshot if any of the requests needs one.
+                batch.key.query.latest &= key.query.latest;
+                batch.connections.push(id);
+            }
+            None => self.scrapes.push(ScrapeBatch { key, connections: vec![id] }),
         }
     }
 
-    /// Renders a response for each of `keys`, all from the same snapshot. Returns an empty list
-    /// once the engine has stopped.
-    fn render(&mut self, keys: &[ScrapeKey]) -> Vec<Scrape> {
-        if keys.is_empty() {
-            return Vec::new();
+    /// Responds to the pending scrapes from one snapshot. Batches beyond the render limit wait for
+    /// the next turn.
+    fn answer_scrapes(&mut self) {
+        let count = self.scrapes.len().min(self.service.config.limits.renders);
+        if count == 0 {
+            return;
         }
-        self.evict_oldest_scrapes(keys.len());
-        let allow_cached = keys.iter().all(|key| key.query.latest);
-        let Some(snapshot) = self.service.snapshot(allow_cached) else { return Vec::new() };
-        keys.iter().map(|key| self.renderer.render(&snapshot, key)).collect()
+        let batches: Vec<_> = self.scrapes.drain(..count).collect();
+        self.evict_oldest_scrapes(count);
+        let snapshot = self.service.snapshot(batches.iter().all(|batch| batch.key.query.latest));
+        for batch in batches {
+            let scrape = self.service.render(snapshot.as_ref(), &batch.key);
+            // Rendering may have taken a while.
+            let now = Instant::now();
+            for id in batch.connections {
+                self.with_connection(id, |connection, service| {
+                    connection.respond(service.scrape_reply(&scrape), now, service)
+                });
+            }
+        }
     }
 
     /// Frees capacity for `additional` scrape responses, by closing the connections whose clients
     /// are still reading the oldest responses.
     fn evict_oldest_scrapes(&mut self, additional: usize) {
+        let connections = self.connections.values();
         let mut in_flight: BTreeSet<u64> =
-            self.connections.values().filter_map(Connection::sending_scrape).collect();
-        while in_flight.len() + additional > MAX_HTTP_PAGES {
-            let Some(oldest) = in_flight.pop_first() else { return };
-            self.connections.retain(|_, connection| {
-                let keep = connection.sending_scrape() != Some(oldest);
-                if !keep {
-                    self.service.metrics.record_closed(Limit::Scrapes);
-                    self.service.metrics.scrape_failed("clients read too slowly, so the connections with the oldest responses are closed");
-                }
-                keep
-            });
+            connections.filter_map(|connection| connection.output.scrape_in_flight()).collect();
+        while in_flight.len() + additional > MAX_HTTP_PAGES
+            && let Some(oldest) = in_flight.pop_first()
+        {
+            for id in self.ids_where(|reader| reader.output.scrape_in_flight() == Some(oldest)) {
+                self.connections.remove(&id);
+                self.service.metrics.record_closed(Limit::Scrapes);
+                self.service.metrics.scrape_failed(
+                    "clients read too slowly, so the connections with the oldest responses are \
+                     closed",
+                );
+            }
         }
     }
 
-    fn expire(&mut self, now: Instant) {
-        let overdue = self.connections.iter().filter(|(_, c)| c.deadline() <= now);
-        let overdue: Vec<usize> = overdue.map(|(id, _)| *id).collect();
-        for id in overdue {
-            self.with_connection(id, |connection, service| connection.expire(now, service));
-        }
+    /// Returns the IDs of the connections that meet `condition`, oldest first.
+    fn ids_where(&self, condition: impl Fn(&Connection) -> bool) -> BTreeSet<usize> {
+        let matching = self.connections.iter().filter(|(_, connection)| condition(connection));
+        matching.map(|(id, _)| *id).collect()
     }
 
     /// Applies `action` to a connection if it still exists, and handles the resulting progress.
     fn with_connection(
         &mut self,
         id: usize,
-        action: impl FnOnce(&mut Connection<Transport>, &Service) -> Progress,
+        action: impl FnOnce(&mut Connection, &Service) -> Progress,
     ) {
         match self.connections.get_mut(&id).map(|connection| action(connection, &self.service)) {
             None | Some(Progress::Waiting) => {}
-            Some(Progress::Again | Progress::RequestReady) => self.runnable.push(id),
+            Some(Progress::Again) => self.runnable.push(id),
             Some(Progress::Ended) => drop(self.connections.remove(&id)),
         }
     }

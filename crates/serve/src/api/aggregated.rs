@@ -13,17 +13,17 @@
 //! A decrease in a counter is a reset to zero. With `by=label`, series that have the same value of
 //! that label are pooled. Series without samples in the window are omitted.
 
-use super::parameters::time;
-use super::write::{number, response_too_large};
-use super::{ApiError, Form, excerpt, times};
+use super::parameters::{duration_ns, time};
+use super::write::{escape_label, number, response_too_large};
+use super::{ApiError, Form, excerpt};
 use std::collections::{BTreeMap, HashSet};
 use std::fmt::Write as _;
 use tachometer_query::current::charge;
 use tachometer_query::number::{quantile_of_sorted, sort};
 use tachometer_query::{
-    Content, Distribution, Labels, Layout, QueryError, Series, Source, is_stale,
+    Content, Distribution, Labels, Layout, QueryError, Request, Series, Source, is_label_name,
+    is_stale,
 };
-use tachometer_query::{Request, is_label_name};
 use tachometer_support::limits::{DEFAULT_AGGREGATION_WINDOW, MAX_HTTP_ANSWER_BYTES};
 
 const STATISTICS: [&str; 7] = ["avg", "min", "max", "sum", "p50", "p95", "p99"];
@@ -37,31 +37,25 @@ pub(super) fn render(
     now: i64,
     form: &Form,
 ) -> Result<String, ApiError> {
-    let window_ms = match form.first("window").map(times::duration) {
+    let window_ms = match duration_ns(form, "window")? {
+        Some(ns) => ns / 1_000_000,
         None => DEFAULT_AGGREGATION_WINDOW.as_millis() as i64,
-        Some(Ok(ns)) if ns >= 1_000_000 => ns / 1_000_000,
-        Some(invalid) => {
-            let reason = invalid
-                .err()
-                .unwrap_or_else(|| "the value must be at least a millisecond".to_owned());
-            return Err(ApiError::parameter("window", reason));
-        }
     };
+    if window_ms <= 0 {
+        return Err(ApiError::parameter("window", "the value must be at least a millisecond"));
+    }
     let by = form.first("by");
     if let Some(name) = by.filter(|name| !is_label_name(name)) {
-        return Err(ApiError::parameter(
-            "by",
-            format!("{} is not a valid label name", excerpt(name)),
-        ));
+        let reason = format!("{} is not a valid label name", excerpt(name));
+        return Err(ApiError::parameter("by", reason));
     }
     let to = time(form, "time")?.unwrap_or(now);
     // `from` is inclusive, so a window that excludes its start begins one millisecond later.
     let from = to.saturating_sub(window_ms).saturating_add(i64::from(request.settings().left_open));
     let mut reader = Reader { request, from, to, floats: Vec::new() };
     let metadata = source.metadata(None);
-    let counters =
-        metadata.iter().filter(|entry| entry.kind == "counter").map(|entry| &*entry.metric);
-    let counters: HashSet<&str> = counters.collect();
+    let counters = metadata.iter().filter(|entry| entry.kind == "counter");
+    let counters: HashSet<&str> = counters.map(|entry| &*entry.metric).collect();
     let with_metadata: HashSet<&str> = metadata.iter().map(|entry| &*entry.metric).collect();
     let is_counter = |name: &str| {
         let family = name.strip_suffix("_total");
@@ -76,8 +70,8 @@ pub(super) fn render(
             None => series.labels().without_name(),
             Some(label) => Labels::new(series.labels().get(label).map(|value| (label, value))),
         };
-        let (group_bytes, previous_len) =
-            (labels.bytes() + name.len() + size_of::<Group>(), groups.len());
+        let group_bytes = labels.bytes() + name.len() + size_of::<Group>();
+        let previous_len = groups.len();
         let group = groups.entry((name.to_owned(), labels)).or_default();
         reader.add(group, &*series, is_counter(name))?;
         request.charge((groups.len() - previous_len) * group_bytes)?;
@@ -107,7 +101,8 @@ impl Reader<'_> {
         series: &dyn Series,
         is_counter: bool,
     ) -> Result<(), QueryError> {
-        let (floats, previous_size) = (&mut self.floats, group.bytes());
+        let previous_size = group.bytes();
+        let floats = &mut self.floats;
         floats.clear();
         // The only floats in a histogram series are staleness markers.
         if series.content() != Content::Histograms {
@@ -210,15 +205,7 @@ fn write_metric(out: &mut String, groups: &[Row<'_>], window_ms: i64) -> Result<
 
 /// Formats labels for the text format. An empty set has no braces.
 fn format_labels(labels: &Labels) -> String {
-    let mut out = String::new();
-    for (index, (label, value)) in labels.iter().enumerate() {
-        let separator = if index == 0 { '{' } else { ',' };
-        let value = value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
-        // Writing to a string does not fail.
-        let _ = write!(out, "{separator}{label}=\"{value}\"");
-    }
-    if !labels.is_empty() {
-        out.push('}');
-    }
-    out
+    let pairs = labels.iter().map(|(name, value)| format!("{name}=\"{}\"", escape_label(value)));
+    let pairs = pairs.collect::<Vec<_>>().join(",");
+    if pairs.is_empty() { pairs } else { format!("{{{pairs}}}") }
 }

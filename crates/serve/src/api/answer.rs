@@ -3,13 +3,14 @@
 //! A large result is serialized in chunks while it is sent, so memory holds only one copy of its
 //! points and one chunk of text.
 
-use super::parameters::{limit, parse_range, query, time, with_client_limits};
+use super::parameters::{client_settings, limit, parse_range, query, time};
 use super::write::{
     JsonResult, number, plain, points, quoted, response_too_large, timestamped, to_json,
 };
 use super::{Api, ApiError, Form, warn_if_truncated};
 use crate::json::{Json, Value, raw};
-use crate::service::{Body, Position, StreamingBody};
+use crate::reply::Body;
+use std::borrow::Borrow;
 use std::sync::Arc;
 use tachometer_query::{Answer, Context, Distribution, InstantSample, Sample, SampleRange, Source};
 use tachometer_query::{Request, ResponseLimit, current};
@@ -23,7 +24,7 @@ impl Api {
         form: &Form,
     ) -> Result<Answer, ApiError> {
         let time = time(form, "time")?.unwrap_or_else(|| self.now());
-        let context = with_client_limits(context, form)?;
+        let context = context.with_settings(client_settings(context.settings(), form)?);
         let limit = limit(form)?;
         Ok(truncate(query(form)?.instant_in(source, time, &context)?, limit))
     }
@@ -35,7 +36,7 @@ impl Api {
         form: &Form,
     ) -> Result<Answer, ApiError> {
         let ((start, end), step_ms) = parse_range(form)?;
-        let context = with_client_limits(context, form)?;
+        let context = context.with_settings(client_settings(context.settings(), form)?);
         let limit = limit(form)?;
         // Reject an oversized response during evaluation, unless the `limit` parameter may shorten
         // the response.
@@ -51,32 +52,27 @@ impl Api {
 /// Returns the size in bytes of a response that contains `ranges`. Stops counting once the size
 /// exceeds `MAX_HTTP_QUERY_ANSWER_BYTES`.
 fn text_length(ranges: Vec<SampleRange>) -> usize {
-    let success = SuccessBody { answer: Answer::Matrix(ranges), suffix: String::new(), length: 0 };
-    let (mut chunk, mut next, mut length) = (Vec::new(), Some((0, 0)), 0);
-    while let Some(position) = next.filter(|_| length <= MAX_HTTP_QUERY_ANSWER_BYTES) {
-        chunk.clear();
-        next = success.write(position, &mut chunk);
+    let mut length = 0;
+    for chunk in chunks(Answer::Matrix(ranges), String::new()) {
         length += chunk.len();
+        if length > MAX_HTTP_QUERY_ANSWER_BYTES {
+            break;
+        }
     }
     length
 }
 
 /// Keeps the first `limit` series of a result.
 fn truncate(mut answer: Answer, limit: usize) -> Answer {
-    let total = match &mut answer {
-        Answer::Vector(samples) => {
-            let total = samples.len();
-            samples.truncate(limit);
-            total
-        }
-        Answer::Matrix(ranges) => {
-            let total = ranges.len();
-            ranges.truncate(limit);
-            total
-        }
-        _ => 0,
-    };
-    warn_if_truncated(total, limit);
+    fn keep_first<T>(series: &mut Vec<T>, limit: usize) {
+        warn_if_truncated(series.len(), limit);
+        series.truncate(limit);
+    }
+    match &mut answer {
+        Answer::Vector(samples) => keep_first(samples, limit),
+        Answer::Matrix(ranges) => keep_first(ranges, limit),
+        _ => {}
+    }
     answer
 }
 
@@ -88,63 +84,67 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// Responses up to this size, in bytes, are buffered instead of streamed.
 const MAX_BUFFERED_BYTES: usize = 1 << 20;
 
-/// Writes a query's `data` from `position`, without the closing brace. Stops once `out` has `size`
+/// The start of a chunk within a result.
+#[derive(Clone, Copy, PartialEq)]
+struct Position {
+    series: usize,
+    point: usize,
+}
+
+const START: Position = Position { series: 0, point: 0 };
+
+/// Writes a query's `data` from `from`, without the closing brace. Stops once `out` has `size`
 /// bytes, and then returns the position to resume from.
-fn write_data(
-    answer: &Answer,
-    position: Position,
-    size: usize,
-    out: &mut Json,
-) -> Option<Position> {
-    let (kind, opening) = match answer {
-        Answer::Scalar { .. } => ("scalar", ""),
-        Answer::Text { .. } => ("string", ""),
-        Answer::Vector(_) => ("vector", "["),
-        Answer::Matrix(_) => ("matrix", "["),
+fn write_data(answer: &Answer, from: Position, size: usize, out: &mut Json) -> Option<Position> {
+    let mut begin = |kind: &str, result: &str| {
+        if from == START {
+            out.text.extend([r#"{"resultType":""#, kind, r#"","result":"#, result]);
+        }
     };
-    if position == (0, 0) {
-        out.text.push('{');
-        out.field("resultType", kind).field("result", raw(opening));
-    }
     match answer {
         Answer::Scalar { time_ms, value } => {
-            timestamped(*time_ms, quoted(plain, *value)).write(out)
+            begin("scalar", "");
+            timestamped(*time_ms, quoted(plain, *value)).write(out);
         }
-        Answer::Text { time_ms, value } => timestamped(*time_ms, &**value).write(out),
+        Answer::Text { time_ms, value } => {
+            begin("string", "");
+            timestamped(*time_ms, &**value).write(out);
+        }
         Answer::Vector(samples) => {
-            for (index, sample) in samples.iter().enumerate().skip(position.0) {
-                if index > position.0 && out.text.len() >= size {
-                    return Some((index, 0));
+            begin("vector", "[");
+            for (series, sample) in samples.iter().enumerate().skip(from.series) {
+                if series > from.series && out.text.len() >= size {
+                    return Some(Position { series, point: 0 });
                 }
                 write_sample(sample, out);
             }
+            out.text.push(']');
         }
         Answer::Matrix(ranges) => {
-            for (index, series) in ranges.iter().enumerate().skip(position.0) {
-                if index > position.0 && out.text.len() >= size {
-                    return Some((index, 0));
+            begin("matrix", "[");
+            for (series, range) in ranges.iter().enumerate().skip(from.series) {
+                if series > from.series && out.text.len() >= size {
+                    return Some(Position { series, point: 0 });
                 }
-                let first = if index == position.0 { position.1 } else { 0 };
-                if let Some(next) = write_series(series, first, size, out) {
-                    return Some((index, next));
+                let first = if series == from.series { from.point } else { 0 };
+                if let Some(point) = write_series(range, first, size, out) {
+                    return Some(Position { series, point });
                 }
             }
+            out.text.push(']');
         }
     }
-    out.text.push_str(if opening.is_empty() { "" } else { "]" });
     None
 }
 
-fn write_sample(sample: &InstantSample, out: &mut Json) {
+fn write_sample(InstantSample { labels, time_ms, value }: &InstantSample, out: &mut Json) {
     out.separate();
     out.text.push('{');
-    out.field("metric", &sample.labels);
-    match &sample.value {
-        Sample::Float(value) => {
-            out.field("value", timestamped(sample.time_ms, quoted(number, *value)))
-        }
-        Sample::Histogram(value) => out.field("histogram", timestamped(sample.time_ms, &**value)),
-    };
+    out.field("metric", labels);
+    match value {
+        Sample::Float(value) => out.field("value", timestamped(*time_ms, quoted(number, *value))),
+        Sample::Histogram(value) => out.field("histogram", timestamped(*time_ms, &**value)),
+    }
     out.text.push('}');
 }
 
@@ -186,88 +186,73 @@ fn write_series(range: &SampleRange, first: usize, size: usize, out: &mut Json) 
 /// Serializes the complete `data`, for embedding in another response.
 pub(super) fn data(answer: &Answer) -> JsonResult {
     to_json(|out: &mut Json| {
-        out.is_truncated |= write_data(answer, (0, 0), out.max, out).is_some();
+        out.is_truncated |= write_data(answer, START, out.max, out).is_some();
         out.text.push('}');
     })
 }
 
-/// A successful query response. A large one is serialized twice: once to compute its length, and
-/// again while it is sent.
-#[derive(Debug)]
-struct SuccessBody {
-    answer: Answer,
-    /// The text that follows the result.
-    suffix: String,
-    length: usize,
-}
-
-impl StreamingBody for SuccessBody {
-    fn length(&self) -> usize {
-        self.length
-    }
-
-    fn write(&self, position: Position, out: &mut Vec<u8>) -> Option<Position> {
-        let mut next = None;
-        let chunk = Json::with_limit(usize::MAX, |chunk: &mut Json| {
-            chunk.text.push_str(if position == (0, 0) { SUCCESS_PREFIX } else { "" });
-            next = write_data(&self.answer, position, CHUNK_BYTES, chunk);
-            chunk.text.push_str(if next.is_none() { &self.suffix } else { "" });
-        });
-        out.extend_from_slice(chunk.text.as_bytes());
-        next
-    }
+/// Serializes a successful response one chunk at a time, with `suffix` after the result.
+fn chunks(answer: impl Borrow<Answer>, suffix: String) -> impl Iterator<Item = Vec<u8>> {
+    let mut next = Some(START);
+    std::iter::from_fn(move || {
+        let position = next?;
+        let mut chunk = Json::new(usize::MAX);
+        if position == START {
+            chunk.text.push_str(SUCCESS_PREFIX);
+        }
+        next = write_data(answer.borrow(), position, CHUNK_BYTES, &mut chunk);
+        if next.is_none() {
+            chunk.text.push_str(&suffix);
+        }
+        Some(chunk.text.into_bytes())
+    })
 }
 
 /// Returns the body of a successful response, with `suffix` after the result, and the memory in
 /// bytes that the body uses until it is sent.
+///
+/// A large response is serialized twice: here to compute its length, and again while it is sent.
 pub(super) fn body(
     answer: Answer,
     suffix: String,
     request: &Request,
 ) -> Result<(Body, usize), ApiError> {
-    let mut success = SuccessBody { answer, suffix, length: 0 };
-    let (mut text, mut next) = (Vec::new(), Some((0, 0)));
-    while let Some(position) = next {
+    let mut text = Vec::new();
+    let mut length = 0;
+    for chunk in chunks(&answer, suffix.clone()) {
         request.check()?;
-        if success.length > MAX_BUFFERED_BYTES {
-            text.clear();
+        if length <= MAX_BUFFERED_BYTES {
+            text.extend_from_slice(&chunk);
         }
-        let before = text.len();
-        next = success.write(position, &mut text);
-        success.length += text.len() - before;
-        if success.length > MAX_HTTP_QUERY_ANSWER_BYTES {
+        length += chunk.len();
+        if length > MAX_HTTP_QUERY_ANSWER_BYTES {
             return Err(response_too_large(MAX_HTTP_QUERY_ANSWER_BYTES).into());
         }
     }
-    // If no chunk was discarded, `text` is the complete response.
-    if success.length == text.len() {
-        return Ok((Body::Shared(Arc::new(text)), success.length));
+    if length == text.len() {
+        return Ok((Body::Bytes(Arc::new(text)), length));
     }
-    let bytes = memory_size(&success.answer);
-    Ok((Body::Streaming(Arc::new(success)), bytes))
+    let bytes = memory_size(&answer);
+    Ok((Body::Streaming { length, chunks: Box::new(chunks(answer, suffix)) }, bytes))
 }
 
 fn memory_size(answer: &Answer) -> usize {
-    let histogram_bytes = |value: &Arc<Distribution>| size_of::<(i64, usize)>() + value.bytes();
+    let histogram_bytes = |value: &Distribution| size_of::<(i64, usize)>() + value.bytes();
+    let sample_bytes = |sample: &InstantSample| {
+        let value = match &sample.value {
+            Sample::Histogram(value) => histogram_bytes(value),
+            Sample::Float(_) => 0,
+        };
+        size_of_val(sample) + sample.labels.bytes() + value
+    };
+    let range_bytes = |range: &SampleRange| {
+        let histograms = range.histograms.iter().map(|(_, value)| histogram_bytes(value));
+        let floats = range.floats.capacity() * size_of::<(i64, f64)>();
+        size_of_val(range) + range.labels.bytes() + floats + histograms.sum::<usize>()
+    };
     match answer {
-        Answer::Vector(samples) => samples
-            .iter()
-            .map(|series| {
-                let value = match &series.value {
-                    Sample::Histogram(value) => histogram_bytes(value),
-                    Sample::Float(_) => 0,
-                };
-                size_of_val(series) + series.labels.bytes() + value
-            })
-            .sum(),
-        Answer::Matrix(ranges) => ranges
-            .iter()
-            .map(|series| {
-                let histograms = series.histograms.iter().map(|(_, value)| histogram_bytes(value));
-                let floats = series.floats.capacity() * size_of::<(i64, f64)>();
-                size_of_val(series) + series.labels.bytes() + floats + histograms.sum::<usize>()
-            })
-            .sum(),
+        Answer::Vector(samples) => samples.iter().map(sample_bytes).sum(),
+        Answer::Matrix(ranges) => ranges.iter().map(range_bytes).sum(),
         _ => 0,
     }
 }
@@ -312,11 +297,10 @@ mod tests {
             let json: serde_json::Value = serde_json::from_str(&complete).unwrap();
             assert!(json["result"].is_array(), "{complete}");
             for size in [1, 40, 100, 300] {
-                let (mut text, mut next, mut chunks) = (String::new(), Some((0, 0)), 0);
+                let (mut text, mut next, mut chunks) = (String::new(), Some(START), 0);
                 while let Some(position) = next {
-                    let chunk = Json::with_limit(usize::MAX, |out: &mut Json| {
-                        next = write_data(&answer, position, size, out);
-                    });
+                    let mut chunk = Json::new(usize::MAX);
+                    next = write_data(&answer, position, size, &mut chunk);
                     text += &chunk.text;
                     chunks += 1;
                 }

@@ -19,13 +19,22 @@
 //! have a threshold come first, in the order of the thresholds. In a target's expression, `$window`
 //! is a placeholder for the window of a rate. The query API accepts the placeholder.
 
+use super::Api;
 use serde_json::{Value, json};
-use std::sync::Arc;
+use std::collections::BTreeSet;
 use tachometer_engine::Kind;
 use tachometer_engine::declare::{Alert, Bundle, Panel, PanelKind, PanelUnit, Series, WINDOW};
 
-pub(super) fn data(bundles: &[Arc<Bundle>]) -> String {
-    Value::from_iter(bundles.iter().map(|bundle| bundle_json(bundle))).to_string()
+impl Api {
+    /// Lists all bundles without duplicates, starting with those of the engine's registry.
+    pub(super) fn bundles(&self) -> Value {
+        let registered = self.engine.registry().map(|registry| registry.bundles());
+        let all = registered.iter().flatten().chain(&self.bundles);
+        let mut seen = BTreeSet::new();
+        let distinct =
+            all.filter(|bundle| seen.insert((bundle.name(), bundle.prefix().to_owned())));
+        distinct.map(|bundle| bundle_json(bundle)).collect()
+    }
 }
 
 fn bundle_json(bundle: &Bundle) -> Value {
@@ -39,8 +48,8 @@ fn bundle_json(bundle: &Bundle) -> Value {
         "title": bundle.title(),
         "prefix": bundle.prefix(),
         "help": bundle.help(),
-        "sections": bundle.sections().into_iter().map(section).collect::<Vec<_>>(),
-        "alerts": bundle.alerts().map(alert_json).collect::<Vec<_>>(),
+        "sections": bundle.sections().into_iter().map(section).collect::<Value>(),
+        "alerts": bundle.alerts().map(alert_json).collect::<Value>(),
     })
 }
 
@@ -53,12 +62,10 @@ fn panels(series: &Series) -> Vec<Value> {
 fn panel_json(series: &Series, panel: Panel, index: usize) -> Value {
     let Panel { title, question, kind, unit, targets, thresholds, states, histogram } = panel;
     let labels = series.labels().iter();
-    let labels: Vec<Value> =
-        labels.map(|label| json!({ "name": label.name, "values": label.values })).collect();
-    let targets = targets.iter();
-    let targets: Vec<Value> = targets
-        .map(|target| json!({ "expression": target.expression(WINDOW), "legend": target.legend }))
-        .collect();
+    let labels = labels.map(|label| json!({ "name": label.name, "values": label.values }));
+    let targets = targets
+        .iter()
+        .map(|target| json!({ "expression": target.expression(WINDOW), "legend": target.legend }));
     let thresholds = thresholds.iter().map(|threshold| {
         json!({
             "operator": threshold.bound.operator(),
@@ -71,7 +78,7 @@ fn panel_json(series: &Series, panel: Panel, index: usize) -> Value {
         "metric": series.full_name(),
         "type": type_name(series.kind()),
         "help": series.help(),
-        "labels": labels,
+        "labels": labels.collect::<Value>(),
         "title": title,
         "question": question,
         "kind": panel_kind_name(kind),
@@ -79,8 +86,8 @@ fn panel_json(series: &Series, panel: Panel, index: usize) -> Value {
         "headline": index == 0 && series.is_headline(),
         "low_is_worse": index == 0 && series.is_low_worse(),
         "derived": series.expression(),
-        "targets": targets,
-        "thresholds": thresholds.collect::<Vec<_>>(),
+        "targets": targets.collect::<Value>(),
+        "thresholds": thresholds.collect::<Value>(),
         "states": states,
         "histogram": histogram,
     })

@@ -10,7 +10,7 @@
 
 use super::write::to_json;
 use super::{ActiveAlerts, ApiError, Listing};
-use crate::json::{Value, list, object, raw};
+use crate::json::{Value, list, object};
 use serde_json::Value as Parsed;
 use tachometer_query::Labels;
 use tachometer_query::calendar::{parse_rfc3339, rfc3339};
@@ -41,11 +41,9 @@ pub(super) fn summarize<V: Value>(
 ) -> Result<ActiveAlerts, ApiError> {
     let labels: Vec<&Labels> = entries.iter().map(|entry| entry.labels).collect();
     let states: Vec<_> = entries.iter().map(|entry| (entry.labels, entry.state)).collect();
-    let is_wanted = |index: &usize| {
-        listing
-            .group
-            .zip(labels[*index].get("group"))
-            .is_none_or(|(wanted, actual)| wanted == actual)
+    let is_wanted = |index: &usize| match (listing.group, labels[*index].get("group")) {
+        (Some(wanted), Some(actual)) => wanted == actual,
+        _ => true,
     };
     let mut listed = Vec::new();
     let causes = causes_by_state(&states).into_iter().map(|cause| {
@@ -54,20 +52,21 @@ pub(super) fn summarize<V: Value>(
         for rule in &rules {
             listed.extend(rule.alerts.iter().copied().filter(is_wanted).take(listing.per_rule));
         }
-        let (positions, groups) = (start..listed.len(), cause.group_count(&labels));
+        let positions = start..listed.len();
+        let groups = cause.group_count(&labels);
         let worst = &entries[cause.alerts[0]];
         let same_state =
             cause.alerts.iter().map(|index| &entries[*index]).filter(|e| e.state == worst.state);
         let since_ms = same_state.map(|entry| entry.since_ms).min().unwrap_or(worst.since_ms);
-        object(move |out| {
-            out.field("node", cause.node.as_deref())
-                .field("state", worst.state.as_str())
-                .field("severity", worst.labels.get("severity"))
-                .field("since", &*rfc3339(since_ms))
-                .field("groups", groups)
-                .field("rules", list(rules.iter().map(|rule| counts_json(rule, entries))))
-                .field("alerts", list(positions))
-        })
+        object! {
+            "node": cause.node.as_deref(),
+            "state": worst.state.as_str(),
+            "severity": worst.labels.get("severity"),
+            "since": rfc3339(since_ms),
+            "groups": groups,
+            "rules": list(rules.iter().map(|rule| counts_json(rule, entries))),
+            "alerts": list(positions),
+        }
     });
     let causes = to_json(list(causes))?;
     Ok(ActiveAlerts { causes, alerts: to_json(list(listed.into_iter().map(alert_json)))? })
@@ -95,10 +94,7 @@ fn group_by_rule<'a>(cause: &Cause, entries: &[Entry<'a>]) -> Vec<RuleAlerts<'a>
 
 fn counts_json(rule: &RuleAlerts<'_>, entries: &[Entry<'_>]) -> impl Value {
     let firing = rule.alerts.partition_point(|index| entries[*index].state == AlertState::Firing);
-    let pending = rule.alerts.len() - firing;
-    object(move |out| {
-        out.field("name", rule.name).field("firing", firing).field("pending", pending)
-    })
+    object! { "name": rule.name, "firing": firing, "pending": rule.alerts.len() - firing }
 }
 
 /// Like [`summarize`], for a list of alerts in the JSON of the Prometheus API. Returns `None` if
@@ -119,7 +115,7 @@ pub(super) fn summarize_json(
         since_ms: alert["activeAt"].as_str().and_then(parse_rfc3339).unwrap_or_default(),
         badness: alert["value"].as_str().and_then(|value| value.parse().ok()).unwrap_or_default(),
     });
-    Some(summarize(&entries.collect::<Vec<_>>(), listing, |index| raw(alerts[index].to_string())))
+    Some(summarize(&entries.collect::<Vec<_>>(), listing, |index| alerts[index].clone()))
 }
 
 #[cfg(test)]

@@ -16,8 +16,8 @@
 //! `quantiles` has one value for each `quantile` parameter, computed from the original buckets.
 //! Series that differ only in `le` are treated as a classic histogram.
 
-use super::parameters::{parse_range, query, with_client_limits};
-use super::write::{JsonResult, number, seconds, to_json};
+use super::parameters::{client_settings, parse_range, query};
+use super::write::{JsonResult, number, timestamp, to_json};
 use super::{Api, ApiError, Data, Form};
 use crate::json::{Json, Value, list, object};
 use std::collections::BTreeMap;
@@ -42,20 +42,18 @@ impl Api {
             );
             return Err(ApiError::bad_data(reason));
         }
-        let context = with_client_limits(context, form)?;
+        let context = context.with_settings(client_settings(context.settings(), form)?);
         let answer = query(form)?.range_in(&*self.source, (start, end), step_ms, &context)?;
         Ok(render(&columns(&answer)?, &quantiles(form)?)?)
     }
 }
 
 pub(super) fn quantiles(form: &Form) -> Result<Vec<f64>, ApiError> {
-    let parse = |text: &str| text.parse().ok().filter(|quantile| (0.0..=1.0).contains(quantile));
-    let quantiles = form.all("quantile").map(|text| {
-        parse(text).ok_or_else(|| {
-            ApiError::parameter("quantile", "a quantile must be a number from 0 to 1")
-        })
-    });
-    quantiles.collect()
+    let parse = |text: &str| match text.parse() {
+        Ok(quantile @ 0.0..=1.0) => Ok(quantile),
+        _ => Err(ApiError::parameter("quantile", "a quantile must be a number from 0 to 1")),
+    };
+    form.all("quantile").map(parse).collect()
 }
 
 /// Converts a query result to columns. Fails if it has floats that are not histogram buckets.
@@ -97,7 +95,8 @@ pub(super) fn columns(answer: &Answer) -> Result<Columns, QueryError> {
 
 fn no_buckets_error() -> QueryError {
     QueryError::invalid(
-        "a heat map needs histograms, such as increase(wait_seconds[5s]), or series with an le label",
+        "a heat map needs histograms, such as increase(wait_seconds[5s]), or series with an le \
+         label",
     )
 }
 
@@ -121,10 +120,8 @@ fn add_bucket(
     let old_capacity = bounds.capacity();
     bounds.push((*bound, value));
     // The first bucket of a histogram also adds a map entry, of about 96 bytes.
-    charge(
-        (bounds.capacity() - old_capacity) * size_of::<(f64, f64)>()
-            + if old_capacity == 0 { 96 } else { 0 },
-    )
+    let entry_bytes = if old_capacity == 0 { 96 } else { 0 };
+    charge((bounds.capacity() - old_capacity) * size_of::<(f64, f64)>() + entry_bytes)
 }
 
 /// Converts a classic histogram's pairs of upper bound and cumulative count to a distribution.
@@ -136,12 +133,10 @@ fn from_cumulative(mut bounds: Vec<(f64, f64)>) -> Distribution {
     for (bound, count) in bounds {
         // The `+Inf` bucket has no known extent, so collapse it onto its lower bound.
         let upper = if bound.is_finite() { bound } else { lower };
-        buckets.push(Bucket {
-            lower: f64::min(lower, upper),
-            upper,
-            count: f64::max(count - previous_count, 0.0),
-        });
-        (lower, previous_count) = (upper, f64::max(count, previous_count));
+        let own_count = f64::max(count - previous_count, 0.0);
+        buckets.push(Bucket { lower: f64::min(lower, upper), upper, count: own_count });
+        lower = upper;
+        previous_count = f64::max(count, previous_count);
     }
     Distribution::new(previous_count, f64::NAN, buckets)
 }
@@ -172,8 +167,7 @@ fn rows(column: &Distribution) -> (f64, i32, Vec<f64>) {
             *rows.entry(row).or_default() += bucket.count * fraction;
         }
     }
-    let (Some(first), Some(last)) = (rows.keys().next().copied(), rows.keys().next_back().copied())
-    else {
+    let (Some(&first), Some(&last)) = (rows.keys().next(), rows.keys().next_back()) else {
         return (zero, 0, Vec::new());
     };
     let count = |row| rows.get(&row).copied().unwrap_or_default();
@@ -182,7 +176,7 @@ fn rows(column: &Distribution) -> (f64, i32, Vec<f64>) {
 
 pub(super) fn render(columns: &Columns, quantiles: &[f64]) -> JsonResult {
     let columns = columns.iter().map(|(time, column)| column_json(*time, column, quantiles));
-    to_json(object(|out| out.field("resolution", RESOLUTION).field("columns", list(columns))))
+    to_json(object! { "resolution": RESOLUTION, "columns": list(columns) })
 }
 
 fn column_json(time_ms: i64, column: &Distribution, quantiles: &[f64]) -> impl Value {
@@ -192,14 +186,14 @@ fn column_json(time_ms: i64, column: &Distribution, quantiles: &[f64]) -> impl V
         value.is_finite().then_some(move |out: &mut Json| number(&mut out.text, value))
     });
     let (zero, first, counts) = rows(column);
-    object(move |out| {
-        out.field("time", |out: &mut Json| seconds(&mut out.text, time_ms))
-            .field("count", count(column.count()))
-            .field("zero", count(zero))
-            .field("quantiles", list(quantiles))
-            .field("first", first)
-            .field("counts", list(counts.into_iter().map(count)))
-    })
+    object! {
+        "time": timestamp(time_ms),
+        "count": count(column.count()),
+        "zero": count(zero),
+        "quantiles": list(quantiles),
+        "first": first,
+        "counts": list(counts.into_iter().map(count)),
+    }
 }
 
 /// Rounds to three decimal places. Counts can be fractional, because `increase` extrapolates them.

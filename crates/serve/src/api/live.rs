@@ -23,53 +23,180 @@
 
 use super::heatmap::{self, quantiles};
 use super::parameters::limit;
-use super::{ActiveAlerts, Api, ApiError, Data, Form, Listing, answer, write};
-use crate::json::{Json, list, object, raw};
-use crate::service::NodeHealth;
-use std::collections::{BTreeSet, HashMap};
+use super::write::{JsonResult, timestamp, to_json};
+use super::{ActiveAlerts, Api, ApiError, Data, Form, Listing, answer};
+use crate::json::{self, list, object, raw};
+use crate::request::Probe;
+use std::collections::HashMap;
 use std::sync::Arc;
-use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::{EngineHandle, EngineStatus};
-use tachometer_query::{Context, Request};
-use tachometer_query::{Query, QueryError, Settings};
+use tachometer_query::{Context, Query, QueryError, Request, Settings};
 use tachometer_support::limits::{
     HTTP_LIVE_BACKEND_GAP, MAX_HTTP_LIVE_QUERIES, MAX_HTTP_LIVE_SHARED,
 };
 use tachometer_support::sync::Mutex;
 
-/// The state and caches from which ticks are built.
-pub(super) struct Dashboard {
-    pub(super) engine: EngineHandle,
-    /// Bundles that the application supplied in addition to the registered ones.
-    pub(super) bundles: Vec<Arc<Bundle>>,
-    pub(super) health: Option<Arc<dyn NodeHealth>>,
-    /// When the listener started, in milliseconds since the Unix epoch. Clients detect a restart
-    /// when it changes.
-    pub(super) started_ms: i64,
-    pub(super) results: Mutex<ResultCache>,
+/// The work that viewers share.
+#[derive(Default)]
+pub(super) struct TickCache {
+    results: Mutex<Results>,
     /// Parsed expressions. A dashboard sends the same ones for every tick.
-    pub(super) queries: Mutex<HashMap<String, Arc<Query>>>,
+    queries: Mutex<HashMap<String, Arc<Query>>>,
 }
 
-/// Results for one evaluation time, shared by all viewers.
-#[derive(Debug, Default)]
-pub(super) struct ResultCache {
+/// The JSON results for one evaluation time.
+#[derive(Default)]
+struct Results {
     time_ms: i64,
     texts: HashMap<CacheKey, Arc<str>>,
 }
 
-/// Identifies a cached result: the quantiles of a heat map as `f64` bits (`None` for a query), and
-/// the expression.
-type CacheKey = (Option<Vec<u64>>, String);
+#[derive(PartialEq, Eq, Hash)]
+enum CacheKey {
+    Query(String),
+    /// An expression, and the bits of each quantile.
+    Heatmap(String, Vec<u64>),
+    BackendAlerts,
+}
 
-impl Dashboard {
-    /// Returns all bundles without duplicates, starting with those of the engine's registry.
-    pub(super) fn bundles(&self) -> Vec<Arc<Bundle>> {
-        let registered =
-            self.engine.registry().map(|registry| registry.bundles()).unwrap_or_default();
-        let mut seen = BTreeSet::new();
-        let bundles = registered.into_iter().chain(self.bundles.iter().cloned());
-        bundles.filter(|bundle| seen.insert((bundle.name(), bundle.prefix().to_owned()))).collect()
+impl TickCache {
+    /// Returns the cached result for `key`, or computes and caches it. Errors are not cached.
+    fn result<E>(
+        &self,
+        time_ms: i64,
+        key: CacheKey,
+        compute: impl FnOnce() -> Result<String, E>,
+    ) -> Result<Arc<str>, E> {
+        let results = self.results.lock();
+        if let Some(cached) = results.texts.get(&key).filter(|_| results.time_ms == time_ms) {
+            return Ok(cached.clone());
+        }
+        drop(results);
+        let text: Arc<str> = compute()?.into();
+        let mut results = self.results.lock();
+        if results.time_ms != time_ms {
+            *results = Results { time_ms, texts: HashMap::new() };
+        }
+        // Once the cache is full, further expressions are evaluated separately for each viewer.
+        if results.texts.len() < MAX_HTTP_LIVE_SHARED {
+            results.texts.insert(key, text.clone());
+        }
+        Ok(text)
+    }
+
+    fn query(&self, text: &str) -> Result<Arc<Query>, QueryError> {
+        if let Some(cached) = self.queries.lock().get(text) {
+            return Ok(cached.clone());
+        }
+        let query = Arc::new(Query::parse(text)?);
+        let mut queries = self.queries.lock();
+        if queries.len() >= MAX_HTTP_LIVE_SHARED {
+            queries.clear();
+        }
+        queries.insert(text.to_owned(), query.clone());
+        Ok(query)
+    }
+}
+
+impl Api {
+    pub(super) fn tick(&self, request: &Request, context: &Context, form: &Form) -> Data {
+        if form.all("query").chain(form.all("heatmap")).count() > MAX_HTTP_LIVE_QUERIES {
+            return Err(ApiError::bad_data(format!(
+                "a dashboard can have at most {MAX_HTTP_LIVE_QUERIES} queries and heat maps"
+            )));
+        }
+        let quantiles = &quantiles(form)?;
+        let latest = self.engine.if_alive().map(EngineHandle::latest);
+        let latest = latest.as_ref().filter(|latest| latest.generation() > 0);
+        let now = self.now();
+        let spacing = self.remote.as_ref().and_then(|remote| remote.spacing(&self.engine, now));
+        let time_ms = if self.remote.is_some() {
+            // Align the time so that viewers share results, but use steps that are short enough for
+            // new samples to appear promptly.
+            let gap = HTTP_LIVE_BACKEND_GAP.max(spacing.unwrap_or_default() / 3).as_millis() as i64;
+            now.div_euclid(gap) * gap
+        } else {
+            latest.and_then(|latest| latest.unix_time().as_millis().try_into().ok()).unwrap_or(now)
+        };
+        let listing = Listing { per_rule: limit(form)?, group: form.first("group") };
+        let (active, notes) = match &self.rules {
+            Some(rules) => (rules.active(listing)?, rules.notes()?),
+            None => (self.remote_alerts(time_ms, listing)?, "[]".to_owned()),
+        };
+        // Returns the JSON result of an expression, or an object with its error.
+        let evaluate = |text: &str, quantiles: Option<&[f64]>| {
+            let bytes_before = request.bytes();
+            let key = match quantiles {
+                None => CacheKey::Query(text.to_owned()),
+                Some(all) => {
+                    CacheKey::Heatmap(text.to_owned(), all.iter().map(|q| q.to_bits()).collect())
+                }
+            };
+            let compute = || self.evaluate(text, quantiles, time_ms, request, context);
+            let json = self.tick_cache.result(time_ms, key, compute).unwrap_or_else(|error| {
+                json::to_string(object! { "error": error.to_string() }).into()
+            });
+            // Only the JSON remains allocated, whether or not the evaluation succeeded, so return
+            // the rest to the request's memory limit.
+            request.recover(bytes_before, json.len());
+            raw(json)
+        };
+        Ok(to_json(object! {
+            "time": timestamp(time_ms),
+            "now": self.now() as f64 / 1_000.0,
+            "generation": latest.map(|latest| latest.generation()),
+            "age": latest.map(|latest| self.engine.age(latest)),
+            "interval": self.interval(),
+            "gap": self.remote.as_ref().map(|_| HTTP_LIVE_BACKEND_GAP),
+            "spacing": spacing,
+            "run": format!("{:x}", self.started_ms),
+            "whose": self.instance_name(),
+            "health": raw(self.health()),
+            "alerts": raw(active.alerts),
+            "causes": raw(active.causes),
+            "notes": raw(notes),
+            "values": list(form.all("query").map(|text| evaluate(text, None))),
+            "heatmaps": list(form.all("heatmap").map(|text| evaluate(text, Some(quantiles)))),
+        })?)
+    }
+
+    /// Evaluates the expression `text`. With `quantiles`, the result is a heat map column.
+    fn evaluate(
+        &self,
+        text: &str,
+        quantiles: Option<&[f64]>,
+        time_ms: i64,
+        request: &Request,
+        context: &Context,
+    ) -> JsonResult {
+        request.check()?;
+        let settings = Settings { time_limit: request.time_left(), ..context.settings().clone() };
+        let context = context.with_settings(settings);
+        let answer = self.tick_cache.query(text)?.instant_in(&*self.source, time_ms, &context)?;
+        match quantiles {
+            Some(quantiles) => heatmap::render(&heatmap::columns(&answer)?, quantiles),
+            None => answer::data(&answer),
+        }
+    }
+
+    /// The backend's alerts, with their causes if this build can derive them. The alerts are `null`
+    /// if the request fails.
+    #[cfg_attr(not(all(feature = "history", feature = "rules")), allow(unused_variables))]
+    fn remote_alerts(&self, time_ms: i64, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError> {
+        let alerts = match &self.remote {
+            Some(remote) => {
+                let fetch = || remote.alerts().ok_or("null");
+                self.tick_cache
+                    .result(time_ms, CacheKey::BackendAlerts, fetch)
+                    .unwrap_or_else(Arc::from)
+            }
+            None => Arc::from("[]"),
+        };
+        #[cfg(all(feature = "history", feature = "rules"))]
+        if let Some(active) = super::causes::summarize_json(&alerts, listing) {
+            return active;
+        }
+        Ok(ActiveAlerts { alerts: alerts.to_string(), causes: "null".to_owned() })
     }
 
     /// Returns the service and instance from the engine's labels, separated by a space, or an empty
@@ -82,199 +209,23 @@ impl Dashboard {
         parts.collect::<Vec<_>>().join(" ")
     }
 
+    /// Returns the health report as JSON, or a substitute that describes only the engine.
     fn health(&self) -> String {
         if let Some(health) = &self.health {
-            return health.report(true).json;
+            return health.probe(Probe::Report).1;
         }
         let engine_status = self.engine.current_status();
-        let is_healthy = matches!(engine_status, EngineStatus::Running | EngineStatus::Manual);
-        let reason = engine_status.why(self.engine.interval());
         let degraded = self.engine.degradations();
-        let status = if !is_healthy {
-            "failing"
-        } else if degraded.is_empty() {
-            "healthy"
-        } else {
-            "degraded"
+        let status = match engine_status {
+            EngineStatus::Running | EngineStatus::Manual if degraded.is_empty() => "healthy",
+            EngineStatus::Running | EngineStatus::Manual => "degraded",
+            _ => "failing",
         };
-        let degraded =
-            degraded.iter().map(|problem| object(|out| out.field("what", &*problem.what)));
-        Json::from_value(object(|out| {
-            out.field("status", status)
-                .field("degraded", list(degraded))
-                .field("state", engine_status.state())
-                .field("why", reason.as_deref())
-        }))
-        .text
-    }
-
-    fn cached(&self, time_ms: i64, key: &CacheKey) -> Option<Arc<str>> {
-        let results = self.results.lock();
-        (results.time_ms == time_ms).then(|| results.texts.get(key).cloned())?
-    }
-
-    fn cache(&self, time_ms: i64, key: CacheKey, text: Arc<str>) {
-        let mut results = self.results.lock();
-        if results.time_ms != time_ms {
-            *results = ResultCache { time_ms, texts: HashMap::new() };
-        }
-        // Once the cache is full, further expressions are evaluated separately for each viewer.
-        if results.texts.len() < MAX_HTTP_LIVE_SHARED {
-            results.texts.insert(key, text);
-        }
-    }
-
-    fn query(&self, text: &str) -> Result<Arc<Query>, QueryError> {
-        let lock = || self.queries.lock();
-        if let Some(cached) = lock().get(text) {
-            return Ok(cached.clone());
-        }
-        let query = Arc::new(Query::parse(text)?);
-        let mut queries = lock();
-        if queries.len() >= MAX_HTTP_LIVE_SHARED {
-            queries.clear();
-        }
-        queries.insert(text.to_owned(), query.clone());
-        Ok(query)
-    }
-}
-
-impl Api {
-    pub(super) fn tick(&self, request: &Request, context: &Context, form: &Form) -> Data {
-        let dashboard = &self.dashboard;
-        let queries: Vec<&str> = form.all("query").collect();
-        let heatmaps: Vec<&str> = form.all("heatmap").collect();
-        if queries.len() + heatmaps.len() > MAX_HTTP_LIVE_QUERIES {
-            let reason = format!(
-                "a dashboard can have at most {MAX_HTTP_LIVE_QUERIES} queries and heat maps"
-            );
-            return Err(ApiError::bad_data(reason));
-        }
-        let quantiles = quantiles(form)?;
-        let engine = dashboard.engine.if_alive();
-        let latest = engine.map(EngineHandle::latest).filter(|latest| latest.generation() > 0);
-        let snapshot_ms =
-            latest.as_ref().and_then(|latest| i64::try_from(latest.unix_time().as_millis()).ok());
-        let now = self.now();
-        let spacing =
-            self.remote.as_ref().and_then(|remote| remote.spacing(&dashboard.engine, now));
-        let time_ms = if self.remote.is_some() {
-            // Align the time so that viewers share results, but use steps that are short enough for
-            // new samples to appear promptly.
-            let gap = HTTP_LIVE_BACKEND_GAP.max(spacing.unwrap_or_default() / 3).as_millis() as i64;
-            now.div_euclid(gap) * gap
-        } else {
-            snapshot_ms.unwrap_or(now)
-        };
-        let listing = Listing { per_rule: limit(form)?, group: form.first("group") };
-        let ActiveAlerts { alerts, causes } = match &self.rules {
-            Some(rules) => rules.active(listing)?,
-            None => self.remote_alerts_with_causes(time_ms, listing)?,
-        };
-        let notes = self.rules.as_ref().map(|rules| rules.notes()).transpose()?;
-        let evaluate_all = |texts: Vec<_>, quantiles: Option<_>| {
-            list(texts.into_iter().map(move |text| {
-                let bytes_before = request.bytes();
-                let settings =
-                    Settings { time_limit: request.time_left(), ..context.settings().clone() };
-                let json = self.evaluate_cached(
-                    text,
-                    quantiles,
-                    time_ms,
-                    request,
-                    &context.with_settings(settings),
-                );
-                // Only the JSON remains allocated, whether or not the evaluation succeeded, so
-                // return the rest to the request's memory limit.
-                request.recover(bytes_before, json.len());
-                raw(json)
-            }))
-        };
-        let tick = object(|out| {
-            out.field("time", |out: &mut Json| write::seconds(&mut out.text, time_ms))
-                .field("now", self.now() as f64 / 1_000.0)
-                .field("generation", latest.as_ref().map(|latest| latest.generation()))
-                .field("age", latest.as_ref().map(|latest| dashboard.engine.age(latest)))
-                .field("interval", engine.map(EngineHandle::interval))
-                .field("gap", self.remote.as_ref().map(|_| HTTP_LIVE_BACKEND_GAP))
-                .field("spacing", spacing)
-                .field("run", &*format!("{:x}", dashboard.started_ms))
-                .field("whose", &*dashboard.instance_name())
-                .field("health", raw(dashboard.health()))
-                .field("alerts", raw(alerts))
-                .field("causes", raw(causes))
-                .field("notes", raw(notes.as_deref().unwrap_or("[]")))
-                .field("values", evaluate_all(queries, None))
-                .field("heatmaps", evaluate_all(heatmaps, Some(&quantiles)))
-        });
-        Ok(write::to_json(tick)?)
-    }
-
-    /// The backend's alerts, with their causes if this build can derive them.
-    #[cfg_attr(not(all(feature = "history", feature = "rules")), allow(unused_variables))]
-    fn remote_alerts_with_causes(
-        &self,
-        time_ms: i64,
-        listing: Listing<'_>,
-    ) -> Result<ActiveAlerts, ApiError> {
-        let alerts = self.remote_alerts(time_ms);
-        #[cfg(all(feature = "history", feature = "rules"))]
-        if let Some(active) = super::causes::summarize_json(&alerts, listing) {
-            return active;
-        }
-        Ok(ActiveAlerts { alerts: alerts.to_string(), causes: "null".to_owned() })
-    }
-
-    /// Returns the backend's alerts as a JSON array, or `null` if the request fails.
-    fn remote_alerts(&self, time_ms: i64) -> Arc<str> {
-        let Some(remote) = &self.remote else { return "[]".into() };
-        // This key is not valid PromQL, so it cannot collide with a query.
-        let key = (None, "/api/v1/alerts".to_owned());
-        if let Some(cached) = self.dashboard.cached(time_ms, &key) {
-            return cached;
-        }
-        let Some(alerts) = remote.alerts() else { return "null".into() };
-        let alerts: Arc<str> = alerts.into();
-        self.dashboard.cache(time_ms, key, alerts.clone());
-        alerts
-    }
-
-    /// Returns the JSON result of the expression `text`, or an object with its error. If `heatmap`
-    /// holds quantiles, the result is a heat map column.
-    fn evaluate_cached(
-        &self,
-        text: &str,
-        heatmap: Option<&[f64]>,
-        time_ms: i64,
-        request: &Request,
-        context: &Context,
-    ) -> Arc<str> {
-        let dashboard = &self.dashboard;
-        let key = (
-            heatmap.map(|quantiles| quantiles.iter().map(|q| q.to_bits()).collect()),
-            text.to_owned(),
-        );
-        if let Some(cached) = dashboard.cached(time_ms, &key) {
-            return cached;
-        }
-        let evaluate = || -> Result<String, QueryError> {
-            request.check()?;
-            let answer = dashboard.query(text)?.instant_in(&*self.source, time_ms, context)?;
-            match heatmap {
-                Some(quantiles) => heatmap::render(&heatmap::columns(&answer)?, quantiles),
-                None => answer::data(&answer),
-            }
-        };
-        match evaluate() {
-            Ok(json) => {
-                let json: Arc<str> = json.into();
-                dashboard.cache(time_ms, key, json.clone());
-                json
-            }
-            Err(error) => {
-                let error = error.to_string();
-                Json::from_value(object(|out| out.field("error", &*error))).text.into()
-            }
-        }
+        json::to_string(object! {
+            "status": status,
+            "degraded": list(degraded.iter().map(|problem| object! { "what": &*problem.what })),
+            "state": engine_status.state(),
+            "why": engine_status.why(self.engine.interval()),
+        })
     }
 }

@@ -1,68 +1,82 @@
 //! The discovery endpoints: series, label names, label values and metadata.
 
-use super::parameters::{limit, metadata_limits, selection};
-use super::write::{self, to_json};
+use super::parameters::{limit, metadata_limits, selectors, time_range};
+use super::write::to_json;
 use super::{Api, ApiError, Data, Form, SET_ENTRY_BYTES, excerpt, warn_if_truncated};
-use crate::json::list;
+use crate::json::{list, map, object};
 use std::collections::BTreeSet;
-use tachometer_query::Request;
+use tachometer_query::{Labels, Matcher, QueryError, Request};
 
 impl Api {
     pub(super) fn series(&self, request: &Request, form: &Form) -> Data {
-        let (matchers, range) = selection(form)?;
-        if matchers.is_empty() {
+        let (from, to) = time_range(form)?;
+        if form.all("match[]").next().is_none() {
             return Err(ApiError::bad_data("no match[] parameter provided"));
         }
-        let limit = limit(form)?;
-        let mut all = BTreeSet::new();
-        for matchers in &matchers {
-            request.check()?;
-            let (bytes_before, mut retained) = (request.bytes(), 0);
-            // Only the labels stay allocated, not the series' data.
-            for series in self.source.select(matchers, range.0, range.1)? {
-                if all.insert(series.labels().clone()) {
-                    retained += series.labels().bytes() + SET_ENTRY_BYTES;
-                }
-            }
-            request.release_since(bytes_before, retained)?;
-        }
-        warn_if_truncated(all.len(), limit);
-        Ok(to_json(list(all.iter().take(limit)))?)
+        let found = find_all(request, form, Labels::bytes, |matchers| {
+            let series = self.source.select(matchers, from, to)?;
+            Ok(series.iter().map(|series| series.labels().clone()).collect())
+        })?;
+        Ok(to_json(list(&found))?)
     }
 
     /// Lists the values of `label`, or all label names if it is `None`.
     pub(super) fn labels(&self, request: &Request, label: Option<&str>, form: &Form) -> Data {
         let label = label.map(label_name).transpose()?;
-        let (mut matchers, (from, to)) = selection(form)?;
-        let limit = limit(form)?;
-        if matchers.is_empty() {
-            matchers.push(Vec::new());
-        }
-        let mut all = BTreeSet::new();
-        for matchers in &matchers {
-            request.check()?;
-            let (bytes_before, mut retained) = (request.bytes(), 0);
-            let found = match &label {
-                None => self.source.label_names(matchers, from, to)?,
-                Some(name) => self.source.label_values(name, matchers, from, to)?,
-            };
-            for text in found {
-                let bytes = text.len() + SET_ENTRY_BYTES;
-                retained += if all.insert(text) { bytes } else { 0 };
-            }
-            request.release_since(bytes_before, retained)?;
-        }
-        warn_if_truncated(all.len(), limit);
-        Ok(to_json(list(all.iter().take(limit).map(|name| &**name)))?)
+        let (from, to) = time_range(form)?;
+        let found = find_all(request, form, String::len, |matchers| match &label {
+            None => self.source.label_names(matchers, from, to),
+            Some(name) => self.source.label_values(name, matchers, from, to),
+        })?;
+        Ok(to_json(list(found))?)
     }
 
     pub(super) fn metadata(&self, form: &Form) -> Data {
         let (limit, limit_per_metric) = metadata_limits(form)?;
         let mut all = self.source.metadata(form.first("metric"));
         all.sort();
-        let metrics = all.chunk_by(|a, b| a.metric == b.metric).take(limit);
-        Ok(write::metadata(metrics.map(|entries| &entries[..entries.len().min(limit_per_metric)]))?)
+        let metrics = all.chunk_by(|a, b| a.metric == b.metric).take(limit).map(|entries| {
+            let listed = entries.iter().take(limit_per_metric).map(|entry| {
+                object! { "type": entry.kind, "help": &*entry.help, "unit": &*entry.unit }
+            });
+            (&*entries[0].metric, list(listed))
+        });
+        Ok(to_json(map(metrics))?)
     }
+}
+
+/// Returns the first `limit` of the items that `find` returns for any `match[]` selector, or for
+/// all series if there is no selector. `size` is the heap memory of an item.
+fn find_all<T: Ord>(
+    request: &Request,
+    form: &Form,
+    size: fn(&T) -> usize,
+    find: impl Fn(&[Matcher]) -> Result<Vec<T>, QueryError>,
+) -> Result<BTreeSet<T>, ApiError> {
+    let mut selectors = selectors(form)?;
+    if selectors.is_empty() {
+        selectors.push(Vec::new());
+    }
+    let limit = limit(form)?;
+    let mut all = BTreeSet::new();
+    for matchers in &selectors {
+        request.check()?;
+        let bytes_before = request.bytes();
+        // Only the new items stay allocated, not the series' data.
+        let mut retained = 0;
+        for item in find(matchers)? {
+            let bytes = size(&item) + SET_ENTRY_BYTES;
+            if all.insert(item) {
+                retained += bytes;
+            }
+        }
+        request.release_since(bytes_before, retained)?;
+    }
+    warn_if_truncated(all.len(), limit);
+    while all.len() > limit {
+        all.pop_last();
+    }
+    Ok(all)
 }
 
 /// Decodes a label name from a URL path, including Prometheus's `U__http_2e_status` escaping.

@@ -40,15 +40,14 @@
 //! `parameters` parses its form, and `answer` and `write` serialize the result.
 //!
 //! With the `backend` feature, `forward` can send calls to a remote server instead, on
-//! [`HTTP_BACKEND_THREADS`](tachometer_support::limits::HTTP_BACKEND_THREADS) threads. `/metrics/aggregated`
-//! is always computed locally.
+//! [`HTTP_BACKEND_THREADS`](tachometer_support::limits::HTTP_BACKEND_THREADS) threads.
+//! `/metrics/aggregated` is always computed locally.
 
 mod aggregated;
 mod answer;
 mod bundles;
 #[cfg(all(feature = "history", feature = "rules"))]
 mod causes;
-
 mod exemplars;
 #[cfg(feature = "backend")]
 mod forward;
@@ -66,27 +65,29 @@ mod status;
 mod syntax;
 mod times;
 mod windows;
-mod write;
+pub(super) mod write;
 
 #[cfg(feature = "backend")]
 use super::backend::Backend;
-use super::calls::{ApiError, Call, Endpoint, EndpointError, Form, QueryHandler, Requester};
+use super::calls::{
+    ApiError, Call, Endpoint, EndpointError, Form, QueryHandler, Requester, label_in_path,
+};
 use super::events::Events;
-use super::json::{Json, list};
+use super::health::NodeHealth;
+use super::json::{self, fields, list, optional};
 use super::metrics::Code;
 use super::query::excerpt;
-use super::service::{Body, NodeHealth, Reply};
-use std::fmt;
+use super::reply::{Body, Reply};
+use super::settings::Config;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::declare::Bundle;
-use tachometer_engine::runtime::EngineExt as _;
-use tachometer_engine::runtime::{EngineHandle, unix_now};
+use tachometer_engine::runtime::{EngineExt as _, EngineHandle, unix_now};
 use tachometer_engine::{Engine, Error};
+use tachometer_export::TextEncoder;
 use tachometer_query::current::{self, warn};
-use tachometer_query::{Answer, Bounds, Notes, QueryError, Settings, Source};
-use tachometer_query::{Context, Request};
-use tachometer_support::sync::Mutex;
+use tachometer_query::{Answer, Bounds, Context, Notes, QueryError, Request, Settings, Source};
+use write::to_json;
 
 /// The Prometheus version whose API is implemented.
 pub(super) const PROMETHEUS_VERSION: &str = "3.14.0";
@@ -110,11 +111,10 @@ pub(super) struct QueryConfig {
     pub(super) source: Option<(Arc<dyn Source>, Settings)>,
     /// The memory limit for one call, if it overrides the default.
     pub(super) max_bytes: Option<usize>,
-    /// Takes precedence over `source`.
+    /// Replaces `source` if [`Config::has_backend`] is set.
     #[cfg(feature = "backend")]
     pub(super) backend: Option<Backend>,
-    /// The rules to serve, and their data source, which queries use if `source` is `None`.
-    pub(super) rules: Option<(Arc<dyn RulesProvider>, Arc<dyn Source>)>,
+    pub(super) rules: Option<Arc<dyn RulesProvider>>,
     /// Bundles for the dashboard, in addition to those of the registry.
     pub(super) bundles: Vec<Arc<Bundle>>,
 }
@@ -125,7 +125,7 @@ pub(super) trait RulesProvider: Send + Sync {
     /// The `data` of `/api/v1/rules`.
     fn rules(&self, form: &Form) -> Data;
 
-    /// The alerts that are pending or firing.
+    /// The `data` of `/api/v1/alerts`.
     fn alerts(&self) -> Data;
 
     /// The alerts that are pending or firing, grouped by cause.
@@ -133,9 +133,12 @@ pub(super) trait RulesProvider: Send + Sync {
 
     /// Returns a JSON array of `[name, explanation]` for each rule that reads a missing metric or
     /// reads further back than the history's retention.
-    fn notes(&self) -> Result<String, ApiError>;
+    fn notes(&self) -> Data;
 
-    fn events(&self) -> &Arc<Events>;
+    fn events(&self) -> Arc<Events>;
+
+    /// The series that the rules read and record. Queries use them if there is no other source.
+    fn source(&self) -> Arc<dyn Source>;
 
     /// Records the URL at which the rules are served.
     fn set_url(&self, url: &str);
@@ -150,7 +153,6 @@ pub(super) struct ActiveAlerts {
 
 /// Selects the alerts that a dashboard update lists. Causes always account for all alerts.
 #[derive(Clone, Copy)]
-#[cfg_attr(not(all(feature = "history", feature = "rules")), allow(dead_code))]
 pub(super) struct Listing<'a> {
     /// The maximum number of alerts of one rule in each cause.
     per_rule: usize,
@@ -175,64 +177,68 @@ trait Remote: Send + Sync {
 
 /// Handles calls to the query API.
 struct Api {
+    engine: EngineHandle,
     source: Arc<dyn Source>,
     settings: Settings,
     max_bytes: usize,
     rules: Option<Arc<dyn RulesProvider>>,
-    dashboard: live::Dashboard,
     remote: Option<Box<dyn Remote>>,
+    /// Bundles that the application supplied in addition to the registered ones.
+    bundles: Vec<Arc<Bundle>>,
+    health: Option<Arc<dyn NodeHealth>>,
+    /// When the listener started, in milliseconds since the Unix epoch. Clients detect a restart
+    /// when it changes.
+    started_ms: i64,
+    tick_cache: live::TickCache,
 }
 
-/// The API handler and the event log.
-type ApiParts = (Option<Box<dyn QueryHandler>>, Option<Arc<Events>>);
-
-impl fmt::Debug for QueryConfig {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("QueryConfig").finish_non_exhaustive()
-    }
-}
+tachometer_engine::debug! { QueryConfig {} }
 
 impl QueryConfig {
-    /// Creates the API handler if there is a source, and the event log if there are rules.
+    /// Returns the event log, if there are rules.
+    pub(super) fn events(&self) -> Option<Arc<Events>> {
+        self.rules.as_ref().map(|rules| rules.events())
+    }
+
+    /// Creates the API handler, if there is anything to query.
     pub(super) fn start(
         self,
         engine: &Engine,
-        health: Option<Arc<dyn NodeHealth>>,
-    ) -> Result<ApiParts, Error> {
-        let (rules, rules_source) = self.rules.unzip();
-        let events = rules.as_ref().map(|rules| rules.events().clone());
-        let source = self.source.or(rules_source.map(|source| (source, Settings::default())));
+        config: &Config,
+    ) -> Result<Option<Box<dyn QueryHandler>>, Error> {
+        let rules_source = self.rules.as_ref().map(|rules| (rules.source(), Settings::default()));
+        let source = self.source.or(rules_source);
         let remote: Option<Box<dyn Remote>> = None;
         #[cfg(feature = "backend")]
         let (source, remote) = match self.backend {
-            Some(backend) => {
+            Some(backend) if config.has_backend => {
                 let backend = backend.with_metrics(engine.registry())?;
                 let settings = Settings { time_limit: backend.time_limit(), ..Settings::default() };
                 let source: Arc<dyn Source> = Arc::new(backend.clone());
                 let remote: Box<dyn Remote> = Box::new(remote::RemoteBackend::new(backend));
                 (Some((source, settings)), Some(remote))
             }
-            None => (source, remote),
+            _ => (source, remote),
         };
-        let dashboard = live::Dashboard {
+        let Some((source, settings)) = source else { return Ok(None) };
+        Ok(Some(Box::new(Api {
             engine: engine.handle(),
+            source,
+            settings,
+            max_bytes: self.max_bytes.unwrap_or_else(|| Bounds::now().bytes),
+            rules: self.rules,
+            remote,
             bundles: self.bundles,
-            health,
+            health: config.health.clone(),
             started_ms: unix_now().as_millis() as i64,
-            results: Mutex::default(),
-            queries: Mutex::default(),
-        };
-        let max_bytes = self.max_bytes.unwrap_or_else(|| Bounds::now().bytes);
-        let api = source.map(|(source, settings)| -> Box<dyn QueryHandler> {
-            Box::new(Api { source, settings, max_bytes, rules, dashboard, remote })
-        });
-        Ok((api, events))
+            tick_cache: live::TickCache::default(),
+        })))
     }
 }
 
 impl From<QueryError> for ApiError {
     fn from(error: QueryError) -> ApiError {
-        ApiError { kind: error.kind(), reason: error.to_string() }
+        ApiError::new(error.kind(), error)
     }
 }
 
@@ -254,10 +260,6 @@ impl QueryHandler for Api {
         self.settings.time_limit
     }
 
-    fn uses_backend(&self) -> bool {
-        self.remote.is_some()
-    }
-
     fn answer(
         &self,
         call: &Call,
@@ -269,7 +271,7 @@ impl QueryHandler for Api {
         let settings = Settings { time_limit, ..self.settings.clone() };
         // The memory for parsing, evaluating and serializing this call counts towards the limit of
         // `request`.
-        let request = Request::new(settings.clone(), self.max_bytes, requester);
+        let request = Request::new(settings, self.max_bytes, requester);
         let mut context = request.clone().context();
         // Dashboard updates omit PromQL warnings, because the dashboard already receives them with
         // its range queries.
@@ -277,20 +279,19 @@ impl QueryHandler for Api {
             context = context.collect_notes();
         }
         let _entered = current::enter(&context);
-        let (expanded, _) = request.without_waiting(|| self.expand_windows(call, form));
-        let expanded = expanded?;
+        let expanded = request.without_waiting(|| self.expand_windows(call, form)).0?;
         // The memory that was used to expand `$window` does not count towards the query's limit.
         request.recover(0, 0);
         let form = expanded.as_ref().unwrap_or(form);
         if call.endpoint == Endpoint::Aggregated {
             let text = aggregated::render(&*self.source, &request, self.now(), form)?;
-            return Ok(Reply::text(Code::Ok, tachometer_export::TextEncoder::CONTENT_TYPE, text));
+            return Ok(Reply::uncached(Code::Ok, TextEncoder::CONTENT_TYPE, text));
         }
         // Local rules take precedence over the backend's.
         let is_rules_call = matches!(call.endpoint, Endpoint::Rules | Endpoint::Alerts);
-        if let Some(remote) =
-            self.remote.as_ref().filter(|_| self.rules.is_none() || !is_rules_call)
-            && let Some(answer) = remote.answer(call, &settings, form)?
+        if !(is_rules_call && self.rules.is_some())
+            && let Some(remote) = &self.remote
+            && let Some(answer) = remote.answer(call, request.settings(), form)?
         {
             return Ok(answer);
         }
@@ -298,10 +299,10 @@ impl QueryHandler for Api {
         let counting = form.first("stats").map(|_| stats::CountingSource::new(self.source.clone()));
         let source = counting.as_ref().map_or(&*self.source, |counting| counting);
         // Do not wait for the persisted history to load.
-        let (output, is_loading) = request.without_waiting(|| match &call.endpoint {
+        let (output, is_loading) = request.without_waiting(|| match call.endpoint {
             Endpoint::Query => self.instant(source, &context, form).map(Output::Answer),
             Endpoint::QueryRange => self.range(source, &context, form).map(Output::Answer),
-            other => self.data(other, &request, &context, form).map(Output::Data),
+            _ => self.data(call, &request, &context, form).map(Output::Data),
         });
         let mut notes = context.take_notes();
         if is_loading {
@@ -318,51 +319,53 @@ impl QueryHandler for Api {
                 text.insert_str(0, answer::SUCCESS_PREFIX);
                 text += &suffix(&notes);
                 let bytes = text.len();
-                (Body::Text(text), bytes)
+                (Body::from(text), bytes)
             }
         };
         let reservation = Some(Arc::new(request.reserve_response(bytes)?));
-        let empty_reply = Reply::text(Code::Ok, "application/json", String::new());
-        Ok(Reply { reservation, body, ..empty_reply })
+        Ok(Reply { reservation, ..Reply::json(Code::Ok, body) })
     }
 }
 
 /// Returns the text that follows the `data` of a successful response.
 fn suffix(notes: &Notes) -> String {
-    let text = Json::from_value(|out: &mut Json| {
-        for (name, messages) in [("warnings", &notes.warnings), ("infos", &notes.infos)] {
-            if !messages.is_empty() {
-                out.field(name, list(messages.iter().map(|note| &**note)));
-            }
-        }
+    let lists = [("warnings", &notes.warnings), ("infos", &notes.infos)].map(|(name, texts)| {
+        (name, optional((!texts.is_empty()).then(|| list(texts.iter().map(String::as_str)))))
     });
-    text.text + "}"
+    json::to_string(fields(lists)) + "}"
 }
 
 impl Api {
-    fn data(&self, endpoint: &Endpoint, request: &Request, context: &Context, form: &Form) -> Data {
-        match endpoint {
-            Endpoint::Series => self.series(request, form),
-            Endpoint::Labels => self.labels(request, None, form),
-            Endpoint::LabelValues(name) => self.labels(request, Some(name), form),
-            Endpoint::Metadata => self.metadata(form),
-            Endpoint::Exemplars => self.exemplars(form),
-            Endpoint::Slowest => self.slowest(request, form),
-            Endpoint::FormatQuery => syntax::format(form),
-            Endpoint::ParseQuery => syntax::parse(form),
-            Endpoint::Rules => self.rules_provider()?.rules(form),
-            Endpoint::Alerts => Ok(format!("{{\"alerts\":{}}}", self.rules_provider()?.alerts()?)),
-            Endpoint::Bundles => Ok(bundles::data(&self.dashboard.bundles())),
-            Endpoint::Heatmap => self.heatmap(context, form),
-            Endpoint::Live => self.tick(request, context, form),
-            Endpoint::Status(name) => self.status(name, request, form),
-            other => Err(ApiError::bad_data(format!("{other:?} is served by another handler"))),
+    fn data(&self, call: &Call, request: &Request, context: &Context, form: &Form) -> Data {
+        match (call.endpoint, &self.rules) {
+            (Endpoint::Series, _) => self.series(request, form),
+            (Endpoint::Labels | Endpoint::LabelValues, _) => {
+                self.labels(request, label_in_path(&call.path), form)
+            }
+            (Endpoint::Metadata, _) => self.metadata(form),
+            (Endpoint::Exemplars, _) => self.exemplars(form),
+            (Endpoint::Slowest, _) => self.slowest(request, form),
+            (Endpoint::FormatQuery, _) => syntax::format(form),
+            (Endpoint::ParseQuery, _) => syntax::parse(form),
+            (Endpoint::Rules, Some(rules)) => rules.rules(form),
+            (Endpoint::Alerts, Some(rules)) => rules.alerts(),
+            (Endpoint::Bundles, _) => Ok(self.bundles().to_string()),
+            (Endpoint::Heatmap, _) => self.heatmap(context, form),
+            (Endpoint::Live, _) => self.tick(request, context, form),
+            (Endpoint::BuildInfo, _) => Ok(to_json(status::build_info())?),
+            (Endpoint::Config, _) => Ok(to_json(self.config())?),
+            (Endpoint::Flags, _) => Ok(to_json(self.flags())?),
+            (Endpoint::RuntimeInfo, _) => Ok(to_json(self.runtime_info())?),
+            (Endpoint::Tsdb, _) => self.cardinality(request, form),
+            (other, _) => {
+                Err(ApiError::bad_data(format!("{other:?} is served by another handler")))
+            }
         }
     }
 
-    fn rules_provider(&self) -> Result<&dyn RulesProvider, ApiError> {
-        // These calls are routed here only if the listener has rules.
-        self.rules.as_deref().ok_or_else(|| ApiError::bad_data("this listener has no rules"))
+    /// Returns the engine's snapshot interval, or `None` if the engine was dropped.
+    fn interval(&self) -> Option<Duration> {
+        self.engine.if_alive().map(EngineHandle::interval)
     }
 
     /// Returns the current time, in milliseconds since the Unix epoch.
@@ -370,7 +373,7 @@ impl Api {
         // A backend's timestamps are unrelated to the engine's clock, which may be manual.
         let now = match self.remote {
             Some(_) => self.settings.clock.now(),
-            None => self.dashboard.engine.now(),
+            None => self.engine.now(),
         };
         i64::try_from(now.unix.as_millis()).unwrap_or(times::LATEST_MS)
     }
@@ -381,4 +384,9 @@ fn warn_if_truncated(total: usize, limit: usize) {
     if total > limit {
         warn(|| "results truncated due to limit".to_owned());
     }
+}
+
+/// Returns the name of this machine, or an empty string if it is unknown.
+pub(super) fn host_name() -> String {
+    std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default().trim().to_owned()
 }

@@ -5,13 +5,25 @@ use crate::query::excerpt;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tachometer_query::syntax::{Inspect, Node};
-use tachometer_query::{Context, Labels, Matcher, Query, QueryError, Settings};
+use tachometer_query::{Labels, Matcher, Query, QueryError, Settings};
 use tachometer_support::limits::MAX_QUERY_STEPS;
 
 /// Returns the time parameter `name` in milliseconds since the Unix epoch, if it is present.
 pub(super) fn time(form: &Form, name: &str) -> Result<Option<i64>, ApiError> {
     let time = form.first(name).map(times::time).transpose();
     time.map_err(|reason| ApiError::parameter(name, reason))
+}
+
+/// Returns the optional `start` and `end` parameters. By default, the range is unbounded.
+pub(super) fn time_range(form: &Form) -> Result<(i64, i64), ApiError> {
+    let start = time(form, "start")?.unwrap_or(times::EARLIEST_MS);
+    Ok((start, time(form, "end")?.unwrap_or(times::LATEST_MS)))
+}
+
+/// Returns the duration parameter `name` in nanoseconds, if it is present.
+pub(super) fn duration_ns(form: &Form, name: &str) -> Result<Option<i64>, ApiError> {
+    let duration = form.first(name).map(times::duration).transpose();
+    duration.map_err(|reason| ApiError::parameter(name, reason))
 }
 
 pub(super) fn query(form: &Form) -> Result<Query, ApiError> {
@@ -38,67 +50,53 @@ pub(super) fn parse_range(form: &Form) -> Result<((i64, i64), i64), ApiError> {
     }
     if (end - start) / step_ms >= MAX_QUERY_STEPS as i64 {
         return Err(ApiError::bad_data(format!(
-            "exceeded maximum resolution of {MAX_QUERY_STEPS} points per timeseries. Try decreasing the query \
-             resolution (?step=XX)"
+            "exceeded maximum resolution of {MAX_QUERY_STEPS} points per timeseries. Try \
+             decreasing the query resolution (?step=XX)"
         )));
     }
     Ok(((start, end), step_ms))
 }
 
-/// Applies the client's `timeout` and `lookback_delta`. A client can only shorten the timeout.
-pub(super) fn apply_client_limits(settings: &mut Settings, form: &Form) -> Result<(), ApiError> {
-    if let Some(text) = form.first("timeout") {
-        let ns = times::duration(text).map_err(|reason| ApiError::parameter("timeout", reason))?;
-        let limit = Duration::from_nanos(u64::try_from(ns).unwrap_or(0));
-        if limit.is_zero() {
+/// Returns `settings` with the client's `timeout` and `lookback_delta`. A client can only shorten
+/// the timeout.
+pub(super) fn client_settings(settings: &Settings, form: &Form) -> Result<Settings, ApiError> {
+    let mut settings = settings.clone();
+    if let Some(ns) = duration_ns(form, "timeout")? {
+        if ns <= 0 {
             return Err(QueryError::TimedOut { limit_ms: 0 }.into());
         }
-        settings.time_limit = settings.time_limit.min(limit);
+        settings.time_limit = settings.time_limit.min(Duration::from_nanos(ns.unsigned_abs()));
     }
-    if let Some(text) = form.first("lookback_delta") {
-        let ns = times::duration(text);
-        let ns = ns.map_err(|reason| {
-            ApiError::bad_data(format!("error parsing lookback delta duration: {reason}"))
+    let lookback_ns =
+        form.first("lookback_delta").map_or(Ok(0), times::duration).map_err(|why| {
+            ApiError::bad_data(format!("error parsing lookback delta duration: {why}"))
         })?;
-        if ns > 0 {
-            settings.lookback = Duration::from_nanos(ns.unsigned_abs());
-        }
+    if lookback_ns > 0 {
+        settings.lookback = Duration::from_nanos(lookback_ns.unsigned_abs());
     }
-    Ok(())
+    Ok(settings)
 }
 
-/// Returns a copy of `context` with the client's limits applied.
-pub(super) fn with_client_limits(context: &Context, form: &Form) -> Result<Context, ApiError> {
-    let mut settings = context.settings().clone();
-    apply_client_limits(&mut settings, form)?;
-    Ok(context.with_settings(settings))
-}
-
-/// The `match[]` selectors of a request, and its `start` and `end` in milliseconds.
-pub(super) type Selection = (Vec<Vec<Matcher>>, (i64, i64));
-
-pub(super) fn selection(form: &Form) -> Result<Selection, ApiError> {
-    let start = time(form, "start")?.unwrap_or(times::EARLIEST_MS);
-    let end = time(form, "end")?.unwrap_or(times::LATEST_MS);
-    // Duplicate selectors add no series.
+/// Returns the matchers of each distinct `match[]` selector.
+pub(super) fn selectors(form: &Form) -> Result<Vec<Vec<Matcher>>, ApiError> {
     let texts: BTreeSet<&str> = form.all("match[]").collect();
-    let matchers = texts.into_iter().map(|text| {
-        let invalid = |reason: String| ApiError::parameter("match[]", reason);
-        let query = Query::parse(text).map_err(|error| invalid(error.to_string()))?;
-        let is_parenthesized = text.trim_start().starts_with('(');
-        let matchers = query.matchers().filter(|_| !is_parenthesized);
-        let matchers = matchers
-            .ok_or_else(|| invalid(format!("{} is not a series selector", excerpt(text))))?;
-        if matches!(query.root(), Node::Selector(selector) if !selector.others.is_empty()) {
-            let reason = "`or` is not supported here; pass each alternative as its own match[]";
-            return Err(invalid(reason.to_owned()));
-        }
-        if matchers.iter().all(|matcher| matcher.matches_value("")) {
-            return Err(invalid("match[] must contain at least one non-empty matcher".to_owned()));
-        }
-        Ok(matchers.to_vec())
-    });
-    Ok((matchers.collect::<Result<_, _>>()?, (start, end)))
+    let selectors: Result<_, _> = texts.into_iter().map(selector).collect();
+    selectors.map_err(|reason| ApiError::parameter("match[]", reason))
+}
+
+fn selector(text: &str) -> Result<Vec<Matcher>, String> {
+    let query = Query::parse(text).map_err(|error| error.to_string())?;
+    let is_parenthesized = text.trim_start().starts_with('(');
+    let Some(matchers) = query.matchers().filter(|_| !is_parenthesized) else {
+        return Err(format!("{} is not a series selector", excerpt(text)));
+    };
+    if matches!(query.root(), Node::Selector(selector) if !selector.others.is_empty()) {
+        return Err("`or` is not supported here; pass each alternative as its own match[]".into());
+    }
+    if matchers.iter().all(|matcher| matcher.matches_value("")) {
+        return Err("match[] must contain at least one non-empty matcher".into());
+    }
+    Ok(matchers.to_vec())
 }
 
 /// Whether `labels` satisfy all matchers of at least one selector.
@@ -117,17 +115,15 @@ pub(super) fn limit(form: &Form) -> Result<usize, ApiError> {
 
 /// Returns the maximum number of metrics, and of entries per metric.
 pub(super) fn metadata_limits(form: &Form) -> Result<(usize, usize), ApiError> {
-    let parse_limit = |name| {
-        let limit = form.first(name).map(str::parse::<i64>).transpose();
-        let limit = limit.map_err(|_| ApiError::bad_data(format!("{name} must be a number")))?;
-        let limit = limit.and_then(|limit| usize::try_from(limit).ok());
-        Ok::<_, ApiError>(limit.unwrap_or(usize::MAX))
+    // A negative limit means no limit, and so does a `limit_per_metric` of 0.
+    let parse = |name| match form.first(name).map_or(Ok(-1), str::parse::<i64>) {
+        Ok(limit) => Ok(usize::try_from(limit).unwrap_or(usize::MAX)),
+        Err(_) => Err(ApiError::bad_data(format!("{name} must be a number"))),
     };
-    // A `limit_per_metric` of 0 means no limit.
-    Ok((
-        parse_limit("limit")?,
-        parse_limit("limit_per_metric")?.checked_sub(1).map_or(usize::MAX, |n| n + 1),
-    ))
+    match (parse("limit")?, parse("limit_per_metric")?) {
+        (metrics, 0) => Ok((metrics, usize::MAX)),
+        limits => Ok(limits),
+    }
 }
 
 #[cfg(test)]
@@ -138,7 +134,7 @@ mod tests {
     fn a_selector_with_alternatives_is_rejected() {
         let count = |query: &str| {
             let form = Form::parse(&[], query).unwrap();
-            selection(&form).ok().map(|(selectors, _)| selectors.len())
+            selectors(&form).ok().map(|selectors| selectors.len())
         };
         assert_eq!(count("match[]={a%3D'1'}&match[]={b%3D'2'}"), Some(2));
         assert_eq!(count("match[]={a%3D'1'%20or%20b%3D'2'}"), None);

@@ -21,42 +21,45 @@ const PROBE_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) struct RemoteBackend {
     backend: Backend,
-    /// The time of the last probe, and its result.
-    spacing: Mutex<(Option<Instant>, Option<Duration>)>,
+    last_probe: Mutex<Probe>,
+}
+
+#[derive(Default)]
+struct Probe {
+    started: Option<Instant>,
+    spacing: Option<Duration>,
 }
 
 impl RemoteBackend {
     pub(super) fn new(backend: Backend) -> RemoteBackend {
-        RemoteBackend { backend, spacing: Mutex::default() }
+        RemoteBackend { backend, last_probe: Mutex::default() }
     }
 }
 
 impl Remote for RemoteBackend {
     fn answer(&self, call: &Call, settings: &Settings, form: &Form) -> RemoteResult {
-        forward::answer(&self.backend, call, settings.clone(), form)
+        forward::answer(&self.backend, call, settings, form)
     }
 
     fn spacing(&self, engine: &EngineHandle, now_ms: i64) -> Option<Duration> {
-        {
-            let (probed_at, last_spacing) = &mut *self.spacing.lock();
-            let interval =
-                if last_spacing.is_some() { PROBE_INTERVAL } else { PROBE_RETRY_INTERVAL };
-            if probed_at.is_some_and(|probed_at| probed_at.elapsed() < interval) {
-                return *last_spacing;
-            }
-            // Other threads use the cached value while this one probes.
-            *probed_at = Some(Instant::now());
+        let mut last = self.last_probe.lock();
+        let interval = if last.spacing.is_some() { PROBE_INTERVAL } else { PROBE_RETRY_INTERVAL };
+        if last.started.is_some_and(|started| started.elapsed() < interval) {
+            return last.spacing;
         }
+        // Other threads use the cached value while this one probes.
+        last.started = Some(Instant::now());
+        drop(last);
         let latest = engine.latest();
         let definitions = latest.columns().layout.families.iter().map(|family| &family.definition);
         let scalars = definitions.filter(|metric| !is_histogram(metric.kind));
         let names: Vec<&str> =
             scalars.map(|metric| metric.name.as_str()).take(PROBED_METRICS).collect();
         let answer = self.backend.spacing(&names, now_ms, HTTP_LIVE_TIME_LIMIT);
-        let last_spacing = &mut self.spacing.lock().1;
+        let mut last = self.last_probe.lock();
         // Keep the previous value if the backend does not respond.
-        *last_spacing = answer.unwrap_or(*last_spacing);
-        *last_spacing
+        last.spacing = answer.unwrap_or(last.spacing);
+        last.spacing
     }
 
     fn alerts(&self) -> Option<String> {

@@ -2,38 +2,45 @@
 //! last evaluation and never wait for the next.
 
 use super::causes::{Entry, summarize};
-use super::parameters::{matches_any, selection};
+use super::parameters::{matches_any, selectors, time_range};
 use super::write::{plain, quoted, to_json};
 use super::{ActiveAlerts, ApiError, Data, Form, Listing, RulesProvider};
 use crate::events::{Events, LazyEvent};
-use crate::json::{Json, Value, list, object};
+use crate::json::{self, Json, Value, list, object, optional};
 use crate::query::excerpt;
 use std::sync::Arc;
-use std::time::Duration;
 use tachometer_query::calendar::rfc3339;
 use tachometer_query::number::scientific;
 use tachometer_query::syntax::Inspect;
-use tachometer_query::{Labels, Matcher};
-use tachometer_rules::status::{Evaluator, Follower, GroupState, Round, RuleState, formatted};
-use tachometer_rules::{Alert, AlertState, Rule, Transition};
+use tachometer_query::{Labels, Matcher, Source};
+use tachometer_rules::status::{
+    Evaluator, Follower, GroupState, Round, RuleState, evaluator, formatted,
+};
+use tachometer_rules::{Alert, AlertState, Rule, RuleManager, Transition};
 
 pub(crate) struct RulesApi {
     rules: Arc<Evaluator>,
+    source: Arc<dyn Source>,
     events: Arc<Events>,
 }
 
 impl RulesApi {
-    pub(crate) fn new(rules: Arc<Evaluator>) -> RulesApi {
+    pub(crate) fn new(manager: &RuleManager) -> RulesApi {
+        let rules = evaluator(manager).clone();
         let events = Arc::new(Events::new());
         let follower: Arc<dyn Follower> = events.clone();
         rules.follow(Arc::downgrade(&follower));
-        RulesApi { rules, events }
+        RulesApi { rules, source: manager.source(), events }
     }
 }
 
 impl RulesProvider for RulesApi {
-    fn events(&self) -> &Arc<Events> {
-        &self.events
+    fn events(&self) -> Arc<Events> {
+        self.events.clone()
+    }
+
+    fn source(&self) -> Arc<dyn Source> {
+        self.source.clone()
     }
 
     fn set_url(&self, url: &str) {
@@ -48,35 +55,26 @@ impl RulesProvider for RulesApi {
         groups.sort_by(|a, b| (&a.file, a.group.name()).cmp(&(&b.file, b.group.name())));
         let next = filter.paginate(&mut groups)?;
         let groups = list(groups.into_iter().map(|group| group_json(group, &filter)));
-        let text = to_json(object(|out| {
-            let out = out.field("groups", groups);
-            match &next {
-                Some(next) => out.field("groupNextToken", &**next),
-                None => out,
-            }
-        }))?;
-        Ok(text)
+        Ok(to_json(object! { "groups": groups, "groupNextToken": optional(next) })?)
     }
 
-    fn notes(&self) -> Result<String, ApiError> {
+    fn notes(&self) -> Data {
         let view = self.rules.view();
-        let rules = view.iter().flat_map(|group| group.group.rules().iter().zip(&group.rules));
+        let rules = view.iter().flat_map(rules_of);
         let notes = rules.filter_map(|(rule, state)| Some([rule.name(), state.note()?]));
         Ok(to_json(list(notes.map(list)))?)
     }
 
     fn alerts(&self) -> Data {
         let view = self.rules.view();
-        let rules = view.iter().flat_map(|group| &group.rules);
-        Ok(to_json(list(rules.flat_map(active_alerts).map(alert_json)))?)
+        let alerts = view.iter().flat_map(|group| &group.rules).flat_map(active_alerts);
+        Ok(to_json(object! { "alerts": list(alerts.map(alert_json)) })?)
     }
 
     fn active(&self, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError> {
         let view = self.rules.view();
         let (mut alerts, mut entries) = (Vec::new(), Vec::new());
-        for (rule, state) in
-            view.iter().flat_map(|group| group.group.rules().iter().zip(&group.rules))
-        {
+        for (rule, state) in view.iter().flat_map(rules_of) {
             let low_is_worse = matches!(rule.query().threshold(), Some(("<" | "<=", _)));
             for alert in active_alerts(state) {
                 alerts.push(alert);
@@ -98,8 +96,7 @@ impl Follower for Events {
         let now_ms = round.now_ms;
         let generation = round.generation.map(|number| -> LazyEvent {
             Box::new(move || {
-                let time = rfc3339(now_ms);
-                event("generation", |out| out.field("generation", number).field("at", &*time))
+                event("generation", object! { "generation": number, "at": rfc3339(now_ms) })
             })
         });
         self.publish(changes, generation);
@@ -107,20 +104,21 @@ impl Follower for Events {
 }
 
 /// Formats a server-sent event, without its ID.
-fn event(kind: &str, fields: impl FnOnce(&mut Json) -> &mut Json) -> String {
-    format!("event: {kind}\ndata: {}\n\n", Json::from_value(object(fields)).text)
+fn event(kind: &str, data: impl Value) -> String {
+    format!("event: {kind}\ndata: {}\n\n", json::to_string(data))
 }
 
 fn alert_event(change: &Transition) -> String {
-    event("alert", |out| {
-        out.field("at", &*rfc3339(change.time_ms))
-            .field("group", &*change.group)
-            .field("rule", &*change.rule)
-            .field("from", change.from.as_str())
-            .field("to", change.to.as_str())
-            .field("silenced", change.is_silenced);
-        write_alert(out, &change.alert)
-    })
+    let data = object! {
+        "at": rfc3339(change.time_ms),
+        "group": &*change.group,
+        "rule": &*change.rule,
+        "from": change.from.as_str(),
+        "to": change.to.as_str(),
+        "silenced": change.is_silenced;
+        ..alert_fields(&change.alert)
+    };
+    event("alert", data)
 }
 
 /// The filters of a rules request. An empty list matches everything.
@@ -134,7 +132,7 @@ struct RuleFilter<'a> {
     labels: Vec<Vec<Matcher>>,
     exclude_alerts: bool,
     /// The page size, in groups.
-    limit: Option<usize>,
+    limit: usize,
     /// The token of the page's first group.
     page_token: Option<&'a str>,
 }
@@ -150,31 +148,27 @@ impl<'a> RuleFilter<'a> {
                 return Err(ApiError::parameter("type", reason));
             }
         };
+        let exclude_alerts = form.first("exclude_alerts").unwrap_or("false").to_ascii_lowercase();
+        let exclude_alerts = match &*exclude_alerts {
+            "false" | "f" | "0" => false,
+            "true" | "t" | "1" => true,
+            other => {
+                let reason = format!("{} must be true or false", excerpt(other));
+                return Err(ApiError::parameter("exclude_alerts", reason));
+            }
+        };
+        let page_token = form.first("group_next_token");
+        let limit = match form.first("group_limit").map(str::parse) {
+            Some(Ok(limit @ 1..)) => Ok(limit),
+            Some(_) => Err("the value must be a number greater than 0"),
+            None if page_token.is_some() => Err("the parameter is required with group_next_token"),
+            None => Ok(usize::MAX),
+        };
+        let limit = limit.map_err(|reason| ApiError::parameter("group_limit", reason))?;
+        time_range(form)?;
+        let labels = selectors(form)?;
         let all = |name| form.all(name).collect();
         let (names, groups, files) = (all("rule_name[]"), all("rule_group[]"), all("file[]"));
-        let exclude_alerts =
-            match form.first("exclude_alerts").map(str::to_ascii_lowercase).as_deref() {
-                None | Some("false" | "f" | "0") => false,
-                Some("true" | "t" | "1") => true,
-                Some(other) => {
-                    let reason = format!("{} must be true or false", excerpt(other));
-                    return Err(ApiError::parameter("exclude_alerts", reason));
-                }
-            };
-        let limit = form.first("group_limit").map(|text| {
-            let limit = text.parse().ok().filter(|limit| *limit > 0);
-            limit.ok_or_else(|| {
-                ApiError::parameter("group_limit", "the value must be a number greater than 0")
-            })
-        });
-        let (limit, page_token) = (limit.transpose()?, form.first("group_next_token"));
-        if page_token.is_some() && limit.is_none() {
-            return Err(ApiError::parameter(
-                "group_limit",
-                "the parameter is required with group_next_token",
-            ));
-        }
-        let (labels, _time_range) = selection(form)?;
         Ok(RuleFilter { is_alert, names, groups, files, labels, exclude_alerts, limit, page_token })
     }
 
@@ -186,8 +180,8 @@ impl<'a> RuleFilter<'a> {
             let missing = || ApiError::parameter("group_next_token", "the group no longer exists");
             groups.drain(..index.ok_or_else(missing)?);
         }
-        let next = self.limit.and_then(|limit| groups.get(limit)).map(|next| token(next));
-        groups.truncate(self.limit.unwrap_or(usize::MAX));
+        let next = groups.get(self.limit).map(|next| token(next));
+        groups.truncate(self.limit);
         Ok(next)
     }
 
@@ -208,85 +202,78 @@ impl<'a> RuleFilter<'a> {
     }
 }
 
-fn active_alerts(rule: &RuleState) -> impl Iterator<Item = &Alert> {
-    rule.alerts
-        .values()
-        .filter(|alert| matches!(alert.state, AlertState::Pending | AlertState::Firing))
+fn rules_of(group: &GroupState) -> impl Iterator<Item = (&Rule, &RuleState)> {
+    group.group.rules().iter().zip(&group.rules)
 }
 
-fn write_evaluation(out: &mut Json, last_ms: Option<i64>, elapsed: Duration) -> &mut Json {
-    // Prometheus reports Go's zero time if there has been no evaluation yet.
-    let last = last_ms.map_or("0001-01-01T00:00:00Z".to_owned(), rfc3339);
-    out.field("evaluationTime", elapsed).field("lastEvaluation", &*last)
+fn active_alerts(rule: &RuleState) -> impl Iterator<Item = &Alert> {
+    let alerts = rule.alerts.values();
+    alerts.filter(|alert| matches!(alert.state, AlertState::Pending | AlertState::Firing))
+}
+
+/// Prometheus reports Go's zero time if there has been no evaluation yet.
+fn evaluation_time(last_ms: Option<i64>) -> String {
+    last_ms.map_or("0001-01-01T00:00:00Z".to_owned(), rfc3339)
 }
 
 fn group_json(group: &GroupState, filter: &RuleFilter<'_>) -> impl Value {
-    object(|out| {
-        let rules = group.group.rules().iter().zip(&group.rules);
-        let rules = rules.filter(|(rule, _)| filter.matches_rule(rule));
-        out.field("name", group.group.name())
-            .field("file", &*group.file)
-            .field("rules", list(rules.map(|(rule, state)| rule_json(rule, state, filter))))
-            .field("interval", group.interval)
-            .field("limit", group.group.limit());
-        let (last, elapsed) = group.last.unzip();
-        write_evaluation(out, last, elapsed.unwrap_or_default())
-    })
+    let rules = rules_of(group).filter(|(rule, _)| filter.matches_rule(rule));
+    let (last_ms, elapsed) = group.last.unzip();
+    object! {
+        "name": group.group.name(),
+        "file": &*group.file,
+        "rules": list(rules.map(|(rule, state)| rule_json(rule, state, filter))),
+        "interval": group.interval,
+        "limit": group.group.limit(),
+        "evaluationTime": elapsed.unwrap_or_default(),
+        "lastEvaluation": evaluation_time(last_ms),
+    }
 }
 
-fn rule_json(rule: &Rule, rule_state: &RuleState, filter: &RuleFilter<'_>) -> impl Value {
-    let alerts = active_alerts(rule_state).filter(|_| !filter.exclude_alerts);
-    object(|out| {
-        if rule.is_alert() {
-            let states = active_alerts(rule_state).map(|alert| alert.state);
-            let state = states.max_by_key(|state| *state == AlertState::Firing);
-            out.field("state", state.unwrap_or(AlertState::Inactive).as_str());
-        }
-        out.field("name", rule.name()).field("query", formatted(rule));
-        if rule.is_alert() {
-            out.field("duration", rule.hold()).field("keepFiringFor", rule.keep_firing());
-        }
-        if rule.is_alert() || rule.labels().next().is_some() {
-            out.field("labels", &Labels::new(rule.labels()));
-        }
-        if rule.is_alert() {
-            out.field("annotations", &Labels::new(rule.annotations()))
-                .field("alerts", list(alerts.map(alert_json)));
-        }
-        let status = &rule_state.status;
-        out.field(
-            "health",
-            match (status.last_ms, &status.last_error) {
-                (Some(_), Some(_)) => "err",
-                // A rule that reads a missing metric may never fire, so it is not "ok".
-                (Some(_), None) if rule_state.note().is_none() => "ok",
-                _ => "unknown",
-            },
-        );
-        if let Some(note) = rule_state.note() {
-            out.field("note", note);
-        }
-        if let Some(error) = &status.last_error {
-            out.field("lastError", &**error);
-        }
-        let out = write_evaluation(out, status.last_ms, status.duration);
-        out.field("type", if rule.is_alert() { "alerting" } else { "recording" })
-    })
+fn rule_json(rule: &Rule, state: &RuleState, filter: &RuleFilter<'_>) -> impl Value {
+    let is_alert = rule.is_alert();
+    let has_labels = is_alert || rule.labels().next().is_some();
+    let alerts = active_alerts(state).filter(|_| !filter.exclude_alerts);
+    let alert_states = active_alerts(state).map(|alert| alert.state);
+    let worst = alert_states.max_by_key(|state| *state == AlertState::Firing);
+    let status = &state.status;
+    let health = match (status.last_ms, &status.last_error) {
+        (Some(_), Some(_)) => "err",
+        // A rule that reads a missing metric may never fire, so it is not "ok".
+        (Some(_), None) if state.note().is_none() => "ok",
+        _ => "unknown",
+    };
+    object! {
+        "state": optional(is_alert.then_some(worst.unwrap_or(AlertState::Inactive).as_str())),
+        "name": rule.name(),
+        "query": formatted(rule),
+        "duration": optional(is_alert.then_some(rule.hold())),
+        "keepFiringFor": optional(is_alert.then_some(rule.keep_firing())),
+        "labels": optional(has_labels.then_some(&Labels::new(rule.labels()))),
+        "annotations": optional(is_alert.then_some(&Labels::new(rule.annotations()))),
+        "alerts": optional(is_alert.then_some(list(alerts.map(alert_json)))),
+        "health": health,
+        "note": optional(state.note()),
+        "lastError": optional(status.last_error.as_deref()),
+        "evaluationTime": status.duration,
+        "lastEvaluation": evaluation_time(status.last_ms),
+        "type": if is_alert { "alerting" } else { "recording" },
+    }
 }
 
 /// Serializes an alert for `/api/v1/rules` and `/api/v1/alerts`.
 fn alert_json(alert: &Alert) -> impl Value {
-    object(|out| write_alert(out, alert).field("state", alert.state.as_str()))
+    object! { "state": alert.state.as_str(); ..alert_fields(alert) }
 }
 
-/// Writes the fields of an alert except its state, which events write differently.
-fn write_alert<'a>(out: &'a mut Json, alert: &Alert) -> &'a mut Json {
-    out.field("labels", &alert.labels)
-        .field("annotations", &alert.annotations)
-        .field("activeAt", &*rfc3339(alert.active_at_ms));
-    if let Some(since) = alert.keep_firing_since_ms {
-        out.field("keepFiringSince", &*rfc3339(since));
-    }
+/// The fields of an alert except its state, which events write differently.
+fn alert_fields(alert: &Alert) -> impl Value {
     let write = if alert.value.is_finite() { scientific } else { plain };
-    out.field("value", quoted(write, alert.value))
+    move |out: &mut Json| {
+        out.field("labels", &alert.labels);
+        out.field("annotations", &alert.annotations);
+        out.field("activeAt", rfc3339(alert.active_at_ms));
+        out.field("keepFiringSince", optional(alert.keep_firing_since_ms.map(rfc3339)));
+        out.field("value", quoted(write, alert.value));
+    }
 }

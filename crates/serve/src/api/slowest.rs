@@ -5,10 +5,10 @@
 //!   "duration":0.31,"stages":[{"name":"waiting","duration":0.01},{"name":"log_write","duration":0.3}]}]
 //! ```
 
-use super::parameters::{limit, matches_any, selection, time};
+use super::parameters::{limit, matches_any, selectors, time};
 use super::write::to_json;
 use super::{Api, ApiError, Data, Form};
-use crate::json::{Json, Value, list, object};
+use crate::json::{Value, list, map, object};
 use std::cmp::Reverse;
 use tachometer_engine::SlowOperation;
 use tachometer_query::{Labels, METRIC_NAME, Request};
@@ -26,7 +26,8 @@ impl Api {
             return Err(ApiError::parameter("end", "end timestamp must not be before start time"));
         }
         let limit = if form.first("limit").is_some() { limit(form)? } else { DEFAULT_LIMIT };
-        let (metric, (selectors, _)) = (form.first("metric"), selection(form)?);
+        let metric = form.first("metric");
+        let selectors = selectors(form)?;
         let is_selected = |operation: &SlowOperation| {
             let labels = Labels::new(operation.labels().chain([(METRIC_NAME, operation.metric())]));
             selectors.is_empty() || matches_any(&selectors, &labels)
@@ -40,25 +41,23 @@ impl Api {
             if listed.len() == limit {
                 break;
             }
-            listed.extend(is_selected(operation).then_some(operation));
+            if is_selected(operation) {
+                listed.push(operation_json(operation));
+            }
         }
         Ok(to_json(list(listed))?)
     }
 }
 
-impl Value for &SlowOperation {
-    fn write(self, out: &mut Json) {
-        let labels =
-            object(|out| self.labels().fold(out, |out, (name, value)| out.field(name, value)));
-        let stages = self.stages().map(|(name, duration)| {
-            object(move |out| out.field("name", name).field("duration", duration))
-        });
-        object(|out| {
-            // The ID is a string, because JavaScript's numbers cannot hold 64-bit integers.
-            out.field("metric", self.metric()).field("labels", labels);
-            out.field("id", &*self.id().to_string()).field("start", self.start());
-            out.field("duration", self.duration()).field("stages", list(stages))
-        })
-        .write(out);
+fn operation_json(operation: &SlowOperation) -> impl Value {
+    let stages = operation.stages().map(|(name, time)| object! { "name": name, "duration": time });
+    object! {
+        "metric": operation.metric(),
+        "labels": map(operation.labels()),
+        // The ID is a string, because JavaScript's numbers cannot hold 64-bit integers.
+        "id": operation.id().to_string(),
+        "start": operation.start(),
+        "duration": operation.duration(),
+        "stages": list(stages),
     }
 }

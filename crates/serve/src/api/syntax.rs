@@ -14,8 +14,7 @@ pub(super) fn format(form: &Form) -> Data {
 }
 
 pub(super) fn parse(form: &Form) -> Data {
-    let tree = tree(query(form)?.root()).to_string();
-    Ok(to_json(crate::json::raw(tree))?)
+    Ok(to_json(tree(query(form)?.root()))?)
 }
 
 fn tree(node: &Node) -> Value {
@@ -35,8 +34,13 @@ fn tree(node: &Node) -> Value {
         Node::Subquery(expr) => {
             let (timestamp, start_or_end) = at_modifier(&expr.shift);
             json!({
-                "type": "subquery", "expr": tree(&expr.inner), "range": expr.range_ms, "offset": expr.shift.offset_ms,
-                "step": expr.step_ms.unwrap_or(0), "timestamp": timestamp, "startOrEnd": start_or_end,
+                "type": "subquery",
+                "expr": tree(&expr.inner),
+                "range": expr.range_ms,
+                "offset": expr.shift.offset_ms,
+                "step": expr.step_ms.unwrap_or(0),
+                "timestamp": timestamp,
+                "startOrEnd": start_or_end,
             })
         }
         Node::Paren(inner) => json!({ "type": "parenExpr", "expr": tree(inner) }),
@@ -45,23 +49,37 @@ fn tree(node: &Node) -> Value {
             let both_are_vectors =
                 [&expr.lhs, &expr.rhs].iter().all(|side| side.returns() == Type::Vector);
             json!({
-                "type": "binaryExpr", "op": expr.op.name(), "lhs": tree(&expr.lhs), "rhs": tree(&expr.rhs),
-                "matching": both_are_vectors.then(|| matching(expr)), "bool": expr.return_bool,
+                "type": "binaryExpr",
+                "op": expr.op.name(),
+                "lhs": tree(&expr.lhs),
+                "rhs": tree(&expr.rhs),
+                "matching": both_are_vectors.then(|| matching(expr)),
+                "bool": expr.return_bool,
             })
         }
         Node::Aggregate(expr) => {
             let (is_by, labels) = grouping(&expr.grouping);
             json!({
-                "type": "aggregation", "op": expr.op.name(), "expr": tree(&expr.inner), "param": expr.param.as_ref().map(tree),
-                "without": !is_by, "grouping": labels,
+                "type": "aggregation",
+                "op": expr.op.name(),
+                "expr": tree(&expr.inner),
+                "param": expr.param.as_ref().map(tree),
+                "without": !is_by,
+                "grouping": labels,
             })
         }
         Node::Call(name, function, args) => {
             let (types, variadic) = function.parameters();
             let types: Vec<_> = types.iter().map(|kind| kind.word()).collect();
             json!({
-                "type": "call", "args": args.iter().map(tree).collect::<Vec<_>>(),
-                "func": { "name": name, "argTypes": types, "variadic": variadic, "returnType": node.returns().word() },
+                "type": "call",
+                "args": args.iter().map(tree).collect::<Vec<_>>(),
+                "func": {
+                    "name": name,
+                    "argTypes": types,
+                    "variadic": variadic,
+                    "returnType": node.returns().word(),
+                },
             })
         }
     }
@@ -83,9 +101,14 @@ fn matching(Binary { op, matching, .. }: &Binary) -> Value {
         ManySide::Right => "one-to-many",
         ManySide::None => "one-to-one",
     };
-    let ((on, labels), [lhs, rhs]) = (grouping(&matching.labels), matching.fill);
+    let (on, labels) = grouping(&matching.labels);
+    let [lhs, rhs] = matching.fill;
     json!({
-        "card": cardinality, "on": on, "labels": labels, "include": matching.include, "fillValues": { "lhs": lhs, "rhs": rhs },
+        "card": cardinality,
+        "on": on,
+        "labels": labels,
+        "include": matching.include,
+        "fillValues": { "lhs": lhs, "rhs": rhs },
     })
 }
 
@@ -96,9 +119,13 @@ fn selector(expr: &Selector, kind: &str) -> Value {
     let (name, others) = expr.matchers.split_at(usize::from(expr.is_named));
     let (timestamp, start_or_end) = at_modifier(&expr.shift);
     json!({
-        "type": kind, "name": name.first().map_or("", |name| name.value()), "offset": expr.shift.offset_ms,
+        "type": kind,
+        "name": name.first().map_or("", |name| name.value()),
+        "offset": expr.shift.offset_ms,
         "matchers": others.iter().chain(name).map(matcher).collect::<Vec<_>>(),
-        "timestamp": timestamp, "startOrEnd": start_or_end, "anchored": expr.ends == Ends::Anchored,
+        "timestamp": timestamp,
+        "startOrEnd": start_or_end,
+        "anchored": expr.ends == Ends::Anchored,
         "smoothed": expr.ends == Ends::Smoothed,
     })
 }

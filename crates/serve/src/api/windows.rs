@@ -1,21 +1,16 @@
 //! Expands `$window` in queries to a duration that has enough samples for a rate at every
 //! evaluation time.
 
-use super::parameters::{parse_range, time};
-use super::{Api, ApiError, Call, Endpoint, Form, times};
-use crate::window::{self, Chart, SCRAPE_LOOKBACK_MS};
+use super::parameters::{duration_ns, parse_range, time};
+use super::{Api, ApiError, Call, Endpoint, Form};
+use crate::window::{self, Chart, PROBED_SERIES, SCRAPE_LOOKBACK_MS};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::time::Duration;
 use tachometer_engine::Value;
 use tachometer_engine::declare::WINDOW;
 use tachometer_engine::external::SCRAPE_TIME;
-use tachometer_engine::runtime::EngineHandle;
-use tachometer_query::duration;
-use tachometer_query::{METRIC_NAME, MatchOp, Matcher, Query};
-
-/// The maximum number of series to examine for the sample spacing.
-const PROBED_SERIES: usize = 4;
+use tachometer_query::{METRIC_NAME, MatchOp, Matcher, Query, duration};
 
 impl Api {
     /// Returns the form with `$window` expanded, or `None` if it has no such placeholder.
@@ -27,11 +22,8 @@ impl Api {
         if !form.any_value_contains(WINDOW) {
             return Ok(None);
         }
-        let duration_ms = |name| {
-            let parsed = form.first(name).map(times::duration).transpose();
-            let duration_ns = parsed.map_err(|reason| ApiError::parameter(name, reason))?;
-            Ok::<i64, ApiError>(duration_ns.unwrap_or(0).max(0) / 1_000_000)
-        };
+        let duration_ms =
+            |name| duration_ns(form, name).map(|ns| ns.unwrap_or(0).max(0) / 1_000_000);
         let ((start, end), step_ms) = match call.endpoint {
             Endpoint::QueryRange | Endpoint::Heatmap => parse_range(form)?,
             // Other calls have a single `time` parameter. A dashboard update also has a `range`,
@@ -53,9 +45,11 @@ impl Api {
             }
             // The query is parsed only to find its selectors, so any duration can stand in for
             // `$window`. Errors are reported when the query is evaluated.
-            let query =
-                has_external_series.then(|| Query::parse(&value.replace(WINDOW, "1m")).ok());
-            let query = query.flatten();
+            let query = if has_external_series {
+                Query::parse(&value.replace(WINDOW, "1m")).ok()
+            } else {
+                None
+            };
             let spacing_from = |from| {
                 let query_spacing = |query| window::max_spacing(&*self.source, query, (from, end));
                 engine_spacing(from).max(query.as_ref().and_then(query_spacing).unwrap_or_default())
@@ -72,37 +66,34 @@ impl Api {
     /// Whether the source has series that are not sampled with the engine's snapshots: scraped
     /// series, or series from a stored history.
     fn has_external_series(&self, (from_ms, to_ms): (i64, i64)) -> bool {
-        let has_scrapes = || {
-            let name = Matcher::new(METRIC_NAME, MatchOp::Equal, SCRAPE_TIME).ok()?;
-            let from_ms = from_ms.min(to_ms.saturating_sub(SCRAPE_LOOKBACK_MS));
-            Some(!self.source.select(&[name], from_ms, to_ms).ok()?.is_empty())
+        if self.source.evaluates() {
+            return false;
+        }
+        let from_ms = from_ms.min(to_ms.saturating_sub(SCRAPE_LOOKBACK_MS));
+        let scrapes = || {
+            let name = Matcher::new(METRIC_NAME, MatchOp::Equal, SCRAPE_TIME)?;
+            self.source.select(&[name], from_ms, to_ms)
         };
         // If the engine has no series of its own, everything in the source comes from elsewhere.
-        self.remote.is_none()
-            && !self.source.evaluates()
-            && (self.dashboard.engine.latest().series().next().is_none()
-                || has_scrapes() == Some(true))
+        self.engine.latest().series().next().is_none() || scrapes().is_ok_and(|all| !all.is_empty())
     }
 
     /// Returns the time between samples in a time range, estimated from a few of the engine's
     /// series.
     fn spacing(&self, range: (i64, i64)) -> Duration {
-        let engine = &self.dashboard.engine;
         let found = if let Some(remote) = &self.remote {
-            remote.spacing(engine, self.now())
+            remote.spacing(&self.engine, self.now())
         } else {
-            let latest = engine.latest();
+            let latest = self.engine.latest();
             // The series that were registered first have the longest history.
             let scalars =
                 latest.series().filter(|series| !matches!(series.value, Value::Histogram(_)));
             scalars.take(PROBED_SERIES).find_map(|series| {
                 let labels = series.labels.iter().map(|(name, value)| (&**name, &**value));
                 let pairs = labels.chain([(METRIC_NAME, &*series.definition.name)]);
-                let equality_matcher = |(name, value)| Matcher::new(name, MatchOp::Equal, value);
-                let matchers = pairs.map(equality_matcher).collect::<Result<Vec<_>, _>>().ok()?;
-                window::min_spacing(&*self.source, &matchers, range)
+                window::min_spacing(&*self.source, &window::equal_to(pairs)?, range)
             })
         };
-        found.unwrap_or_else(|| engine.if_alive().map(EngineHandle::interval).unwrap_or_default())
+        found.or(self.interval()).unwrap_or_default()
     }
 }

@@ -1,10 +1,10 @@
 //! Serializes values in Prometheus's JSON, with sample values as strings and times in seconds.
 
-use crate::json::{Json, Value, list, object};
+use crate::json::{Json, Value, list, map, object, optional};
 use tachometer_query::current::{self, charge};
 pub(super) use tachometer_query::number::write_number as plain;
 pub(super) use tachometer_query::number::{number, points, seconds};
-use tachometer_query::{Bucket, Distribution, Labels, Metadata, QueryError};
+use tachometer_query::{Bucket, Distribution, Labels, QueryError};
 use tachometer_support::limits::MAX_HTTP_ANSWER_BYTES;
 
 pub(super) type JsonResult = Result<String, QueryError>;
@@ -13,8 +13,9 @@ pub(super) type JsonResult = Result<String, QueryError>;
 /// may use only half of the available memory, because a growing buffer can use twice its length.
 pub(super) fn to_json(value: impl Value) -> JsonResult {
     let available = current::request().map_or(usize::MAX, |request| request.bytes_left());
-    let Json { text, is_truncated, .. } =
-        Json::with_limit(MAX_HTTP_ANSWER_BYTES.min(available / 2), value);
+    let mut out = Json::new(MAX_HTTP_ANSWER_BYTES.min(available / 2));
+    value.write(&mut out);
+    let Json { text, is_truncated, .. } = out;
     // If the memory limit caused the truncation, charging twice the length fails with the error for
     // that limit. Otherwise, the response limit is reported below.
     charge(if is_truncated { 2 * text.len() } else { text.capacity() })?;
@@ -29,26 +30,26 @@ pub(super) fn response_too_large(limit: usize) -> QueryError {
     }
 }
 
-/// Serializes metadata, grouped by metric name.
-pub(super) fn metadata<'a>(metrics: impl Iterator<Item = &'a [Metadata]>) -> JsonResult {
-    to_json(object(|out| {
-        metrics.fold(out, |out, entries| out.field(&entries[0].metric, list(entries)))
-    }))
+/// Escapes a label value for double quotes, in PromQL or in the text format.
+pub(crate) fn escape_label(value: &str) -> String {
+    value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }
 
-impl Value for &Metadata {
+impl Value for serde_json::Value {
     fn write(self, out: &mut Json) {
-        let Metadata { kind, help, unit, .. } = self;
-        object(|out| out.field("type", *kind).field("help", &**help).field("unit", &**unit))
-            .write(out);
+        out.text.push_str(&self.to_string());
     }
 }
 
-/// The representation of a series in `/api/v1/series`.
 impl Value for &Labels {
     fn write(self, out: &mut Json) {
-        object(|out| self.iter().fold(out, |out, (name, value)| out.field(name, value))).write(out);
+        map(self.iter()).write(out);
     }
+}
+
+/// A time in seconds.
+pub(super) fn timestamp(time_ms: i64) -> impl Value {
+    move |out: &mut Json| seconds(&mut out.text, time_ms)
 }
 
 /// A `[time, value]` pair.
@@ -74,14 +75,12 @@ pub(super) fn quoted(write: impl FnOnce(&mut String, f64), value: f64) -> impl V
 impl Value for &Distribution {
     fn write(self, out: &mut Json) {
         let mut buckets = self.buckets().iter().filter(|bucket| bucket.count != 0.0).peekable();
-        let histogram = object(|out| {
-            let (count, sum) = (quoted(number, self.count()), quoted(number, self.sum()));
-            let out = out.field("count", count).field("sum", sum);
-            match buckets.peek() {
-                Some(_) => out.field("buckets", list(buckets)),
-                None => out,
-            }
-        });
+        let buckets = buckets.peek().is_some().then(|| list(buckets));
+        let histogram = object! {
+            "count": quoted(number, self.count()),
+            "sum": quoted(number, self.sum()),
+            "buckets": optional(buckets),
+        };
         histogram.write(out);
     }
 }
@@ -126,7 +125,7 @@ mod tests {
     #[test]
     fn empty_histogram_omits_the_bucket_list() {
         let text = |time_ms, histogram: &Distribution| {
-            Json::from_value(timestamped(time_ms, histogram)).text
+            crate::json::to_string(timestamped(time_ms, histogram))
         };
         assert_eq!(text(1_500, &Distribution::default()), r#"[1.500,{"count":"0","sum":"0"}]"#);
         let bucket = Bucket { lower: -1.0, upper: 1.0, count: 2.0 };

@@ -3,10 +3,6 @@
 
 use super::*;
 
-fn request(asset: Asset, coding: Coding) -> AssetRequest {
-    AssetRequest { asset, coding, if_none_match: None }
-}
-
 /// Counts everything that a browser loads for the dashboard, including response headers.
 #[test]
 fn dashboard_download_stays_within_its_size_limit() {
@@ -14,7 +10,7 @@ fn dashboard_download_stays_within_its_size_limit() {
     let assets = (0..FILES.len()).map(Asset::File);
     let assets = assets.chain([Asset::Index { root: "./".to_owned() }]);
     let size = |coding| -> usize {
-        let replies = assets.clone().map(|asset| reply(&request(asset, coding)));
+        let replies = assets.clone().map(|asset| asset.reply(coding, ""));
         let header_bytes = |reply: &Reply| {
             // Each header has 4 more bytes: a colon, a space and the line ending.
             reply.headers.iter().map(|(name, value)| name.len() + value.len() + 4).sum::<usize>()

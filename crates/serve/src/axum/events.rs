@@ -1,27 +1,24 @@
 //! Streams events as the body of an axum response.
 
-use super::to_response;
-use crate::Responder;
+use super::{route, to_response};
 use crate::events::{EventStream, PREAMBLE, ReadOutcome, Subscriber};
+use crate::metrics::Limit;
+use crate::reply::Reply;
+use crate::request::Route;
+use crate::{Answer, Responder};
 use axum::body::{Body, Bytes};
 use axum::extract::{Request, State};
 use axum::response::Response;
 use futures_core::Stream;
 use std::convert::Infallible;
 use std::pin::Pin;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use tachometer_support::sync::Mutex;
 
 /// The waker of the task that is waiting for events, if any.
 #[derive(Default)]
 struct TaskWaker(Mutex<Option<Waker>>);
-
-impl TaskWaker {
-    fn register(&self, waker: &Waker) {
-        *self.0.lock() = Some(waker.clone());
-    }
-}
 
 impl Subscriber for TaskWaker {
     fn wake(&self) {
@@ -36,7 +33,8 @@ struct EventBody {
     events: EventStream,
     task: Arc<TaskWaker>,
     responder: Responder,
-    has_sent_preamble: bool,
+    /// Sent with the first batch.
+    preamble: Vec<u8>,
 }
 
 impl Stream for EventBody {
@@ -44,14 +42,13 @@ impl Stream for EventBody {
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         // Register before reading, so that an event published after the read wakes the task.
-        self.task.register(context.waker());
-        let has_sent_preamble = std::mem::replace(&mut self.has_sent_preamble, true);
-        let mut out = if has_sent_preamble { Vec::new() } else { PREAMBLE.to_vec() };
+        *self.task.0.lock() = Some(context.waker().clone());
+        let mut out = std::mem::take(&mut self.preamble);
         match self.events.read_batch(&mut out) {
-            ReadOutcome::Empty if out.is_empty() => Poll::Pending,
-            ReadOutcome::Empty | ReadOutcome::Events => Poll::Ready(Some(Ok(out.into()))),
+            ReadOutcome::Empty => Poll::Pending,
+            ReadOutcome::Events => Poll::Ready(Some(Ok(out.into()))),
             ReadOutcome::Lagged => {
-                self.responder.record_slow_client();
+                self.responder.0.metrics.record_closed(Limit::Slow);
                 Poll::Ready(None)
             }
         }
@@ -63,20 +60,17 @@ pub(super) async fn handle_request(
     State(responder): State<Responder>,
     request: Request,
 ) -> Response {
-    let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
-    let headers = request.headers().iter();
-    let headers: Vec<_> = headers.map(|(name, value)| (name.as_str(), value.as_bytes())).collect();
-    match responder.stream(request.method().as_str(), target, &headers) {
-        Err(answer) => to_response(answer),
-        Ok((events, head)) => {
-            let task = Arc::<TaskWaker>::default();
-            let subscriber: Arc<dyn Subscriber> = task.clone();
-            let weak: Weak<dyn Subscriber> = Arc::downgrade(&subscriber);
-            events.subscribe(weak);
-            let mut response = to_response(head);
-            *response.body_mut() =
-                Body::from_stream(EventBody { events, task, responder, has_sent_preamble: false });
-            response
-        }
-    }
+    let (head, route) = route(&responder, &request.into_parts().0);
+    let opened = match route {
+        Route::Events(last_id) => responder.0.open_events(last_id.as_deref()).map_err(Route::Ready),
+        other => Err(other),
+    };
+    let events = match opened {
+        Ok(events) => events,
+        Err(route) => return to_response(responder.answer(head.path, route, None)),
+    };
+    let task = Arc::<TaskWaker>::default();
+    events.events.subscribe(&task);
+    let body = EventBody { events, task, responder, preamble: PREAMBLE.to_vec() };
+    to_response(Answer::new(Reply::event_stream())).map(|_| Body::from_stream(body))
 }

@@ -104,9 +104,7 @@ impl BackendBuilder {
         }
         let mut url = match Url::parse(text) {
             Ok(url) => url,
-            Err(reason) => {
-                return invalid(&format!("{reason}; for a Unix socket, write unix:PATH"));
-            }
+            Err(why) => return invalid(&format!("{why}; for a Unix socket, write unix:PATH")),
         };
         if url.query.is_some() {
             return invalid("it must not have a query; set parameters with `parameter`");
@@ -118,10 +116,8 @@ impl BackendBuilder {
         let mut http = self.http.clone();
         // The CA file applies only to `https://` URLs.
         http.ca = http.ca.filter(|_| url.encrypted);
-        Ok((
-            Client::new(&url, &http, Options::keep_alive())?,
-            text.trim_end_matches('/').to_owned(),
-        ))
+        let client = Client::new(&url, &http, Options::keep_alive())?;
+        Ok((client, text.trim_end_matches('/').to_owned()))
     }
 }
 

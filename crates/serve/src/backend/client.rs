@@ -60,17 +60,12 @@ impl Server {
             self.client.send(Method::POST, path, &[accept, content_type], form.as_bytes(), limit)
         } else {
             let separator = if form.is_empty() { "" } else { "?" };
-            self.client.send(
-                Method::GET,
-                &format!("{path}{separator}{form}"),
-                &[accept],
-                &[],
-                limit,
-            )
+            let target = format!("{path}{separator}{form}");
+            self.client.send(Method::GET, &target, &[accept], &[], limit)
         };
         let mut response = response.map_err(to_backend_error)?;
-        let (status, mut body) =
-            (response.status(), response.body(self.max_bytes).map_err(to_backend_error)?);
+        let status = response.status();
+        let mut body = response.body(self.max_bytes).map_err(to_backend_error)?;
         if status != 200 {
             body = response.redactor().redact(&String::from_utf8_lossy(&body)).into_bytes();
         }
@@ -136,16 +131,13 @@ impl Backend {
         let sent = self.server.send(path, form, is_post, limit);
         let response = sent.map_err(CallError::from).and_then(|(status, body)| {
             let body = self.server.classify(status, body)?;
-            match check(&body) {
-                Ok(()) => Ok(body),
-                Err(reason) => {
-                    Err(self.server.malformed(format!("{reason}: {}", describe_body(&body))).into())
-                }
-            }
+            let explain = |reason| format!("{reason}: {}", describe_body(&body));
+            check(&body).map_err(|reason| self.server.malformed(explain(reason)))?;
+            Ok(body)
         });
         if let Some(metrics) = &self.metrics {
-            metrics
-                .record(response.as_ref().err().map(|failure| &failure.error), started.elapsed());
+            let error = response.as_ref().err().map(|failure| &failure.error);
+            metrics.record(error, started.elapsed());
         }
         response
     }

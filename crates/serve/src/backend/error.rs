@@ -89,12 +89,13 @@ impl fmt::Display for BackendError {
             }
             BackendError::TimedOut { address, limit } => write!(
                 f,
-                "{address} did not answer within {limit:?}: query fewer series, a shorter range or a longer step, or raise the timeout"
+                "{address} did not answer within {limit:?}: query fewer series, a shorter range or \
+                 a longer step, or raise the timeout"
             ),
             BackendError::TooLarge { limit } => write!(
                 f,
-                "the response has more than {limit} bytes: query fewer series, a shorter range or a longer step, or \
-                 aggregate"
+                "the response has more than {limit} bytes: query fewer series, a shorter range or \
+                 a longer step, or aggregate"
             ),
             BackendError::Malformed { address, reason } => {
                 write!(f, "{address} did not send a Prometheus API response: {reason}")

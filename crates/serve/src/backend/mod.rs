@@ -29,8 +29,6 @@
 //! `client` sends requests and enforces limits, `read` parses the JSON responses, `source`
 //! evaluates queries and selects series, and `metrics` records the backend's metrics.
 
-#![forbid(unsafe_code)]
-
 mod builder;
 mod client;
 mod error;
@@ -48,9 +46,8 @@ use metrics::Calls;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::Error;
-use tachometer_engine::Registry;
 use tachometer_engine::runtime::register_own_metrics;
+use tachometer_engine::{Error, Registry};
 use tachometer_query::{Answer, Times};
 
 /// Parses a JSON response from `/api/v1/query` or `/api/v1/query_range` that was obtained without a
@@ -196,7 +193,7 @@ impl Backend {
         let form: Vec<_> = [("query", query)].into_iter().chain(form).collect();
         let body =
             self.call(path, &form, true, limit, |_| Ok(())).map_err(|failure| failure.error)?;
-        self.or_malformed(read::answer(&body))
+        read::answer(&body).map_err(|reason| self.server.malformed(reason))
     }
 
     /// Sends a GET request for an arbitrary path on the server, and returns the status code and the
@@ -219,19 +216,12 @@ impl Backend {
         parameters: &[(&str, &str)],
     ) -> Result<(u16, String), BackendError> {
         let (status, body) = self.server.send(path, parameters, false, self.time_limit())?;
-        self.or_malformed(String::from_utf8(body).map_err(|_| format!("{path} is not UTF-8")))
-            .map(|text| (status, text))
+        let text = String::from_utf8(body);
+        Ok((status, text.map_err(|_| self.server.malformed(format!("{path} is not UTF-8")))?))
     }
 
-    /// Returns a clone that records its calls in the self-monitoring metrics of `registry`.
-    pub(crate) fn with_metrics(&self, registry: &Registry) -> Result<Backend, Error> {
-        Ok(Backend {
-            server: self.server.clone(),
-            metrics: register_own_metrics(registry, Calls::register)?,
-        })
-    }
-
-    fn or_malformed<T>(&self, parsed: Result<T, String>) -> Result<T, BackendError> {
-        parsed.map_err(|reason| self.server.malformed(reason))
+    /// Records the calls of this client in the self-monitoring metrics of `registry`.
+    pub(crate) fn with_metrics(self, registry: &Registry) -> Result<Backend, Error> {
+        Ok(Backend { metrics: register_own_metrics(registry, Calls::register)?, ..self })
     }
 }

@@ -24,9 +24,7 @@ impl Shape {
         let check = |data: Json<'_>, _: &Allowance| match self {
             Shape::Result => result(data).map(drop),
             Shape::List => list(data, "data").map(drop),
-            Shape::Object => {
-                data.as_object().map(drop).ok_or_else(|| type_error("data", "an object"))
-            }
+            Shape::Object => members(data, "data").map(drop),
         };
         parse_success(text, check).map(drop)
     }
@@ -104,6 +102,13 @@ fn string<'a>(value: Json<'a>, what: &str) -> Result<&'a str, String> {
 
 fn list<'a>(value: Json<'a>, what: &str) -> Result<Items<'a>, String> {
     value.as_array().ok_or_else(|| type_error(what, "a list"))
+}
+
+fn members<'a>(
+    value: Json<'a>,
+    what: &str,
+) -> Result<impl Iterator<Item = (&'a str, Json<'a>)> + use<'a>, String> {
+    Ok(value.as_object().ok_or_else(|| type_error(what, "an object"))?.members())
 }
 
 fn optional_list<'a>(object: Json<'a>, name: &str) -> Result<Items<'a>, String> {
@@ -190,10 +195,8 @@ fn histogram_point(
 }
 
 fn labels(series: Json<'_>, allowance: &Allowance) -> Result<Labels, String> {
-    let metric =
-        field(series, "metric")?.as_object().ok_or_else(|| type_error("metric", "an object"))?;
     let mut pairs = Vec::new();
-    for (name, value) in metric.members() {
+    for (name, value) in members(field(series, "metric")?, "metric")? {
         let value = string(value, "a label's value")?;
         allowance.take_label(name, value)?;
         pairs.push((name, value));
@@ -203,16 +206,17 @@ fn labels(series: Json<'_>, allowance: &Allowance) -> Result<Labels, String> {
 
 fn instant_sample(series: Json<'_>, allowance: &Allowance) -> Result<InstantSample, String> {
     let labels = labels(series, allowance)?;
-    let (time_ms, value) =
-        match (optional_field(series, "value"), optional_field(series, "histogram")) {
-            (Some(pair), None) => {
-                float_point(pair).map(|(time, value)| (time, Sample::Float(value)))?
-            }
-            (None, Some(pair)) => histogram_point(pair, allowance)
-                .map(|(time, value)| (time, Sample::Histogram(value)))?,
-            _ => return Err("a series must have either a value or a histogram".to_owned()),
-        };
-    Ok(InstantSample { labels, time_ms, value })
+    match (optional_field(series, "value"), optional_field(series, "histogram")) {
+        (Some(pair), None) => {
+            let (time_ms, value) = float_point(pair)?;
+            Ok(InstantSample { labels, time_ms, value: Sample::Float(value) })
+        }
+        (None, Some(pair)) => {
+            let (time_ms, value) = histogram_point(pair, allowance)?;
+            Ok(InstantSample { labels, time_ms, value: Sample::Histogram(value) })
+        }
+        _ => Err("a series must have either a value or a histogram".to_owned()),
+    }
 }
 
 fn sample_range(series: Json<'_>, allowance: &Allowance) -> Result<SampleRange, String> {
@@ -247,9 +251,7 @@ pub(super) fn metadata(text: &str) -> Result<Vec<Metadata>, String> {
     const KINDS: [&str; 6] = ["counter", "gauge", "histogram", "summary", "info", "stateset"];
     let read = |data: Json<'_>, allowance: &Allowance| {
         let mut all = Vec::new();
-        for (metric, entries) in
-            data.as_object().ok_or_else(|| type_error("data", "an object"))?.members()
-        {
+        for (metric, entries) in members(data, "data")? {
             all.extend(read_all(list(entries, "a metric's metadata")?, allowance, |entry| {
                 allowance.take(metric.len())?;
                 let text =

@@ -2,12 +2,12 @@
 //! queries are evaluated locally, over samples fetched with range selectors.
 
 use super::{Backend, BackendError, client, read};
+use crate::api::write::escape_label;
 use std::collections::HashSet;
 use std::sync::Arc;
-use tachometer_query::is_label_name;
 use tachometer_query::{
     Answer, Content, Distribution, Labels, Matcher, Metadata, Query, QueryError, STALE,
-    SampleRange, Series, Settings, Source, Times,
+    SampleRange, Series, Settings, Source, Times, is_label_name,
 };
 use tachometer_support::limits::MAX_BACKEND_WINDOW_MS;
 
@@ -24,12 +24,13 @@ impl Source for Backend {
         // Add a millisecond, because Prometheus 3 and VictoriaMetrics exclude the start of a range.
         let window_ms = to_ms.saturating_sub(from_ms).clamp(0, MAX_BACKEND_WINDOW_MS) + 1;
         let selector = selector(matchers)?;
-        let ranges =
-            match self.query_instant_complete(&format!("{selector}[{window_ms}ms]"), to_ms)? {
-                Answer::Matrix(ranges) if ranges.is_empty() => return Ok(Vec::new()),
-                Answer::Matrix(ranges) => ranges,
-                _ => return Err(self.unexpected_result_type("a range vector")),
-            };
+        let range_selector = format!("{selector}[{window_ms}ms]");
+        let Answer::Matrix(ranges) = self.query_instant_complete(&range_selector, to_ms)? else {
+            return Err(self.unexpected_result_type("a range vector"));
+        };
+        if ranges.is_empty() {
+            return Ok(Vec::new());
+        }
         let Answer::Vector(present) = self.query_instant_complete(&selector, to_ms)? else {
             return Err(self.unexpected_result_type("an instant vector"));
         };
@@ -66,8 +67,7 @@ impl Source for Backend {
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
         let form: Vec<_> = metric.map(|metric| ("metric", metric)).into_iter().collect();
         let answer = self.call("/api/v1/metadata", &form, false, self.time_limit(), |_| Ok(()));
-        let answer = answer.ok().and_then(|body| read::metadata(&body).ok());
-        answer.unwrap_or_default()
+        answer.ok().and_then(|body| read::metadata(&body).ok()).unwrap_or_default()
     }
 
     /// Evaluates the query on the backend, with the backend's own limits. The backend also uses its
@@ -132,7 +132,7 @@ impl Backend {
         }
         let response = self.call(path, &form, is_post, self.time_limit(), |_| Ok(()));
         let body = response.map_err(|failure| failure.error)?;
-        Ok(self.or_malformed(read::names(&body))?)
+        Ok(read::names(&body).map_err(|reason| self.server.malformed(reason))?)
     }
 }
 
@@ -150,8 +150,7 @@ pub(super) fn selector(matchers: &[Matcher]) -> Result<String, QueryError> {
     for matcher in matchers {
         let (name, op) = (matcher.name(), matcher.op().as_str());
         check_label_name(name)?;
-        let value = matcher.value().replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
-        parts.push(format!("{name}{op}\"{value}\""));
+        parts.push(format!("{name}{op}\"{}\"", escape_label(matcher.value())));
     }
     if matchers.iter().all(|matcher| matcher.matches_value("")) {
         parts.push("__name__!=\"\"".to_owned());
@@ -166,12 +165,11 @@ impl FetchedSeries {
     /// Wraps the samples of a window that ends at `to_ms`. A series that is no longer present is
     /// marked stale just after its last sample. Earlier periods of staleness are unknown.
     fn new(mut range: SampleRange, is_present: bool, to_ms: i64) -> FetchedSeries {
-        let last_times = [
-            range.floats.last().map(|sample| sample.0),
-            range.histograms.last().map(|sample| sample.0),
-        ];
-        if let Some(last_ms) =
-            last_times.into_iter().flatten().max().filter(|time| !is_present && *time < to_ms)
+        let last_float = range.floats.last().map(|sample| sample.0);
+        let last_histogram = range.histograms.last().map(|sample| sample.0);
+        if let Some(last_ms) = last_float.max(last_histogram)
+            && !is_present
+            && last_ms < to_ms
         {
             range.floats.push((last_ms + 1, STALE));
         }

@@ -2,9 +2,9 @@
 
 use super::source::selector;
 use super::{Backend, BackendError};
-use crate::window::typical_spacing;
+use crate::window::{equal_to, typical_spacing};
 use std::time::Duration;
-use tachometer_query::{Answer, MatchOp, Matcher, Times};
+use tachometer_query::{Answer, Times};
 
 /// How far back to look for samples.
 const WINDOW: &str = "10m";
@@ -29,17 +29,9 @@ impl Backend {
         // Prefer one of `names` to `up`.
         found.sort_by_key(|sample| sample.labels.metric() == Some(UP));
         let Some(sample) = found.first() else { return Ok(None) };
-        let matchers: Result<Vec<_>, _> = sample
-            .labels
-            .iter()
-            .map(|(name, value)| Matcher::new(name, MatchOp::Equal, value))
-            .collect();
-        let Some(series_selector) = matchers.ok().and_then(|matchers| selector(&matchers).ok())
-        else {
-            return Ok(None);
-        };
-        let (Answer::Matrix(ranges), _) = run_query(&format!("{series_selector}[{WINDOW}]"))?
-        else {
+        let Some(matchers) = equal_to(sample.labels.iter()) else { return Ok(None) };
+        let Ok(series) = selector(&matchers) else { return Ok(None) };
+        let (Answer::Matrix(ranges), _) = run_query(&format!("{series}[{WINDOW}]"))? else {
             return Ok(None);
         };
         Ok(ranges.first().and_then(|range| typical_spacing(&range.floats)))

@@ -2,13 +2,12 @@
 
 use super::ListenerBuilder;
 use super::configure::check_settings;
+use crate::service::Service;
 use crate::transport::{Encryption, Socket};
-use crate::worker::{Acceptor, Worker};
-use crate::{Address, Listener, Responder, bind_error, responder};
+use crate::worker::Worker;
+use crate::{Address, Listener, Responder};
 use std::fmt;
-use std::io;
-#[cfg(feature = "promql")]
-use std::net::SocketAddr;
+use std::io::{self, ErrorKind};
 use std::net::{TcpListener, ToSocketAddrs};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -36,7 +35,7 @@ impl ListenerBuilder {
         let to_error = |error| start_error(&format!("{address:?}"), error);
         socket.set_nonblocking(true).map_err(to_error)?;
         let bound = Address::Tcp(socket.local_addr().map_err(to_error)?);
-        let socket = Socket::Tcp(mio::net::TcpListener::from_std(socket));
+        let socket = Socket::Tcp(mio::net::TcpListener::from_std(socket), self.allowed.clone());
         self.start(engine, socket, bound)
     }
 
@@ -67,7 +66,8 @@ impl ListenerBuilder {
         #[cfg(not(unix))]
         {
             let reason = format!(
-                "{} is a Unix socket, which this system does not support; use an address and a port",
+                "{} is a Unix socket, which this system does not support; use an address and a \
+                 port",
                 path.display()
             );
             Err(Error::InvalidSetting { setting: "address", reason })
@@ -85,7 +85,7 @@ impl ListenerBuilder {
     /// Returns the same errors as [`Responder::new`]. Also fails if a setting is invalid.
     pub fn responder(self, engine: &Engine) -> Result<Responder, Error> {
         self.check(engine)?;
-        Ok(Responder::from_service(responder::service(engine, self)?))
+        Ok(Responder(Arc::new(Service::new(engine, self)?)))
     }
 
     /// Reads the TLS certificate and key. Returns `None` if TLS is not configured.
@@ -104,41 +104,33 @@ impl ListenerBuilder {
                 "the listener has nothing to serve; start an engine before binding the listener",
             ));
         }
-        if self.health.as_ref().is_some_and(|health| !health.belongs_to(engine)) {
-            let reason = "the health monitor and the listener belong to different engines; use the same engine for both".to_owned();
-            return Err(Error::InvalidSetting { setting: "health", reason });
+        if self.config.health.as_ref().is_some_and(|health| !health.belongs_to(engine)) {
+            let reason = "the health monitor and the listener belong to different engines; use \
+                          the same engine for both";
+            return Err(Error::InvalidSetting { setting: "health", reason: reason.to_owned() });
         }
         Ok(())
     }
 
-    fn start(
-        mut self,
-        engine: &Engine,
-        socket: Socket,
-        address: Address,
-    ) -> Result<Listener, Error> {
-        let (encryption, allowed) = (self.encryption()?, std::mem::take(&mut self.allowed));
+    fn start(self, engine: &Engine, socket: Socket, address: Address) -> Result<Listener, Error> {
+        let encryption = self.encryption()?;
         #[cfg(feature = "promql")]
-        if let (Some((rules, _)), Address::Tcp(local)) = (&self.queries.rules, &address) {
+        if let (Some(rules), Address::Tcp(local)) = (&self.queries.rules, &address) {
             let scheme = if encryption.is_some() { "https" } else { "http" };
-            rules.set_url(&format!(
-                "{scheme}://{}{}",
-                advertised_address(*local),
-                self.config.prefix
-            ));
+            let authority = advertised_address(*local);
+            rules.set_url(&format!("{scheme}://{authority}{}", self.config.prefix));
         }
-        let acceptor = Acceptor { socket, allowed, encryption };
-        let service = responder::service(engine, self)?;
-        let (worker, waker, stopping) = Worker::new(acceptor, service)
+        let worker = Worker::new(socket, encryption, Service::new(engine, self)?)
             .map_err(|error| start_error(&address.to_string(), error))?;
+        let waker = worker.waker.clone();
         let attempt = format!("start the listener on {address}");
         let name = format!("the listener on {address}");
         let failure =
             Arc::new(engine.handle().condition(Part::Http, format!("{name} works again")));
         let condition = failure.clone();
-        let run = move |_: &Mailbox| {
-            // Custom encoders are application code and may panic. The panic hook reports it.
-            let reason = match catch_unwind(AssertUnwindSafe(|| worker.run())) {
+        let run = move |mailbox: &Mailbox| {
+            // The panic hook reports the cause of a panic.
+            let reason = match catch_unwind(AssertUnwindSafe(|| worker.run(mailbox))) {
                 Ok(Ok(())) => return,
                 Ok(Err(error)) => {
                     format!("{error}; other code may have closed its file descriptors")
@@ -150,18 +142,18 @@ impl ListenerBuilder {
         };
         let thread = Thread::spawn("tachometer-http", attempt, Mailbox::default(), run)
             .map_err(spawn_error)?;
-        Ok(Listener { address, waker, stopping, thread, _failure: failure })
+        Ok(Listener { address, waker, thread, _failure: failure })
     }
 }
 
 /// Returns an address for links, using the host name if the socket listens on all interfaces.
 #[cfg(feature = "promql")]
-fn advertised_address(local: SocketAddr) -> String {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    match (local.ip().is_unspecified(), name.trim()) {
-        (true, name) if !name.is_empty() => format!("{name}:{}", local.port()),
-        _ => local.to_string(),
+fn advertised_address(local: std::net::SocketAddr) -> String {
+    let name = crate::api::host_name();
+    if local.ip().is_unspecified() && !name.is_empty() {
+        return format!("{name}:{}", local.port());
     }
+    local.to_string()
 }
 
 fn start_error(address: &str, error: io::Error) -> Error {
@@ -169,5 +161,33 @@ fn start_error(address: &str, error: io::Error) -> Error {
         attempt: format!("start the listener on {address}"),
         kind: error.kind(),
         reason: format!("{error}; raise the limit on descriptors (ulimit -n) or threads (-u)"),
+    }
+}
+
+/// Converts an error from binding `address`, and adds advice.
+fn bind_error(address: &(impl ToSocketAddrs + fmt::Debug), error: io::Error) -> Error {
+    let first = address.to_socket_addrs().ok().and_then(|mut addresses| addresses.next());
+    let port = first.map_or(0, |address| address.port());
+    let advice = match error.kind() {
+        ErrorKind::AddrInUse => format!(
+            "another process is already listening there, perhaps an earlier run of this program \
+             (see `ss -ltnp 'sport = :{port}'`); choose another port, or 0 to let the system \
+             choose"
+        ),
+        ErrorKind::PermissionDenied => format!(
+            "port {port} may require privileges (ports below 1024 need CAP_NET_BIND_SERVICE); \
+             choose a higher port"
+        ),
+        ErrorKind::AddrNotAvailable => {
+            "no interface of this machine has that address; use 127.0.0.1 for local access only, \
+             or 0.0.0.0 for all interfaces"
+                .to_owned()
+        }
+        _ => "use an address of this machine and a port, such as 127.0.0.1:9464".to_owned(),
+    };
+    Error::Io {
+        attempt: format!("listen on {address:?}"),
+        kind: error.kind(),
+        reason: format!("{error}; {advice}"),
     }
 }

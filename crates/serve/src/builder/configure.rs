@@ -9,7 +9,7 @@ use tachometer_support::sync::{Mutex, MutexGuard};
 pub fn check_settings(builder: &ListenerBuilder) -> Result<(), Error> {
     match &builder.first_error {
         Some(error) => Err(error.clone()),
-        None => builder.limits.check(),
+        None => builder.config.limits.check(),
     }
 }
 

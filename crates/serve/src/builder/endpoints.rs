@@ -52,11 +52,8 @@ impl ListenerBuilder {
     #[cfg(feature = "promql")]
     pub fn query(mut self, source: Arc<dyn Source>, settings: Settings) -> Self {
         self.queries.source = Some((source, settings));
-        #[cfg(feature = "backend")]
-        {
-            self.queries.backend = None;
-        }
-        (self.config.api, self.config.has_backend) = (true, false);
+        self.config.api = true;
+        self.config.has_backend = false;
         self
     }
 
@@ -116,10 +113,8 @@ impl ListenerBuilder {
         + Sync
         + 'static,
     ) -> Self {
-        if let Err(error) = self.config.custom.add(path.into(), Arc::new(handler)) {
-            self.first_error.get_or_insert(error);
-        }
-        self
+        let added = self.config.custom.add(path.into(), Arc::new(handler));
+        self.checked(added)
     }
 
     /// Serves the rules and alerts of `manager`. Requires the `rules` and `history` features.
@@ -175,8 +170,7 @@ impl ListenerBuilder {
     /// ```
     #[cfg(all(feature = "history", feature = "rules"))]
     pub fn rules(mut self, manager: &RuleManager) -> Self {
-        let rules = Arc::new(RulesApi::new(tachometer_rules::status::evaluator(manager).clone()));
-        self.queries.rules = Some((rules, manager.source()));
+        self.queries.rules = Some(Arc::new(RulesApi::new(manager)));
         self.config.alerts = true;
         self
     }
@@ -197,7 +191,7 @@ impl ListenerBuilder {
     /// results.
     #[cfg(feature = "health")]
     pub fn health(mut self, health: &Health) -> Self {
-        self.health = Some(Arc::new(health.clone()));
+        self.config.health = Some(Arc::new(health.clone()));
         self
     }
 
@@ -224,7 +218,8 @@ impl ListenerBuilder {
     #[cfg(feature = "backend")]
     pub fn query_backend(mut self, backend: crate::backend::Backend) -> Self {
         self.queries.backend = Some(backend);
-        (self.config.api, self.config.has_backend) = (true, true);
+        self.config.api = true;
+        self.config.has_backend = true;
         self
     }
 

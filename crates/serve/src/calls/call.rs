@@ -1,73 +1,72 @@
 //! A call to the query API or a custom endpoint, and the group of threads ([`Lane`]) that handles
 //! it.
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Endpoint {
     Query,
     QueryRange,
     Series,
     Labels,
-    LabelValues(String),
+    LabelValues,
     Metadata,
     Exemplars,
     Slowest,
     FormatQuery,
     ParseQuery,
-    /// One of the [`STATUS_ENDPOINTS`].
-    Status(&'static str),
+    BuildInfo,
+    Config,
+    Flags,
+    RuntimeInfo,
+    Tsdb,
     Aggregated,
-    /// A custom endpoint, identified by its path.
-    Custom(String),
     Rules,
     Alerts,
     Bundles,
     Heatmap,
     Live,
+    /// Any of the application's endpoints.
+    Custom,
 }
 
-/// The endpoints below `/api/v1/status/`.
-const STATUS_ENDPOINTS: [&str; 5] = ["buildinfo", "config", "flags", "runtimeinfo", "tsdb"];
-
 impl Endpoint {
+    /// Returns the built-in endpoint at `path`.
     pub(crate) fn from_path(path: &str) -> Option<Endpoint> {
-        if path == "/metrics/aggregated" {
-            return Some(Endpoint::Aggregated);
-        }
-        Some(match path.strip_prefix("/api/v1/")? {
-            "query" => Endpoint::Query,
-            "query_range" => Endpoint::QueryRange,
-            "series" => Endpoint::Series,
-            "labels" => Endpoint::Labels,
-            "metadata" => Endpoint::Metadata,
-            "query_exemplars" => Endpoint::Exemplars,
-            "slowest" => Endpoint::Slowest,
-            "format_query" => Endpoint::FormatQuery,
-            "parse_query" => Endpoint::ParseQuery,
-            "rules" => Endpoint::Rules,
-            "alerts" => Endpoint::Alerts,
-            "bundles" => Endpoint::Bundles,
-            "heatmap" => Endpoint::Heatmap,
-            "live" => Endpoint::Live,
-            rest => match rest.strip_prefix("status/") {
-                Some(status) => {
-                    Endpoint::Status(STATUS_ENDPOINTS.into_iter().find(|name| *name == status)?)
-                }
-                None => {
-                    let name = rest.strip_prefix("label/")?.strip_suffix("/values")?;
-                    Endpoint::LabelValues(name.to_owned())
-                }
-            },
+        Some(match path {
+            "/api/v1/query" => Endpoint::Query,
+            "/api/v1/query_range" => Endpoint::QueryRange,
+            "/api/v1/series" => Endpoint::Series,
+            "/api/v1/labels" => Endpoint::Labels,
+            "/api/v1/metadata" => Endpoint::Metadata,
+            "/api/v1/query_exemplars" => Endpoint::Exemplars,
+            "/api/v1/slowest" => Endpoint::Slowest,
+            "/api/v1/format_query" => Endpoint::FormatQuery,
+            "/api/v1/parse_query" => Endpoint::ParseQuery,
+            "/api/v1/status/buildinfo" => Endpoint::BuildInfo,
+            "/api/v1/status/config" => Endpoint::Config,
+            "/api/v1/status/flags" => Endpoint::Flags,
+            "/api/v1/status/runtimeinfo" => Endpoint::RuntimeInfo,
+            "/api/v1/status/tsdb" => Endpoint::Tsdb,
+            "/api/v1/rules" => Endpoint::Rules,
+            "/api/v1/alerts" => Endpoint::Alerts,
+            "/api/v1/bundles" => Endpoint::Bundles,
+            "/api/v1/heatmap" => Endpoint::Heatmap,
+            "/api/v1/live" => Endpoint::Live,
+            "/metrics/aggregated" => Endpoint::Aggregated,
+            _ => return label_in_path(path).map(|_| Endpoint::LabelValues),
         })
     }
 
     /// Whether the endpoint accepts a form by `POST`.
-    pub(crate) fn accepts_post(&self) -> bool {
-        use Endpoint::{
-            Exemplars, FormatQuery, Heatmap, Labels, Live, ParseQuery, Query, QueryRange, Series,
-        };
+    pub(crate) fn accepts_post(self) -> bool {
+        use Endpoint::*;
         let takes_query = matches!(self, Query | QueryRange | Exemplars | FormatQuery | ParseQuery);
-        takes_query || matches!(self, Series | Labels | Heatmap | Live | Endpoint::Slowest)
+        takes_query || matches!(self, Series | Labels | Heatmap | Live | Slowest)
     }
+}
+
+/// Returns `NAME`, still encoded, if `path` is `/api/v1/label/NAME/values`.
+pub(crate) fn label_in_path(path: &str) -> Option<&str> {
+    path.strip_prefix("/api/v1/label/")?.strip_suffix("/values")
 }
 
 /// A group of threads that handles calls. A call never waits for calls in another lane.
@@ -81,14 +80,14 @@ pub(crate) enum Lane {
     Live,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Call {
     pub(crate) endpoint: Endpoint,
+    /// The path, without the listener's prefix.
+    pub(crate) path: String,
     /// The query string.
     pub(crate) query: String,
-    /// Whether the body is a form. Other bodies are ignored.
-    pub(crate) has_form: bool,
-    pub(crate) body: Vec<u8>,
+    /// The body, if it is a form.
+    pub(crate) form: Option<Vec<u8>>,
     /// Whether this is a dashboard update whose previous evaluation was slow. The update then runs
     /// on the query threads, so that it does not delay other viewers.
     pub(crate) is_slow: bool,
@@ -96,19 +95,17 @@ pub(crate) struct Call {
 
 impl Call {
     pub(crate) fn lane(&self) -> Lane {
+        use Endpoint::*;
         match self.endpoint {
-            Endpoint::Live if !self.is_slow => Lane::Live,
-            // Counting series can be as expensive as a query.
-            Endpoint::Status("tsdb") => Lane::Queries,
-            Endpoint::Alerts | Endpoint::Rules | Endpoint::Status(_) | Endpoint::Bundles => {
-                Lane::Status
-            }
+            Live if !self.is_slow => Lane::Live,
+            // `Tsdb` is not among these, because counting series can be as expensive as a query.
+            Alerts | Rules | Bundles | BuildInfo | Config | Flags | RuntimeInfo => Lane::Status,
             _ => Lane::Queries,
         }
     }
 
-    /// Whether the call is repeated for each event of a stream.
-    pub(crate) fn is_repeated(&self) -> bool {
+    /// Whether the call produces a dashboard update. A stream repeats it for each event.
+    pub(crate) fn is_tick(&self) -> bool {
         self.endpoint == Endpoint::Live
     }
 }

@@ -2,7 +2,8 @@
 
 use super::{ApiError, Endpoint, Form};
 use crate::metrics::Code;
-use crate::service::Reply;
+use crate::reply::Reply;
+use crate::settings::is_plain_path;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -99,12 +100,6 @@ tachometer_engine::debug! { EndpointError as text }
 
 impl std::error::Error for EndpointError {}
 
-impl From<EndpointError> for ApiError {
-    fn from(error: EndpointError) -> ApiError {
-        ApiError { kind: error.parts().1, reason: error.to_string() }
-    }
-}
-
 /// The built-in paths that [`Endpoint`] does not cover.
 const RESERVED_PATHS: [&str; 6] =
     ["/metrics", "/health", "/health/live", "/health/ready", "/stats", "/api/v1/events"];
@@ -117,11 +112,10 @@ pub(crate) struct CustomEndpoints(Arc<BTreeMap<String, Arc<Handler>>>);
 impl CustomEndpoints {
     pub(crate) fn add(&mut self, path: String, handler: Arc<Handler>) -> Result<(), Error> {
         let invalid = |reason: String| Err(Error::InvalidSetting { setting: "endpoint", reason });
-        let is_path_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
-        let is_path = path.starts_with('/') && path.len() > 1 && !path.contains("//");
-        if !is_path || path.ends_with('/') || !path.bytes().all(is_path_byte) {
+        if !is_plain_path(&path) || path.ends_with('/') {
             return invalid(format!(
-                "{path:?} is not a valid path; use letters, digits, '-', '.', '_' and '~', as in /api/v1/nodes"
+                "{path:?} is not a valid path; use letters, digits, '-', '.', '_' and '~', as in \
+                 /api/v1/nodes"
             ));
         }
         let is_reserved = RESERVED_PATHS.contains(&&*path) || path.starts_with("/page/");
@@ -156,20 +150,17 @@ impl CustomEndpoints {
     }
 
     pub(super) fn answer(&self, path: &str, form: &Form) -> Result<Reply, ApiError> {
-        let missing = || ApiError::from(EndpointError::NotFound(format!("no endpoint at {path}")));
-        let handler = self.0.get(path).ok_or_else(missing)?;
-        let answer = handler(&EndpointRequest { path, form })?;
+        let handler = self.0.get(path);
+        let handler = handler.ok_or_else(|| ApiError::new("not_found", "no such endpoint"))?;
+        let answer = handler(&EndpointRequest { path, form })
+            .map_err(|error| ApiError::new(error.parts().1, error))?;
         if answer.body.len() > MAX_HTTP_ANSWER_BYTES {
             let reason =
                 format!("the response exceeds {MAX_HTTP_ANSWER_BYTES} bytes; request less data");
-            return Err(EndpointError::Unprocessable(reason).into());
+            return Err(ApiError::new("execution", reason));
         }
-        Ok(Reply::text(Code::Ok, answer.content_type, answer.body))
+        Ok(Reply::uncached(Code::Ok, answer.content_type, answer.body))
     }
 }
 
-impl fmt::Debug for CustomEndpoints {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_set().entries(self.0.keys()).finish()
-    }
-}
+tachometer_engine::debug! { CustomEndpoints {} }

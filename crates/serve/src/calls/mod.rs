@@ -7,21 +7,22 @@ mod failure;
 mod form;
 mod pool;
 
+#[cfg(feature = "promql")]
+pub(crate) use call::label_in_path;
 pub(crate) use call::{Call, Endpoint, Lane};
 pub(crate) use endpoint::CustomEndpoints;
 pub use endpoint::{EndpointAnswer, EndpointError, EndpointRequest};
-pub(crate) use failure::{ApiError, client_closed, timed_out, too_many_queries, too_many_viewers};
+pub(crate) use failure::{ApiError, too_many_queries, too_many_viewers};
 pub(crate) use form::Form;
 pub(crate) use pool::{Job, Pool};
 
-use crate::service::Reply;
-use failure::{error_reply, panicked};
+use crate::reply::Reply;
+use crate::settings::Config;
 use std::sync::Weak;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tachometer_support::limits::{
-    DEFAULT_QUERY_TIME_LIMIT, HTTP_BACKEND_THREADS, HTTP_LIVE_GAP, HTTP_LIVE_TIME_LIMIT,
-    HTTP_QUERY_THREADS, MAX_HTTP_QUERIES,
+    DEFAULT_QUERY_TIME_LIMIT, HTTP_LIVE_TIME_LIMIT, MAX_HTTP_QUERIES,
 };
 
 /// A reference that can be upgraded for as long as the client waits for the response. `None` if the
@@ -41,15 +42,14 @@ pub(crate) trait QueryHandler: Send + Sync {
 
     /// The timeout for an evaluation.
     fn time_limit(&self) -> Duration;
-
-    /// Whether calls are forwarded to a backend. The pool then has more threads, because each one
-    /// spends most of its time waiting for the backend.
-    fn uses_backend(&self) -> bool;
 }
 
 /// Dispatches each call to the query API or to a custom endpoint.
-#[derive(Default)]
 pub(crate) struct Calls {
+    /// The timeout for an evaluation.
+    pub(crate) time_limit: Duration,
+    /// Whether queries are forwarded to a backend.
+    has_backend: bool,
     api: Option<Box<dyn QueryHandler>>,
     custom: CustomEndpoints,
     /// The number of queries that [`Calls::handle_inline`] is running.
@@ -67,47 +67,23 @@ impl Drop for QuerySlot<'_> {
 }
 
 impl Calls {
-    pub(crate) fn new(api: Option<Box<dyn QueryHandler>>, custom: CustomEndpoints) -> Calls {
-        Calls { api, custom, inline_queries: AtomicUsize::new(0) }
+    pub(crate) fn new(api: Option<Box<dyn QueryHandler>>, config: &Config) -> Calls {
+        Calls {
+            time_limit: api.as_ref().map_or(DEFAULT_QUERY_TIME_LIMIT, |api| api.time_limit()),
+            has_backend: config.has_backend,
+            api,
+            custom: config.custom.clone(),
+            inline_queries: AtomicUsize::new(0),
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         self.api.is_none() && self.custom.is_empty()
     }
 
-    pub(crate) fn uses_backend(&self) -> bool {
-        self.api.as_ref().is_some_and(|api| api.uses_backend())
-    }
-
-    /// Returns the number of threads for `lane`.
-    fn threads(&self, lane: Lane) -> usize {
-        match lane {
-            Lane::Queries if self.uses_backend() => HTTP_BACKEND_THREADS,
-            Lane::Queries => HTTP_QUERY_THREADS,
-            // Add a thread if there is a backend, because a request for the backend's alerts can
-            // block.
-            Lane::Status => 1 + usize::from(self.uses_backend()),
-            Lane::Live => 1,
-        }
-    }
-
-    /// Returns the lane's timeout for `call`, which applies in addition to the call's own limits.
-    fn timeout(&self, lane: Lane, call: &Call) -> Duration {
-        match lane {
-            // All viewers share one thread, so an update must finish before the next one is due.
-            Lane::Live if !self.uses_backend() => HTTP_LIVE_GAP,
-            _ if call.is_repeated() => HTTP_LIVE_TIME_LIMIT,
-            _ => Duration::MAX,
-        }
-    }
-
-    pub(crate) fn time_limit(&self) -> Duration {
-        self.api.as_ref().map_or(DEFAULT_QUERY_TIME_LIMIT, |api| api.time_limit())
-    }
-
     /// Handles a call on the current thread. Rejects a query if too many are in progress.
     pub(crate) fn handle_inline(&self, call: &Call, requester: Requester) -> Reply {
-        let answer = || self.answer(call, requester, self.timeout(Lane::Queries, call));
+        let answer = || self.answer(call, requester, HTTP_LIVE_TIME_LIMIT);
         if call.lane() != Lane::Queries {
             return answer();
         }
@@ -117,19 +93,18 @@ impl Calls {
         if in_progress < MAX_HTTP_QUERIES { answer() } else { too_many_queries() }
     }
 
-    /// Handles a call within `timeout`. Fails soon after `requester` is dropped.
-    fn answer(&self, call: &Call, requester: Requester, timeout: Duration) -> Reply {
-        let body = if call.has_form { &call.body[..] } else { &[] };
-        let form = Form::parse(body, &call.query)
-            .map_err(|reason| ApiError::bad_data(format!("error parsing form values: {reason}")));
-        let answer = form.and_then(|form| match (&call.endpoint, &self.api) {
-            (Endpoint::Custom(path), _) => self.custom.answer(path, &form),
-            (_, Some(api)) => api.answer(call, &form, requester, timeout),
-            (_, None) => {
-                Err(EndpointError::NotFound("this listener does not serve queries".to_owned())
-                    .into())
+    /// Handles a call, and fails soon after `requester` is dropped. A dashboard update must also
+    /// finish within `tick_timeout`.
+    fn answer(&self, call: &Call, requester: Requester, tick_timeout: Duration) -> Reply {
+        let timeout = if call.is_tick() { tick_timeout } else { Duration::MAX };
+        let form = Form::parse(call.form.as_deref().unwrap_or_default(), &call.query);
+        let answer = match (form, &self.api) {
+            (Err(why), _) => Err(ApiError::bad_data(format!("error parsing form values: {why}"))),
+            (Ok(form), Some(api)) if call.endpoint != Endpoint::Custom => {
+                api.answer(call, &form, requester, timeout)
             }
-        });
-        answer.unwrap_or_else(|failure| error_reply(&failure))
+            (Ok(form), _) => self.custom.answer(&call.path, &form),
+        };
+        answer.unwrap_or_else(ApiError::into_reply)
     }
 }

@@ -8,8 +8,8 @@
 //! Once the pool is dropped, each thread exits after its current call. The threads are not joined,
 //! because a source that hangs must not block stopping the listener.
 
-use super::{Call, Calls, Lane, panicked};
-use crate::service::Reply;
+use super::{ApiError, Call, Calls, Lane};
+use crate::reply::Reply;
 use crossbeam_channel::{Receiver, Sender, unbounded};
 use mio::Waker;
 use std::io;
@@ -18,7 +18,9 @@ use std::sync::{Arc, Weak};
 use std::time::Instant;
 use tachometer_engine::resources::{Work, Working};
 use tachometer_engine::runtime::spawn_thread;
-use tachometer_support::limits::HTTP_LIVE_GAP;
+use tachometer_support::limits::{
+    HTTP_BACKEND_THREADS, HTTP_LIVE_GAP, HTTP_LIVE_TIME_LIMIT, HTTP_QUERY_THREADS,
+};
 
 /// A call, and the `mio` token of the connection that made it. `requester` can no longer be
 /// upgraded once the client stops waiting.
@@ -32,40 +34,44 @@ pub(crate) struct Pool {
     queries: Sender<Job>,
     status: Sender<Job>,
     live: Sender<Job>,
+    /// Finished jobs. The reply is `None` for a tick (dashboard update) that must be retried on the
+    /// query threads.
     done: Receiver<(Job, Option<Reply>)>,
 }
 
-/// The state that all threads of a pool share.
-struct Shared {
-    calls: Arc<Calls>,
-    /// Finished jobs. The reply is `None` for a tick (dashboard update) that must be retried on the
-    /// query threads.
-    done: Sender<(Job, Option<Reply>)>,
-    waker: Arc<Waker>,
-}
-
 impl Pool {
-    /// Starts the threads. The live lane has threads only if the dashboard is enabled.
+    /// Starts the threads. The live lane has a thread only if the dashboard is enabled.
     pub(crate) fn start(
-        calls: Arc<Calls>,
+        calls: &Arc<Calls>,
         has_dashboard: bool,
-        waker: Arc<Waker>,
+        waker: &Arc<Waker>,
     ) -> io::Result<Pool> {
         let (results, done) = unbounded();
-        let shared = Arc::new(Shared { calls, done: results, waker });
         // If spawning fails, dropping the senders stops the threads that already started.
-        let start = |name: &str, lane, enabled: bool| {
-            let (jobs, receiver) = unbounded();
-            for _ in 0..if enabled { shared.calls.threads(lane) } else { 0 } {
-                let (shared, receiver) = (shared.clone(), receiver.clone());
-                spawn_thread(name, move || shared.run(lane, &receiver))?;
+        let start_lane = |name: &str, threads: usize| {
+            let (sender, jobs) = unbounded::<Job>();
+            for _ in 0..threads {
+                let (calls, jobs) = (calls.clone(), jobs.clone());
+                let (results, waker) = (results.clone(), waker.clone());
+                spawn_thread(name, move || {
+                    for mut job in jobs.iter().filter(|job| job.requester.strong_count() > 0) {
+                        let reply = job.run(&calls);
+                        // Sending and waking fail only if the listener has stopped.
+                        let _ = results.send((job, reply));
+                        let _ = waker.wake();
+                    }
+                })?;
             }
-            io::Result::Ok(jobs)
+            io::Result::Ok(sender)
         };
+        // A backend needs more threads, because each one spends most of its time waiting. A request
+        // for the backend's alerts can block too.
+        let (query_threads, status_threads) =
+            if calls.has_backend { (HTTP_BACKEND_THREADS, 2) } else { (HTTP_QUERY_THREADS, 1) };
         Ok(Pool {
-            queries: start("tachometer-query", Lane::Queries, true)?,
-            status: start("tachometer-known", Lane::Status, true)?,
-            live: start("tachometer-live", Lane::Live, has_dashboard)?,
+            queries: start_lane("tachometer-query", query_threads)?,
+            status: start_lane("tachometer-known", status_threads)?,
+            live: start_lane("tachometer-live", usize::from(has_dashboard))?,
             done,
         })
     }
@@ -80,47 +86,39 @@ impl Pool {
         let _ = jobs.send(job);
     }
 
-    /// Returns the jobs that finished since the last call, and resubmits slow ticks to the query
-    /// threads.
-    pub(crate) fn take_finished(&self) -> Vec<(Job, Reply)> {
-        let mut finished = Vec::new();
-        for (job, reply) in self.done.try_iter() {
-            match reply {
-                Some(reply) => finished.push((job, reply)),
-                None => self.submit(job),
+    /// Returns a finished job if there is one, and resubmits slow ticks to the query threads.
+    pub(crate) fn next_finished(&self) -> Option<(Job, Reply)> {
+        loop {
+            match self.done.try_recv().ok()? {
+                (job, Some(reply)) => return Some((job, reply)),
+                (job, None) => self.submit(job),
             }
         }
-        finished
     }
 }
 
-impl Shared {
-    /// Runs one thread of a lane, until the pool is dropped.
-    fn run(&self, lane: Lane, jobs: &Receiver<Job>) {
-        for mut job in jobs {
-            if job.requester.strong_count() == 0 {
-                continue;
-            }
-            let _working = Working::begin(match lane {
-                Lane::Queries => Work::Queries,
-                Lane::Status | Lane::Live => Work::Pages,
-            });
-            let (started, timeout) = (Instant::now(), self.calls.timeout(lane, &job.call));
-            // Sources are application code and may panic. The panic hook reports it.
-            let answer = AssertUnwindSafe(|| {
-                self.calls.answer(&job.call, Some(job.requester.clone()), timeout)
-            });
-            let reply = catch_unwind(answer).unwrap_or_else(|_| panicked());
-            let was_slow = job.call.is_slow;
-            job.call.is_slow = job.call.is_repeated()
-                && !self.calls.uses_backend()
-                && started.elapsed() >= HTTP_LIVE_GAP;
-            // A tick that has just turned out to be slow may have hit the short timeout of the live
-            // lane, so discard the reply and retry the tick on the query threads.
-            let reply = (was_slow || !job.call.is_slow).then_some(reply);
-            // Sending and waking fail only if the listener has stopped.
-            let _ = self.done.send((job, reply));
-            let _ = self.waker.wake();
-        }
+impl Job {
+    /// Handles the call. Returns `None` if it must be retried on the query threads.
+    fn run(&mut self, calls: &Calls) -> Option<Reply> {
+        let lane = self.call.lane();
+        let _working = Working::begin(match lane {
+            Lane::Queries => Work::Queries,
+            Lane::Status | Lane::Live => Work::Pages,
+        });
+        // All viewers share the live lane's thread, so a tick must finish before the next is due.
+        let is_hurried = lane == Lane::Live && !calls.has_backend;
+        let tick_timeout = if is_hurried { HTTP_LIVE_GAP } else { HTTP_LIVE_TIME_LIMIT };
+        let started = Instant::now();
+        // Sources are application code and may panic. The panic hook reports it.
+        let answer = || calls.answer(&self.call, Some(self.requester.clone()), tick_timeout);
+        let reply = catch_unwind(AssertUnwindSafe(answer)).unwrap_or_else(|_| {
+            let why =
+                "the evaluation panicked; see the panic message on the server's standard error";
+            ApiError::new("internal", why).into_reply()
+        });
+        self.call.is_slow =
+            self.call.is_tick() && !calls.has_backend && started.elapsed() >= HTTP_LIVE_GAP;
+        // A slow tick may have hit the short timeout, so its reply is discarded.
+        if is_hurried && self.call.is_slow { None } else { Some(reply) }
     }
 }

@@ -1,29 +1,50 @@
 //! Connections that stay open for server-sent events: alert changes, and dashboard updates
 //! (*ticks*).
 
-use super::{Connection, Progress, State, Stream};
+use super::{Connection, Progress, State};
 use crate::calls::Call;
 use crate::events::ReadOutcome;
-use crate::live::Pace;
-use crate::metrics::{Limit, ListenerMetrics};
+use crate::live::{LiveStream, Pace};
+use crate::metrics::Limit;
+use crate::outbox::Outbox;
+use crate::reply::Reply;
+use crate::service::Service;
+use crate::transport::Stream;
 use std::io::ErrorKind;
-use std::sync::{Arc, Weak};
 use std::time::Instant;
 use tachometer_support::limits::{HTTP_EVENT_HEARTBEAT, HTTP_WRITE_TIMEOUT};
 
-impl<S: Stream> Connection<S> {
+impl<S: Stream + ?Sized> Connection<S> {
+    /// Responds to the pending request with a stream of the alert events after `last_id`.
+    pub(crate) fn open_events(
+        &mut self,
+        last_id: Option<&str>,
+        now: Instant,
+        service: &Service,
+    ) -> Progress {
+        match service.open_events(last_id) {
+            Ok(events) => {
+                self.output = Outbox::event_stream();
+                self.state = State::Streaming(events);
+                self.deadline = now + HTTP_WRITE_TIMEOUT;
+                self.send_events(now, service)
+            }
+            Err(reply) => self.respond(reply, now, service),
+        }
+    }
+
     /// Sends events until there are no more or the stream blocks. Input is not read, so a
     /// disconnect is detected by the next write.
-    pub(super) fn send_events(&mut self, now: Instant, metrics: &ListenerMetrics) -> Progress {
-        let State::Streaming { events, out } = &mut self.state else { return Progress::Again };
+    pub(super) fn send_events(&mut self, now: Instant, service: &Service) -> Progress {
+        let State::Streaming(events) = &mut self.state else { return Progress::Again };
         loop {
-            match out.send(&mut self.stream) {
+            match self.output.send(&mut self.stream) {
                 Ok(()) => {}
                 Err(error) if error.kind() != ErrorKind::WouldBlock => return Progress::Ended,
                 Err(_) if events.is_lagging() => break,
                 Err(_) => return Progress::Waiting,
             }
-            match events.read_batch(out.text()) {
+            match events.read_batch(&mut self.output.buffer) {
                 // Each new batch gets the full write timeout.
                 ReadOutcome::Events => self.deadline = now + HTTP_WRITE_TIMEOUT,
                 ReadOutcome::Empty => {
@@ -33,64 +54,73 @@ impl<S: Stream> Connection<S> {
                 ReadOutcome::Lagged => break,
             }
         }
-        metrics.record_closed(Limit::Slow);
+        service.metrics.record_closed(Limit::Slow);
         Progress::Ended
     }
 
     /// Whether the connection streams alert events.
     pub(crate) fn is_streaming(&self) -> bool {
-        matches!(self.state, State::Streaming { .. })
+        matches!(self.state, State::Streaming(_))
+    }
+
+    /// Sends the result of a tick, or an error in its place. The first tick starts the stream.
+    pub(super) fn send_tick(
+        &mut self,
+        call: Call,
+        tick: Reply,
+        now: Instant,
+        service: &Service,
+    ) -> Progress {
+        if let State::Live(live) = &mut self.state {
+            live.next_call = Some(call);
+        } else {
+            service.metrics.record_response(self.head.path, tick.code);
+            self.output = Outbox::event_stream();
+            self.state = State::Live(LiveStream::new(call, now, service));
+        }
+        self.is_query = false;
+        // The JSON is a single line, because newlines in strings are escaped.
+        self.output.buffer.extend_from_slice(b"event: tick\ndata: ");
+        self.output.buffer.extend_from_slice(&tick.body.into_bytes());
+        self.output.buffer.extend_from_slice(b"\n\n");
+        self.deadline = now + HTTP_WRITE_TIMEOUT;
+        self.send_live()
     }
 
     /// Sends pending dashboard data and checks for a disconnect. A dashboard opens a new stream
     /// whenever it is scrolled, so a disconnect must be noticed immediately. Otherwise the previous
     /// stream would still count towards the limit on viewers.
     pub(super) fn send_live(&mut self) -> Progress {
-        let State::Live(live) = &mut self.state else { return Progress::Again };
-        match live.out.send(&mut self.stream) {
+        match self.output.send(&mut self.stream) {
             Err(error) if error.kind() != ErrorKind::WouldBlock => Progress::Ended,
-            // `tick` sets the deadline.
-            _ => self.drain(),
+            _ => self.discard_input(),
         }
     }
 
     /// Whether the connection streams dashboard ticks, or is waiting for its first one.
     pub(crate) fn is_live(&self) -> bool {
-        match &self.state {
-            State::Live(_) => true,
-            State::Evaluating { request, .. } => request.wants_live_stream(),
-            _ => false,
-        }
+        matches!(self.state, State::Live(_) | State::Evaluating { is_live: true })
     }
 
-    /// Whether the waiting request is for a dashboard stream.
-    pub(crate) fn wants_live_stream(&self) -> bool {
-        matches!(&self.state, State::RequestReady { request, .. } if request.wants_live_stream())
-    }
-
-    /// If the next tick is due, returns its call, which the pool must handle by `deadline`. The
-    /// returned reference can be upgraded only while the client is waiting.
-    pub(crate) fn tick(
+    /// Returns the call for the next tick if it is due. Otherwise, if the stream is idle, sets the
+    /// deadline to the time at which the tick will be due.
+    pub(crate) fn take_due_tick(
         &mut self,
         now: Instant,
-        deadline: Instant,
         generation: Option<u64>,
         pace: Pace,
-    ) -> Option<(Call, Weak<()>)> {
+    ) -> Option<Call> {
         let State::Live(live) = &mut self.state else { return None };
-        if live.in_flight.is_some() || !live.out.is_empty() {
+        if live.next_call.is_none() || !self.output.buffer.is_empty() {
             return None;
         }
-        let (last_tick, last_generation) = live.last_tick;
-        let due_at =
-            last_tick + if generation == last_generation { pace.max_gap } else { pace.min_gap };
-        if now < due_at {
-            self.deadline = due_at;
+        let gap = if generation == live.generation { pace.max_gap } else { pace.min_gap };
+        self.deadline = live.last_tick + gap;
+        if now < self.deadline {
             return None;
         }
-        self.deadline = deadline;
-        live.last_tick = (now, generation);
-        let requester = live.in_flight.insert(Arc::new(()));
-        Some((live.call.clone(), Arc::downgrade(requester)))
+        live.last_tick = now;
+        live.generation = generation;
+        live.next_call.take()
     }
 }

@@ -1,7 +1,6 @@
 //! A TLS session over a non-blocking socket.
 
-use crate::transport::{SocketStream, Transport};
-use mio::event::Source;
+use crate::transport::Stream;
 use rustls::ServerConnection;
 use std::io::{self, ErrorKind, Read, Write};
 
@@ -11,12 +10,12 @@ const MAX_BUFFERED_BYTES: usize = 64 << 10;
 /// The session of one connection. It returns `WouldBlock` only if the socket did, so the caller can
 /// rely on a later readiness event from the socket.
 pub(super) struct Session {
-    inner: Transport,
+    inner: Box<dyn Stream>,
     tls: ServerConnection,
 }
 
 impl Session {
-    pub(super) fn new(inner: Transport, mut tls: ServerConnection) -> Session {
+    pub(super) fn new(inner: Box<dyn Stream>, mut tls: ServerConnection) -> Session {
         tls.set_buffer_limit(Some(MAX_BUFFERED_BYTES));
         Session { inner, tls }
     }
@@ -70,11 +69,7 @@ impl Write for Session {
     }
 }
 
-impl SocketStream for Session {
-    fn socket(&mut self) -> &mut dyn Source {
-        self.inner.socket()
-    }
-
+impl Stream for Session {
     fn shutdown_write(&mut self) {
         self.tls.send_close_notify();
         // If this fails, the peer still sees the connection close.

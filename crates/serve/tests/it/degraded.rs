@@ -1,10 +1,13 @@
 //! The endpoints under a memory budget, and how they report degraded monitoring without a `Health`.
 
 use serde_json::{Value, json};
+use std::panic::panic_any;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer::rules::{AlertState, RuleFile, RuleManager};
 use tachometer::serve::Responder;
-use tachometer::{Budget, History, Listener, ManualClock, Registry};
+use tachometer::{Budget, Encoder, History, Listener, ManualClock, Registry, Sink, Snapshot};
 use tachometer_engine::diagnostics::{Level, Part};
 use tachometer_engine::resources::Room;
 use tachometer_engine::runtime::EngineExt as _;
@@ -58,11 +61,72 @@ fn reason_for_stopping(responder: &Responder, listener: Listener) -> String {
     reason.unwrap_or_else(|| panic!("{problems}")).to_owned()
 }
 
+/// An encoder that panics while `is_broken` is set, and must not be used again afterwards.
+#[derive(Debug)]
+struct FragileEncoder {
+    is_broken: Arc<AtomicBool>,
+    has_panicked: bool,
+}
+
+impl Encoder for FragileEncoder {
+    fn content_type(&self) -> &str {
+        "text/x-fragile"
+    }
+
+    fn encode_into(&mut self, _: &Snapshot, sink: &mut Sink<'_>) -> std::io::Result<()> {
+        sink.buffer.extend_from_slice(b"body");
+        self.has_panicked |= self.is_broken.load(Ordering::Relaxed);
+        assert!(!self.has_panicked, "a broken encoder");
+        Ok(())
+    }
+}
+
+#[test]
+fn a_panicking_encoder_fails_only_its_own_scrapes() {
+    let engine = manual_engine(&Registry::new());
+    let is_broken = Arc::new(AtomicBool::new(true));
+    let shared = is_broken.clone();
+    let builder = Listener::builder()
+        .format("text/x-unbuildable", || panic!("a broken constructor"))
+        .format("text/x-fragile", move || {
+            Box::new(FragileEncoder { is_broken: shared.clone(), has_panicked: false })
+        });
+    let responder = builder.clone().responder(&engine).unwrap();
+    let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
+    let mut client = Client::connect(listener.local_addr());
+    let mut scrape = |target: &str, format: &str| {
+        client.send(format!("GET {target} HTTP/1.1\r\nHost: test\r\nAccept: {format}\r\n\r\n"));
+        client.answer()
+    };
+    for format in ["text/x-unbuildable", "text/x-fragile"] {
+        for target in ["/metrics", "/metrics?name[]=up"] {
+            let failed = scrape(target, format);
+            assert!(failed.status == 500 && failed.body.contains("panicked"), "{failed:?}");
+            assert_eq!(scrape(target, "text/plain").status, 200);
+        }
+    }
+    let problem = &json(&responder, "/health")["degraded"][0];
+    assert!(problem["what"].as_str().unwrap().contains("the encoder panicked"), "{problem}");
+    let headers = [("Accept", &b"text/x-fragile"[..])];
+    assert_eq!(responder.respond("GET", "/metrics", headers).status(), 500);
+
+    is_broken.store(false, Ordering::Relaxed);
+    assert_eq!(scrape("/metrics", "text/x-fragile").body, "body");
+    assert_eq!(responder.respond("GET", "/metrics", headers).body(), b"body");
+}
+
 #[test]
 fn a_panic_in_the_listener_thread_is_reported() {
     let engine = manual_engine(&Registry::new());
     let responder = Responder::new(&engine).unwrap();
-    let builder = Listener::builder().format("text/x-broken", || panic!("a broken encoder"));
+    // The listener survives a panicking encoder, but not a second panic when it drops the payload.
+    struct PanicsOnDrop;
+    impl Drop for PanicsOnDrop {
+        fn drop(&mut self) {
+            panic!("a broken payload");
+        }
+    }
+    let builder = Listener::builder().format("text/x-broken", || panic_any(PanicsOnDrop));
     let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
     let mut client = Client::connect(listener.local_addr());
     assert_eq!(client.get("/metrics").status, 200);

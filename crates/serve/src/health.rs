@@ -1,0 +1,91 @@
+//! `/health`, `/health/ready` and `/health/live`.
+
+use crate::json::{self, Value, list, object, optional};
+use crate::metrics::Code;
+use crate::reply::Reply;
+use crate::request::Probe;
+use crate::service::Service;
+use std::fmt;
+use tachometer_engine::Engine;
+use tachometer_engine::diagnostics::Degradation;
+use tachometer_engine::runtime::{EngineHandle, EngineStatus};
+
+/// The health of a node's components. With the `health` feature, this trait is implemented for
+/// `tachometer_health::Health`.
+pub(crate) trait NodeHealth: fmt::Debug + Send + Sync {
+    fn belongs_to(&self, engine: &Engine) -> bool;
+
+    /// Returns whether `probe` succeeds, and its response as JSON.
+    fn probe(&self, probe: Probe) -> (bool, String);
+}
+
+#[cfg(feature = "health")]
+impl NodeHealth for tachometer_health::Health {
+    fn belongs_to(&self, engine: &Engine) -> bool {
+        tachometer_health::probe::monitors(self, engine)
+    }
+
+    fn probe(&self, probe: Probe) -> (bool, String) {
+        let (report, json) = tachometer_health::probe::answer(self, probe == Probe::Report);
+        (if probe == Probe::Ready { report.ready } else { report.ok }, json)
+    }
+}
+
+pub(crate) fn reply(service: &Service, probe: Probe) -> Reply {
+    let (is_healthy, json) = match &service.config.health {
+        Some(health) if probe != Probe::Live => health.probe(probe),
+        _ => probe_engine(&service.engine, probe),
+    };
+    Reply::json(if is_healthy { Code::Ok } else { Code::Unavailable }, json + "\n")
+}
+
+/// Like [`NodeHealth::probe`], but considers only the engine.
+fn probe_engine(engine: &EngineHandle, probe: Probe) -> (bool, String) {
+    let engine_status = engine.current_status();
+    let latest = engine.if_alive().map(EngineHandle::latest);
+    let latest = latest.as_ref().filter(|snapshot| snapshot.generation() > 0);
+    let interval = engine.if_alive().map(EngineHandle::interval);
+    let reason = engine_status.why(interval.unwrap_or_default());
+    // A deliberately stopped engine is not ready, but the process is still live.
+    let (is_healthy, state, reason) = match engine_status {
+        EngineStatus::Running if latest.is_none() => {
+            let reason = "the first snapshot has not been taken yet".to_owned();
+            (probe == Probe::Live, "starting", Some(reason))
+        }
+        EngineStatus::Running | EngineStatus::Manual => (true, engine_status.state(), None),
+        EngineStatus::Late(_) | EngineStatus::Died => (false, engine_status.state(), reason),
+        EngineStatus::Stopped => (probe == Probe::Live, engine_status.state(), reason),
+    };
+    let problems = if probe == Probe::Live { Vec::new() } else { engine.degradations() };
+    let status = if !is_healthy {
+        "failing"
+    } else if problems.is_empty() {
+        "ok"
+    } else {
+        "degraded"
+    };
+    // The descriptions of the problems contain paths and addresses, so they are included only in
+    // the full report, which requires credentials.
+    let problems = (!problems.is_empty()).then(|| degraded(problems, probe == Probe::Report));
+    let report = object! {
+        "status": status,
+        "state": state,
+        "why": reason,
+        "generation": latest.map(|snapshot| snapshot.generation()),
+        "age_seconds": latest.map(|snapshot| engine.age(snapshot)),
+        "interval_seconds": interval,
+        "degraded": optional(problems),
+    };
+    (is_healthy, json::to_string(report))
+}
+
+/// The problems that degrade monitoring. Descriptions are included only if `with_text` is set.
+pub(crate) fn degraded(problems: Vec<Degradation>, with_text: bool) -> impl Value {
+    list(problems.into_iter().map(move |problem| {
+        object! {
+            "part": problem.part.as_str(),
+            "what": optional(with_text.then(|| problem.what.to_string())),
+            "since": problem.since.unix.as_millis() as f64 / 1_000.0,
+        }
+    }))
+}

@@ -1,0 +1,118 @@
+//! Buffers outgoing responses. The head and a short body share one buffer. A longer body is sent
+//! without copying, or is generated in chunks while it is sent.
+
+use crate::events::PREAMBLE;
+use crate::metrics::Code;
+use crate::reply::{Body, Chunks, Reply};
+use crate::request::Head;
+use std::fmt::Write as _;
+use std::io::{self, ErrorKind, Write};
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+use tachometer_engine::resources::Room;
+
+/// Bodies up to this size, in bytes, are copied into the head's buffer.
+const MAX_INLINE_BYTES: usize = 16 << 10;
+
+/// Data that has yet to be sent to a client.
+#[derive(Default)]
+pub(crate) struct Outbox {
+    /// The head and a short body, one chunk of a streaming body, or server-sent events.
+    pub(crate) buffer: Vec<u8>,
+    /// If the response is to a scrape, the ID of its body.
+    pub(crate) scrape_id: Option<u64>,
+    /// The body that follows `buffer`.
+    shared_body: Option<Arc<Vec<u8>>>,
+    /// The chunks that have yet to be generated.
+    chunks: Option<Chunks>,
+    /// The number of bytes of `buffer` and `shared_body` that have been sent.
+    sent: usize,
+    /// This response's share of the memory budget for requests.
+    _reservation: Option<Arc<Room>>,
+}
+
+impl Outbox {
+    /// Buffers a complete response to the request with this `head`.
+    pub(crate) fn new(reply: Reply, head: Head) -> Outbox {
+        // A 304 response has no body, and a `Content-Length` would have to be that of the full
+        // file.
+        let length = (reply.code != Code::NotModified).then(|| reply.body.length());
+        let mut out = Outbox {
+            buffer: format_head(&reply, length, head.keep_alive),
+            scrape_id: reply.scrape_id,
+            _reservation: reply.reservation,
+            ..Outbox::default()
+        };
+        match reply.body {
+            _ if head.omits_body => {}
+            Body::Bytes(bytes) if bytes.len() <= MAX_INLINE_BYTES && out.scrape_id.is_none() => {
+                out.buffer.extend_from_slice(&bytes);
+            }
+            Body::Bytes(bytes) => out.shared_body = Some(bytes),
+            Body::Streaming { chunks, .. } => out.chunks = Some(chunks),
+        }
+        out
+    }
+
+    /// Starts a response of server-sent events, which ends when the connection closes.
+    pub(crate) fn event_stream() -> Outbox {
+        let buffer = [&format_head(&Reply::event_stream(), None, false), PREAMBLE].concat();
+        Outbox { buffer, ..Outbox::default() }
+    }
+
+    /// Returns the ID of the encoded snapshot that this response keeps in memory, if any.
+    pub(crate) fn scrape_in_flight(&self) -> Option<u64> {
+        self.shared_body.as_ref().and(self.scrape_id)
+    }
+
+    /// Generates the next chunk, or returns `false` if there is none. The caller sends the chunk in
+    /// a later turn of the event loop, so that other clients are served in between.
+    pub(crate) fn refill(&mut self) -> bool {
+        let Some(chunk) = self.chunks.as_mut().and_then(Iterator::next) else { return false };
+        self.buffer = chunk;
+        true
+    }
+
+    /// Sends all buffered data. Returns `WouldBlock` if the client has to read first.
+    pub(crate) fn send(&mut self, stream: &mut impl Write) -> io::Result<()> {
+        // Avoid `write_vectored`: unlike `write`, it can raise SIGPIPE, which a non-Rust
+        // application may not ignore.
+        loop {
+            let shared_body = self.shared_body.as_ref().map_or(&[][..], |shared_body| shared_body);
+            let remaining = match self.sent.checked_sub(self.buffer.len()) {
+                None => &self.buffer[self.sent..],
+                Some(offset) => &shared_body[offset..],
+            };
+            if remaining.is_empty() {
+                break;
+            }
+            match stream.write(remaining) {
+                Ok(0) => return Err(ErrorKind::WriteZero.into()),
+                Ok(sent) => self.sent += sent,
+                Err(error) if error.kind() == ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+        // A TLS stream may still hold buffered data.
+        stream.flush()?;
+        self.buffer.clear();
+        self.shared_body = None;
+        self.sent = 0;
+        Ok(())
+    }
+}
+
+fn format_head(reply: &Reply, length: Option<usize>, keep_alive: bool) -> Vec<u8> {
+    // HTTP dates cannot represent times before 1970.
+    let now = httpdate::HttpDate::from(SystemTime::now().max(UNIX_EPOCH));
+    let mut head = format!("HTTP/1.1 {}\r\nDate: {now}\r\n", reply.code.phrase());
+    // Writing to a string does not fail.
+    for (name, value) in &reply.headers {
+        let _ = write!(head, "{name}: {value}\r\n");
+    }
+    if let Some(length) = length {
+        let _ = write!(head, "Content-Length: {length}\r\n");
+    }
+    let _ = write!(head, "Connection: {}\r\n\r\n", if keep_alive { "keep-alive" } else { "close" });
+    head.into_bytes()
+}
