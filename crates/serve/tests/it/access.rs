@@ -204,10 +204,6 @@ fn configured_limits_are_enforced() {
     for client in &mut clients {
         assert_eq!((client.answer().status, client.answer().status), (200, 200));
     }
-    // The fourth client sends no request, so it replaces no idle connection, and is rejected at its
-    // timeout.
-    let mut fourth = Client::connect(address);
-    assert_eq!(fourth.answer().status, 503);
 
     for (invalid, setting) in [
         (Listener::builder().connections(0), "connections"),
@@ -268,8 +264,16 @@ fn invalid_network_error_suggests_a_fix() {
 }
 
 #[test]
-fn the_request_timeout_can_be_longer_than_the_default() {
+fn the_request_timeout_ends_extra_connections_and_can_be_raised() {
+    // The scenarios share a test, so that they wait for the default timeout together.
     let engine = engine();
+    let (_full, full) = bind(&engine, Listener::builder().connections(3));
+    let mut idle: Vec<_> = (0..3).map(|_| Client::connect(full)).collect();
+    for client in &mut idle {
+        assert_eq!(client.get("/metrics").status, 200);
+    }
+    let mut extra = Client::connect(full);
+
     let (_long_timeout, long_timeout) =
         bind(&engine, Listener::builder().request_time(HTTP_IDLE_TIMEOUT));
     let (_default_timeout, default_timeout) = bind(&engine, Listener::builder());
@@ -281,6 +285,8 @@ fn the_request_timeout_can_be_longer_than_the_default() {
     assert_eq!(second.answer().status, 408);
     first.send("ics HTTP/1.1\r\nHost: test\r\n\r\n");
     assert_eq!(first.answer().status, 200);
+    // This client sent no request, so it replaced no idle connection.
+    assert_eq!(extra.answer().status, 503);
 }
 
 #[test]
