@@ -86,7 +86,7 @@ impl FromStr for Network {
         // 96 bits of `::ffff:` that precede the IPv4 address.
         match network.addr().to_canonical() {
             ipv4 if ipv4 != network.addr() && network.prefix_len() >= 96 => {
-                Ok(Network(IpNet::new_assert(ipv4, network.prefix_len() - 96)))
+                Ok(Network(IpNet::new(ipv4, network.prefix_len() - 96).unwrap_or(network)))
             }
             _ => Ok(Network(network)),
         }

@@ -45,11 +45,10 @@ impl Api {
             }
             // The query is parsed only to find its selectors, so any duration can stand in for
             // `$window`. Errors are reported when the query is evaluated.
-            let query = if has_external_series {
-                Query::parse(&value.replace(WINDOW, "1m")).ok()
-            } else {
-                None
-            };
+            let mut query = None;
+            if has_external_series {
+                query = Query::parse(&value.replace(WINDOW, "1m")).ok();
+            }
             let spacing_from = |from| {
                 let query_spacing = |query| window::max_spacing(&*self.source, query, (from, end));
                 engine_spacing(from).max(query.as_ref().and_then(query_spacing).unwrap_or_default())

@@ -11,7 +11,8 @@ fn parse_tree(text: &str) -> Value {
 fn selector_json(name: &str) -> Value {
     json!({
         "type": "vectorSelector", "name": name, "offset": 0, "timestamp": null, "startOrEnd": null,
-        "matchers": [{ "name": "__name__", "value": name, "type": "=" }], "anchored": false, "smoothed": false,
+        "matchers": [{ "name": "__name__", "value": name, "type": "=" }],
+        "anchored": false, "smoothed": false,
     })
 }
 
@@ -39,7 +40,11 @@ fn selectors_include_matchers_and_time_modifiers() {
 fn binary_operators_include_vector_matching() {
     let matching = |text: &str| parse_tree(text)["matching"].clone();
     let no_fill = json!({ "lhs": null, "rhs": null });
-    let expected_matching = |card: &str, on: bool, labels: &[&str], include: &[&str]| json!({ "card": card, "on": on, "labels": labels, "include": include, "fillValues": no_fill });
+    let expected_matching = |card: &str, on: bool, labels: &[&str], include: &[&str]| {
+        json!({
+            "card": card, "on": on, "labels": labels, "include": include, "fillValues": no_fill,
+        })
+    };
     assert_eq!(matching("a + b"), expected_matching("one-to-one", false, &[], &[]));
     let text = "a * on (x, \"y z, )\") group_left (v) b";
     assert_eq!(matching(text), expected_matching("many-to-one", true, &["x", "y z, )"], &["v"]));
@@ -74,11 +79,17 @@ fn calls_and_aggregations_include_their_parameters() {
     let function = |text: &str| parse_tree(text)["func"].clone();
     assert_eq!(
         function("histogram_quantile(0.9, rate(a[5m]))"),
-        json!({ "name": "histogram_quantile", "argTypes": ["scalar", "vector"], "variadic": 0, "returnType": "vector" })
+        json!({
+            "name": "histogram_quantile", "argTypes": ["scalar", "vector"],
+            "variadic": 0, "returnType": "vector",
+        })
     );
     assert_eq!(
         function("round(a)"),
-        json!({ "name": "round", "argTypes": ["vector", "scalar"], "variadic": 1, "returnType": "vector" })
+        json!({
+            "name": "round", "argTypes": ["vector", "scalar"],
+            "variadic": 1, "returnType": "vector",
+        })
     );
     assert_eq!(
         function("time()"),
