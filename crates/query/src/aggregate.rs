@@ -3,11 +3,13 @@
 use super::distribution::{Fit, HistogramSum};
 use super::error::{QueryError, Result};
 use super::eval::Evaluation;
-use super::functions::number::{Mean, Sum, number_text, quantile};
+use super::functions::number::{Mean, Sum, cmp_nan_last, quantile};
+use super::label_map::LabelMap;
 use super::labels::Labels;
+use super::notes::MIXED_SAMPLES;
+use super::number::number_text;
 use super::plan::{Aggregate, AggregateOp, Grouping, Node};
-use super::value::{Members, Point, Points, Sample, StepSeries, grouped, merge_duplicates};
-use std::cmp::Ordering;
+use super::value::{Members, Point, Sample, StepSeries, grouped};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
@@ -20,14 +22,12 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
         Some(param) => evaluation.scalar(param)?,
         None => Vec::new(),
     };
-    if let Some(q) = param.iter().find(|q| !(0.0..=1.0).contains(*q))
-        && expr.op == AggregateOp::Quantile
-    {
-        evaluation.warn(Some(expr.at), || invalid_quantile_message(*q));
+    if expr.op == AggregateOp::Quantile {
+        evaluation.annotate(Some(expr.at)).check_quantiles(&param);
     }
     let (vector, skipped_histograms) = evaluation.vector_with(&expr.inner, expr.op.needs())?;
     if skipped_histograms {
-        annotate(evaluation, expr, Annotation::IgnoredHistogram, &Labels::empty());
+        report_ignored_histogram(evaluation, expr);
     }
     let groups = grouped(&evaluation.request, &vector, |_| true, |name| expr.grouping.keeps(name))?;
     if expr.op == AggregateOp::LimitRatio {
@@ -42,6 +42,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
             _ => top_k(evaluation, expr, &vector, groups, k_at),
         };
     }
+    let notes = evaluation.annotate(expr.inner.at());
     let mut out = Vec::with_capacity(groups.len());
     let mut accumulators: Vec<Option<Accumulator>> = Vec::new();
     for (labels, members) in groups {
@@ -57,17 +58,20 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
                     evaluation.request.charge(point.value.bytes())?;
                 }
                 let accumulator = accumulator.get_or_insert_with(|| Accumulator::new(expr.op));
-                let (bytes, annotation) = accumulator.add(&point.value);
-                evaluation.request.charge(bytes)?;
-                annotate(evaluation, expr, annotation, &vector[member].labels);
+                match accumulator.add(&point.value) {
+                    Added::Allocated(bytes) => evaluation.request.charge(bytes)?,
+                    Added::Merged(fit) => {
+                        notes.check_fit(fit, "aggregation", &vector[member].labels);
+                    }
+                    Added::IgnoredHistogram => report_ignored_histogram(evaluation, expr),
+                    Added::Plain => {}
+                }
             }
         }
         let points = accumulators.drain(..).enumerate().filter_map(|(step, accumulator)| {
             let accumulator = accumulator?;
             if accumulator.is_mixed() {
-                evaluation.warn(expr.inner.at(), || {
-                    "encountered a mix of histograms and floats for aggregation".to_owned()
-                });
+                notes.warn(format_args!("{MIXED_SAMPLES} for aggregation"));
             }
             let value = accumulator.finish(expr.op, param.get(step).copied())?;
             Some(Point { step: step as u32, value })
@@ -79,41 +83,21 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
     Ok(out)
 }
 
-/// Returns the warning for a quantile outside the range 0 to 1.
-pub(crate) fn invalid_quantile_message(q: f64) -> String {
-    format!("quantile value should be between 0 and 1, got {}", number_text(q))
+fn report_ignored_histogram(evaluation: &Evaluation<'_>, expr: &Aggregate) {
+    let notes = evaluation.annotate(expr.inner.at());
+    notes.inform(format_args!("ignored histogram in {} aggregation", expr.op.name()));
 }
 
-/// The warning or info annotation, if any, that results from adding a sample to an accumulator.
-pub(crate) enum Annotation {
-    None,
-    /// A histogram was ignored because the aggregation only takes floats.
-    IgnoredHistogram,
+/// The effect of adding a sample to an accumulator.
+pub(crate) enum Added {
+    /// There is nothing to report.
+    Plain,
+    /// The accumulator allocated this many bytes.
+    Allocated(usize),
     /// A histogram was added to a sum or mean, with this outcome.
     Merged(Fit),
-}
-
-fn annotate(
-    evaluation: &Evaluation<'_>,
-    expr: &Aggregate,
-    annotation: Annotation,
-    labels: &Labels,
-) {
-    match annotation {
-        Annotation::None | Annotation::Merged(Fit::Compatible) => {}
-        Annotation::IgnoredHistogram => evaluation.inform(expr.inner.at(), || {
-            format!("ignored histogram in {} aggregation", expr.op.name())
-        }),
-        Annotation::Merged(Fit::Reconciled) => evaluation.inform(expr.inner.at(), || {
-            "mismatched custom buckets were reconciled during aggregation".to_owned()
-        }),
-        Annotation::Merged(Fit::Incompatible) => evaluation.warn(expr.inner.at(), || {
-            let metric = labels.metric().unwrap_or_default();
-            let message =
-                "vector contains a mix of histograms with exponential and custom buckets schemas";
-            format!("{message} for metric name {metric:?}")
-        }),
-    }
+    /// A histogram was ignored because the aggregation only takes floats.
+    IgnoredHistogram,
 }
 
 /// The running aggregate of one group at one step.
@@ -168,15 +152,13 @@ impl Accumulator {
         }
     }
 
-    /// Adds a sample. Returns the number of bytes that this allocated, and the resulting
-    /// annotation.
-    pub(crate) fn add(&mut self, sample: &Sample) -> (usize, Annotation) {
+    pub(crate) fn add(&mut self, sample: &Sample) -> Added {
         let is_mean = matches!(self, Accumulator::Avg { .. });
         match (&mut *self, sample) {
             (Accumulator::Quantile(values), Sample::Float(value)) => {
                 let previous = values.capacity();
                 values.push(*value);
-                return ((values.capacity() - previous) * size_of::<f64>(), Annotation::None);
+                return Added::Allocated((values.capacity() - previous) * size_of::<f64>());
             }
             (Accumulator::Incompatible, _) => {}
             (Accumulator::Count(count), _) => *count += 1.0,
@@ -190,13 +172,13 @@ impl Accumulator {
             ) => {
                 let Some(sum) = histograms else {
                     *histograms = Some(HistogramSum::new(histogram, is_mean));
-                    return (HistogramSum::extra_bytes(histogram), Annotation::None);
+                    return Added::Allocated(HistogramSum::extra_bytes(histogram));
                 };
                 let fit = sum.add(histogram);
                 if fit == Fit::Incompatible {
                     *self = Accumulator::Incompatible;
                 }
-                return (0, Annotation::Merged(fit));
+                return Added::Merged(fit);
             }
             (Accumulator::Extreme { value, smallest }, Sample::Float(next)) => {
                 let replaces = |value: f64| {
@@ -213,9 +195,9 @@ impl Accumulator {
                 *squares += delta * (value - *mean);
             }
             // The remaining aggregations only take floats.
-            (_, Sample::Histogram(_)) => return (0, Annotation::IgnoredHistogram),
+            (_, Sample::Histogram(_)) => return Added::IgnoredHistogram,
         }
-        (0, Annotation::None)
+        Added::Plain
     }
 
     /// Returns the result, if the group has one. `param` is the parameter of `quantile`.
@@ -256,55 +238,36 @@ fn top_k(
 ) -> Result<Vec<StepSeries>> {
     let largest_first = expr.op == AggregateOp::Topk;
     let mut out: Vec<StepSeries> = Vec::new();
-    // `output_index` maps an input index to its index in `out`. `counted_series` is the number of
-    // output series whose memory has already been counted.
-    let (mut output_index, mut counted_series): (HashMap<usize, usize>, _) = (HashMap::new(), 0);
+    // Maps the index of an input series to its index in `out`.
+    let mut output_index: HashMap<usize, usize> = HashMap::new();
     for members in groups {
-        let bytes_before = evaluation.request.bytes();
+        let (bytes_before, first_output) = (evaluation.request.bytes(), out.len());
         // For each step, the value and input index of each series. These lists grow by doubling, so
         // each entry is charged twice its size against the memory limit.
         let mut by_step: Vec<Vec<(f64, usize)>> = evaluation.by_step()?;
         for member in members {
-            evaluation.count_work(vector[member].points.len())?;
-            evaluation
-                .request
-                .charge(2 * vector[member].points.len() * size_of::<(f64, usize)>())?;
-            for point in &vector[member].points {
+            let points = &vector[member].points;
+            evaluation.count_work(points.len())?;
+            evaluation.request.charge(2 * points.len() * size_of::<(f64, usize)>())?;
+            for point in points {
                 match point.value {
                     Sample::Float(value) => by_step[point.step as usize].push((value, member)),
-                    Sample::Histogram(_) => {
-                        annotate(
-                            evaluation,
-                            expr,
-                            Annotation::IgnoredHistogram,
-                            &vector[member].labels,
-                        );
-                    }
+                    Sample::Histogram(_) => report_ignored_histogram(evaluation, expr),
                 }
             }
         }
         for (step, mut values) in by_step.into_iter().enumerate() {
-            // NaN sorts last in both directions. The sort is stable, so the earlier series wins a
-            // tie.
-            values.sort_by(|(a, _), (b, _)| match (a.is_nan(), b.is_nan()) {
-                (false, false) if a == b => Ordering::Equal,
-                (false, false) if largest_first => b.total_cmp(a),
-                (false, false) => a.total_cmp(b),
-                (a_is_nan, b_is_nan) => a_is_nan.cmp(&b_is_nan),
-            });
+            // The sort is stable, so the earlier series wins a tie.
+            values.sort_by(|(a, _), (b, _)| cmp_nan_last(*a, *b, largest_first));
             for (value, member) in values.into_iter().take(k_at(step)) {
                 let position = *output_index.entry(member).or_insert_with(|| {
-                    out.push(StepSeries {
-                        labels: vector[member].labels.clone(),
-                        points: Points::new(),
-                    });
+                    out.push(StepSeries::empty(vector[member].labels.clone()));
                     out.len() - 1
                 });
                 out[position].points.push(Point::float(step, value));
             }
         }
-        let kept_bytes: usize = out[counted_series..].iter().map(StepSeries::bytes).sum();
-        counted_series = out.len();
+        let kept_bytes: usize = out[first_output..].iter().map(StepSeries::bytes).sum();
         evaluation.request.release_since(bytes_before, kept_bytes)?;
     }
     Ok(out)
@@ -340,19 +303,14 @@ fn limit_ratio(
     mut vector: Vec<StepSeries>,
     ratios: &[f64],
 ) -> Result<Vec<StepSeries>> {
-    let invalid_ratio = ratios.iter().find(|ratio| !(-1.0..=1.0).contains(*ratio));
-    if let Some(invalid_ratio) = invalid_ratio {
-        if invalid_ratio.is_nan() {
+    if let Some(&ratio) = ratios.iter().find(|ratio| !(-1.0..=1.0).contains(*ratio)) {
+        if ratio.is_nan() {
             return Err(QueryError::execution("the ratio of limit_ratio is NaN"));
         }
-        evaluation.warn(Some(expr.at), || {
-            let message = "ratio value should be between -1 and 1";
-            format!(
-                "{message}, got {}, capping to {}",
-                number_text(*invalid_ratio),
-                invalid_ratio.signum()
-            )
-        });
+        let (got, capped) = (number_text(ratio), ratio.signum());
+        evaluation.annotate(Some(expr.at)).warn(format_args!(
+            "ratio value should be between -1 and 1, got {got}, capping to {capped}"
+        ));
     }
     for series in &mut vector {
         let fraction = hash_fraction(&series.labels);
@@ -404,8 +362,7 @@ fn count_values(
     let drops_label =
         matches!(expr.grouping, Grouping::Without(_)) && !expr.grouping.includes(label);
     // The count at each step for each group, in order of first appearance.
-    let mut counts: Vec<(Labels, BTreeMap<u32, f64>)> = Vec::new();
-    let mut indices: HashMap<Labels, usize> = HashMap::new();
+    let mut counts: LabelMap<BTreeMap<u32, f64>> = LabelMap::default();
     for series in &vector {
         let group = expr.grouping.key(&series.labels);
         evaluation.count_work(series.points.len())?;
@@ -421,26 +378,25 @@ fn count_values(
                 },
             };
             last = Some((&point.value, labels.clone()));
-            let index = match indices.get(&labels) {
-                Some(index) => *index,
+            let index = match counts.find(&labels) {
+                Some(index) => index,
                 None => {
-                    // The 384 bytes cover the entries in `counts` and `indices`, and the first node
-                    // of the `BTreeMap`.
+                    // The 384 bytes cover the entry in `counts` and the first node of its map.
                     evaluation.request.charge(labels.bytes() + 384)?;
-                    counts.push((labels.clone(), BTreeMap::new()));
-                    indices.insert(labels, counts.len() - 1);
-                    counts.len() - 1
+                    counts.push(labels, BTreeMap::new())
                 }
             };
-            let by_step = &mut counts[index].1;
+            let by_step = &mut counts[index];
             let previous = by_step.len();
             *by_step.entry(point.step).or_default() += 1.0;
             evaluation.request.charge((by_step.len() - previous) * size_of::<Point>())?;
         }
     }
-    let vector = counts.into_iter().map(|(labels, by_step)| {
-        let points = by_step.into_iter().map(|(step, count)| Point::float(step as usize, count));
-        StepSeries { labels, points: points.collect() }
+    let vector = counts.iter_mut().map(|(labels, by_step)| {
+        // Each map is freed as soon as its points exist.
+        let by_step = std::mem::take(by_step).into_iter();
+        let points = by_step.map(|(step, count)| Point::float(step as usize, count));
+        StepSeries { labels: labels.clone(), points: points.collect() }
     });
-    merge_duplicates(vector.collect())
+    Ok(vector.collect())
 }

@@ -113,12 +113,11 @@ impl Query {
 
     fn parse_as(text: &str, language: Language) -> Result<Query, QueryError> {
         let (root, uses_step_or_range) = parse::parse(text, language, None)?;
-        let mut names = Vec::new();
-        root.any_selector(0, &mut |matchers, _| {
-            names.extend(matchers.iter().filter_map(Matcher::metric).map(Box::from));
-            false
-        });
-        Ok(Query { text: text.to_owned(), root, uses_step_or_range, language, names: names.into() })
+        let mut selectors = Vec::new();
+        root.selectors(0, &mut selectors);
+        let matchers = selectors.into_iter().flat_map(|(matchers, _)| matchers);
+        let names = matchers.filter_map(Matcher::metric).map(Box::from).collect();
+        Ok(Query { text: text.to_owned(), root, uses_step_or_range, language, names })
     }
 
     /// Makes `context` and this query's metric names available to sources on this thread, until the
@@ -132,10 +131,9 @@ impl Query {
         if !self.uses_step_or_range {
             return Ok(Cow::Borrowed(&self.root));
         }
-        let seconds = |ms| ms as f64 / 1000.0;
-        Ok(Cow::Owned(
-            parse::parse(&self.text, self.language, Some((seconds(step_ms), seconds(range_ms))))?.0,
-        ))
+        let times = (step_ms as f64 / 1000.0, range_ms as f64 / 1000.0);
+        let (root, _) = parse::parse(&self.text, self.language, Some(times))?;
+        Ok(Cow::Owned(root))
     }
 
     /// Returns the original query text.
@@ -275,8 +273,7 @@ fn raw_samples(evaluation: &mut Evaluation<'_>, node: &Node) -> Result<Vec<Sampl
             "a range selector with anchored or smoothed must be the argument of a function such as rate()",
         ));
     }
-    let to = windows.end(evaluation.steps.start_ms);
-    let from = evaluation.settings.oldest(to, windows.range_ms);
+    let (from, to) = windows.extent(&evaluation.steps);
     let mut ranges = evaluation.collect(&windows.series, |evaluation, series| {
         let bytes_before = evaluation.request.bytes();
         let (mut floats, mut histograms) = (Vec::new(), Vec::new());

@@ -9,7 +9,7 @@ use super::eval::Evaluation;
 use super::labels::Labels;
 use super::plan::{Binary, Grouping, ManySide, Matching, Op};
 use super::request::Request;
-use super::value::{LabelSetIds, Point, Points, Sample, StepSeries, Value, merge_duplicates};
+use super::value::{LabelSetIds, Point, Sample, StepSeries, Value, merge_duplicates};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -24,16 +24,10 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Binary) -> Result<Val
         return Ok(lhs);
     }
     let rhs = evaluation.eval(&expr.rhs)?;
+    let grouping = &expr.matching.labels;
     let vector = match (lhs, rhs) {
         (Value::Scalar(lhs), Value::Scalar(rhs)) => {
-            let pairs = lhs.into_iter().zip(rhs);
-            let values = pairs.map(|(lhs, rhs)| {
-                if expr.op.is_comparison() {
-                    f64::from(u8::from(compare(expr.op, lhs, rhs)))
-                } else {
-                    arithmetic(expr.op, lhs, rhs)
-                }
-            });
+            let values = lhs.into_iter().zip(rhs).map(|(lhs, rhs)| expr.op.apply(lhs, rhs));
             return Ok(Value::Scalar(values.collect()));
         }
         (Value::Vector(vector), Value::Scalar(scalar)) => {
@@ -42,54 +36,32 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Binary) -> Result<Val
         (Value::Scalar(scalar), Value::Vector(vector)) => {
             with_scalar(evaluation, expr, vector, &scalar, true)?
         }
-        (Value::Vector(lhs), Value::Vector(rhs)) if expr.op.is_set() => match expr.op {
+        (Value::Vector(mut lhs), Value::Vector(rhs)) => match expr.op {
             Op::Or if lhs.is_empty() => rhs,
             Op::Or | Op::Unless if rhs.is_empty() => lhs,
-            _ => set_operation(evaluation, expr, lhs, rhs)?,
+            // `a or b` is all of `a`, followed by `b unless a`.
+            Op::Or => {
+                lhs.extend(filter_by_presence(evaluation, grouping, [&rhs, &lhs], false)?);
+                lhs
+            }
+            Op::And => filter_by_presence(evaluation, grouping, [&lhs, &rhs], true)?,
+            Op::Unless => filter_by_presence(evaluation, grouping, [&lhs, &rhs], false)?,
+            _ => match_vectors(evaluation, expr, lhs, rhs)?,
         },
-        (Value::Vector(lhs), Value::Vector(rhs)) => match_vectors(evaluation, expr, lhs, rhs)?,
     };
     Ok(Value::Vector(merge_duplicates(vector)?))
-}
-
-fn compare(op: Op, lhs: f64, rhs: f64) -> bool {
-    match op {
-        Op::Equal => lhs == rhs,
-        Op::NotEqual => lhs != rhs,
-        Op::Greater => lhs > rhs,
-        Op::Less => lhs < rhs,
-        Op::GreaterEqual => lhs >= rhs,
-        Op::LessEqual => lhs <= rhs,
-        _ => false,
-    }
 }
 
 fn type_name(value: &Sample) -> &'static str {
     if value.as_float().is_some() { "float" } else { "histogram" }
 }
 
-fn arithmetic(op: Op, lhs: f64, rhs: f64) -> f64 {
-    match op {
-        Op::Add => lhs + rhs,
-        Op::Sub => lhs - rhs,
-        Op::Mul => lhs * rhs,
-        Op::Div => lhs / rhs,
-        Op::Mod => lhs % rhs,
-        Op::Pow => lhs.powf(rhs),
-        Op::Atan2 => lhs.atan2(rhs),
-        _ => f64::NAN,
-    }
-}
-
 /// Applies an arithmetic operator or a comparison to two floats. Returns `None` if a comparison
 /// without `bool` is false, which filters the sample out.
 #[inline]
 pub(crate) fn apply_to_floats(expr: &Binary, lhs: f64, rhs: f64) -> Option<f64> {
-    if !expr.op.is_comparison() {
-        return Some(arithmetic(expr.op, lhs, rhs));
-    }
-    let holds = compare(expr.op, lhs, rhs);
-    if expr.return_bool { Some(f64::from(u8::from(holds))) } else { holds.then_some(lhs) }
+    let result = expr.op.apply(lhs, rhs);
+    if expr.is_filter() { (result == 1.0).then_some(lhs) } else { Some(result) }
 }
 
 /// The result of an operation on two samples. `Err` means that it is undefined for their types or
@@ -98,75 +70,58 @@ type OpResult = std::result::Result<Option<Sample>, ()>;
 
 /// Applies the operator to two samples. Returns `Ok(None)` if a comparison filters them out.
 fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample) -> OpResult {
-    let (op, at) = (expr.op, Some(expr.at));
-    let comparison_result = |kept: bool, value: &Sample| {
-        if expr.return_bool {
-            Some(Sample::Float(f64::from(u8::from(kept))))
-        } else {
-            kept.then(|| value.clone())
+    use Sample::{Float, Histogram};
+    let (op, notes) = (expr.op, evaluation.annotate(Some(expr.at)));
+    // A result that can have negative counts is a gauge histogram.
+    let (mut result, is_gauge) = match (lhs, op, rhs) {
+        (Float(a), _, Float(b)) if !op.is_trim() => {
+            return Ok(apply_to_floats(expr, *a, *b).map(Float));
         }
-    };
-    let histogram_result = |mut result: Distribution| {
-        result.compact();
-        Ok(Some(Sample::Histogram(Arc::new(result))))
-    };
-    match (lhs, rhs) {
-        (Sample::Float(a), Sample::Float(b)) if !matches!(op, Op::TrimAbove | Op::TrimBelow) => {
-            return Ok(apply_to_floats(expr, *a, *b).map(Sample::Float));
-        }
-        (Sample::Histogram(a), Sample::Histogram(b)) => match op {
-            Op::Equal | Op::NotEqual => {
-                return Ok(comparison_result((a == b) == (op == Op::Equal), lhs));
+        (Histogram(a), Op::Equal | Op::NotEqual, Histogram(b)) => {
+            let holds = (a == b) == (op == Op::Equal);
+            if expr.return_bool {
+                return Ok(Some(Float(f64::from(holds))));
             }
-            Op::Add | Op::Sub => {
-                let (sign, operation) =
-                    if op == Op::Add { (1.0, "addition") } else { (-1.0, "subtraction") };
-                let mut result = Distribution::clone(a);
-                match result.merge(b, sign) {
-                    Fit::Compatible => {}
-                    Fit::Reconciled => evaluation.inform(at, || {
-                        format!("mismatched custom buckets were reconciled during {operation}")
-                    }),
-                    Fit::Incompatible => {
-                        evaluation.warn(at, || {
-                            let message =
-                                "incompatible bucket layout encountered for binary operator";
-                            format!("{message} {}", op.name())
-                        });
-                        return Err(());
-                    }
+            return Ok(holds.then(|| lhs.clone()));
+        }
+        (Histogram(a), Op::Add | Op::Sub, Histogram(b)) => {
+            let (sign, operation) =
+                if op == Op::Add { (1.0, "addition") } else { (-1.0, "subtraction") };
+            let mut result = Distribution::clone(a);
+            match result.merge(b, sign) {
+                Fit::Compatible => {}
+                Fit::Reconciled => notes.reconciled(operation),
+                Fit::Incompatible => {
+                    let message = "incompatible bucket layout encountered for binary operator";
+                    notes.warn(format_args!("{message} {}", op.name()));
+                    return Err(());
                 }
-                return histogram_result(if op == Op::Sub { result.gauge() } else { result });
             }
-            _ => {}
-        },
-        (Sample::Histogram(histogram), Sample::Float(factor))
-        | (Sample::Float(factor), Sample::Histogram(histogram))
-            if op == Op::Mul =>
-        {
+            (result, op == Op::Sub)
+        }
+        (Histogram(histogram), Op::Mul, Float(factor))
+        | (Float(factor), Op::Mul, Histogram(histogram)) => {
             let mut result = Distribution::clone(histogram);
             result.scale(*factor);
-            return histogram_result(if *factor < 0.0 { result.gauge() } else { result });
+            (result, *factor < 0.0)
         }
-        (Sample::Histogram(histogram), Sample::Float(number)) => match op {
-            Op::Div => {
-                let mut result = Distribution::clone(histogram);
-                result.divide(*number);
-                return histogram_result(if *number < 0.0 { result.gauge() } else { result });
-            }
-            Op::TrimAbove | Op::TrimBelow => {
-                return histogram_result(histogram.trimmed(*number, op == Op::TrimAbove));
-            }
-            _ => {}
-        },
-        _ => {}
-    }
-    evaluation.inform(at, || {
-        let (op, lhs, rhs) = (op.name(), type_name(lhs), type_name(rhs));
-        let message = "incompatible sample types encountered for binary operator";
-        format!("{message} {op:?}: {lhs} {op} {rhs}")
-    });
-    Err(())
+        (Histogram(histogram), Op::Div, Float(divisor)) => {
+            let mut result = Distribution::clone(histogram);
+            result.divide(*divisor);
+            (result, *divisor < 0.0)
+        }
+        (Histogram(histogram), Op::TrimAbove | Op::TrimBelow, Float(threshold)) => {
+            (histogram.trimmed(*threshold, op == Op::TrimAbove), false)
+        }
+        _ => {
+            let (op, lhs, rhs) = (op.name(), type_name(lhs), type_name(rhs));
+            let message = "incompatible sample types encountered for binary operator";
+            notes.inform(format_args!("{message} {op:?}: {lhs} {op} {rhs}"));
+            return Err(());
+        }
+    };
+    result.compact();
+    Ok(Some(Histogram(Arc::new(if is_gauge { result.gauge() } else { result }))))
 }
 
 /// Applies the operator to each sample of `vector` and the scalar of the same step.
@@ -178,8 +133,7 @@ fn with_scalar(
     is_scalar_left: bool,
 ) -> Result<Vec<StepSeries>> {
     // A comparison keeps the vector's sample, whichever side the vector is on.
-    let is_filter = expr.op.is_comparison() && !expr.return_bool;
-    let is_trim = matches!(expr.op, Op::TrimAbove | Op::TrimBelow);
+    let is_filter = expr.is_filter();
     let apply_to_point = |point: &Point| {
         let scalar = Sample::Float(scalar[point.step as usize]);
         let (lhs, rhs) =
@@ -199,7 +153,7 @@ fn with_scalar(
             kept += 1;
         }
         points.truncate(kept);
-        if kept > 0 && !is_filter && !is_trim {
+        if kept > 0 && !is_filter && !expr.op.is_trim() {
             labels.drop_name();
         }
     }
@@ -220,93 +174,72 @@ fn signatures(
 }
 
 /// Iterates over the points of several series, one step at a time.
-pub(crate) struct StepCursor<'a> {
+struct StepCursor<'a> {
     vector: &'a [StepSeries],
     /// For each series, the index of its first point that has not been visited.
     next: Vec<usize>,
+    points: Vec<(usize, &'a Sample)>,
 }
 
 impl<'a> StepCursor<'a> {
-    pub(crate) fn new(vector: &'a [StepSeries]) -> Self {
-        StepCursor { vector, next: vec![0; vector.len()] }
+    fn new(vector: &'a [StepSeries]) -> Self {
+        StepCursor { vector, next: vec![0; vector.len()], points: Vec::new() }
     }
 
-    /// Fills `out` with the index and value of each series that has a point at `step`. Steps must
-    /// be visited in ascending order.
-    pub(crate) fn points_at(&mut self, step: usize, out: &mut Vec<(usize, &'a Sample)>) {
-        out.clear();
+    /// Returns the index and value of each series that has a point at `step`. Steps must be visited
+    /// in ascending order.
+    fn points_at(&mut self, step: usize) -> &[(usize, &'a Sample)] {
+        self.points.clear();
         for (index, (series, next)) in self.vector.iter().zip(&mut self.next).enumerate() {
-            if let Some(point) =
-                series.points.get(*next).filter(|point| point.step as usize == step)
+            if let Some(point) = series.points.get(*next)
+                && point.step as usize == step
             {
                 *next += 1;
-                out.push((index, &point.value));
+                self.points.push((index, &point.value));
             }
         }
+        &self.points
     }
 }
 
-/// Evaluates `and`, `or` or `unless`.
-fn set_operation(
+/// Evaluates `and` or `unless`: keeps the points of `lhs` for which the existence of a matching
+/// point in `rhs` equals `keeps_matched`.
+fn filter_by_presence(
     evaluation: &mut Evaluation<'_>,
-    expr: &Binary,
-    lhs: Vec<StepSeries>,
-    rhs: Vec<StepSeries>,
+    grouping: &Grouping,
+    [lhs, rhs]: [&[StepSeries]; 2],
+    keeps_matched: bool,
 ) -> Result<Vec<StepSeries>> {
-    let labels = &expr.matching.labels;
     let ([left_signatures, right_signatures], count) =
-        signatures(&evaluation.request, [&lhs, &rhs], labels)?;
-    let without_points = |vector: &[StepSeries]| -> Vec<StepSeries> {
-        vector
-            .iter()
-            .map(|series| StepSeries { labels: series.labels.clone(), points: Points::new() })
-            .collect()
-    };
-    let (mut from_lhs, mut from_rhs) =
-        (without_points(&lhs), without_points(if expr.op == Op::Or { &rhs } else { &[] }));
-    let (mut left_cursor, mut right_cursor) = (StepCursor::new(&lhs), StepCursor::new(&rhs));
-    let (mut left_points, mut right_points) = (Vec::new(), Vec::new());
-    // For each signature, the last step (plus one) at which it was seen.
+        signatures(&evaluation.request, [lhs, rhs], grouping)?;
+    let mut out: Vec<_> =
+        lhs.iter().map(|series| StepSeries::empty(series.labels.clone())).collect();
+    let (mut left, mut right) = (StepCursor::new(lhs), StepCursor::new(rhs));
+    // For each signature, the last step (plus one) at which `rhs` had it.
     let mut seen = vec![0usize; count];
     for step in 0..evaluation.steps.count {
-        left_cursor.points_at(step, &mut left_points);
-        right_cursor.points_at(step, &mut right_points);
         evaluation.count_work(lhs.len() + rhs.len())?;
-        if expr.op == Op::Or {
-            for &(index, value) in &left_points {
-                seen[left_signatures[index]] = step + 1;
-                evaluation.push(&mut from_lhs[index].points, step, value.clone())?;
-            }
-            for &(index, value) in
-                right_points.iter().filter(|(index, _)| seen[right_signatures[*index]] != step + 1)
-            {
-                evaluation.push(&mut from_rhs[index].points, step, value.clone())?;
-            }
-            continue;
+        for &(index, _) in right.points_at(step) {
+            seen[right_signatures[index]] = step + 1;
         }
-        for (index, _) in right_points.iter() {
-            seen[right_signatures[*index]] = step + 1;
-        }
-        for &(index, value) in &left_points {
-            if (seen[left_signatures[index]] == step + 1) == (expr.op == Op::And) {
-                evaluation.push(&mut from_lhs[index].points, step, value.clone())?;
+        for &(index, value) in left.points_at(step) {
+            if (seen[left_signatures[index]] == step + 1) == keeps_matched {
+                evaluation.push(&mut out[index].points, step, value.clone())?;
             }
         }
     }
-    from_lhs.append(&mut from_rhs);
-    Ok(from_lhs)
+    Ok(out)
 }
 
 /// Returns the labels of the result for a matched pair of series. `many` and `one` are the labels
 /// of the series on each side of a many-to-one match.
 fn result_labels(many: &Labels, one: &Labels, expr: &Binary) -> Labels {
-    let Matching { labels, side, include, .. } = &expr.matching;
+    let Matching { labels, include, .. } = &expr.matching;
     let mut result = many.clone();
-    let keeps_name = expr.op.is_comparison() || matches!(expr.op, Op::TrimAbove | Op::TrimBelow);
-    if !keeps_name || expr.return_bool {
+    if !expr.is_filter() && !expr.op.is_trim() {
         result.drop_name();
     }
-    if *side == ManySide::None && !matches!(labels, Grouping::Without(names) if names.is_empty()) {
+    if expr.matching.narrows_labels() {
         // Unlike the matching labels, the result labels can include the metric name.
         result = result.filtered(|name| labels.includes(name));
     }
@@ -330,9 +263,8 @@ fn match_vectors(
 ) -> Result<Vec<StepSeries>> {
     let swapped = expr.matching.side == ManySide::Right;
     let (many, one) = if swapped { (rhs, lhs) } else { (lhs, rhs) };
-    let request = evaluation.request.clone();
     let ([many_signatures, one_signatures], count) =
-        signatures(&request, [&many, &one], &expr.matching.labels)?;
+        signatures(&evaluation.request, [&many, &one], &expr.matching.labels)?;
     // As in Prometheus, the left fill value applies to the "many" side, even if that is on the
     // right.
     let [many_fill, one_fill] = expr.matching.fill.map(|value| value.map(Sample::Float));
@@ -346,18 +278,16 @@ fn match_vectors(
         inserted: HashSet::new(),
     };
     let (mut many_cursor, mut one_cursor) = (StepCursor::new(&many), StepCursor::new(&one));
-    let (mut many_points, mut one_points) = (Vec::new(), Vec::new());
     // For each signature: the last step (plus one) at which the "one" side had a series, and that
     // series' index and value.
     let mut seen: Vec<(usize, usize, &Sample)> = vec![(0, 0, &Sample::Float(0.0)); count];
     for step in 0..evaluation.steps.count {
-        many_cursor.points_at(step, &mut many_points);
-        one_cursor.points_at(step, &mut one_points);
+        let (many_points, one_points) = (many_cursor.points_at(step), one_cursor.points_at(step));
         evaluation.count_work(many.len() + one.len())?;
         if (many_points.is_empty() || one_points.is_empty()) && !expr.matching.fills() {
             continue;
         }
-        for &(index, value) in &one_points {
+        for &(index, value) in one_points {
             let signature = one_signatures[index];
             if seen[signature].0 == step + 1 {
                 let pair = [&one[seen[signature].1].labels, &one[index].labels];
@@ -366,7 +296,7 @@ fn match_vectors(
             seen[signature] = (step + 1, index, value);
         }
         results.inserted.clear();
-        for &(index, value) in &many_points {
+        for &(index, value) in many_points {
             let signature = many_signatures[index];
             let other = match (seen[signature], &one_fill) {
                 ((last_seen, index, value), _) if last_seen == step + 1 => {
@@ -375,16 +305,11 @@ fn match_vectors(
                 (_, Some(fill)) => Operand { index: None, value: fill },
                 _ => continue,
             };
-            results.add_match(
-                evaluation,
-                step,
-                signature,
-                Operand { index: Some(index), value },
-                other,
-            )?;
+            let operand = Operand { index: Some(index), value };
+            results.add_match(evaluation, step, signature, operand, other)?;
         }
         let Some(fill) = &many_fill else { continue };
-        for &(index, value) in &one_points {
+        for &(index, value) in one_points {
             if results.matched[one_signatures[index]] != step + 1 {
                 let filled = Operand { index: None, value: fill };
                 let unmatched = Operand { index: Some(index), value };
@@ -475,21 +400,16 @@ impl Matches<'_> {
         if has_multiple_steps && let Some(index) = self.by_pair.get(&(many, one)) {
             return Ok(*index);
         }
-        let [many_labels, one_labels] =
-            [many.map(|at| &self.many[at]), one.map(|at| &self.one[at])]
-                .map(|series| series.map(|series| &series.labels));
-        let labels = if let Some((many, one)) = many_labels.zip(one_labels) {
-            result_labels(many, one, self.expr)
-        } else {
-            // A fill value takes the matching labels of the other side.
-            let fill = self
-                .expr
-                .matching
-                .labels
-                .key(many_labels.or(one_labels).unwrap_or(&Labels::empty()));
-            result_labels(many_labels.unwrap_or(&fill), one_labels.unwrap_or(&fill), self.expr)
-        };
-        let series = StepSeries { labels, points: Points::new() };
+        let many_labels = many.map(|index| &self.many[index].labels);
+        let one_labels = one.map(|index| &self.one[index].labels);
+        // A fill value takes the matching labels of the other side.
+        let filled = |other| self.expr.matching.labels.key(other);
+        let series = StepSeries::empty(match (many_labels, one_labels) {
+            (Some(many), Some(one)) => result_labels(many, one, self.expr),
+            (Some(many), None) => result_labels(many, &filled(many), self.expr),
+            (None, Some(one)) => result_labels(&filled(one), one, self.expr),
+            (None, None) => unreachable!("a pair has at most one fill value"),
+        });
         evaluation.request.charge(series.bytes())?;
         self.vector.push(series);
         if has_multiple_steps {

@@ -6,7 +6,7 @@
 
 use super::current::Scope;
 use super::error::{QueryError, Result};
-use super::eval::{Evaluation, too_many_points};
+use super::eval::Evaluation;
 use super::notes::Annotations;
 use super::plan::{Needs, Node};
 use super::request::ResponseLimit;
@@ -142,7 +142,8 @@ impl Evaluation<'_> {
     fn estimate(&self, node: &Node, response: Option<&ResponseLimit>) -> Result<Sizing> {
         let max_points = usize::try_from(self.settings.max_points).unwrap_or(usize::MAX);
         let max_length = response.map_or(usize::MAX, |response| response.max_bytes);
-        let limits: Size = [self.request.bytes_left(), max_points, max_length];
+        let max_bytes = self.request.bytes_left();
+        let limits: Size = [max_bytes, max_points, max_length];
         let (mut end, mut count, mut total) = (self.steps.count, FIRST_SLICE_STEPS, None);
         while end > OVERLAP {
             let overlap = self.measure(node, (end, OVERLAP), response, usize::MAX)?;
@@ -153,8 +154,8 @@ impl Evaluation<'_> {
             let cap = UNESTIMATED_BYTES.max(peak + target);
             let slice = loop {
                 count = count.clamp(OVERLAP + 1, end);
-                let max_bytes = if count > OVERLAP + 1 { cap } else { usize::MAX };
-                match self.measure(node, (end, count), response, max_bytes)? {
+                let cap = if count > OVERLAP + 1 { cap } else { usize::MAX };
+                match self.measure(node, (end, count), response, cap)? {
                     Some((slice, _)) => break slice,
                     None => count /= 4,
                 }
@@ -163,13 +164,12 @@ impl Evaluation<'_> {
                 std::array::from_fn(|index| slice[index].saturating_sub(overlap[index]));
             let total = total.get_or_insert(overlap);
             *total = std::array::from_fn(|index| total[index].saturating_add(added[index]));
-            let [exceeds_bytes, exceeds_points, exceeds_length] =
-                std::array::from_fn(|index| total[index] > limits[index]);
-            if exceeds_bytes {
+            let [bytes, points, length] = *total;
+            if bytes > max_bytes {
                 return Err(self.request.too_many_bytes());
-            } else if exceeds_points {
-                return Err(too_many_points(self.settings.max_points));
-            } else if let Some(response) = response.filter(|_| exceeds_length) {
+            }
+            self.check_points(points)?;
+            if let Some(response) = response.filter(|_| length > max_length) {
                 return Err(response.error.clone());
             }
             // The next slice ends with the first `OVERLAP` steps of this one.

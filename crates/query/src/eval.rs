@@ -7,8 +7,7 @@ use super::distribution::Distribution;
 use super::error::{QueryError, Result};
 use super::estimate::Sizing;
 use super::functions;
-use super::notes::Annotations;
-use super::parse::position;
+use super::notes::{Annotations, Annotator};
 use super::plan::{At, Needs, Node, Shift, Subquery};
 use super::request::Request;
 use super::settings::Settings;
@@ -36,7 +35,6 @@ pub(crate) struct Evaluation<'a> {
     pub(crate) end_ms: i64,
     /// The step of the query, or 0 for an instant query.
     pub(crate) step_ms: i64,
-    pub(crate) is_range: bool,
     /// How much of each histogram the current selector must load.
     pub(crate) needs: Needs,
     /// Whether the current selector skipped a histogram series.
@@ -76,7 +74,6 @@ impl<'a> Evaluation<'a> {
             start_ms: steps.start_ms,
             end_ms: end_ms.unwrap_or(steps.start_ms),
             step_ms: end_ms.map_or(0, |_| steps.step_ms),
-            is_range: end_ms.is_some(),
             needs: Needs::All,
             skipped_histograms: false,
             quantiles: None,
@@ -89,26 +86,9 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    /// Formats a byte offset in the query text as ` (line:column)`. The result is empty if
-    /// annotations are not collected.
-    pub(crate) fn position(&self, at: Option<u32>) -> String {
-        match at.filter(|_| self.notes.is_collecting()) {
-            Some(at) => {
-                let (line, column) = position(self.text, at as usize);
-                format!(" ({line}:{column})")
-            }
-            None => String::new(),
-        }
-    }
-
-    /// Adds a warning annotation.
-    pub(crate) fn warn(&self, at: Option<u32>, message: impl FnOnce() -> String) {
-        self.notes.warn(|| format!("PromQL warning: {}{}", message(), self.position(at)));
-    }
-
-    /// Adds an info annotation.
-    pub(crate) fn inform(&self, at: Option<u32>, message: impl FnOnce() -> String) {
-        self.notes.inform(|| format!("PromQL info: {}{}", message(), self.position(at)));
+    /// Returns the annotator for the byte offset `at` in the query.
+    pub(crate) fn annotate(&self, at: Option<u32>) -> Annotator<'a> {
+        Annotator { all: self.notes, query: self.text, at }
     }
 
     pub(crate) fn count_samples(&mut self, samples: usize) -> Result<()> {
@@ -176,10 +156,20 @@ impl<'a> Evaluation<'a> {
         self.request.release_since(bytes_before, bytes)?;
         self.count_work(points)?;
         self.peak_points = self.peak_points.max(points);
-        if points as u64 > self.settings.max_points {
-            return Err(too_many_points(self.settings.max_points));
-        }
+        self.check_points(points)?;
         Ok(value)
+    }
+
+    /// Fails if a result with this many points exceeds the limit.
+    pub(crate) fn check_points(&self, points: usize) -> Result<()> {
+        if points as u64 <= self.settings.max_points {
+            return Ok(());
+        }
+        Err(QueryError::TooMany {
+            what: "points in a result",
+            limit: self.settings.max_points,
+            advice: "select fewer series, aggregate them, or use a shorter time range or a longer step",
+        })
     }
 
     /// Evaluates an expression that is neither a range vector nor a string.
@@ -231,31 +221,27 @@ impl<'a> Evaluation<'a> {
     }
 
     fn negate(&mut self, inner: &Node) -> Result<Value> {
-        Ok(match self.eval(inner)? {
-            Value::Scalar(mut values) => {
-                for value in values.iter_mut() {
-                    *value = -*value;
-                }
-                Value::Scalar(values)
+        let mut vector = match self.eval(inner)? {
+            Value::Scalar(values) => {
+                return Ok(Value::Scalar(values.into_iter().map(|value| -value).collect()));
             }
-            Value::Vector(mut vector) => {
-                for series in &mut vector {
-                    series.labels.drop_name();
-                    for point in &mut series.points {
-                        match &mut point.value {
-                            Sample::Float(value) => *value = -*value,
-                            Sample::Histogram(histogram) => {
-                                self.request.charge(histogram.bytes())?;
-                                let mut negated = Distribution::clone(histogram).gauge();
-                                negated.scale(-1.0);
-                                *histogram = Arc::new(negated);
-                            }
-                        }
+            Value::Vector(vector) => vector,
+        };
+        for series in &mut vector {
+            series.labels.drop_name();
+            for point in &mut series.points {
+                match &mut point.value {
+                    Sample::Float(value) => *value = -*value,
+                    Sample::Histogram(histogram) => {
+                        self.request.charge(histogram.bytes())?;
+                        let mut negated = Distribution::clone(histogram).gauge();
+                        negated.scale(-1.0);
+                        *histogram = Arc::new(negated);
                     }
                 }
-                Value::Vector(merge_duplicates(vector)?)
             }
-        })
+        }
+        Ok(Value::Vector(merge_duplicates(vector)?))
     }
 
     /// Returns the time of the `@` modifier, if there is one.
@@ -305,13 +291,5 @@ impl<'a> Evaluation<'a> {
         self.steps = outer;
         self.check_time()?;
         Ok((steps, vector))
-    }
-}
-
-pub(crate) fn too_many_points(limit: u64) -> QueryError {
-    QueryError::TooMany {
-        what: "points in a result",
-        limit,
-        advice: "select fewer series, aggregate them, or use a shorter time range or a longer step",
     }
 }

@@ -6,7 +6,7 @@ use super::labels::METRIC_NAME;
 use super::matcher::Matcher;
 use super::plan::Node;
 use super::source::{Content, Series};
-use super::spelling::nearest;
+use super::spelling::suggestion;
 
 /// The maximum number of selectors to examine.
 const MAX_SELECTORS: usize = 8;
@@ -17,13 +17,10 @@ pub(crate) fn empty_result(evaluation: &mut Evaluation<'_>, root: &Node) {
     if !evaluation.notes.is_collecting() {
         return;
     }
-    let mut selectors: Vec<(Vec<Matcher>, i64)> = Vec::new();
-    root.any_selector(0, &mut |matchers, back_ms| {
-        selectors.push((matchers.to_vec(), back_ms));
-        selectors.len() == MAX_SELECTORS
-    });
-    for (matchers, back_ms) in selectors {
-        if let Ok(Some(reason)) = explain_selector(evaluation, &matchers, back_ms) {
+    let mut selectors = Vec::new();
+    root.selectors(0, &mut selectors);
+    for (matchers, back_ms) in selectors.into_iter().take(MAX_SELECTORS) {
+        if let Ok(Some(reason)) = explain_selector(evaluation, matchers, back_ms) {
             evaluation.notes.inform(|| reason);
         }
     }
@@ -66,18 +63,12 @@ fn explain_selector(
         return Ok(Some(format!("no series of {metric} matches {}", selector_text())));
     }
     let names = source.label_values(METRIC_NAME, &[], from, to)?;
-    Ok(Some(match nearest(metric, names.iter().map(String::as_str)) {
-        _ if names.iter().any(|name| name == metric) => {
-            format!("{metric} has no samples in this time range")
-        }
-        Some(suggestion) => {
-            format!(
-                "no series named {metric} exists in this time range; did you mean {suggestion}?"
-            )
-        }
-        // The metric may still be registered: it has no series until its first update.
-        None => format!("no series named {metric} exists in this time range"),
-    }))
+    if names.iter().any(|name| name == metric) {
+        return Ok(Some(format!("{metric} has no samples in this time range")));
+    }
+    // The metric may still be registered: it has no series until its first update.
+    let hint = suggestion(metric, names.iter().map(String::as_str));
+    Ok(Some(format!("no series named {metric} exists in this time range{hint}")))
 }
 
 fn has_samples(series: &dyn Series, from_ms: i64, to_ms: i64) -> bool {

@@ -19,18 +19,16 @@ impl Display for Node {
             }
             Node::Subquery(subquery) => {
                 let step = subquery.step_ms.map(format_duration).unwrap_or_default();
-                write!(
-                    f,
-                    "{}[{}:{step}]{}",
-                    subquery.inner,
-                    format_duration(subquery.range_ms),
-                    subquery.shift
-                )
+                let range = format_duration(subquery.range_ms);
+                write!(f, "{}[{range}:{step}]{}", subquery.inner, subquery.shift)
             }
             Node::Paren(inner) => write!(f, "({inner})"),
             Node::Negate(inner) => write!(f, "-{inner}"),
-            Node::Binary(binary) => binary.fmt(f),
-            Node::Aggregate(aggregate) => aggregate.fmt(f),
+            Node::Binary(expr) => write!(f, "{} {} {}", expr.lhs, expr.operator(), expr.rhs),
+            Node::Aggregate(expr) => match &expr.param {
+                Some(param) => write!(f, "{}({param}, {})", expr.head(), expr.inner),
+                None => write!(f, "{}({})", expr.head(), expr.inner),
+            },
             Node::Call(name, _, args) => {
                 let args: Vec<_> = args.iter().map(Node::to_string).collect();
                 write!(f, "{name}({})", args.join(", "))
@@ -47,12 +45,8 @@ impl Display for Selector {
             return Ok(());
         }
         let text = |matcher: &Matcher| {
-            format!(
-                "{}{}{}",
-                format_label(matcher.name()),
-                matcher.op().as_str(),
-                quoted(matcher.value())
-            )
+            let (name, value) = (format_label(matcher.name()), quoted(matcher.value()));
+            format!("{name}{}{value}", matcher.op().as_str())
         };
         let all = self.all().map(|matchers| {
             let mut matchers: Vec<_> =
@@ -88,12 +82,6 @@ impl Display for Shift {
     }
 }
 
-impl Display for Binary {
-    fn fmt(&self, f: &mut Formatter<'_>) -> Result {
-        write!(f, "{} {} {}", self.lhs, self.operator(), self.rhs)
-    }
-}
-
 impl Binary {
     /// Formats the operator with its modifiers.
     fn operator(&self) -> String {
@@ -116,15 +104,6 @@ impl Binary {
         text + &match self.matching.fill {
             [Some(left), Some(right)] if left == right => fill("", Some(left)),
             [left, right] => fill("_left", left) + &fill("_right", right),
-        }
-    }
-}
-
-impl Display for Aggregate {
-    fn fmt(&self, f: &mut Formatter<'_>) -> Result {
-        match &self.param {
-            Some(param) => write!(f, "{}({param}, {})", self.head(), self.inner),
-            None => write!(f, "{}({})", self.head(), self.inner),
         }
     }
 }

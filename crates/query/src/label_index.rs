@@ -1,94 +1,41 @@
 //! [`LabelIndex`], a hash table that finds label sets in a list without storing them again.
 
 use crate::labels::Labels;
+use hashbrown::HashTable;
 
-/// Maps label sets to their positions in a list that the caller owns. It uses linear probing.
+/// Maps label sets to their positions in a list that the caller owns. In each method, `at` returns
+/// the set at a position.
 #[derive(Debug, Default)]
-pub(crate) struct LabelIndex {
-    /// The length is zero or a power of two, and at least a quarter of the buckets are empty.
-    buckets: Vec<Bucket>,
-    len: usize,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq)]
-struct Bucket {
-    hash: u32,
-    position: u32,
-}
-
-const EMPTY: Bucket = Bucket { hash: 0, position: u32::MAX };
-const MIN_BUCKETS: usize = 4;
+pub(crate) struct LabelIndex(HashTable<u32>);
 
 impl LabelIndex {
-    /// The memory per entry just after the table has grown, rounded up.
-    pub(crate) const ENTRY_BYTES: usize = 3 * size_of::<Bucket>();
+    /// The memory per entry, rounded up, when frequent removals have made the table grow early.
+    pub(crate) const ENTRY_BYTES: usize = 24;
 
-    /// Returns the position of `labels`. `at` returns the set at a position.
+    /// Returns the position of `labels`.
     pub(crate) fn find<'a>(&self, labels: &Labels, at: impl Fn(u32) -> &'a Labels) -> Option<u32> {
-        let hash = labels.short_hash();
-        let buckets = self.probe(hash).map(|index| self.buckets[index]);
-        let mut candidates = buckets.take_while(|bucket| *bucket != EMPTY);
-        Some(
-            candidates
-                .find(|bucket| bucket.hash == hash && at(bucket.position) == labels)?
-                .position,
-        )
+        self.0.find(labels.cached_hash(), |position| at(*position) == labels).copied()
     }
 
-    /// Adds `labels`, which the index must not contain.
-    pub(crate) fn insert(&mut self, labels: &Labels, position: u32) {
-        self.len += 1;
-        if 4 * self.len > 3 * self.buckets.len() {
-            self.resize(MIN_BUCKETS.max(2 * self.buckets.len()));
-        }
-        self.place(Bucket { hash: labels.short_hash(), position });
+    /// Adds the set at `position`, which the index must not contain.
+    pub(crate) fn insert<'a>(&mut self, position: u32, at: impl Fn(u32) -> &'a Labels) {
+        let hash = |position: &u32| at(*position).cached_hash();
+        self.0.insert_unique(hash(&position), position, hash);
     }
 
-    /// Removes `labels`, which were inserted with `position`.
-    pub(crate) fn remove(&mut self, labels: &Labels, position: u32) {
-        let removed = Bucket { hash: labels.short_hash(), position };
-        let found = self.probe(removed.hash).find(|index| self.buckets[*index] == removed);
-        let Some(mut gap) = found else { return };
-        // A search stops at an empty bucket, so later entries that were displaced must move back.
-        let mask = self.buckets.len() - 1;
-        for index in self.probe(gap as u32).skip(1) {
-            let bucket = self.buckets[index];
-            if bucket == EMPTY {
-                break;
-            }
-            // An entry can fill the gap unless its search would start after the gap.
-            if index.wrapping_sub(bucket.hash as usize) & mask >= index.wrapping_sub(gap) & mask {
-                (self.buckets[gap], gap) = (bucket, index);
-            }
+    /// Removes the set at `position`, which must still be in the list.
+    pub(crate) fn remove<'a>(&mut self, position: u32, at: impl Fn(u32) -> &'a Labels) {
+        let hash = |position: &u32| at(*position).cached_hash();
+        if let Ok(entry) = self.0.find_entry(hash(&position), |other| *other == position) {
+            entry.remove();
         }
-        self.buckets[gap] = EMPTY;
-        self.len -= 1;
-        if self.buckets.len() > MIN_BUCKETS.max(8 * self.len) {
-            self.resize(self.buckets.len() / 2);
+        if self.0.capacity() > 8 * self.0.len() {
+            self.0.shrink_to(2 * self.0.len(), hash);
         }
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        size_of_val(&*self.buckets)
-    }
-
-    /// Returns the indices of all buckets, in the order in which they are searched for `hash`.
-    fn probe(&self, hash: u32) -> impl Iterator<Item = usize> + use<> {
-        let count = self.buckets.len();
-        (0..count).map(move |step| (hash as usize).wrapping_add(step) & (count - 1))
-    }
-
-    fn place(&mut self, bucket: Bucket) {
-        let free = self.probe(bucket.hash).find(|index| self.buckets[*index] == EMPTY);
-        self.buckets[free.expect("the table is never full")] = bucket;
-    }
-
-    fn resize(&mut self, count: usize) {
-        for bucket in std::mem::replace(&mut self.buckets, vec![EMPTY; count]) {
-            if bucket != EMPTY {
-                self.place(bucket);
-            }
-        }
+        self.0.allocation_size()
     }
 }
 
@@ -105,9 +52,9 @@ mod tests {
             for position in toggled {
                 is_inserted[position as usize] ^= true;
                 if is_inserted[position as usize] {
-                    index.insert(&sets[position as usize], position);
+                    index.insert(position, |position| &sets[position as usize]);
                 } else {
-                    index.remove(&sets[position as usize], position);
+                    index.remove(position, |position| &sets[position as usize]);
                 }
                 for (position, labels) in sets.iter().enumerate() {
                     let found = index.find(labels, |position| &sets[position as usize]);

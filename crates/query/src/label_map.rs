@@ -73,8 +73,8 @@ impl<V> LabelMap<V> {
             self.entries.reserve_exact(position / 8 + 1);
         }
         debug_assert!(self.search(&labels).is_none());
-        self.positions.insert(&labels, position as u32);
         self.entries.push(Entry { labels, value, next: 0 });
+        self.positions.insert(position as u32, |at| &self.entries[at as usize].labels);
         self.advance_to(position as u32);
         position
     }
@@ -89,11 +89,12 @@ impl<V> LabelMap<V> {
 
     /// Removes the entry at `position`, and moves the last entry there.
     pub fn swap_remove(&mut self, position: usize) -> V {
+        let last = self.entries.len() - 1;
+        self.positions.remove(position as u32, |at| &self.entries[at as usize].labels);
+        self.positions.remove(last as u32, |at| &self.entries[at as usize].labels);
         let removed = self.entries.swap_remove(position);
-        self.positions.remove(&removed.labels, position as u32);
-        if let Some(moved) = self.entries.get(position) {
-            self.positions.remove(&moved.labels, self.entries.len() as u32);
-            self.positions.insert(&moved.labels, position as u32);
+        if position < last {
+            self.positions.insert(position as u32, |at| &self.entries[at as usize].labels);
         }
         if self.entries.capacity() > 4 * self.entries.len() {
             self.entries.shrink_to_fit();

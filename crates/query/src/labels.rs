@@ -22,6 +22,13 @@ pub(crate) fn is_metadata(name: &str) -> bool {
     matches!(name, METRIC_NAME | "__type__" | "__unit__")
 }
 
+/// Returns `true` if `name` is a label name that needs no quotes.
+pub fn is_label_name(name: &str) -> bool {
+    let mut bytes = name.bytes();
+    let has_valid_start = bytes.next().is_some_and(|b| b.is_ascii_alphabetic() || b == b'_');
+    has_valid_start && bytes.all(|b| b.is_ascii_alphanumeric() || b == b'_')
+}
+
 /// The size of an `Arc` allocation, apart from its content.
 const ARC_OVERHEAD: usize = 32;
 
@@ -281,9 +288,9 @@ impl Labels {
         }
     }
 
-    /// Returns 32 bits of the set's hash.
-    pub(crate) fn short_hash(&self) -> u32 {
-        self.hash as u32
+    /// Returns the set's hash, all of whose bits are well distributed.
+    pub(crate) fn cached_hash(&self) -> u64 {
+        self.hash
     }
 
     /// Returns the hash that the result of [`Labels::filtered`] would have.
@@ -319,7 +326,8 @@ impl Labels {
                 let (hash, bytes) = hash_and_length(&self.pairs()[..1]);
                 self.hash = self.hash.wrapping_sub(hash);
                 self.text_bytes = self.text_bytes.saturating_sub(bytes);
-                (self.skipped, self.metadata) = (skipped, MetadataPosition::None);
+                self.skipped = skipped;
+                self.metadata = MetadataPosition::None;
             }
             _ => *self = self.filtered(|name| !is_metadata(name)),
         }

@@ -49,11 +49,8 @@ pub fn quoted(rest: &str) -> Result<(String, usize), String> {
                 }
             }
             c if c == quote => {
-                let text = String::from_utf8(out);
-                return Ok((
-                    text.map_err(|_| "the escape sequences do not form valid UTF-8")?,
-                    at + 1,
-                ));
+                let invalid = |_| "the escape sequences do not form valid UTF-8";
+                return Ok((String::from_utf8(out).map_err(invalid)?, at + 1));
             }
             c => out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
         }

@@ -1,7 +1,12 @@
 //! The annotations of query results.
 
 use super::current::Scope;
+use super::distribution::Fit;
+use super::labels::Labels;
+use super::number::number_text;
+use super::parse::position;
 use std::cell::RefCell;
+use std::fmt::Display;
 use std::rc::Rc;
 
 /// The maximum number of warnings, and separately of info annotations.
@@ -68,14 +73,86 @@ impl Annotations {
     }
 
     fn add(&self, list: fn(&mut Notes) -> &mut Vec<String>, text: impl FnOnce() -> String) {
-        let Some(notes) =
-            self.0.as_ref().filter(|notes| list(&mut notes.borrow_mut()).len() < MAX_ANNOTATIONS)
-        else {
+        let Some(notes) = &self.0 else { return };
+        if list(&mut notes.borrow_mut()).len() >= MAX_ANNOTATIONS {
             return;
-        };
+        }
         let (text, mut notes) = (text(), notes.borrow_mut());
         if !list(&mut notes).contains(&text) {
             list(&mut notes).push(text);
         }
+    }
+}
+
+/// The warning for a series that has both types of sample where only one is allowed.
+pub(crate) const MIXED_SAMPLES: &str = "encountered a mix of histograms and floats";
+
+/// Adds annotations about one position in a query, in the wording of Prometheus.
+#[derive(Clone, Copy)]
+pub(crate) struct Annotator<'a> {
+    /// The annotations of the whole request.
+    pub(crate) all: &'a Annotations,
+    pub(crate) query: &'a str,
+    /// The byte offset in `query`, if it is known.
+    pub(crate) at: Option<u32>,
+}
+
+impl Annotator<'_> {
+    /// Formats the position as ` (line:column)`.
+    pub(crate) fn position(&self) -> String {
+        let Some(at) = self.at else { return String::new() };
+        let (line, column) = position(self.query, at as usize);
+        format!(" ({line}:{column})")
+    }
+
+    pub(crate) fn warn(&self, message: impl Display) {
+        self.all.warn(|| format!("PromQL warning: {message}{}", self.position()));
+    }
+
+    pub(crate) fn inform(&self, message: impl Display) {
+        self.all.inform(|| format!("PromQL info: {message}{}", self.position()));
+    }
+
+    /// Adds a warning that names the metric of `labels`.
+    pub(crate) fn warn_about(&self, labels: &Labels, message: &str) {
+        let metric = labels.metric().unwrap_or_default();
+        self.warn(format_args!("{message} for metric name {metric:?}"));
+    }
+
+    /// Adds an info annotation that names the metric of `labels`.
+    pub(crate) fn inform_about(&self, labels: &Labels, message: impl Display) {
+        let metric = labels.metric().unwrap_or_default();
+        self.inform(format_args!("{message} for metric name {metric:?}"));
+    }
+
+    /// Warns about the first of `quantiles` that is outside the range 0 to 1.
+    pub(crate) fn check_quantiles(&self, quantiles: &[f64]) {
+        if let Some(q) = quantiles.iter().find(|q| !(0.0..=1.0).contains(*q)) {
+            let q = number_text(*q);
+            self.warn(format_args!("quantile value should be between 0 and 1, got {q}"));
+        }
+    }
+
+    /// Adds an annotation if `operation` merged histograms with different layouts. Returns `None`
+    /// if they were incompatible.
+    pub(crate) fn check_fit(&self, fit: Fit, operation: &str, labels: &Labels) -> Option<()> {
+        match fit {
+            Fit::Compatible => {}
+            Fit::Reconciled => self.reconciled(operation),
+            Fit::Incompatible => self.incompatible(labels),
+        }
+        (fit != Fit::Incompatible).then_some(())
+    }
+
+    /// Reports that `operation` kept only the bounds that two histograms share.
+    pub(crate) fn reconciled(&self, operation: &str) {
+        self.inform(format_args!("mismatched custom buckets were reconciled during {operation}"));
+    }
+
+    /// Warns that the histograms of a series cannot be merged.
+    pub(crate) fn incompatible(&self, labels: &Labels) {
+        let message =
+            "vector contains a mix of histograms with exponential and custom buckets schemas";
+        self.warn_about(labels, message);
     }
 }

@@ -1,6 +1,6 @@
 //! Formats numbers and times as the Prometheus API does, and computes quantiles.
 
-pub use crate::functions::number::{number_text, quantile_of_sorted, sort, write_number};
+pub use crate::functions::number::{quantile_of_sorted, sort};
 
 use std::fmt::Write as _;
 
@@ -41,11 +41,73 @@ pub fn number(out: &mut String, value: f64) {
     scientific(out, value);
 }
 
+/// Formats a number as Go does without an exponent: `+Inf`, `-Inf`, `NaN`, or the shortest decimal
+/// that parses back to the same value.
+pub fn number_text(value: f64) -> String {
+    let mut text = String::new();
+    write_number(&mut text, value);
+    text
+}
+
+/// Appends a number in the format of [`number_text`].
+pub fn write_number(out: &mut String, value: f64) {
+    let whole = value as i64;
+    // Writing to a string does not fail.
+    let _ = match value {
+        f64::INFINITY => write!(out, "+Inf"),
+        f64::NEG_INFINITY => write!(out, "-Inf"),
+        // Most values are integers, which are much faster to format. Zero is excluded because it
+        // must keep its sign, and values of 2^53 or more are excluded because their shortest form
+        // can have fewer significant digits than the integer.
+        _ if whole as f64 == value && whole != 0 && whole.unsigned_abs() < 1 << 53 => {
+            out.push_str(itoa::Buffer::new().format(whole));
+            Ok(())
+        }
+        _ => write!(out, "{value}"),
+    };
+}
+
 /// Appends a finite number in Go's `%e` format, with the fewest digits that represent it.
 pub fn scientific(out: &mut String, value: f64) {
-    let text = format!("{value:e}");
-    let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));
-    let (sign, exponent) = exponent.strip_prefix('-').map_or(('+', exponent), |rest| ('-', rest));
-    // Writing to a string does not fail.
-    let _ = write!(out, "{digits}e{sign}{exponent:0>2}");
+    out.push_str(&with_exponent(value, None));
+}
+
+/// Formats a finite number like Go's `%e`, with `decimals` digits after the point or as many as it
+/// needs.
+pub fn with_exponent(value: f64, decimals: Option<usize>) -> String {
+    let (mantissa, exponent) = split_exponent(value, decimals);
+    format!("{mantissa}e{exponent:+03}")
+}
+
+/// Formats a number like Go's `%g`, which has an exponent if that is below -4 or at least the
+/// precision. Without a precision, it has the fewest digits that identify the value, and an
+/// exponent from 1e6 on.
+pub fn general(value: f64, precision: Option<usize>) -> String {
+    let digits = precision.map(|precision| precision.max(1));
+    let (mantissa, exponent) = split_exponent(value, digits.map(|digits| digits - 1));
+    if exponent < -4 || exponent >= digits.unwrap_or(6) as i32 {
+        return format!("{}e{exponent:+03}", trim_zeros(&mantissa));
+    }
+    match digits {
+        Some(digits) if value.is_finite() => {
+            let decimals = (digits as i32 - 1 - exponent) as usize;
+            trim_zeros(&format!("{value:.decimals$}")).to_owned()
+        }
+        _ => number_text(value),
+    }
+}
+
+/// Returns the mantissa and the exponent, which is 0 if the value is not finite.
+fn split_exponent(value: f64, decimals: Option<usize>) -> (String, i32) {
+    let text = match decimals {
+        Some(decimals) => format!("{value:.decimals$e}"),
+        None => format!("{value:e}"),
+    };
+    let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
+    (mantissa.to_owned(), exponent.parse().unwrap_or(0))
+}
+
+/// Removes trailing zeros from the fractional part.
+fn trim_zeros(text: &str) -> &str {
+    if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { text }
 }

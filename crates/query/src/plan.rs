@@ -131,55 +131,44 @@ impl Node {
         }
     }
 
-    /// Returns the `offset` and `@` modifiers, if the expression can have them.
-    pub(crate) fn shift_mut(&mut self) -> Option<&mut Shift> {
+    /// Appends the matchers of each selector to `out`, with how far back the selector reads in
+    /// milliseconds. `outer_ms` is the distance that enclosing subqueries add.
+    pub(crate) fn selectors<'a>(&'a self, outer_ms: i64, out: &mut Vec<(&'a [Matcher], i64)>) {
+        let back_ms = |shift: Shift, range_ms| {
+            outer_ms.saturating_add(shift.offset_ms).saturating_add(range_ms)
+        };
         match self {
-            Node::Selector(selector) | Node::Matrix(selector, _) => Some(&mut selector.shift),
-            Node::Subquery(subquery) => Some(&mut subquery.shift),
-            _ => None,
-        }
-    }
-
-    /// Returns `true` if `predicate` holds for any selector. The predicate receives a selector's
-    /// matchers and how far back the selector reads, in milliseconds. `outer_ms` is the distance
-    /// added by enclosing subqueries.
-    pub(crate) fn any_selector(
-        &self,
-        outer_ms: i64,
-        predicate: &mut dyn FnMut(&[Matcher], i64) -> bool,
-    ) -> bool {
-        let shifted = |shift: Shift| outer_ms.saturating_add(shift.offset_ms);
-        let mut any = |inner: &Node| inner.any_selector(outer_ms, predicate);
-        match self {
-            Node::Number(_) | Node::Text(_) => false,
-            Node::Selector(expr) => {
-                expr.all().any(|matchers| predicate(matchers, shifted(expr.shift)))
+            Node::Number(_) | Node::Text(_) => {}
+            Node::Selector(expr) => out.extend(expr.all().map(|all| (all, back_ms(expr.shift, 0)))),
+            Node::Matrix(expr, range_ms) => {
+                out.extend(expr.all().map(|all| (all, back_ms(expr.shift, *range_ms))));
             }
-            Node::Matrix(expr, range) => {
-                let back_ms = shifted(expr.shift).saturating_add(*range);
-                expr.all().any(|matchers| predicate(matchers, back_ms))
+            Node::Subquery(expr) => expr.inner.selectors(back_ms(expr.shift, expr.range_ms), out),
+            Node::Paren(inner) | Node::Negate(inner) => inner.selectors(outer_ms, out),
+            Node::Binary(binary) => {
+                binary.lhs.selectors(outer_ms, out);
+                binary.rhs.selectors(outer_ms, out);
             }
-            Node::Subquery(expr) => expr
-                .inner
-                .any_selector(shifted(expr.shift).saturating_add(expr.range_ms), predicate),
-            Node::Paren(inner) | Node::Negate(inner) => any(inner),
-            Node::Binary(binary) => any(&binary.lhs) || any(&binary.rhs),
-            Node::Aggregate(expr) => any(&expr.inner) || expr.param.as_ref().is_some_and(any),
-            Node::Call(_, _, args) => args.iter().any(any),
+            Node::Aggregate(expr) => {
+                for operand in [&expr.inner].into_iter().chain(&expr.param) {
+                    operand.selectors(outer_ms, out);
+                }
+            }
+            Node::Call(_, _, args) => {
+                for arg in args {
+                    arg.selectors(outer_ms, out);
+                }
+            }
         }
     }
 
     /// Returns the operator and the number that the expression's values are compared with.
     pub(crate) fn threshold(&self) -> Option<(&'static str, f64)> {
         let Node::Binary(binary) = self.bare() else { return None };
-        let Binary { op, lhs, rhs, return_bool, .. } = &**binary;
-        if matches!(op, Op::And | Op::Unless) {
-            return lhs.threshold();
-        }
-        let (op_name, swapped_name) = op.comparison().filter(|_| !return_bool)?;
-        match (lhs.number(), rhs.number()) {
-            (None, Some(number)) => Some((op_name, number)),
-            (Some(number), None) => Some((swapped_name, number)),
+        match (binary.op, binary.lhs.number(), binary.rhs.number()) {
+            (Op::And | Op::Unless, ..) => binary.lhs.threshold(),
+            (op, None, Some(number)) if binary.is_filter() => Some((op.name(), number)),
+            (op, Some(number), None) if binary.is_filter() => Some((op.mirrored().name(), number)),
             _ => None,
         }
     }
@@ -213,8 +202,8 @@ pub struct Selector {
 
 impl Selector {
     /// Returns the alternative matcher lists. A series is selected if it satisfies any one of them.
-    pub(crate) fn all(&self) -> impl Iterator<Item = &Arc<[Matcher]>> {
-        std::iter::once(&self.matchers).chain(&self.others)
+    pub(crate) fn all(&self) -> impl Iterator<Item = &[Matcher]> {
+        std::iter::once(&self.matchers).chain(&self.others).map(|matchers| &**matchers)
     }
 }
 
@@ -297,6 +286,11 @@ pub struct Binary {
 }
 
 impl Binary {
+    /// Returns `true` for a comparison without `bool`, which keeps or removes samples unchanged.
+    pub(crate) fn is_filter(&self) -> bool {
+        self.op.is_comparison() && !self.return_bool
+    }
+
     /// Returns `true` if the right operand need not be evaluated when the left one is empty: the
     /// result is then empty, and skipping the right operand cannot hide an error.
     pub(crate) fn skips_rhs_if_empty(&self) -> bool {
@@ -316,6 +310,12 @@ pub struct Matching {
 }
 
 impl Matching {
+    /// Returns `true` if a result has only the labels by which its operands were matched.
+    pub(crate) fn narrows_labels(&self) -> bool {
+        let is_default = matches!(&self.labels, Grouping::Without(names) if names.is_empty());
+        self.side == ManySide::None && !is_default
+    }
+
     /// Returns `true` if there is a fill value for either side.
     pub(crate) fn fills(&self) -> bool {
         self.fill != [None; 2]

@@ -6,12 +6,14 @@ use super::error::{QueryError, Result};
 use super::language::Language;
 use super::notes::Annotations;
 use super::settings::Settings;
-use crate::limits::BUDGET_POLL_INTERVAL;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Weak;
 use std::time::Duration;
 use tachometer_engine::resources::{Room, query_wait};
+
+/// How often a query that is waiting for CPU budget wakes to check for cancellation and retry.
+const BUDGET_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The limit on the response to a range query, which lets a large query be refused early.
 #[derive(Clone, Debug)]

@@ -1,9 +1,11 @@
 //! Builds one result series for each selected series, and rejects a result that is too large before
 //! allocating its memory.
 
-use super::error::Result;
+use super::answer::SampleRange;
+use super::error::{QueryError, Result};
 use super::estimate::Sizing;
-use super::eval::{Evaluation, too_many_points};
+use super::eval::Evaluation;
+use super::value::StepSeries;
 
 /// The size that a partial result must reach before its final size is projected.
 const MIN_BYTES_TO_PROJECT: usize = 2 << 20;
@@ -14,9 +16,8 @@ const LARGE_RESULT_BYTES: usize = 32 << 20;
 
 /// The part of a result that comes from one series.
 pub(crate) trait Part {
-    fn points(&self) -> usize;
-    fn bytes(&self) -> usize;
-    fn shrink_to_fit(&mut self);
+    /// Frees spare capacity. Returns the number of points, and the memory in bytes.
+    fn shrink(&mut self) -> (usize, usize);
 }
 
 impl Evaluation<'_> {
@@ -33,14 +34,11 @@ impl Evaluation<'_> {
         let mut make_counted = |evaluation: &mut Self, input: &S, points: &mut usize| {
             let bytes_before = evaluation.request.bytes();
             let mut part = make(evaluation, input)?;
-            part.shrink_to_fit();
-            *points += part.points();
-            if *points as u64 > evaluation.settings.max_points {
-                return Err(too_many_points(evaluation.settings.max_points));
-            }
-            let part = Some(part).filter(|part| part.points() > 0);
-            evaluation.request.release_since(bytes_before, part.as_ref().map_or(0, P::bytes))?;
-            Ok(part)
+            let (added, bytes) = part.shrink();
+            *points += added;
+            evaluation.check_points(*points)?;
+            evaluation.request.release_since(bytes_before, if added > 0 { bytes } else { 0 })?;
+            Ok::<_, QueryError>((added > 0).then_some(part))
         };
         let (mut parts, mut points) = (Vec::new(), 0);
         let (start_bytes, mut is_measured) = (self.request.bytes(), self.sizing == Sizing::Fits);
@@ -68,31 +66,18 @@ impl Evaluation<'_> {
     }
 }
 
-impl Part for super::value::StepSeries {
-    fn points(&self) -> usize {
-        self.points.len()
-    }
-
-    fn bytes(&self) -> usize {
-        self.bytes()
-    }
-
-    fn shrink_to_fit(&mut self) {
+impl Part for StepSeries {
+    fn shrink(&mut self) -> (usize, usize) {
         self.points.shrink_to_fit();
+        (self.points.len(), self.bytes())
     }
 }
 
-impl Part for super::answer::SampleRange {
-    fn points(&self) -> usize {
-        self.floats.len() + self.histograms.len()
-    }
-
-    fn bytes(&self) -> usize {
-        let histograms = self.histograms.iter().map(|(_, histogram)| histogram.bytes());
-        self.floats.capacity() * size_of::<(i64, f64)>() + histograms.sum::<usize>()
-    }
-
-    fn shrink_to_fit(&mut self) {
+impl Part for SampleRange {
+    fn shrink(&mut self) -> (usize, usize) {
         self.floats.shrink_to_fit();
+        let histograms = self.histograms.iter().map(|(_, histogram)| histogram.bytes());
+        let bytes = self.floats.capacity() * size_of::<(i64, f64)>() + histograms.sum::<usize>();
+        (self.floats.len() + self.histograms.len(), bytes)
     }
 }

@@ -6,6 +6,7 @@ use super::distribution::Distribution;
 use super::error::{QueryError, Result};
 use super::eval::Evaluation;
 use super::functions::over_time::pick_sample;
+use super::functions::window::Span;
 use super::labels::Labels;
 use super::plan::{Ends, Needs, Node, Selector};
 use super::source::{Content, Series, is_stale};
@@ -64,7 +65,7 @@ impl Evaluation<'_> {
             let labels = series.labels().clone();
             if evaluation.needs == Needs::FloatsOnly && series.content() == Content::Histograms {
                 evaluation.skipped_histograms = true;
-                return Ok(StepSeries { labels, points: Points::new() });
+                return Ok(StepSeries::empty(labels));
             }
             let bytes_before = evaluation.request.bytes();
             floats.clear();
@@ -165,31 +166,56 @@ impl Evaluation<'_> {
 
     /// Selects the series of a range selector or subquery, for the windows of all steps.
     pub(crate) fn windows(&mut self, node: &Node) -> Result<Windows> {
-        let (shift, range_ms) = match node.bare() {
-            Node::Matrix(selector, range_ms) => (&selector.shift, *range_ms),
-            Node::Subquery(subquery) => (&subquery.shift, subquery.range_ms),
+        let (shift, range_ms, ends) = match node.bare() {
+            Node::Matrix(selector, range_ms) => (selector.shift, *range_ms, selector.ends),
+            Node::Subquery(subquery) => (subquery.shift, subquery.range_ms, Ends::Samples),
             _ => {
                 let found = node.returns().name();
                 return Err(QueryError::invalid(format!("expected a range vector, got {found}")));
             }
         };
-        let (fixed_time, offset_ms) = (self.fixed_time(shift), shift.offset_ms);
-        let margin = match node.bare() {
-            Node::Matrix(selector, _) => self.margin(selector.ends),
-            _ => (0, 0),
+        let mut windows = Windows {
+            series: Vec::new(),
+            range_ms,
+            offset_ms: shift.offset_ms,
+            fixed_time: self.fixed_time(&shift),
+            ends,
+            margin: self.margin(ends),
+            is_prometheus_2: !self.settings.left_open,
         };
-        let mut windows = Windows { series: Vec::new(), range_ms, offset_ms, fixed_time, margin };
-        let (first, last) = (windows.end(self.steps.start_ms), windows.end(self.steps.end_ms()));
         if let Node::Subquery(subquery) = node.bare() {
+            let [first, last] =
+                [self.steps.start_ms, self.steps.end_ms()].map(|time| windows.span(time).to_ms);
             let (inner_steps, vector) = self.subquery(subquery, first, last)?;
             let to_series =
                 |series: StepSeries| Arc::new(SubquerySeries(series.into_range(&inner_steps))) as _;
             windows.series = vector.into_iter().map(to_series).collect();
         } else if let Node::Matrix(selector, _) = node.bare() {
-            let from = self.settings.oldest(first, range_ms.saturating_add(margin.0));
-            windows.series = self.select(selector, from, last.saturating_add(margin.1))?;
+            let (from, to) = windows.extent(&self.steps);
+            windows.series = self.select(selector, from, to)?;
         }
         Ok(windows)
+    }
+
+    /// Returns the window of `length_ms` that a selector reads at the first step. Returns `None` if
+    /// the selector has alternatives, `anchored` or `smoothed`, which the fast paths of sources do
+    /// not support.
+    pub(crate) fn simple_span(&self, selector: &Selector, length_ms: i64) -> Option<Span> {
+        if selector.ends != Ends::Samples || !selector.others.is_empty() {
+            return None;
+        }
+        let time = self.fixed_time(&selector.shift).unwrap_or(self.steps.start_ms);
+        let to_ms = time.saturating_sub(selector.shift.offset_ms);
+        Some(Span::ending_at(to_ms, length_ms, !self.settings.left_open))
+    }
+
+    /// Returns how far before and after a window samples must be read, in milliseconds.
+    fn margin(&self, ends: Ends) -> (i64, i64) {
+        match ends {
+            Ends::Samples => (0, 0),
+            Ends::Anchored => (self.settings.lookback_ms(), 0),
+            Ends::Smoothed => (self.settings.lookback_ms(), self.settings.lookback_ms()),
+        }
     }
 }
 
@@ -212,14 +238,29 @@ pub(crate) struct Windows {
     pub(crate) range_ms: i64,
     offset_ms: i64,
     fixed_time: Option<i64>,
+    pub(crate) ends: Ends,
     /// How far before and after each window samples are also read, in milliseconds.
     pub(crate) margin: (i64, i64),
+    is_prometheus_2: bool,
 }
 
 impl Windows {
-    /// Returns the end of the window for an evaluation at `time_ms`.
-    pub(crate) fn end(&self, time_ms: i64) -> i64 {
-        self.fixed_time.unwrap_or(time_ms).saturating_sub(self.offset_ms)
+    /// Returns the window for an evaluation at `time_ms`.
+    pub(crate) fn span(&self, time_ms: i64) -> Span {
+        let to_ms = self.fixed_time.unwrap_or(time_ms).saturating_sub(self.offset_ms);
+        Span::ending_at(to_ms, self.range_ms, self.is_prometheus_2)
+    }
+
+    /// Returns the oldest and the newest time that `span` reads, including the margins.
+    pub(crate) fn with_margins(&self, span: Span) -> (i64, i64) {
+        (span.oldest_ms().saturating_sub(self.margin.0), span.to_ms.saturating_add(self.margin.1))
+    }
+
+    /// Returns the oldest and the newest time that the windows of all `steps` read.
+    pub(crate) fn extent(&self, steps: &Steps) -> (i64, i64) {
+        let (from_ms, _) = self.with_margins(self.span(steps.start_ms));
+        let (_, to_ms) = self.with_margins(self.span(steps.end_ms()));
+        (from_ms, to_ms)
     }
 }
 

@@ -49,15 +49,9 @@ pub fn simple_moving_average(samples: &[TimedValue], window_ms: i64) -> Vec<Time
         }
         // The window has a non-finite value or its sum overflowed. Average it directly and rebuild
         // the sum.
-        let mut mean = Mean::default();
-        window = Sum::default();
-        for &(_, value) in &samples[first..=index] {
-            mean.add(value);
-            if value.is_finite() {
-                window.add(value);
-            }
-        }
-        out.push((time, mean.mean()));
+        let values = samples[first..=index].iter().map(|(_, value)| *value);
+        window = Sum::of(values.clone().filter(|value| value.is_finite()));
+        out.push((time, Mean::of(values).mean()));
     }
     out
 }
@@ -73,20 +67,14 @@ pub fn simple_moving_average(samples: &[TimedValue], window_ms: i64) -> Vec<Time
 /// assert_eq!(exponential_moving_average(&samples, 1_000), [(0, 8.0), (1_000, 4.0), (3_000, 1.0)]);
 /// ```
 pub fn exponential_moving_average(samples: &[TimedValue], half_life_ms: i64) -> Vec<TimedValue> {
-    let mut last: Option<TimedValue> = None;
-    let next = |&(time, value): &TimedValue| {
-        let average = match last {
-            Some((previous_time, average)) => {
-                let half_lives = (time - previous_time) as f64 / half_life_ms.max(1) as f64;
-                let decay = 0.5f64.powf(half_lives);
-                average * decay + value * (1.0 - decay)
-            }
-            None => value,
-        };
-        last = Some((time, average));
-        (time, average)
-    };
-    samples.iter().map(next).collect()
+    let mut out = samples.to_vec();
+    for index in 1..out.len() {
+        let ((previous_time, average), (time, value)) = (out[index - 1], out[index]);
+        let half_lives = (time - previous_time) as f64 / half_life_ms.max(1) as f64;
+        let decay = 0.5f64.powf(half_lives);
+        out[index].1 = average * decay + value * (1.0 - decay);
+    }
+    out
 }
 
 /// Computes the Pearson correlation of two series, from −1 to 1, over the times at which both have
@@ -116,11 +104,9 @@ pub fn correlation(a: &[TimedValue], b: &[TimedValue]) -> Option<f64> {
     let (a, b): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
     let (mean_a, mean_b) = (mean(&a), mean(&b));
     let deviations = || a.iter().zip(&b).map(|(a, b)| (a - mean_a, b - mean_b));
-    let [covariance, squares_a, squares_b] = [
-        total(deviations().map(|(a, b)| a * b)),
-        total(deviations().map(|(a, _)| a * a)),
-        total(deviations().map(|(_, b)| b * b)),
-    ];
+    let covariance = Sum::of(deviations().map(|(a, b)| a * b)).total();
+    let squares_a = Sum::of(deviations().map(|(a, _)| a * a)).total();
+    let squares_b = Sum::of(deviations().map(|(_, b)| b * b)).total();
     // Take the roots separately, because the product of the two sums can overflow.
     let scale = squares_a.sqrt() * squares_b.sqrt();
     (scale != 0.0).then(|| (covariance / scale).clamp(-1.0, 1.0))
@@ -143,7 +129,7 @@ pub fn z_score(value: f64, trailing: &[TimedValue]) -> Option<f64> {
         return None;
     }
     let mean = mean(&values);
-    let squares = total(values.iter().map(|value| (value - mean) * (value - mean)));
+    let squares = Sum::of(values.iter().map(|value| (value - mean) * (value - mean))).total();
     let deviation = (squares / values.len() as f64).sqrt();
     (deviation != 0.0).then(|| (value - mean) / deviation)
 }
@@ -161,14 +147,6 @@ pub fn z_scores(samples: &[TimedValue], window_ms: i64) -> Vec<TimedValue> {
     scores.collect()
 }
 
-fn total(values: impl Iterator<Item = f64>) -> f64 {
-    let mut sum = Sum::default();
-    for value in values {
-        sum.add(value);
-    }
-    sum.total()
-}
-
 fn mean(values: &[f64]) -> f64 {
-    total(values.iter().copied()) / values.len() as f64
+    Sum::of(values.iter().copied()).total() / values.len() as f64
 }

@@ -11,12 +11,7 @@ pub trait Inspect {
 
     /// Estimates the size of the compiled regular expressions in the selectors.
     fn regex_bytes(&self) -> usize {
-        let mut bytes = 0;
-        self.any_selector(|matchers, _| {
-            bytes += matchers.iter().map(Matcher::regex_bytes).sum::<usize>();
-            false
-        });
-        bytes
+        self.selectors().iter().flat_map(|(matchers, _)| *matchers).map(Matcher::regex_bytes).sum()
     }
 
     /// Returns `true` if the result is an instant vector.
@@ -42,10 +37,17 @@ pub trait Inspect {
         }
     }
 
-    /// Returns `true` if `predicate` returns `true` for any selector. `predicate` receives the
-    /// selector's matchers and how far back it reads, in milliseconds.
+    /// Returns the matchers of each selector, and how far back it reads in milliseconds. Each
+    /// alternative of `{a="1" or b="2"}` is a selector.
+    fn selectors(&self) -> Vec<(&[Matcher], i64)> {
+        let mut selectors = Vec::new();
+        self.root().selectors(0, &mut selectors);
+        selectors
+    }
+
+    /// Returns `true` if `predicate` returns `true` for any of the [`Inspect::selectors`].
     fn any_selector(&self, mut predicate: impl FnMut(&[Matcher], i64) -> bool) -> bool {
-        self.root().any_selector(0, &mut predicate)
+        self.selectors().into_iter().any(|(matchers, back_ms)| predicate(matchers, back_ms))
     }
 
     /// Returns the operator and the number that the query's values are compared with. For `5 < a`,

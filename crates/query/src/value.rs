@@ -5,7 +5,7 @@ use super::distribution::Distribution;
 use super::error::{QueryError, Result};
 use super::labels::Labels;
 use super::request::Request;
-use std::collections::HashMap;
+use hashbrown::HashTable;
 use std::sync::Arc;
 
 /// A sample's value.
@@ -83,6 +83,11 @@ pub(crate) struct StepSeries {
 }
 
 impl StepSeries {
+    /// Creates a series that has no points yet.
+    pub(crate) fn empty(labels: Labels) -> StepSeries {
+        StepSeries { labels, points: Points::new() }
+    }
+
     /// Creates a series that has no labels and a float at every step.
     pub(crate) fn unlabelled(values: impl IntoIterator<Item = f64>) -> StepSeries {
         let points = values.into_iter().enumerate().map(|(step, value)| Point::float(step, value));
@@ -128,8 +133,8 @@ pub(crate) struct LabelSetIds<'a, F> {
     keep: F,
     /// The first set that received each ID.
     representatives: Vec<&'a Labels>,
-    /// Maps a hash to an ID. After a collision, the hash is incremented until it is an unused key.
-    by_hash: HashMap<u64, usize, foldhash::fast::RandomState>,
+    /// Each ID, after the hash of its kept labels.
+    by_hash: HashTable<(u64, usize)>,
     /// The ID that was returned last.
     last: usize,
 }
@@ -143,7 +148,7 @@ impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
     }
 
     fn uncounted(sets: usize, keep: F) -> Self {
-        let by_hash = HashMap::with_capacity_and_hasher(sets / 2, Default::default());
+        let by_hash = HashTable::with_capacity(sets / 2);
         LabelSetIds { keep, representatives: Vec::new(), by_hash, last: 0 }
     }
 
@@ -157,14 +162,10 @@ impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
             self.last = adjacent;
             return adjacent;
         }
-        let mut hash = labels.filtered_hash(&self.keep);
-        self.last = loop {
-            match *self.by_hash.entry(hash).or_insert(self.representatives.len()) {
-                new if new == self.representatives.len() => break new,
-                existing if agrees(&existing) => break existing,
-                _ => hash = hash.wrapping_add(1),
-            }
-        };
+        let hash = labels.filtered_hash(&self.keep);
+        let is_match = |(other, id): &(u64, usize)| *other == hash && agrees(id);
+        let entry = self.by_hash.entry(hash, is_match, |(hash, _)| *hash);
+        self.last = entry.or_insert((hash, self.representatives.len())).get().1;
         if self.last == self.representatives.len() {
             self.representatives.push(labels);
         }

@@ -77,7 +77,7 @@ impl Mapping {
         let id = self.index.find(&labels, |id| &self.shape[id]).unwrap_or_else(|| {
             self.label_bytes += label_bytes(&labels);
             let id = self.shape.insert(labels);
-            self.index.insert(&self.shape[id], id);
+            self.index.insert(id, |id| &self.shape[id]);
             grow(&mut self.members, self.shape.index_limit(), 0);
             id
         });
@@ -90,7 +90,7 @@ impl Mapping {
         self.members[id as usize] -= 1;
         if self.members[id as usize] == 0 {
             self.label_bytes -= label_bytes(&self.shape[id]);
-            self.index.remove(&self.shape[id], id);
+            self.index.remove(id, |id| &self.shape[id]);
             self.shape.remove(id);
         }
     }

@@ -23,8 +23,8 @@ pub use shape::Shape;
 use crate::answer::{Answer, InstantSample, Query};
 use crate::context::Context;
 use crate::error::{QueryError, Result};
-use crate::eval::{Evaluation, too_many_points};
-use crate::functions::Rule;
+use crate::eval::Evaluation;
+use crate::functions::Body;
 use crate::labels::{Labels, clone_labels};
 use crate::plan::{Needs, Node, Type};
 use crate::settings::Settings;
@@ -60,11 +60,7 @@ impl fmt::Debug for Inputs<'_> {
 #[derive(Default)]
 pub struct Bindings(State);
 
-impl fmt::Debug for Bindings {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Bindings").field("bytes", &self.bytes()).finish()
-    }
-}
+tachometer_engine::debug! { Bindings {} }
 
 impl Bindings {
     /// Evaluates `query` at `time_ms`, with the same result as [`Query::instant`].
@@ -85,15 +81,7 @@ impl Bindings {
             let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
             let general = Evaluation::new(inputs.source, &context, query.text(), steps, None);
             if let Some(vector) = (Run { general, inputs }).try_bound(&mut self.0, &query.root)? {
-                let labels = vector.samples.iter().map(|&(index, _)| &vector.shape[index]);
-                let samples =
-                    clone_labels(labels).zip(&vector.samples).map(|(mut labels, sample)| {
-                        if vector.drops_name {
-                            labels.drop_name();
-                        }
-                        InstantSample { labels, time_ms, value: Sample::Float(sample.1) }
-                    });
-                return Ok(Answer::Vector(samples.collect()));
+                return Ok(Answer::Vector(vector.to_samples(time_ms)));
             }
         }
         query.instant_in(inputs.source, time_ms, &context)
@@ -124,6 +112,17 @@ struct Vector {
 impl Vector {
     fn new(shape: Shape, samples: Vec<(u32, f64)>) -> Vector {
         Vector { shape, samples, drops_name: false }
+    }
+
+    fn to_samples(&self, time_ms: i64) -> Vec<InstantSample> {
+        let labels = self.samples.iter().map(|&(index, _)| &self.shape[index]);
+        let samples = clone_labels(labels).zip(&self.samples).map(|(mut labels, &(_, value))| {
+            if self.drops_name {
+                labels.drop_name();
+            }
+            InstantSample { labels, time_ms, value: Sample::Float(value) }
+        });
+        samples.collect()
     }
 }
 
@@ -205,9 +204,7 @@ impl Run<'_> {
         state.next_backoff = 0;
         request.release_since(bytes, size_of_val(&*vector.samples))?;
         self.general.count_work(vector.samples.len())?;
-        if vector.samples.len() as u64 > self.general.settings.max_points {
-            return Err(too_many_points(self.general.settings.max_points));
-        }
+        self.general.check_points(vector.samples.len())?;
         Ok(Some(vector))
     }
 
@@ -216,9 +213,9 @@ impl Run<'_> {
             Node::Selector(selector) => self.latest(state, selector, false),
             Node::Binary(expr) => self.binary(state, expr),
             Node::Aggregate(expr) => self.aggregate(state, expr),
-            Node::Call(name, function, args) => match (name.as_str(), function.rule, &args[..]) {
-                (_, Rule::Number(function), _) => self.map(state, function, args),
-                (_, Rule::Range(function), [matrix]) => self.ends(state, function, matrix),
+            Node::Call(name, function, args) => match (name.as_str(), function.body, &args[..]) {
+                (_, Body::Number(function), _) => self.map(state, function, args),
+                (_, Body::Range(function), [matrix]) => self.ends(state, function, matrix),
                 ("histogram_quantile", _, [q, inner]) => self.quantile(state, q, inner),
                 ("absent", _, [inner]) => self.absent(state, inner),
                 ("timestamp", _, [inner]) => match inner.bare() {

@@ -8,7 +8,7 @@ use crate::functions::label::absent_labels;
 use crate::functions::math::NumberFunction;
 use crate::functions::number::Sum;
 use crate::labels::is_metadata;
-use crate::plan::{Aggregate, AggregateOp, Binary, Grouping, ManySide, Needs, Node, Op, Type};
+use crate::plan::{Aggregate, AggregateOp, Binary, ManySide, Needs, Node, Op, Type};
 use crate::value::Sample;
 
 impl Run<'_> {
@@ -71,10 +71,7 @@ impl Run<'_> {
     }
 
     pub(super) fn binary(&mut self, state: &mut State, expr: &Binary) -> Outcome {
-        if matches!(expr.op, Op::TrimAbove | Op::TrimBelow)
-            || expr.matching.fills()
-            || !expr.matching.include.is_empty()
-        {
+        if expr.op.is_trim() || expr.matching.fills() || !expr.matching.include.is_empty() {
             return Ok(None);
         }
         if expr.lhs.returns() == Type::Scalar {
@@ -121,7 +118,7 @@ impl Run<'_> {
         operands: impl Fn(f64) -> (f64, f64),
     ) -> Outcome {
         // A comparison keeps the vector's sample, whichever side the vector is on.
-        let is_filter = expr.op.is_comparison() && !expr.return_bool;
+        let is_filter = expr.is_filter();
         filter_map(&mut vector.samples, |value| {
             let (lhs, rhs) = operands(value);
             apply_to_floats(expr, lhs, rhs).map(|result| if is_filter { value } else { result })
@@ -184,15 +181,15 @@ impl Run<'_> {
             samples.extend(apply_to_floats(expr, lhs, rhs).map(|value| (index, value)));
         }
         let (vector, request) = (Vector { samples, ..many }, &self.general.request);
-        let keeps_name = expr.op.is_comparison() && !expr.return_bool;
-        let keeps_other_labels = side != ManySide::None
-            || matches!(&expr.matching.labels, Grouping::Without(names) if names.is_empty());
-        match (keeps_other_labels, keeps_name) {
-            (true, true) => Ok(Some(vector)),
-            (true, false) => results.drop_name(request, vector),
-            (false, _) => results.retain_labels(request, vector, |name| {
+        let keeps_name = expr.is_filter();
+        if expr.matching.narrows_labels() {
+            results.retain_labels(request, vector, |name| {
                 (keeps_name || !is_metadata(name)) && expr.matching.labels.includes(name)
-            }),
+            })
+        } else if keeps_name {
+            Ok(Some(vector))
+        } else {
+            results.drop_name(request, vector)
         }
     }
 }

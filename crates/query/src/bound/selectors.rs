@@ -2,43 +2,35 @@
 
 use super::{Found, Gained, Outcome, Run, Selection, State, Vector};
 use crate::current::Scope;
-use crate::functions::Rule;
+use crate::functions::Body;
 use crate::functions::range::RangeFunction;
 use crate::functions::rate::histogram_factor;
 use crate::functions::window::{Span, Window};
-use crate::plan::{Ends, Node, Selector};
+use crate::plan::{Node, Selector};
 use crate::source::is_stale;
 
 impl Run<'_> {
-    /// Returns a selector's selection and the end of its window, or `None` if the selector cannot
-    /// be bound.
+    /// Returns a selector's selection and its window of `length_ms`, or `None` if the selector
+    /// cannot be bound.
     fn selection<'s>(
         &self,
         state: &'s mut State,
         selector: &Selector,
-    ) -> Option<(&'s mut dyn Selection, i64)> {
-        if selector.ends != Ends::Samples || !selector.others.is_empty() {
-            return None;
-        }
-        let time = self.general.fixed_time(&selector.shift).unwrap_or(self.general.start_ms);
+        length_ms: i64,
+    ) -> Option<(&'s mut dyn Selection, Span)> {
+        let span = self.general.simple_span(selector, length_ms)?;
         let bind = || self.inputs.bind.bind(&selector.matchers);
-        let selection: &mut dyn Selection = &mut **state.selection.get_or_insert_with(bind);
-        Some((selection, time.saturating_sub(selector.shift.offset_ms)))
+        Some((&mut **state.selection.get_or_insert_with(bind), span))
     }
 
-    /// Returns a range selector's selection, its window and the oldest time in that window, or
-    /// `None` if the selector cannot be bound.
+    /// Like [`Run::selection`], for a range selector.
     fn range<'s>(
         &self,
         state: &'s mut State,
         matrix: &Node,
-    ) -> Option<(&'s mut dyn Selection, Span, i64)> {
+    ) -> Option<(&'s mut dyn Selection, Span)> {
         let Node::Matrix(selector, range_ms) = matrix.bare() else { return None };
-        let (selection, to_ms) = self.selection(state, selector)?;
-        let settings = self.general.settings;
-        let from_ms = to_ms.saturating_sub(*range_ms);
-        let span = Span { from_ms, to_ms, is_prometheus_2: !settings.left_open };
-        Some((selection, span, settings.oldest(to_ms, *range_ms)))
+        self.selection(state, selector, *range_ms)
     }
 
     /// Builds the result from `samples`. `read_count` is the number of samples read from the
@@ -68,10 +60,12 @@ impl Run<'_> {
         selector: &Selector,
         timestamps: bool,
     ) -> Outcome {
-        let Some((selection, to_ms)) = self.selection(state, selector) else { return Ok(None) };
-        let from_ms = self.general.settings.oldest(to_ms, self.general.settings.lookback_ms());
+        let lookback_ms = self.general.settings.lookback_ms();
+        let Some((selection, span)) = self.selection(state, selector, lookback_ms) else {
+            return Ok(None);
+        };
         let (mut samples, mut read_count) = (Vec::new(), 0);
-        let found = selection.latest(from_ms, to_ms, &mut |index, time_ms, value| {
+        let found = selection.latest(span.oldest_ms(), span.to_ms, &mut |index, time_ms, value| {
             read_count += 1;
             if !is_stale(value) {
                 samples.push((index, if timestamps { time_ms as f64 / 1000.0 } else { value }));
@@ -88,10 +82,10 @@ impl Run<'_> {
         matrix: &Node,
     ) -> Outcome {
         let Some(eval_ends) = function.eval_ends else { return Ok(None) };
-        let Some((selection, span, oldest_ms)) = self.range(state, matrix) else { return Ok(None) };
+        let Some((selection, span)) = self.range(state, matrix) else { return Ok(None) };
         let _entered = Scope { from_zero: function.from_zero, ..Scope::current() }.enter();
         let (mut samples, mut read_count, mut has_reset_data) = (Vec::new(), 0, true);
-        let found = selection.ends(oldest_ms, span.to_ms, &mut |index, ends| {
+        let found = selection.ends(span.oldest_ms(), span.to_ms, &mut |index, ends| {
             read_count += ends.samples as usize;
             has_reset_data &= ends.lost.is_some();
             samples.extend(eval_ends(ends, span).map(|value| (index, value)));
@@ -107,11 +101,11 @@ impl Run<'_> {
         else {
             return Ok(None);
         };
-        let (Rule::Range(function), [matrix]) = (function.rule, &args[..]) else { return Ok(None) };
-        let Some((selection, span, oldest_ms)) = self.range(state, matrix) else { return Ok(None) };
+        let (Body::Range(function), [matrix]) = (function.body, &args[..]) else { return Ok(None) };
+        let Some((selection, span)) = self.range(state, matrix) else { return Ok(None) };
         let Some(scale) = function.counter_scale(span) else { return Ok(None) };
         let _entered = Scope { from_zero: function.from_zero, ..Scope::current() }.enter();
-        let (time_ms, notes) = (self.general.start_ms, self.general.notes);
+        let (time_ms, notes) = (self.general.start_ms, self.general.annotate(None));
         let quantile = |gained: Gained<'_>| match gained {
             Gained::Counts(counts) => {
                 let times = (counts.first_ms, counts.last_ms);
@@ -125,17 +119,15 @@ impl Run<'_> {
                     histograms: &[],
                     series,
                     span,
-                    oldest_ms,
                     time_ms,
                     parameters: [f64::NAN; 2],
-                    position: "",
                     notes,
                 })?;
                 Some(increase.as_histogram()?.quantile_with(q, span.is_prometheus_2))
             }
         };
         let mut samples = Vec::new();
-        let found = selection.increases(oldest_ms, span.to_ms, &mut |index, gained| {
+        let found = selection.increases(span.oldest_ms(), span.to_ms, &mut |index, gained| {
             samples.extend(quantile(gained).map(|value| (index, value)));
         });
         self.finish(state, found, (samples, 0), false)

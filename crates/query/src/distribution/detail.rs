@@ -32,12 +32,8 @@ impl Distribution {
         let (count, sum, is_gauge) = (explicit.count, explicit.sum, explicit.is_gauge);
         let is_complete = count == detail.count && !detail.buckets.is_empty();
         let (visible, hidden) = if is_complete { (detail, explicit) } else { (explicit, detail) };
-        Distribution {
-            sum,
-            is_gauge,
-            hidden: Some(Box::new(Distribution { sum, ..hidden })),
-            ..visible
-        }
+        let hidden = Some(Box::new(Distribution { sum, ..hidden }));
+        Distribution { sum, is_gauge, hidden, ..visible }
     }
 
     /// Returns the explicit view, or `None` if the distribution has only one view.
@@ -107,15 +103,10 @@ impl Distribution {
         let Some(explicit) = self.hidden.as_deref().filter(|_| self.layout == Layout::Free) else {
             return rank;
         };
-        let total = |is_counted: &dyn Fn(&Bucket) -> bool| -> f64 {
-            explicit
-                .buckets
-                .iter()
-                .filter(|bucket| is_counted(bucket))
-                .map(|bucket| bucket.count)
-                .sum()
-        };
-        rank.max(total(&|bucket| bucket.upper <= value)).min(total(&|bucket| bucket.lower < value))
+        let buckets = explicit.buckets.iter();
+        let least = buckets.clone().filter(|bucket| bucket.upper <= value).map(|b| b.count).sum();
+        let most = buckets.filter(|bucket| bucket.lower < value).map(|b| b.count).sum();
+        rank.max(least).min(most)
     }
 }
 

@@ -41,13 +41,9 @@ pub(super) fn reconcile<'a>(
     mine: &mut Distribution,
     theirs: &'a Distribution,
 ) -> (Fit, Cow<'a, [Bucket]>) {
-    let unchanged = Cow::Borrowed(&*theirs.buckets);
     let all = mine.buckets.iter().chain(&theirs.buckets).copied();
-    let (fit, layout) = match common(&mine.layout, &theirs.layout, all) {
-        None => return (Fit::Incompatible, unchanged),
-        Some((fit, None)) => return (fit, unchanged),
-        Some((fit, Some(layout))) => (fit, layout),
-    };
+    let (fit, layout) = common(&mine.layout, &theirs.layout, all);
+    let Some(layout) = layout else { return (fit, Cow::Borrowed(&theirs.buckets)) };
     let convert = |from: &Distribution| {
         let mut out = Vec::with_capacity(from.buckets.len());
         for bucket in &from.buckets {
@@ -65,30 +61,26 @@ pub(super) fn reconcile<'a>(
 /// Returns the layout in which two histograms with the layouts `a` and `b` can be added. `buckets`
 /// yields the buckets of both.
 ///
-/// Returns `None` if the layouts are incompatible. The layout in the returned pair is `None` if `a`
-/// and `b` are equal, so that no conversion is needed.
+/// The layout is `None` if `a` and `b` are equal or incompatible, so that nothing is converted.
 pub(super) fn common(
     a: &Layout,
     b: &Layout,
     buckets: impl Iterator<Item = Bucket> + Clone,
-) -> Option<(Fit, Option<Layout>)> {
+) -> (Fit, Option<Layout>) {
     use Layout::{Custom, Exponential, Free};
-    Some(match (a, b) {
+    match (a, b) {
         (a, b) if a == b => (Fit::Compatible, None),
-        (&Exponential { schema: a, zero: zero_a }, &Exponential { schema: b, zero: zero_b }) => (
-            Fit::Compatible,
-            Some(Exponential {
-                schema: a.min(b),
-                zero: common_zero_threshold(zero_a, zero_b, buckets),
-            }),
-        ),
+        (&Exponential { schema: a, zero: zero_a }, &Exponential { schema: b, zero: zero_b }) => {
+            let zero = common_zero_threshold(zero_a, zero_b, buckets);
+            (Fit::Compatible, Some(Exponential { schema: a.min(b), zero }))
+        }
         (Custom(a), Custom(b)) => {
             let shared = a.iter().filter(|bound| b.contains(bound)).copied().collect();
             (Fit::Reconciled, Some(Custom(shared)))
         }
         (Free, _) | (_, Free) => (Fit::Compatible, Some(Free)),
-        _ => return None,
-    })
+        _ => (Fit::Incompatible, None),
+    }
 }
 
 /// Returns the threshold of a common zero bucket, which must not lie within a populated bucket.
@@ -101,17 +93,15 @@ fn common_zero_threshold(
     if first == second {
         return zero;
     }
-    loop {
-        let ends = buckets.clone().filter(|bucket| !bucket.has_zero());
-        let ends = ends.map(|bucket| {
-            let (a, b) = (bucket.lower.abs(), bucket.upper.abs());
-            (a.min(b), a.max(b))
-        });
-        match ends.filter(|(near, far)| *near < zero && zero < *far).map(|(_, far)| far).next() {
-            Some(far) => zero = far,
-            None => return zero,
-        }
+    // The distances from zero of the nearer and the farther bound of each other bucket.
+    let ends = buckets.filter(|bucket| !bucket.has_zero()).map(|bucket| {
+        let (a, b) = (bucket.lower.abs(), bucket.upper.abs());
+        (a.min(b), a.max(b))
+    });
+    while let Some((_, far)) = ends.clone().find(|(near, far)| *near < zero && zero < *far) {
+        zero = far;
     }
+    zero
 }
 
 /// Returns the upper bound of the exponential bucket `index`.

@@ -305,24 +305,15 @@ impl Distribution {
             return fit;
         }
         let mut merged = Vec::with_capacity(self.buckets.len().max(others.len()) + 8);
-        let (mut mine, mut theirs) = (&self.buckets[..], &*others);
-        loop {
-            let next = match (mine, theirs) {
-                ([a, rest @ ..], [b, ..]) if precedes(a, b) => {
-                    mine = rest;
-                    *a
-                }
-                (_, [b, rest @ ..]) => {
-                    theirs = rest;
-                    Bucket { count: sign * b.count, ..*b }
-                }
-                ([a, rest @ ..], []) => {
-                    mine = rest;
-                    *a
-                }
-                ([], []) => break,
-            };
-            push(&mut merged, next);
+        let mut mine = self.buckets.iter().peekable();
+        for theirs in &*others {
+            while let Some(earlier) = mine.next_if(|bucket| precedes(bucket, theirs)) {
+                push(&mut merged, *earlier);
+            }
+            push(&mut merged, Bucket { count: sign * theirs.count, ..*theirs });
+        }
+        for remaining in mine {
+            push(&mut merged, *remaining);
         }
         self.buckets = merged;
         fit
@@ -386,7 +377,7 @@ fn any_bucket_decreased(current: &[Bucket], earlier: &[Bucket]) -> bool {
 /// Formats the histogram as Prometheus does: `{count:10, sum:10, (0.5,1]:10}`.
 impl fmt::Display for Distribution {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let number = crate::functions::number::short;
+        let number = |value| crate::number::general(value, None);
         write!(f, "{{count:{}, sum:{}", number(self.count), number(self.sum))?;
         for Bucket { lower, upper, count } in &self.buckets {
             let open = if *lower < 0.0 { '[' } else { '(' };

@@ -1,7 +1,7 @@
 //! Quantiles, fractions and the variance of a distribution.
 
 use super::{Bucket, Distribution, Layout};
-use crate::functions::number::Sum;
+use crate::functions::number::{Sum, invalid_quantile};
 
 impl Distribution {
     /// Returns the value below which the fraction `q` (0 to 1) of all observations lie.
@@ -15,13 +15,10 @@ impl Distribution {
     /// Like [`Distribution::quantile`]. If `is_linear`, interpolates linearly in every bucket, as
     /// Prometheus 2 does.
     pub(crate) fn quantile_with(&self, q: f64, is_linear: bool) -> f64 {
-        if q < 0.0 {
-            return f64::NEG_INFINITY;
+        if !(0.0..=1.0).contains(&q) {
+            return invalid_quantile(q);
         }
-        if q > 1.0 {
-            return f64::INFINITY;
-        }
-        if q.is_nan() || self.count == 0.0 {
+        if self.count == 0.0 {
             return f64::NAN;
         }
         // Search from the nearer end to limit rounding error, except in three cases that always
@@ -135,12 +132,11 @@ impl Distribution {
     /// Returns the population variance, estimated from the buckets.
     pub(crate) fn variance(&self) -> f64 {
         let mean = self.sum / self.count;
-        let mut squares = Sum::default();
-        for bucket in &self.buckets {
+        let squares = self.buckets.iter().map(|bucket| {
             let distance = self.representative(bucket) - mean;
-            squares.add(bucket.count * distance * distance);
-        }
-        squares.total() / self.count
+            bucket.count * distance * distance
+        });
+        Sum::of(squares).total() / self.count
     }
 
     /// Returns the value that represents all observations in a bucket.

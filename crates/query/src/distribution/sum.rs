@@ -40,12 +40,6 @@ struct Scaling {
 }
 
 impl BucketSum {
-    fn new((lower, upper): (f64, f64), count: f64) -> BucketSum {
-        let mut sum = Sum::default();
-        sum.add(count);
-        BucketSum { lower, upper, count: sum }
-    }
-
     fn bucket(&self) -> Bucket {
         Bucket { lower: self.lower, upper: self.upper, count: self.count.total() }
     }
@@ -89,9 +83,10 @@ impl HistogramSum {
             return fit;
         }
         let all = self.buckets.iter().map(BucketSum::bucket).chain(other.buckets.iter().copied());
-        let Some((fit, common)) = layout::common(&self.layout, &other.layout, all) else {
-            return Fit::Incompatible;
-        };
+        let (fit, common) = layout::common(&self.layout, &other.layout, all);
+        if fit == Fit::Incompatible {
+            return fit;
+        }
         if let Some(common) = common {
             let converted = std::mem::take(&mut self.buckets).into_iter().map(|existing| {
                 let (lower, upper) = layout::bounds_in(&existing.bucket(), &self.layout, &common);
@@ -114,12 +109,12 @@ impl HistogramSum {
         }
         let is_same_layout = self.layout == other.layout;
         let added = other.buckets.iter().map(|bucket| {
-            let bounds = if is_same_layout {
+            let (lower, upper) = if is_same_layout {
                 (bucket.lower, bucket.upper)
             } else {
                 layout::bounds_in(bucket, &other.layout, &self.layout)
             };
-            BucketSum::new(bounds, bucket.count * factor)
+            BucketSum { lower, upper, count: Sum::of([bucket.count * factor]) }
         });
         self.buckets = merged(&self.buckets, added);
         fit

@@ -24,7 +24,7 @@ impl Distribution {
             sum += bucket.count * value;
         }
         if has_changed {
-            (trimmed.count, trimmed.sum, trimmed.hidden) = (count, sum, None);
+            trimmed = Distribution { count, sum, hidden: None, ..trimmed };
             trimmed.compact();
         }
         trimmed

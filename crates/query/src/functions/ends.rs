@@ -1,12 +1,14 @@
 //! The `anchored` and `smoothed` modifiers. They take the values at a window's boundaries from the
 //! surrounding samples, instead of extrapolating from the samples inside it.
 
-use super::super::distribution::{Distribution, Fit};
-use super::super::eval::Evaluation;
-use super::super::labels::Labels;
-use super::super::plan::{Ends, Selector};
-use super::super::value::{Floats, Histograms, Points, Sample, Steps};
+use super::rate::gauge_sample;
 use super::window::{Span, Window};
+use crate::distribution::Distribution;
+use crate::eval::Evaluation;
+use crate::labels::Labels;
+use crate::notes::MIXED_SAMPLES;
+use crate::plan::{Ends, Selector};
+use crate::value::{Floats, Histograms, Points, Sample, Steps};
 use std::sync::Arc;
 
 /// The arithmetic that floats and histograms have in common.
@@ -126,18 +128,15 @@ pub(super) fn boundary_change(
         let change = change(window.floats, window.span, is_smoothed, is_counter)?;
         return Some(Sample::Float(change * scale));
     }
-    if window.histograms.iter().any(|(_, histogram)| histogram.is_gauge() == is_counter) {
-        let kind = if is_counter { "counter" } else { "gauge" };
-        window.warn(&format!("this native histogram metric is not a {kind}:"));
-    }
+    window.check_kind(window.histograms, is_counter);
     if !layouts_are_compatible(window.histograms) {
-        window.check_fit(Fit::Incompatible, "")?;
+        window.notes.incompatible(window.series.labels());
+        return None;
     }
     let change = change(window.histograms, window.span, is_smoothed, is_counter)?;
-    let mut change = Distribution::clone(&change).gauge();
+    let mut change = Distribution::clone(&change);
     change.scale(scale);
-    change.compact();
-    Some(Sample::Histogram(Arc::new(change)))
+    Some(gauge_sample(change))
 }
 
 /// Trims a window to start at the last sample, of either type, before its range. Returns `None` if
@@ -158,17 +157,6 @@ pub(super) fn anchored<'a>(window: &Window<'a>) -> Option<Window<'a>> {
         histograms: &window.histograms[first_histogram - usize::from(is_histogram)..],
         ..*window
     })
-}
-
-impl Evaluation<'_> {
-    /// Returns how far before and after a window samples must be read, in milliseconds.
-    pub(crate) fn margin(&self, ends: Ends) -> (i64, i64) {
-        match ends {
-            Ends::Samples => (0, 0),
-            Ends::Anchored => (self.settings.lookback_ms(), 0),
-            Ends::Smoothed => (self.settings.lookback_ms(), self.settings.lookback_ms()),
-        }
-    }
 }
 
 /// Returns `true` if all histograms have the same kind of layout, so that they can be added.
@@ -194,12 +182,9 @@ impl Evaluation<'_> {
         histograms: &Histograms,
         mut points: Points,
     ) -> Points {
-        let warn = |message: &str| {
-            let metric = labels.metric().unwrap_or_default();
-            self.warn(Some(selector.at), || format!("{message} for metric name {metric:?}"));
-        };
+        let notes = self.annotate(Some(selector.at));
         if !floats.is_empty() && !histograms.is_empty() && !points.is_empty() {
-            warn("encountered a mix of histograms and floats");
+            notes.warn_about(labels, MIXED_SAMPLES);
             return Points::new();
         }
         points.retain_mut(|point| {
@@ -208,10 +193,11 @@ impl Evaluation<'_> {
                 point.value = Sample::Float(interpolate(before, after, at, false));
             } else if let Some(pair @ [before, after]) = neighbors(histograms, at) {
                 if !layouts_are_compatible(pair) {
-                    warn("vector contains a mix of histograms with exponential and custom buckets schemas");
+                    notes.incompatible(labels);
                     return false;
                 }
-                point.value = Sample::Histogram(interpolate(before, after, at, !after.1.is_gauge()));
+                point.value =
+                    Sample::Histogram(interpolate(before, after, at, !after.1.is_gauge()));
             }
             true
         });

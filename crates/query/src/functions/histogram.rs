@@ -1,16 +1,20 @@
 //! `histogram_quantile` and `histogram_fraction`, for native histograms and for classic ones, which
 //! have one series per `le` label.
 
-use super::super::aggregate::invalid_quantile_message;
-use super::super::distribution::Distribution;
-use super::super::error::Result;
-use super::super::eval::Evaluation;
-use super::super::labels::{BUCKET_BOUND, Labels};
-use super::super::plan::Node;
-use super::super::value::{Point, Points, Sample, StepSeries, grouped, merge_duplicates};
 use super::label::text;
-use super::{Function, Rule, map_to_floats};
+use super::number::invalid_quantile;
+use super::{Body, Function, map_to_floats};
+use crate::distribution::Distribution;
+use crate::error::Result;
+use crate::eval::Evaluation;
+use crate::labels::{BUCKET_BOUND, Labels};
+use crate::notes::Annotator;
+use crate::plan::Node;
+use crate::value::{Point, Points, Sample, StepSeries, grouped, merge_duplicates};
 use tachometer_engine::naming::canonical_bound;
+
+const NOT_MONOTONIC: &str = "input to histogram_quantile needed to be fixed for monotonicity (see \
+    https://prometheus.io/docs/prometheus/latest/querying/functions/#histogram_quantile)";
 
 /// A bucket of a classic histogram: the cumulative count of observations up to its bound.
 #[derive(Clone, Copy, Debug)]
@@ -25,26 +29,32 @@ fn upper_bound(labels: &Labels) -> Option<f64> {
 }
 
 /// The histograms of an instant vector: native ones, and the buckets of classic ones at each step.
-struct Histograms {
+struct Histograms<'a> {
     native: Vec<StepSeries>,
     classic: Vec<(Labels, Vec<Vec<ClassicBucket>>)>,
+    notes: Annotator<'a>,
 }
 
-impl Histograms {
+impl<'a> Histograms<'a> {
     /// Evaluates `arg` and collects its histograms. Ignores other series. Also ignores a histogram
     /// at each step at which it is both native and classic.
-    fn collect_from(evaluation: &mut Evaluation<'_>, arg: &Node) -> Result<Histograms> {
+    fn collect_from(evaluation: &mut Evaluation<'a>, arg: &Node) -> Result<Self> {
         let mut vector = evaluation.vector(arg)?;
+        let notes = evaluation.annotate(arg.at());
         for series in &vector {
             let is_float = |point: &Point| point.value.as_float().is_some();
-            if upper_bound(&series.labels).is_none() && series.points.iter().any(is_float) {
-                evaluation.warn(arg.at(), || {
-                    let (le, metric) = (series.labels.get(BUCKET_BOUND), series.labels.metric());
-                    let message = "bucket label \"le\" is missing or has a malformed value of";
-                    let metric =
-                        metric.map_or(String::new(), |name| format!(" for metric name {name:?}"));
-                    format!("{message} {:?}{metric}", le.unwrap_or_default())
-                });
+            if evaluation.notes.is_collecting()
+                && upper_bound(&series.labels).is_none()
+                && series.points.iter().any(is_float)
+            {
+                let message = format!(
+                    "bucket label \"le\" is missing or has a malformed value of {:?}",
+                    series.labels.get(BUCKET_BOUND).unwrap_or_default()
+                );
+                match series.labels.metric() {
+                    Some(_) => notes.warn_about(&series.labels, &message),
+                    None => notes.warn(message),
+                }
             }
         }
         // Group by all labels except `le`. That includes the name, so different metrics stay
@@ -76,27 +86,22 @@ impl Histograms {
             series.points.retain(|point| {
                 let has_both_forms = !std::mem::take(&mut by_step[point.step as usize]).is_empty();
                 if has_both_forms {
-                    evaluation.warn(arg.at(), || {
-                        let metric = labels.metric().unwrap_or_default();
-                        let message = "vector contains a mix of classic and native histograms";
-                        format!("{message} for metric name {metric:?}")
-                    });
+                    let message = "vector contains a mix of classic and native histograms";
+                    notes.warn_about(labels, message);
                 }
                 !has_both_forms
             });
         }
-        Ok(Histograms { native: vector, classic })
+        Ok(Histograms { native: vector, classic, notes })
     }
 
     /// Maps each histogram to a float. Both closures receive the step. `classic` also receives the
-    /// buckets in ascending order, and their total if it is defined. `at` is the byte offset in the
-    /// query to which annotations refer.
+    /// buckets in ascending order, and their total if it is defined.
     fn map_to_floats(
         &self,
         evaluation: &mut Evaluation<'_>,
         native: impl Fn(usize, &Distribution) -> f64,
         classic: impl Fn(usize, &[ClassicBucket], Option<f64>) -> f64,
-        at: Option<u32>,
     ) -> Result<Vec<StepSeries>> {
         let mut out = Vec::new();
         for (labels, by_step) in &self.classic {
@@ -105,22 +110,14 @@ impl Histograms {
                 let mut buckets = buckets.clone();
                 let (total, was_corrected) = normalize(&mut buckets);
                 if was_corrected {
-                    evaluation.inform(at, || {
-                        let metric = labels.metric().unwrap_or_default();
-                        format!(
-                            "input to histogram_quantile needed to be fixed for monotonicity (see \
-                             https://prometheus.io/docs/prometheus/latest/querying/functions/#histogram_quantile) for metric name {metric:?}"
-                        )
-                    });
+                    self.notes.inform_about(labels, NOT_MONOTONIC);
                 }
                 points.push(Point::float(step, classic(step, &buckets, total)));
             }
             evaluation.keep(&mut out, StepSeries { labels: labels.without_name(), points })?;
         }
-        let vector = self.native.clone();
-        out.append(&mut map_to_floats(vector, |step, value| {
-            Some(native(step, value.as_histogram()?))
-        }));
+        let to_float = |step, value: &Sample| Some(native(step, value.as_histogram()?));
+        out.extend(map_to_floats(self.native.clone(), to_float)?);
         merge_duplicates(out)
     }
 
@@ -129,32 +126,30 @@ impl Histograms {
         evaluation: &mut Evaluation<'_>,
         q: &[f64],
         q_node: &Node,
-        at: Option<u32>,
     ) -> Result<Vec<StepSeries>> {
-        if let Some(invalid) = q.iter().find(|q| !(0.0..=1.0).contains(*q)) {
-            evaluation.warn(q_node.at().or(at), || invalid_quantile_message(*invalid));
+        evaluation.annotate(q_node.at().or(self.notes.at)).check_quantiles(q);
+        for (labels, step, histogram) in self.with_nan() {
+            let result = if histogram.quantile(q[step]).is_nan() { "NaN" } else { "skewed higher" };
+            let message = "input to histogram_quantile has NaN observations, result is";
+            self.notes.inform_about(labels, format_args!("{message} {result}"));
         }
         // Only the Prometheus 2 dialect has windows that are not left-open.
         let is_prometheus_2 = !evaluation.settings.left_open;
-        for series in &self.native {
-            let metric = series.labels.metric().unwrap_or_default();
-            for point in &series.points {
-                let Some(histogram) = point.value.as_histogram() else { continue };
-                if histogram.has_nan() {
-                    let is_nan = histogram.quantile(q[point.step as usize]).is_nan();
-                    let result = if is_nan { "NaN" } else { "skewed higher" };
-                    evaluation.inform(at, || {
-                        let message = "input to histogram_quantile has NaN observations, result is";
-                        format!("{message} {result} for metric name {metric:?}")
-                    });
-                }
-            }
-        }
         let native = |step: usize, histogram: &Distribution| {
             histogram.quantile_with(q[step], is_prometheus_2)
         };
         let classic = |step: usize, buckets: &[_], total| classic_quantile(q[step], buckets, total);
-        self.map_to_floats(evaluation, native, classic, at)
+        self.map_to_floats(evaluation, native, classic)
+    }
+
+    /// Returns the native histograms that have NaN observations, with their labels and steps.
+    fn with_nan(&self) -> impl Iterator<Item = (&Labels, usize, &Distribution)> {
+        self.native.iter().flat_map(|series| {
+            series.points.iter().filter_map(|point| {
+                let histogram = point.value.as_histogram().filter(|all| all.has_nan())?;
+                Some((&series.labels, point.step as usize, &**histogram))
+            })
+        })
     }
 }
 
@@ -163,11 +158,11 @@ pub(crate) fn quantile(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result
     let q = evaluation.scalar(&args[0])?;
     // If the range function knows the quantile, it can shrink each histogram that it returns to one
     // bucket. The buckets of all series and steps are then never in memory together.
-    if matches!(args[1].bare(), Node::Call(_, Function { rule: Rule::Range(_), .. }, _)) {
+    if matches!(args[1].bare(), Node::Call(_, Function { body: Body::Range(_), .. }, _)) {
         evaluation.quantiles = Some(q.clone());
     }
     let histograms = Histograms::collect_from(evaluation, &args[1])?;
-    histograms.quantiles(evaluation, &q, &args[0], args[1].at())
+    histograms.quantiles(evaluation, &q, &args[0])
 }
 
 /// Evaluates `histogram_quantiles`, which labels each result with its quantile.
@@ -176,7 +171,7 @@ pub(crate) fn quantiles(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Resul
     for arg in &args[2..] {
         let q = evaluation.scalar(arg)?;
         let label = canonical_bound(q.first().copied().unwrap_or(f64::NAN));
-        for series in histograms.quantiles(evaluation, &q, arg, args[0].at())? {
+        for series in histograms.quantiles(evaluation, &q, arg)? {
             out.push(StepSeries { labels: series.labels.with(text(&args[1]), &label), ..series });
         }
     }
@@ -186,24 +181,16 @@ pub(crate) fn quantiles(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Resul
 /// Evaluates `histogram_fraction`.
 pub(crate) fn fraction(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let (from, to) = (evaluation.scalar(&args[0])?, evaluation.scalar(&args[1])?);
-    let (histograms, at) = (Histograms::collect_from(evaluation, &args[2])?, args[2].at());
-    for series in &histograms.native {
-        let metric = series.labels.metric().unwrap_or_default();
-        if series
-            .points
-            .iter()
-            .any(|point| point.value.as_histogram().is_some_and(|histogram| histogram.has_nan()))
-        {
-            evaluation.inform(at, || {
-                let message = "input to histogram_fraction has NaN observations, which are excluded from all fractions";
-                format!("{message} for metric name {metric:?}")
-            });
-        }
+    let histograms = Histograms::collect_from(evaluation, &args[2])?;
+    for (labels, ..) in histograms.with_nan() {
+        let message = "input to histogram_fraction has NaN observations, which are excluded from \
+                       all fractions";
+        histograms.notes.inform_about(labels, message);
     }
     let native = |step: usize, histogram: &Distribution| histogram.fraction(from[step], to[step]);
     let classic =
         |step: usize, buckets: &[_], total| classic_fraction(from[step], to[step], buckets, total);
-    histograms.map_to_floats(evaluation, native, classic, at)
+    histograms.map_to_floats(evaluation, native, classic)
 }
 
 /// Sorts buckets, merges buckets with equal bounds, and makes the counts monotonic. A non-atomic
@@ -236,14 +223,8 @@ fn normalize(buckets: &mut Vec<ClassicBucket>) -> (Option<f64>, bool) {
 }
 
 fn classic_quantile(q: f64, buckets: &[ClassicBucket], total: Option<f64>) -> f64 {
-    if q.is_nan() {
-        return f64::NAN;
-    }
-    if q < 0.0 {
-        return f64::NEG_INFINITY;
-    }
-    if q > 1.0 {
-        return f64::INFINITY;
+    if !(0.0..=1.0).contains(&q) {
+        return invalid_quantile(q);
     }
     let Some(total) = total.filter(|_| buckets.len() >= 2) else { return f64::NAN };
     let rank = q * total;

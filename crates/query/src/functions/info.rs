@@ -1,12 +1,12 @@
 //! `info`, which adds the labels of info metrics such as `target_info` to the series of the same
 //! target.
 
-use super::super::error::{QueryError, Result};
-use super::super::eval::Evaluation;
-use super::super::labels::{Labels, METRIC_NAME};
-use super::super::matcher::{MatchOp, Matcher};
-use super::super::plan::{Node, Selector};
-use super::super::value::{Point, Points, Sample, StepSeries, merge_duplicates};
+use crate::error::{QueryError, Result};
+use crate::eval::Evaluation;
+use crate::labels::{Labels, METRIC_NAME};
+use crate::matcher::{MatchOp, Matcher};
+use crate::plan::{Node, Selector};
+use crate::value::{Point, Points, Sample, StepSeries, merge_duplicates};
 use std::collections::HashMap;
 
 /// The labels that identify a target.
@@ -56,7 +56,7 @@ pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec
     }
     if vector.iter().any(|series| series.points.windows(2).any(|pair| pair[0].step == pair[1].step))
     {
-        return Err(super::super::value::duplicate_labels_error());
+        return Err(crate::value::duplicate_labels_error());
     }
     merge_duplicates(vector)
 }

@@ -1,12 +1,12 @@
 //! Functions that change labels or sort by them, and the result of `absent`.
 
-use super::super::error::{QueryError, Result};
-use super::super::eval::Evaluation;
-use super::super::labels::{Labels, is_metadata};
-use super::super::matcher::{MatchOp, anchored};
-use super::super::plan::Node;
-use super::super::request::Request;
-use super::super::value::{Point, Points, StepSeries, merge_duplicates};
+use crate::error::{QueryError, Result};
+use crate::eval::Evaluation;
+use crate::labels::{Labels, is_metadata};
+use crate::matcher::{MatchOp, anchored};
+use crate::plan::Node;
+use crate::request::Request;
+use crate::value::{Point, Points, StepSeries, merge_duplicates};
 use std::cmp::Ordering;
 use tachometer_engine::limits::MAX_LABEL_VALUE_BYTES;
 
@@ -26,11 +26,10 @@ fn check_name(name: &str, role: &str, function: &str) -> Result<()> {
 
 /// Warns that sorting has no effect in a range query.
 pub(super) fn warn_if_range_query(evaluation: &Evaluation<'_>, args: &[Node]) {
-    if evaluation.is_range {
-        evaluation.warn(args[0].at(), || {
-            "sort is ineffective for range queries since results are always ordered by labels"
-                .into()
-        });
+    if evaluation.step_ms > 0 {
+        let message =
+            "sort is ineffective for range queries since results are always ordered by labels";
+        evaluation.annotate(args[0].at()).warn(message);
     }
 }
 
@@ -107,8 +106,7 @@ pub(crate) fn sorted(
 
 /// Compares in natural order, in which runs of digits are compared as numbers: `n2` comes before
 /// `n10`.
-fn natural_cmp(a: &str, b: &str) -> Ordering {
-    let (mut a, mut b) = (a, b);
+fn natural_cmp(mut a: &str, mut b: &str) -> Ordering {
     while !a.is_empty() && !b.is_empty() {
         let (left, right);
         (left, a) = split_run(a);

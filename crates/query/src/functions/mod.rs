@@ -16,7 +16,7 @@ use super::distribution::Distribution;
 use super::error::{QueryError, Result};
 use super::eval::Evaluation;
 use super::plan::{Needs, Node, Type};
-use super::value::{Point, Sample, StepSeries, Value, merge_duplicates};
+use super::value::{Sample, StepSeries, Value, merge_duplicates};
 
 /// The signature and implementation of a PromQL function.
 #[derive(Clone, Copy, Debug)]
@@ -28,7 +28,7 @@ pub struct Function {
     required: usize,
     /// Whether the last parameter can be repeated.
     is_variadic: bool,
-    pub(crate) rule: Rule,
+    pub(crate) body: Body,
 }
 
 /// Every name that [`Function::named`] accepts.
@@ -43,7 +43,7 @@ const NAMES: &str = "abs absent absent_over_time acos acosh asin asinh atan atan
 
 /// The functions that require the experimental dialect. Other functions that are experimental in
 /// Prometheus are always allowed, for compatibility with earlier releases of this crate.
-const EXPERIMENTAL: [&str; 10] = [
+pub(crate) const EXPERIMENTAL: [&str; 10] = [
     "end",
     "histogram_quantiles",
     "info",
@@ -61,7 +61,7 @@ type Call<T> = fn(&mut Evaluation<'_>, &[Node]) -> Result<Vec<T>>;
 
 /// How a function is evaluated.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Rule {
+pub(crate) enum Body {
     /// Returns one float per step.
     Scalar(Call<f64>),
     /// Returns an instant vector.
@@ -84,30 +84,20 @@ impl Function {
         NAMES.split_ascii_whitespace()
     }
 
-    /// Sets the byte offset of the call in the query.
-    pub(crate) fn with_position(self, at: usize) -> Function {
-        Function { at: at as u32, ..self }
-    }
-
-    /// Returns `true` if the function requires the experimental dialect.
-    pub(crate) fn is_experimental(self, name: &str) -> bool {
-        EXPERIMENTAL.contains(&name)
-    }
-
     /// Looks up a function by name.
     pub(crate) fn named(name: &str) -> Option<Function> {
         use Type::{Matrix, Scalar, Text, Vector};
-        let new = |parameters: &'static [Type], rule| Function {
+        let new = |parameters: &'static [Type], body| Function {
             at: 0,
             parameters,
             required: parameters.len(),
             is_variadic: false,
-            rule,
+            body,
         };
-        let vector = |parameters, rule| new(parameters, Rule::Vector(rule));
+        let vector = |parameters, body| new(parameters, Body::Vector(body));
         let variadic =
-            |parameters, rule| Function { is_variadic: true, ..vector(parameters, rule) };
-        let histogram = |number| new(&[Vector], Rule::Histogram(number));
+            |parameters, body| Function { is_variadic: true, ..vector(parameters, body) };
+        let histogram = |number| new(&[Vector], Body::Histogram(number));
         if let Some(function) = range::named(name) {
             let parameters: &[Type] = match name {
                 "predict_linear" | "integral" => &[Matrix, Scalar],
@@ -116,7 +106,7 @@ impl Function {
                 _ => &[Matrix],
             };
             let required = if name == "integral" { 1 } else { parameters.len() };
-            return Some(Function { required, ..new(parameters, Rule::Range(function)) });
+            return Some(Function { required, ..new(parameters, Body::Range(function)) });
         }
         if let Some(function) = math::named(name) {
             let (parameters, required): (&[Type], _) = match name {
@@ -125,13 +115,13 @@ impl Function {
                 "clamp_min" | "clamp_max" => (&[Vector, Scalar], 2),
                 _ => (&[Vector], 1),
             };
-            return Some(Function { required, ..new(parameters, Rule::Number(function)) });
+            return Some(Function { required, ..new(parameters, Body::Number(function)) });
         }
         if let Some(part) = calendar::named(name) {
-            return Some(Function { required: 0, ..new(&[Vector], Rule::Time(part)) });
+            return Some(Function { required: 0, ..new(&[Vector], Body::Time(part)) });
         }
         let by_label = |sort| Function { required: 1, ..variadic(&[Vector, Text], sort) };
-        let nullary = |seconds| new(&[], Rule::Scalar(seconds));
+        let nullary = |seconds| new(&[], Body::Scalar(seconds));
         Some(match name {
             "absent" => vector(&[Vector], absent),
             "absent_over_time" => vector(&[Matrix], range::absent_over_time),
@@ -151,8 +141,8 @@ impl Function {
                 Function { required: 3, ..variadic(&[Vector, Text, Text, Text], label::join) }
             }
             "label_replace" => vector(&[Vector, Text, Text, Text, Text], label::replace),
-            "max_of" => new(&[Scalar, Scalar], Rule::Pair(number::larger)),
-            "min_of" => new(&[Scalar, Scalar], Rule::Pair(number::smaller)),
+            "max_of" => new(&[Scalar, Scalar], Body::Pair(number::larger)),
+            "min_of" => new(&[Scalar, Scalar], Body::Pair(number::smaller)),
             "pi" => nullary(|e, _| Ok(vec![std::f64::consts::PI; e.steps.count])),
             "start" => nullary(|e, _| Ok(vec![e.start_ms as f64 / 1000.0; e.steps.count])),
             "end" => nullary(|e, _| Ok(vec![e.end_ms as f64 / 1000.0; e.steps.count])),
@@ -160,7 +150,7 @@ impl Function {
                 nullary(|e, _| Ok(vec![(e.end_ms - e.start_ms) as f64 / 1000.0; e.steps.count]))
             }
             "step" => nullary(|e, _| Ok(vec![e.step_ms as f64 / 1000.0; e.steps.count])),
-            "scalar" => new(&[Vector], Rule::Scalar(scalar)),
+            "scalar" => new(&[Vector], Body::Scalar(scalar)),
             "sort" => vector(&[Vector], |e, args| sorted(e, args, false)),
             "sort_desc" => vector(&[Vector], |e, args| sorted(e, args, true)),
             "sort_by_label" => by_label(|e, args| label::sorted(e, args, false)),
@@ -185,8 +175,8 @@ impl Function {
     }
 
     pub(crate) fn returns(self) -> Type {
-        match self.rule {
-            Rule::Scalar(_) | Rule::Pair(_) => Type::Scalar,
+        match self.body {
+            Body::Scalar(_) | Body::Pair(_) => Type::Scalar,
             _ => Type::Vector,
         }
     }
@@ -195,15 +185,13 @@ impl Function {
     pub(crate) fn check(self, name: &str, args: &[Node]) -> Result<()> {
         let Function { parameters: types, required, is_variadic, .. } = self;
         if args.len() < required || (args.len() > types.len() && !is_variadic) {
-            return Err(QueryError::invalid(format!(
-                "{name}() takes {required}{} arguments, got {}",
-                match (is_variadic, types.len() - required) {
-                    (true, _) => " or more".to_owned(),
-                    (false, 0) => String::new(),
-                    (false, _) => format!(" to {}", types.len()),
-                },
-                args.len()
-            )));
+            let expected = match (is_variadic, types.len()) {
+                (true, _) => format!("{required} or more"),
+                (false, most) if most > required => format!("{required} to {most}"),
+                (false, _) => required.to_string(),
+            };
+            let reason = format!("{name}() takes {expected} arguments, got {}", args.len());
+            return Err(QueryError::invalid(reason));
         }
         for (index, arg) in args.iter().enumerate() {
             if let Node::Matrix(selector, _) = arg.bare() {
@@ -230,59 +218,54 @@ pub(crate) fn call(
     function: Function,
     args: &[Node],
 ) -> Result<Value> {
-    Ok(Value::Vector(match function.rule {
-        Rule::Scalar(function) => return Ok(Value::Scalar(function(evaluation, args)?)),
-        Rule::Pair(function) => {
+    Ok(Value::Vector(match function.body {
+        Body::Scalar(function) => return Ok(Value::Scalar(function(evaluation, args)?)),
+        Body::Pair(function) => {
             let [a, b] = [evaluation.scalar(&args[0])?, evaluation.scalar(&args[1])?];
             return Ok(Value::Scalar(a.into_iter().zip(b).map(|(a, b)| function(a, b)).collect()));
         }
-        Rule::Vector(vector_function) => vector_function(evaluation, args)?,
-        Rule::Range(range_function) => range::call(evaluation, range_function, args, function.at)?,
-        Rule::Number(function) => {
+        Body::Vector(vector_function) => vector_function(evaluation, args)?,
+        Body::Range(range_function) => range::call(evaluation, range_function, args, function.at)?,
+        Body::Number(function) => {
             let (vector, _) = evaluation.vector_with(&args[0], Needs::FloatsOnly)?;
             let parameters = args[1..].iter().map(|arg| evaluation.scalar(arg));
             let parameters = parameters.collect::<Result<Vec<_>>>()?;
-            merge_duplicates(map_to_floats(vector, |step, value| {
+            map_to_floats(vector, |step, value| {
                 let parameter =
                     |index| parameters.get(index).map_or(1.0, |all: &Vec<f64>| all[step]);
                 function(value.as_float()?, [0, 1].map(parameter))
-            }))?
+            })?
         }
-        Rule::Histogram(function) => {
+        Body::Histogram(function) => {
             let vector = evaluation.vector(&args[0])?;
-            merge_duplicates(map_to_floats(vector, |_, value| {
-                Some(function(value.as_histogram()?))
-            }))?
+            map_to_floats(vector, |_, value| Some(function(value.as_histogram()?)))?
         }
-        Rule::Time(part) => match args.first() {
-            Some(arg) => {
-                let vector = evaluation.vector(arg)?;
-                merge_duplicates(map_to_floats(vector, |_, value| {
-                    Some(calendar::extract(part, value.as_float()?))
-                }))?
-            }
-            None => {
-                let times = evaluation.steps.seconds();
-                vec![StepSeries::unlabelled(times.map(|time| calendar::extract(part, time)))]
-            }
-        },
+        Body::Time(part) => {
+            let times = match args.first() {
+                Some(arg) => evaluation.vector(arg)?,
+                None => vec![StepSeries::unlabelled(evaluation.steps.seconds())],
+            };
+            map_to_floats(times, |_, time| Some(calendar::extract(part, time.as_float()?)))?
+        }
     }))
 }
 
-/// Maps each sample to a float and drops the metric name. Samples that map to `None` are removed.
+/// Maps each sample to a float and drops the metric name. `to_float` also receives the step.
+/// Samples that map to `None` are removed.
 fn map_to_floats(
-    vector: Vec<StepSeries>,
+    mut vector: Vec<StepSeries>,
     to_float: impl Fn(usize, &Sample) -> Option<f64>,
-) -> Vec<StepSeries> {
-    let point = |point: &Point| {
-        let step = point.step as usize;
-        Some(Point::float(step, to_float(step, &point.value)?))
-    };
-    let vector = vector.into_iter().map(|series| StepSeries {
-        labels: series.labels.without_name(),
-        points: series.points.iter().filter_map(point).collect(),
-    });
-    vector.collect()
+) -> Result<Vec<StepSeries>> {
+    for series in &mut vector {
+        series.labels.drop_name();
+        series.points.retain_mut(|point| {
+            let Some(value) = to_float(point.step as usize, &point.value) else { return false };
+            point.value = Sample::Float(value);
+            true
+        });
+        series.points.shrink_to_fit();
+    }
+    merge_duplicates(vector)
 }
 
 /// Sorts by value. This only affects instant queries.
@@ -299,8 +282,7 @@ fn sorted(
         vector.retain(|series| value(series).is_some());
         vector.sort_by(|a, b| {
             let (a, b) = (value(a).unwrap_or(f64::NAN), value(b).unwrap_or(f64::NAN));
-            let order = if descending { b.partial_cmp(&a) } else { a.partial_cmp(&b) };
-            order.unwrap_or_else(|| a.is_nan().cmp(&b.is_nan()))
+            number::cmp_nan_last(a, b, descending)
         });
     }
     Ok(vector)
@@ -322,21 +304,11 @@ fn scalar(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<f64>> {
 
 /// Returns the sample times for a selector, and the evaluation times for any other expression.
 fn timestamp(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
-    let mut vector = match args[0].bare() {
-        Node::Selector(selector) => evaluation.instant(selector, true)?,
-        _ => {
-            let mut vector = evaluation.vector(&args[0])?;
-            for point in vector.iter_mut().flat_map(|series| &mut series.points) {
-                let time = evaluation.steps.time(point.step as usize);
-                point.value = Sample::Float(time as f64 / 1000.0);
-            }
-            vector
-        }
-    };
-    for series in vector.iter_mut() {
-        series.labels.drop_name();
+    if let Node::Selector(selector) = args[0].bare() {
+        return map_to_floats(evaluation.instant(selector, true)?, |_, time| time.as_float());
     }
-    merge_duplicates(vector)
+    let (vector, steps) = (evaluation.vector(&args[0])?, evaluation.steps);
+    map_to_floats(vector, |step, _| Some(steps.time(step) as f64 / 1000.0))
 }
 
 fn absent(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {

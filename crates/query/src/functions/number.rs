@@ -1,6 +1,6 @@
-//! Sums, means, quantiles and number formatting, for functions and aggregations.
+//! Sums, means, quantiles and comparisons, for functions and aggregations.
 
-use std::fmt::Write as _;
+use std::cmp::Ordering;
 
 /// A compensated (Neumaier) sum, which makes the result largely independent of the order of terms.
 #[derive(Clone, Copy, Debug, Default)]
@@ -10,6 +10,14 @@ pub(crate) struct Sum {
 }
 
 impl Sum {
+    pub(crate) fn of(values: impl IntoIterator<Item = f64>) -> Sum {
+        let mut sum = Sum::default();
+        for value in values {
+            sum.add(value);
+        }
+        sum
+    }
+
     pub(crate) fn add(&mut self, value: f64) {
         let sum = self.sum + value;
         if sum.is_infinite() {
@@ -49,6 +57,14 @@ pub(crate) struct Mean {
 }
 
 impl Mean {
+    pub(crate) fn of(values: impl IntoIterator<Item = f64>) -> Mean {
+        let mut mean = Mean::default();
+        for value in values {
+            mean.add(value);
+        }
+        mean
+    }
+
     pub(crate) fn add(&mut self, value: f64) {
         self.count += 1.0;
         if !self.has_overflowed {
@@ -96,12 +112,9 @@ pub fn sort(values: &mut [f64]) {
 
 /// Like [`quantile`], but for values that are already sorted.
 pub fn quantile_of_sorted(q: f64, values: &[f64]) -> f64 {
-    let Some(last) = values.len().checked_sub(1).filter(|_| !q.is_nan()) else { return f64::NAN };
-    if q < 0.0 {
-        return f64::NEG_INFINITY;
-    }
-    if q > 1.0 {
-        return f64::INFINITY;
+    let Some(last) = values.len().checked_sub(1) else { return f64::NAN };
+    if !(0.0..=1.0).contains(&q) {
+        return invalid_quantile(q);
     }
     let rank = q * last as f64;
     let lower = rank.floor();
@@ -110,49 +123,15 @@ pub fn quantile_of_sorted(q: f64, values: &[f64]) -> f64 {
     values[lower] * (1.0 - weight) + values[upper] * weight
 }
 
-/// Formats a number as Go does without an exponent: `+Inf`, `-Inf`, `NaN`, or the shortest decimal
-/// that parses back to the same value.
-pub fn number_text(value: f64) -> String {
-    let mut text = String::new();
-    write_number(&mut text, value);
-    text
+/// Returns the result for a `q` outside the range 0 to 1: −∞ below it, +∞ above it, or NaN.
+pub(crate) fn invalid_quantile(q: f64) -> f64 {
+    if q.is_nan() { f64::NAN } else { f64::INFINITY.copysign(q) }
 }
 
-/// Appends a number in the format of [`number_text`].
-pub fn write_number(out: &mut String, value: f64) {
-    let whole = value as i64;
-    // Writing to a string does not fail.
-    let _ = match value {
-        f64::INFINITY => write!(out, "+Inf"),
-        f64::NEG_INFINITY => write!(out, "-Inf"),
-        // Most values are integers, which are much faster to format. Zero is excluded because it
-        // must keep its sign, and values of 2^53 or more are excluded because their shortest form
-        // can have fewer significant digits than the integer.
-        _ if whole as f64 == value && whole != 0 && whole.unsigned_abs() < 1 << 53 => {
-            out.push_str(itoa::Buffer::new().format(whole));
-            Ok(())
-        }
-        _ => write!(out, "{value}"),
-    };
-}
-
-/// Formats a number like Go's `%g`, which uses an exponent below 1e-4 and from 1e6 on.
-pub(crate) fn short(value: f64) -> String {
-    let text = format!("{value:e}");
-    match text.split_once('e').map(|(digits, power)| (digits, power.parse::<i32>())) {
-        Some((digits, Ok(power))) if !(-4..6).contains(&power) => {
-            let sign = if power < 0 { '-' } else { '+' };
-            format!("{digits}e{sign}{:02}", power.abs())
-        }
-        _ => number_text(value),
-    }
-}
-
-/// Returns `true` if `name` is a label name that needs no quotes.
-pub fn is_label_name(name: &str) -> bool {
-    let mut bytes = name.bytes();
-    let has_valid_start = bytes.next().is_some_and(|b| b.is_ascii_alphabetic() || b == b'_');
-    has_valid_start && bytes.all(|b| b.is_ascii_alphanumeric() || b == b'_')
+/// Orders two values. NaN comes last in both directions.
+pub(crate) fn cmp_nan_last(a: f64, b: f64, descending: bool) -> Ordering {
+    let order = if descending { b.partial_cmp(&a) } else { a.partial_cmp(&b) };
+    order.unwrap_or_else(|| a.is_nan().cmp(&b.is_nan()))
 }
 
 /// Returns the maximum. As in Go, +∞ takes precedence over NaN.

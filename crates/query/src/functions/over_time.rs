@@ -1,12 +1,11 @@
 //! Functions that aggregate the samples of a window: `…_over_time`, `resets`, `changes` and
 //! smoothing.
 
-use super::super::aggregate::invalid_quantile_message;
-use super::super::distribution::{Distribution, HistogramSum};
-use super::super::error::{QueryError, Result};
-use super::super::value::Sample;
 use super::number::{self, Mean, Sum};
 use super::window::Window;
+use crate::distribution::{Distribution, HistogramSum};
+use crate::error::{QueryError, Result};
+use crate::value::Sample;
 use std::cmp::Ordering;
 use std::sync::Arc;
 
@@ -59,34 +58,23 @@ pub(crate) fn sum(window: &Window<'_>) -> Option<Sample> {
     if !window.histograms.is_empty() {
         return sum_histograms(window, false);
     }
-    window.floats.first()?;
-    let mut sum = Sum::default();
-    for (_, value) in window.floats.iter() {
-        sum.add(*value);
-    }
-    Some(Sample::Float(sum.total()))
+    Some(Sample::Float(Sum::of(window.values()?).total()))
 }
 
 pub(crate) fn avg(window: &Window<'_>) -> Option<Sample> {
     if !window.histograms.is_empty() {
         return sum_histograms(window, true);
     }
-    window.floats.first()?;
-    let mut mean = Mean::default();
-    for (_, value) in window.floats.iter() {
-        mean.add(*value);
-    }
-    Some(Sample::Float(mean.mean()))
+    Some(Sample::Float(Mean::of(window.values()?).mean()))
 }
 
 /// Returns the minimum or maximum, which is NaN only if all values are NaN. `beats(a, b)` returns
 /// whether `a` replaces `b` as the extreme.
 pub(crate) fn extreme(window: &Window<'_>, beats: fn(f64, f64) -> bool) -> Option<Sample> {
-    let values = window.floats.iter().map(|(_, value)| *value);
     let best = |best: f64, value: f64| {
         if beats(value, best) || best.is_nan() { value } else { best }
     };
-    values.reduce(best).map(Sample::Float)
+    window.values()?.reduce(best).map(Sample::Float)
 }
 
 /// Returns the time of the minimum or maximum. The last sample wins a tie.
@@ -99,9 +87,8 @@ pub(crate) fn time_of_extreme(window: &Window<'_>, beats: fn(f64, f64) -> bool) 
 }
 
 pub(crate) fn variance(window: &Window<'_>) -> Option<f64> {
-    window.floats.first()?;
     let (mut mean, mut squares) = (Sum::default(), Sum::default());
-    for (index, (_, value)) in window.floats.iter().enumerate() {
+    for (index, value) in window.values()?.enumerate() {
         let delta = value - mean.total();
         mean.add(delta / (index + 1) as f64);
         squares.add(delta * (value - mean.total()));
@@ -110,21 +97,15 @@ pub(crate) fn variance(window: &Window<'_>) -> Option<f64> {
 }
 
 pub(crate) fn quantile(window: &Window<'_>) -> Option<Sample> {
-    window.floats.first()?;
+    let mut values: Vec<_> = window.values()?.collect();
     let q = window.parameters[0];
-    if !(0.0..=1.0).contains(&q) {
-        window
-            .notes
-            .warn(|| format!("PromQL warning: {}{}", invalid_quantile_message(q), window.position));
-    }
-    let mut values: Vec<_> = window.floats.iter().map(|(_, value)| *value).collect();
+    window.notes.check_quantiles(&[q]);
     Some(Sample::Float(number::quantile(q, &mut values)))
 }
 
 /// Returns the median absolute deviation.
 pub(crate) fn median_deviation(window: &Window<'_>) -> Option<Sample> {
-    window.floats.first()?;
-    let mut values: Vec<_> = window.floats.iter().map(|(_, value)| *value).collect();
+    let mut values: Vec<_> = window.values()?.collect();
     if values.iter().any(|value| value.is_nan()) {
         return Some(Sample::Float(f64::NAN));
     }
@@ -136,11 +117,8 @@ pub(crate) fn median_deviation(window: &Window<'_>) -> Option<Sample> {
 }
 
 pub(crate) fn resets(window: &Window<'_>) -> Option<Sample> {
-    count_transitions(
-        window,
-        |previous, current| current < previous,
-        |previous, current| current.is_reset_of(previous),
-    )
+    let is_reset = |previous: &Distribution, current: &Distribution| current.is_reset_of(previous);
+    count_transitions(window, |previous, current| current < previous, is_reset)
 }
 
 pub(crate) fn changes(window: &Window<'_>) -> Option<Sample> {
@@ -156,25 +134,24 @@ fn count_transitions(
     histogram_predicate: impl Fn(&Distribution, &Distribution) -> bool,
 ) -> Option<Sample> {
     count(window)?;
-    let floats =
-        window.floats.windows(2).filter(|pair| float_predicate(pair[0].1, pair[1].1)).count();
-    let histograms = window.histograms.windows(2);
-    let histograms = histograms.filter(|pair| histogram_predicate(&pair[0].1, &pair[1].1)).count();
-    if window.floats.is_empty() || window.histograms.is_empty() {
-        return Some(Sample::Float((floats + histograms) as f64));
+    if window.histograms.is_empty() {
+        let pairs = window.floats.windows(2);
+        let transitions = pairs.filter(|pair| float_predicate(pair[0].1, pair[1].1));
+        return Some(Sample::Float(transitions.count() as f64));
     }
-    // Merge both types in time order. `Err` holds a float and `Ok` a histogram.
-    let floats = window.floats.iter().map(|(time, value)| (*time, Err(*value)));
-    let histograms = window.histograms.iter().map(|(time, value)| (*time, Ok(&**value)));
-    let mut all: Vec<(i64, std::result::Result<&Distribution, f64>)> =
-        floats.chain(histograms).collect();
+    let floats = window.floats.iter().map(|(time, value)| (*time, Sample::Float(*value)));
+    let histograms =
+        window.histograms.iter().map(|(time, value)| (*time, Sample::Histogram(value.clone())));
+    let mut all: Vec<_> = floats.chain(histograms).collect();
     all.sort_by_key(|(time, _)| *time);
-    let is_transition = |pair: &&[(i64, _)]| match (pair[0].1, pair[1].1) {
-        (Err(previous), Err(current)) => float_predicate(previous, current),
-        (Ok(previous), Ok(current)) => histogram_predicate(previous, current),
+    let transitions = all.windows(2).filter(|pair| match (&pair[0].1, &pair[1].1) {
+        (Sample::Float(previous), Sample::Float(current)) => float_predicate(*previous, *current),
+        (Sample::Histogram(previous), Sample::Histogram(current)) => {
+            histogram_predicate(previous, current)
+        }
         _ => true,
-    };
-    Some(Sample::Float(all.windows(2).filter(is_transition).count() as f64))
+    });
+    Some(Sample::Float(transitions.count() as f64))
 }
 
 /// Integrates the samples over time. The function's parameter selects the strategy: 0 uses the left
@@ -183,7 +160,7 @@ pub(crate) fn integral(window: &Window<'_>) -> Option<Sample> {
     window.floats.first()?;
     let strategy = window.parameters[0];
     if !strategy.is_nan() && ![0.0, 1.0, 2.0].contains(&strategy) {
-        window.warn("integral strategy should be 0, 1 or 2 for metric name");
+        window.warn("integral strategy should be 0, 1 or 2");
     }
     let nan_to_zero = |value: f64| if value.is_nan() { 0.0 } else { value };
     let mut sum = Sum::default();

@@ -1,20 +1,20 @@
 //! Evaluates functions of range vectors by sliding a window over each series. [`named`] is the
 //! table of these functions.
 
-use super::super::current::Scope;
-use super::super::distribution::Distribution;
-use super::super::error::{QueryError, Result};
-use super::super::eval::Evaluation;
-use super::super::labels::Labels;
-use super::super::notes::Annotations;
-use super::super::plan::{Ends as Boundary, Node};
-use super::super::select::{Windows, sort_by_labels};
-use super::super::source::{Content, Series, is_stale};
-use super::super::value::{Point, Points, Sample, StepSeries, merge_duplicates};
 use super::label::absent_result;
 use super::rate::EndsFunction;
 use super::window::{Span, Window};
 use super::{ends, over_time, rate};
+use crate::current::Scope;
+use crate::distribution::Distribution;
+use crate::error::{QueryError, Result};
+use crate::eval::Evaluation;
+use crate::labels::Labels;
+use crate::notes::{Annotator, MIXED_SAMPLES};
+use crate::plan::{Ends as Boundary, Node};
+use crate::select::{Windows, sort_by_labels};
+use crate::source::{Content, Series, is_stale};
+use crate::value::{Point, Points, Sample, StepSeries, merge_duplicates};
 use std::sync::Arc;
 
 /// A function of one window of a series.
@@ -22,7 +22,7 @@ use std::sync::Arc;
 pub(crate) struct RangeFunction {
     pub(crate) eval_window: fn(&Window<'_>) -> Option<Sample>,
     /// A faster implementation, for functions that only need the window's
-    /// [`Ends`](super::super::source::Ends).
+    /// [`Ends`](crate::source::Ends).
     pub(crate) eval_ends: Option<EndsFunction>,
     histograms: HistogramInput,
     /// Whether a window that mixes floats and histograms has no result.
@@ -171,13 +171,12 @@ impl RangeFunction {
     fn value(&self, window: &Window<'_>, ends: Boundary) -> Option<Sample> {
         let is_mixed = !window.floats.is_empty() && !window.histograms.is_empty();
         if is_mixed && self.rejects_mixed {
-            window.warn("encountered a mix of histograms and floats for metric name");
+            window.warn(MIXED_SAMPLES);
             return None;
         }
         if is_mixed && self.histograms == HistogramInput::None {
-            window.inform(
-                "ignored histograms in a range containing both floats and histograms for metric name",
-            );
+            let message = "ignored histograms in a range containing both floats and histograms";
+            window.notes.inform_about(window.series.labels(), message);
         }
         match self.change.filter(|_| ends != Boundary::Samples) {
             Some(Change::Total { is_counter, is_rate }) => {
@@ -190,17 +189,14 @@ impl RangeFunction {
 
     /// Adds an annotation if a counter function is applied to a metric that is not named like a
     /// counter.
-    fn check_counter_name(&self, notes: &Annotations, labels: &Labels, position: &str) {
+    fn check_counter_name(&self, notes: Annotator<'_>, labels: &Labels) {
         let name = labels.metric().unwrap_or_default();
         let is_counter =
             ["_total", "_sum", "_count", "_bucket"].iter().any(|suffix| name.ends_with(suffix))
                 || matches!(labels.get("__type__"), Some("counter" | "histogram"));
         if self.histograms == HistogramInput::Increase && !is_counter && !name.is_empty() {
-            notes.inform(|| {
-                format!(
-                    "PromQL info: metric might not be a counter, name does not end in _total/_sum/_count/_bucket: {name:?}{position}"
-                )
-            });
+            let message = "metric might not be a counter, name does not end in";
+            notes.inform(format_args!("{message} _total/_sum/_count/_bucket: {name:?}"));
         }
     }
 
@@ -227,33 +223,28 @@ pub(crate) fn call(
     };
     let scalar_args = args.iter().filter(|arg| !is_range(arg));
     let parameters = scalar_args.map(|arg| evaluation.scalar(arg)).collect::<Result<Vec<_>>>()?;
-    let position = evaluation.position(matrix.at().or(Some(at)));
+    let notes = evaluation.annotate(matrix.at().or(Some(at)));
     let from_zero = function.from_zero && matches!(matrix.bare(), Node::Matrix(..));
     let scope_guard = Scope { from_zero, ..Scope::current() }.enter();
-    if let Some(vector) = eval_from_ends(evaluation, function, matrix, &position)? {
+    if let Some(vector) = eval_from_ends(evaluation, function, matrix, notes)? {
         return Ok(vector);
     }
-    let ends = match matrix.bare() {
-        Node::Matrix(selector, _) => selector.ends,
-        _ => Boundary::Samples,
-    };
     let (windows, steps) = (evaluation.windows(matrix)?, evaluation.steps);
     drop(scope_guard);
-    let mut sliding = SlidingWindow::default();
+    let mut sliding = SlidingWindow::new(&windows, notes);
     let vector = evaluation.collect(&windows.series, |evaluation, series| {
-        sliding.load(evaluation, &windows, &**series, function.histograms)?;
+        sliding.load(evaluation, &**series, function.histograms)?;
         let mut points = Points::new();
         for (step, time) in steps.times().enumerate() {
             let parameter =
                 |index| parameters.get(index).map_or(f64::NAN, |all: &Vec<_>| all[step]);
             let parameters = [0, 1].map(parameter);
-            let window =
-                sliding.window(evaluation, &windows, &**series, time, parameters, &position);
+            let window = sliding.window(&**series, time, parameters);
             evaluation.count_work(window.floats.len() + window.histograms.len())?;
             if !window.floats.is_empty() {
                 (function.check)(parameters)?;
             }
-            if let Some(mut value) = function.value(&window, ends) {
+            if let Some(mut value) = function.value(&window, windows.ends) {
                 if let (Some(quantiles), Sample::Histogram(histogram)) = (&quantiles, &mut value)
                     && let Some(reduced) =
                         histogram.reduce_to_quantile(quantiles[step], window.span.is_prometheus_2)
@@ -266,44 +257,33 @@ pub(crate) fn call(
         }
         if evaluation.notes.is_collecting() {
             if points.iter().any(|point| point.value.as_float().is_some()) {
-                function.check_counter_name(evaluation.notes, series.labels(), &position);
+                function.check_counter_name(notes, series.labels());
             }
-            sliding.warn_if_range_too_short(
-                evaluation.notes,
-                &windows,
-                function.change.is_some(),
-                &points,
-                &position,
-            );
+            if points.is_empty() && function.change.is_some() {
+                sliding.warn_if_range_too_short();
+            }
         }
         Ok(StepSeries { labels: function.labels(series.labels().clone()), points })
     })?;
     merge_duplicates(vector)
 }
 
-/// Evaluates an instant query from [`Source::ends`](super::super::source::Source::ends). Returns
+/// Evaluates an instant query from [`Source::ends`](crate::source::Source::ends). Returns
 /// `None` if the function or the source does not support that.
 fn eval_from_ends(
     evaluation: &mut Evaluation<'_>,
     function: RangeFunction,
     matrix: &Node,
-    position: &str,
+    notes: Annotator<'_>,
 ) -> Result<Option<Vec<StepSeries>>> {
-    let steps = evaluation.steps;
     let (Node::Matrix(selector, range_ms), 1, Some(eval_ends)) =
-        (matrix.bare(), steps.count, function.eval_ends)
+        (matrix.bare(), evaluation.steps.count, function.eval_ends)
     else {
         return Ok(None);
     };
-    if selector.ends != Boundary::Samples || !selector.others.is_empty() {
-        return Ok(None);
-    }
-    let time = evaluation.fixed_time(&selector.shift).unwrap_or(steps.start_ms);
-    let to_ms = time.saturating_sub(selector.shift.offset_ms);
-    let is_prometheus_2 = !evaluation.settings.left_open;
-    let span = Span { from_ms: to_ms.saturating_sub(*range_ms), to_ms, is_prometheus_2 };
-    let oldest = evaluation.settings.oldest(to_ms, *range_ms);
-    let Some(mut all) = evaluation.source.ends(&selector.matchers, oldest, to_ms)? else {
+    let Some(span) = evaluation.simple_span(selector, *range_ms) else { return Ok(None) };
+    let all = evaluation.source.ends(&selector.matchers, span.oldest_ms(), span.to_ms)?;
+    let Some(mut all) = all else {
         return Ok(None);
     };
     if function.histograms == HistogramInput::Increase
@@ -317,13 +297,12 @@ fn eval_from_ends(
     if !stays_distinct {
         sort_by_labels(&mut all, |(labels, _)| labels);
     }
-    let (mut vector, collects_annotations) =
-        (Vec::with_capacity(all.len()), evaluation.notes.is_collecting());
+    let mut vector = Vec::with_capacity(all.len());
     for (labels, ends) in all {
         evaluation.count_samples(ends.samples as usize)?;
         if let Some(value) = eval_ends(&ends, span) {
-            if collects_annotations {
-                function.check_counter_name(evaluation.notes, &labels, position);
+            if evaluation.notes.is_collecting() {
+                function.check_counter_name(notes, &labels);
             }
             let points = Points::from_buf([Point::float(0, value)]);
             evaluation.keep(&mut vector, StepSeries { labels: function.labels(labels), points })?;
@@ -339,13 +318,13 @@ pub(crate) fn absent_over_time(
 ) -> Result<Vec<StepSeries>> {
     let (windows, steps) = (evaluation.windows(&args[0])?, evaluation.steps);
     let mut present = vec![false; steps.count];
-    let mut sliding = SlidingWindow::default();
+    let mut sliding = SlidingWindow::new(&windows, evaluation.annotate(None));
     for series in &windows.series {
         let bytes_before = evaluation.request.bytes();
-        sliding.load(evaluation, &windows, &**series, HistogramInput::Each)?;
+        sliding.load(evaluation, &**series, HistogramInput::Each)?;
         evaluation.count_work(steps.count)?;
         for (step, time) in steps.times().enumerate() {
-            let window = sliding.window(evaluation, &windows, &**series, time, [f64::NAN; 2], "");
+            let window = sliding.window(&**series, time, [f64::NAN; 2]);
             present[step] |= !window.floats.is_empty() || !window.histograms.is_empty();
         }
         evaluation.request.release_since(bytes_before, 0)?;
@@ -354,28 +333,29 @@ pub(crate) fn absent_over_time(
 }
 
 /// The samples of one series for all steps, and the position of the current window in them.
-#[derive(Default)]
-struct SlidingWindow {
+struct SlidingWindow<'a> {
+    windows: &'a Windows,
+    notes: Annotator<'a>,
     floats: Vec<(i64, f64)>,
     histograms: Vec<(i64, Arc<Distribution>)>,
     /// The start and end index of the window in `floats` and in `histograms`.
     bounds: [(usize, usize); 2],
 }
 
-impl SlidingWindow {
+impl<'a> SlidingWindow<'a> {
+    fn new(windows: &'a Windows, notes: Annotator<'a>) -> Self {
+        let (floats, histograms) = (Vec::new(), Vec::new());
+        SlidingWindow { windows, notes, floats, histograms, bounds: [(0, 0); 2] }
+    }
+
     /// Reads the samples of `series` for all steps, and moves the window back to the start.
     fn load(
         &mut self,
         evaluation: &mut Evaluation<'_>,
-        windows: &Windows,
         series: &dyn Series,
         input: HistogramInput,
     ) -> Result<()> {
-        let steps = evaluation.steps;
-        let (margin_before, margin_after) = windows.margin;
-        let range_ms = windows.range_ms.saturating_add(margin_before);
-        let from = evaluation.settings.oldest(windows.end(steps.start_ms), range_ms);
-        let to = windows.end(steps.end_ms()).saturating_add(margin_after);
+        let (from, to) = self.windows.extent(&evaluation.steps);
         self.floats.clear();
         self.histograms.clear();
         self.bounds = [(0, 0); 2];
@@ -385,10 +365,8 @@ impl SlidingWindow {
             series.floats(from, to, &mut self.floats);
         }
         // Always read the histograms of a mixed series, so that ignoring them can be reported.
-        if content == Content::Mixed
-            || (content == Content::Histograms
-                && (input == HistogramInput::Each || margin_before > 0))
-        {
+        let needs_each = input == HistogramInput::Each || self.windows.margin.0 > 0;
+        if content == Content::Mixed || (content == Content::Histograms && needs_each) {
             series.histograms(from, to, &mut self.histograms);
         }
         evaluation.count_loaded(bytes_before, &self.floats, &self.histograms)?;
@@ -397,66 +375,47 @@ impl SlidingWindow {
     }
 
     /// Moves the window forward to the evaluation time `time_ms`, and returns it.
-    fn window<'a>(
-        &'a mut self,
-        evaluation: &Evaluation<'a>,
-        windows: &Windows,
-        series: &'a dyn Series,
+    fn window<'w>(
+        &'w mut self,
+        series: &'w dyn Series,
         time_ms: i64,
         parameters: [f64; 2],
-        position: &'a str,
-    ) -> Window<'a> {
-        let to_ms = windows.end(time_ms);
-        let (margin_before, margin_after) = windows.margin;
-        let oldest_ms =
-            evaluation.settings.oldest(to_ms, windows.range_ms.saturating_add(margin_before));
-        let [floats, histograms] = &mut self.bounds;
-        advance(&self.floats, floats, oldest_ms, to_ms.saturating_add(margin_after));
-        advance(&self.histograms, histograms, oldest_ms, to_ms.saturating_add(margin_after));
-        let from_ms = to_ms.saturating_sub(windows.range_ms);
-        Window {
-            floats: &self.floats[floats.0..floats.1],
-            histograms: &self.histograms[histograms.0..histograms.1],
-            series,
-            span: Span { from_ms, to_ms, is_prometheus_2: !evaluation.settings.left_open },
-            oldest_ms,
-            time_ms,
-            parameters,
-            position,
-            notes: evaluation.notes,
-        }
+    ) -> Window<'w> {
+        let span = self.windows.span(time_ms);
+        let (from, to) = self.windows.with_margins(span);
+        let floats = advance(&self.floats, &mut self.bounds[0], from, to);
+        let histograms = advance(&self.histograms, &mut self.bounds[1], from, to);
+        Window { floats, histograms, series, span, time_ms, parameters, notes: self.notes }
     }
 
-    /// Warns if the function needs two samples and the range is shorter than the sample interval.
-    fn warn_if_range_too_short(
-        &self,
-        notes: &Annotations,
-        windows: &Windows,
-        needs_two_samples: bool,
-        points: &[Point],
-        position: &str,
-    ) {
-        let samples = &self.floats;
-        let (Some((first, _)), Some((last, _))) = (samples.first(), samples.last()) else { return };
-        if !needs_two_samples || samples.len() < 3 || !points.is_empty() {
-            return;
-        }
-        let interval = (last - first) / (samples.len() as i64 - 1);
-        if interval >= windows.range_ms {
-            let [range, interval, suggested] = [windows.range_ms, interval, 3 * interval]
+    /// Warns if the range is shorter than the sample interval, for a function that needs two
+    /// samples.
+    fn warn_if_range_too_short(&self) {
+        let [(first, _), _, .., (last, _)] = self.floats[..] else { return };
+        let interval = (last - first) / (self.floats.len() as i64 - 1);
+        if interval >= self.windows.range_ms {
+            let [range, interval, suggested] = [self.windows.range_ms, interval, 3 * interval]
                 .map(|ms| crate::duration::canonical(ms.unsigned_abs()));
-            notes.warn(|| {
+            self.notes.all.warn(|| {
                 format!(
-                    "the range [{range}] is too short: the function needs two samples, and they are {interval} apart; use [{suggested}]{position}"
+                    "the range [{range}] is too short: the function needs two samples, and they \
+                     are {interval} apart; use [{suggested}]{}",
+                    self.notes.position()
                 )
             });
         }
     }
 }
 
-/// Moves the index range `first..end` forward to the samples in `from..=to`. Windows must be
-/// visited in ascending time order.
-fn advance<T>(samples: &[(i64, T)], (first, end): &mut (usize, usize), from: i64, to: i64) {
+/// Moves the index range `first..end` forward to the samples in `from..=to`, and returns them.
+/// Windows must be visited in ascending time order.
+fn advance<'a, T>(
+    samples: &'a [(i64, T)],
+    (first, end): &mut (usize, usize),
+    from: i64,
+    to: i64,
+) -> &'a [(i64, T)] {
     *end += samples[*end..].iter().take_while(|(time, _)| *time <= to).count();
     *first += samples[*first..*end].iter().take_while(|(time, _)| *time < from).count();
+    &samples[*first..*end]
 }

@@ -1,10 +1,11 @@
 //! Functions of the change in a series, such as `rate`, `increase`, `delta` and `deriv`.
 
-use super::super::distribution::{Distribution, Fit};
-use super::super::source::{Content, Ends};
-use super::super::value::Sample;
 use super::number::Sum;
 use super::window::{Span, Window};
+use crate::distribution::Distribution;
+use crate::notes::MIXED_SAMPLES;
+use crate::source::{Content, Ends};
+use crate::value::Sample;
 use std::sync::Arc;
 
 /// A function that needs only the first sample, last sample, count and resets of a window's floats.
@@ -23,19 +24,18 @@ pub(crate) fn increase(window: &Window<'_>) -> Option<Sample> {
 }
 
 pub(crate) fn delta(window: &Window<'_>) -> Option<Sample> {
-    let [(first_ms, first), .., (last_ms, last)] = window.histograms else {
+    let [oldest @ (first_ms, first), .., newest @ (last_ms, last)] = window.histograms else {
         return DELTA(&Ends::of(window.floats)?, window.span).map(Sample::Float);
     };
-    if !first.is_gauge() || !last.is_gauge() {
-        window.warn("this native histogram metric is not a gauge:");
-    }
+    window.check_kind(std::slice::from_ref(oldest), false);
+    window.check_kind(std::slice::from_ref(newest), false);
     let mut delta = window.difference(last, first)?;
     let samples = window.histograms.len() as u64;
     delta.scale(extrapolation_factor(window.span, *first_ms, *last_ms, samples, None));
     Some(gauge_sample(delta))
 }
 
-fn gauge_sample(mut distribution: Distribution) -> Sample {
+pub(super) fn gauge_sample(mut distribution: Distribution) -> Sample {
     distribution.compact();
     Sample::Histogram(Arc::new(distribution.gauge()))
 }
@@ -48,7 +48,7 @@ fn counter_change(window: &Window<'_>, float_function: EndsFunction, scale: f64)
             return float_function(&Ends::of(window.floats)?, window.span).map(Sample::Float);
         }
         [] => {
-            let increase = window.series.increase(window.oldest_ms, window.span.to_ms)?;
+            let increase = window.series.increase(window.span.oldest_ms(), window.span.to_ms)?;
             let interval =
                 (increase.last_ms - increase.first_ms) as f64 / (increase.samples - 1) as f64;
             // The number of observations in the first sample is only used to limit how far the
@@ -65,8 +65,8 @@ fn counter_change(window: &Window<'_>, float_function: EndsFunction, scale: f64)
         _ => return None,
     };
     let times = (first_ms, last_ms);
-    total
-        .scale(histogram_factor(window.span, times, samples, initial_count, total.count()) * scale);
+    let factor = histogram_factor(window.span, times, samples, initial_count, total.count());
+    total.scale(factor * scale);
     Some(gauge_sample(total))
 }
 
@@ -87,9 +87,7 @@ pub(crate) fn histogram_factor(
 fn histogram_increase(window: &Window<'_>) -> Option<Distribution> {
     let all = window.histograms;
     let (first, last) = (&all.first()?.1, &all.last()?.1);
-    if all.iter().any(|(_, histogram)| histogram.is_gauge()) {
-        window.warn("this native histogram metric is not a counter:");
-    }
+    window.check_kind(all, true);
     let is_reset = |at: &usize| all[*at].1.is_reset_of(&all[at - 1].1);
     // If the second sample is a reset, the first is ignored and may have a different layout.
     let mut total =
@@ -98,7 +96,8 @@ fn histogram_increase(window: &Window<'_>) -> Option<Distribution> {
         if at > 1 && is_reset(&at) {
             window.check_fit(total.merge(&all[at - 1].1, 1.0), "addition")?;
         } else if !all[at].1.has_compatible_layout(&total) {
-            window.check_fit(Fit::Incompatible, "")?;
+            window.notes.incompatible(window.series.labels());
+            return None;
         }
     }
     Some(total)
@@ -163,10 +162,7 @@ pub(crate) fn between_last_two(window: &Window<'_>, is_rate: bool) -> Option<Sam
             Some(Sample::Float(if is_rate { change / seconds } else { change }))
         }
         ([], [(previous_ms, previous), (last_ms, last)]) => {
-            let kind = if is_rate { "counter" } else { "gauge" };
-            if [previous, last].iter().any(|histogram| histogram.is_gauge() == is_rate) {
-                window.warn(&format!("this native histogram metric is not a {kind}:"));
-            }
+            window.check_kind(histograms, is_rate);
             let mut change = if is_rate && last.is_reset_of(previous) {
                 Distribution::clone(last)
             } else {
@@ -178,7 +174,7 @@ pub(crate) fn between_last_two(window: &Window<'_>, is_rate: bool) -> Option<Sam
             Some(gauge_sample(change))
         }
         ([_], [_]) => {
-            window.warn("encountered a mix of histograms and floats for metric name");
+            window.warn(MIXED_SAMPLES);
             None
         }
         _ => None,

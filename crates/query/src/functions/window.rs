@@ -1,9 +1,9 @@
 //! The input of a range function: the samples of one series in one window.
 
-use super::super::distribution::{Distribution, Fit};
-use super::super::notes::Annotations;
-use super::super::source::Series;
-use super::super::value::{Floats, Histograms};
+use crate::distribution::{Distribution, Fit};
+use crate::notes::Annotator;
+use crate::source::Series;
+use crate::value::{Floats, Histograms};
 use std::sync::Arc;
 
 /// The samples of one series at one step, without staleness markers.
@@ -13,30 +13,32 @@ pub(crate) struct Window<'a> {
     pub(crate) histograms: &'a [(i64, Arc<Distribution>)],
     pub(crate) series: &'a dyn Series,
     pub(crate) span: Span,
-    /// The oldest time that belongs to the window.
-    pub(crate) oldest_ms: i64,
     /// The evaluation time.
     pub(crate) time_ms: i64,
     /// The function's other arguments.
     pub(crate) parameters: [f64; 2],
-    /// The function's position in the query, formatted for annotations.
-    pub(crate) position: &'a str,
-    pub(crate) notes: &'a Annotations,
+    pub(crate) notes: Annotator<'a>,
 }
 
 impl<'a> Window<'a> {
+    /// Returns the values of the float samples, or `None` if there are none.
+    pub(crate) fn values(&self) -> Option<impl Iterator<Item = f64>> {
+        (!self.floats.is_empty()).then(|| self.floats.iter().map(|(_, value)| *value))
+    }
+
     /// Adds a warning that names the metric.
     pub(crate) fn warn(&self, message: &str) {
-        self.notes.warn(|| self.annotation("warning", message));
+        self.notes.warn_about(self.series.labels(), message);
     }
 
-    pub(crate) fn inform(&self, message: &str) {
-        self.notes.inform(|| self.annotation("info", message));
-    }
-
-    fn annotation(&self, kind: &str, message: &str) -> String {
-        let metric = self.series.labels().metric().unwrap_or_default();
-        format!("PromQL {kind}: {message} {metric:?}{}", self.position)
+    /// Warns unless all of `histograms` are counters or, if `is_counter` is not set, gauges.
+    pub(crate) fn check_kind(&self, histograms: &Histograms, is_counter: bool) {
+        if histograms.iter().any(|(_, histogram)| histogram.is_gauge() == is_counter) {
+            let kind = if is_counter { "counter" } else { "gauge" };
+            let metric = self.series.labels().metric().unwrap_or_default();
+            let message = "this native histogram metric is not a";
+            self.notes.warn(format_args!("{message} {kind}: {metric:?}"));
+        }
     }
 
     /// Returns `later - earlier`, or `None` if their layouts are incompatible.
@@ -50,23 +52,9 @@ impl<'a> Window<'a> {
         Some(difference)
     }
 
-    /// Adds an annotation if merged histograms had mismatched layouts. Returns `None` if the
-    /// layouts were incompatible. `operation` is only used in the message for [`Fit::Reconciled`].
+    /// See [`Annotator::check_fit`].
     pub(crate) fn check_fit(&self, fit: Fit, operation: &str) -> Option<()> {
-        match fit {
-            Fit::Compatible => {}
-            Fit::Reconciled => self.notes.inform(|| {
-                let message = "mismatched custom buckets were reconciled during";
-                format!("PromQL info: {message} {operation}{}", self.position)
-            }),
-            Fit::Incompatible => {
-                self.warn(
-                    "vector contains a mix of histograms with exponential and custom buckets schemas for metric name",
-                );
-                return None;
-            }
-        }
-        Some(())
+        self.notes.check_fit(fit, operation, self.series.labels())
     }
 
     /// Returns the last `limit` samples, counting floats and histograms together.
@@ -95,6 +83,15 @@ pub(crate) struct Span {
 }
 
 impl Span {
+    pub(crate) fn ending_at(to_ms: i64, length_ms: i64, is_prometheus_2: bool) -> Span {
+        Span { from_ms: to_ms.saturating_sub(length_ms), to_ms, is_prometheus_2 }
+    }
+
+    /// Returns the oldest time that belongs to the window. Only Prometheus 2 includes its start.
+    pub(crate) fn oldest_ms(&self) -> i64 {
+        self.from_ms.saturating_add(i64::from(!self.is_prometheus_2))
+    }
+
     pub(crate) fn seconds(&self) -> f64 {
         self.to_ms.saturating_sub(self.from_ms) as f64 / 1000.0
     }

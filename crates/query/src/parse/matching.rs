@@ -37,7 +37,7 @@ impl Parser<'_> {
             self.require_experimental(start, name)?;
             self.advance();
             self.expect("(")?;
-            let sign = if self.sign() < 0 { -1.0 } else { 1.0 };
+            let sign = self.sign() as f64;
             let value = self.number().ok_or_else(|| self.expected("a number"))?;
             self.expect(")")?;
             matching.fill[sides].fill(Some(sign * value));
@@ -45,17 +45,22 @@ impl Parser<'_> {
         Ok(matching)
     }
 
+    /// Parses a label name, which may be quoted, in a list that ends with `closer`.
+    pub(super) fn label_name(&mut self, closer: &str) -> Result<String, QueryError> {
+        let token = self.token();
+        match token.kind {
+            Kind::Word if !token.text.contains(':') => Ok(self.advance().text.to_owned()),
+            Kind::Text => self.string(),
+            _ => Err(self.expected(&format!("a label name or {closer:?}"))),
+        }
+    }
+
     /// Parses a list of label names in parentheses.
     pub(super) fn labels(&mut self) -> Result<Vec<String>, QueryError> {
         self.expect("(")?;
         let mut labels = Vec::new();
         while !self.eat(")") {
-            let token = self.token();
-            labels.push(match token.kind {
-                Kind::Word if !token.text.contains(':') => self.advance().text.to_owned(),
-                Kind::Text => self.string()?,
-                _ => return Err(self.expected("a label name or \")\"")),
-            });
+            labels.push(self.label_name(")")?);
             if !self.token().is(")") {
                 self.expect(",")?;
             }

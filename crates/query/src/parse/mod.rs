@@ -1,19 +1,18 @@
 //! A recursive-descent parser that produces [`Node`]s. It also checks types, resolves names and
 //! compiles regular expressions.
 
-mod length;
+mod duration;
 mod matching;
 mod selector;
 mod token;
 
 use super::error::QueryError;
-use super::functions::Function;
+use super::functions::{EXPERIMENTAL, Function};
 use super::language::Language;
-use super::plan::{
-    Aggregate, AggregateOp, Binary, Ends, Grouping, ManySide, Node, Op, Shift, Subquery, Type,
-};
+use super::literal;
+use super::plan::{Aggregate, AggregateOp, Binary, Ends, Grouping, ManySide, Node, Op, Type};
 use super::spelling::suggestion;
-use super::{duration, literal};
+use std::fmt::Display;
 use tachometer_support::limits::MAX_QUERY_DEPTH;
 pub(crate) use token::position;
 use token::{Kind, Token, invalid, tokens};
@@ -119,6 +118,25 @@ impl<'a> Parser<'a> {
         if self.eat(symbol) { Ok(()) } else { Err(self.expected(&format!("{symbol:?}"))) }
     }
 
+    /// Consumes the call `name()` if it is next.
+    fn eat_call(&mut self, name: &str) -> Result<bool, QueryError> {
+        if !self.eat(name) {
+            return Ok(false);
+        }
+        self.expect("(")?;
+        self.expect(")")?;
+        Ok(true)
+    }
+
+    /// Consumes a binary operator if it has at least `min_precedence`. Returns its token, the
+    /// operator, and the minimum precedence of its right operand.
+    fn operator(&mut self, min_precedence: u8) -> Option<(Token<'a>, Op, u8)> {
+        let (op, precedence) = Op::named(self.token().text)?;
+        // Only `^` is right-associative.
+        let rhs_precedence = if op == Op::Pow { precedence } else { precedence + 1 };
+        (precedence >= min_precedence).then(|| (self.advance(), op, rhs_precedence))
+    }
+
     /// Returns an error stating that `what` was expected instead of the next token.
     fn expected(&self, what: &str) -> QueryError {
         let found = match self.token() {
@@ -127,17 +145,15 @@ impl<'a> Parser<'a> {
                 // The previous word may be a misspelled keyword that was parsed as a metric name.
                 let previous =
                     self.next.checked_sub(1).map_or("", |previous| self.tokens[previous].text);
-                let hint = match suggestion(text, KEYWORDS) {
-                    hint_for_word if hint_for_word.is_empty() && !KEYWORDS.contains(&previous) => {
-                        suggestion(previous, KEYWORDS)
-                    }
-                    hint => hint,
-                };
+                let mut hint = suggestion(text, KEYWORDS);
+                if hint.is_empty() && !KEYWORDS.contains(&previous) {
+                    hint = suggestion(previous, KEYWORDS);
+                }
                 format!("{text:?}{hint}")
             }
             Token { text, .. } => format!("{text:?}"),
         };
-        self.invalid(self.token(), &format!("expected {what}, found {found}"))
+        self.invalid(self.token(), format!("expected {what}, found {found}"))
     }
 
     /// Fails unless experimental features are enabled.
@@ -148,10 +164,10 @@ impl<'a> Parser<'a> {
         let reason = format!(
             "{what} is experimental and disabled: set `experimental = true` in [queries] to enable it"
         );
-        Err(self.invalid(start, &reason))
+        Err(self.invalid(start, reason))
     }
 
-    fn invalid(&self, start: Token<'_>, reason: &str) -> QueryError {
+    fn invalid(&self, start: Token<'_>, reason: impl Display) -> QueryError {
         invalid(self.text, start.at, reason)
     }
 
@@ -168,21 +184,17 @@ impl<'a> Parser<'a> {
         }
         let names: Vec<_> = types.iter().map(|expected_type| expected_type.name()).collect();
         let reason = format!("expected {} in {context}, got {}", names.join(" or "), found.name());
-        Err(self.invalid(start, &reason))
+        Err(self.invalid(start, reason))
     }
 
     /// Parses an expression whose operators have at least `min_precedence`. `depth` is its nesting
     /// depth in the query.
     fn expression(&mut self, min_precedence: u8, depth: usize) -> Parsed {
         let (mut lhs, mut height) = self.signed(depth)?;
-        while let Some((op, precedence)) =
-            Op::named(self.token().text).filter(|(_, precedence)| *precedence >= min_precedence)
-        {
-            let start = self.advance();
+        while let Some((start, op, rhs_precedence)) = self.operator(min_precedence) {
             let return_bool = self.eat("bool");
             let matching = self.matching()?;
-            let (rhs, rhs_height) = self
-                .expression(if op == Op::Pow { precedence } else { precedence + 1 }, depth + 1)?;
+            let (rhs, rhs_height) = self.expression(rhs_precedence, depth + 1)?;
             height = check_depth(height.max(rhs_height) + 1)?;
             let binary = Binary { op, lhs, rhs, return_bool, matching, at: start.at as u32 };
             self.check_binary(start, &binary)?;
@@ -213,9 +225,9 @@ impl<'a> Parser<'a> {
         } else if scalar_count > 0 && matching.fills() {
             "fill modifiers are only allowed between instant vectors"
         } else if let Some(label) = repeated {
-            return Err(
-                self.invalid(start, &format!("the label {label:?} must not occur in both on() and group_left() or group_right()"))
-            );
+            &format!(
+                "the label {label:?} must not occur in both on() and group_left() or group_right()"
+            )
         } else {
             return Ok(());
         };
@@ -231,12 +243,8 @@ impl<'a> Parser<'a> {
         }
         self.advance();
         let (inner, height) = self.expression(POW_PRECEDENCE, depth + 1)?;
-        self.expect_type(
-            start,
-            &inner,
-            &[Type::Scalar, Type::Vector],
-            &format!("unary {}", start.text),
-        )?;
+        let context = format!("unary {}", start.text);
+        self.expect_type(start, &inner, &[Type::Scalar, Type::Vector], &context)?;
         Ok(match inner {
             inner if start.is("+") => (inner, height),
             Node::Number(number) => (Node::Number(-number), height),
@@ -250,64 +258,15 @@ impl<'a> Parser<'a> {
         loop {
             let start = self.token();
             if self.eat("[") {
-                let range_ms = self.range_ms("a range")?;
-                if self.eat(":") {
-                    self.expect_type(start, &node, &[Type::Vector], "a subquery")?;
-                    let step_ms = if self.token().is("]") {
-                        None
-                    } else {
-                        Some(self.range_ms("a subquery's step")?)
-                    };
-                    let subquery =
-                        Subquery { inner: node, range_ms, step_ms, shift: Shift::default() };
-                    node = Node::Subquery(Box::new(subquery));
-                    height = check_depth(height + 1)?;
-                } else if let Node::Selector(selector) = node
-                    && selector.shift.is_none()
-                {
-                    node = Node::Matrix(selector, range_ms);
-                } else {
-                    let reason = "a range must directly follow a selector, before `offset` and `@`; for a subquery, add a colon: [5m:]";
-                    return Err(self.invalid(start, reason));
-                }
+                node = self.range(start, node)?;
+                height = check_depth(height + usize::from(matches!(node, Node::Subquery(_))))?;
                 self.expect("]")?;
-            } else if start.is("offset") || start.is("@") {
-                self.advance();
-                let Some(shift) = node.shift_mut() else {
-                    let reason = format!("`{}` must follow a selector or a subquery", start.text);
-                    return Err(self.invalid(start, &reason));
-                };
-                let is_repeated =
-                    if start.is("@") { shift.at.is_some() } else { shift.offset_ms != 0 };
-                if is_repeated {
-                    return Err(
-                        self.invalid(start, &format!("`{}` cannot be specified twice", start.text))
-                    );
-                }
-                if start.is("@") {
-                    shift.at = Some(self.time()?);
-                } else {
-                    shift.offset_ms = self.offset_ms()?;
-                }
-            } else if let Some(ends) =
-                [Ends::Anchored, Ends::Smoothed].into_iter().find(|ends| start.is(ends.name()))
-            {
-                self.require_experimental(start, ends.name())?;
-                self.advance();
-                match &mut node {
-                    Node::Matrix(selector, _) if selector.ends == Ends::Samples => {
-                        selector.ends = ends
-                    }
-                    Node::Selector(selector)
-                        if selector.ends == Ends::Samples && ends == Ends::Smoothed =>
-                    {
-                        selector.ends = ends;
-                    }
-                    _ => {
-                        let reason = format!("`{}` must follow a range selector", ends.name());
-                        return Err(self.invalid(start, &reason));
-                    }
-                }
+            } else if self.eat("offset") || self.eat("@") {
+                self.shift(start, &mut node)?;
+            } else if self.eat("anchored") {
+                self.set_ends(start, &mut node, Ends::Anchored)?;
+            } else if self.eat("smoothed") {
+                self.set_ends(start, &mut node, Ends::Smoothed)?;
             } else {
                 return Ok((node, height));
             }
@@ -318,9 +277,7 @@ impl<'a> Parser<'a> {
     fn number(&mut self) -> Option<f64> {
         let token = self.token();
         let number = match token.kind {
-            Kind::Number => token
-                .number()
-                .or_else(|| duration::milliseconds(token.text).map(|ms| ms as f64 / 1000.0)),
+            Kind::Number => token.seconds(),
             _ if token.is("inf") => Some(f64::INFINITY),
             _ if token.is("nan") => Some(f64::NAN),
             _ => None,
@@ -335,7 +292,7 @@ impl<'a> Parser<'a> {
             return Err(self.expected("a quoted string"));
         }
         self.advance();
-        let parsed = literal::quoted(token.text).map_err(|reason| self.invalid(token, &reason));
+        let parsed = literal::quoted(token.text).map_err(|reason| self.invalid(token, reason));
         Ok(parsed?.0)
     }
 
@@ -401,27 +358,27 @@ impl<'a> Parser<'a> {
     }
 
     fn call(&mut self, name: Token<'a>, depth: usize) -> Parsed {
-        let Some(function) = Function::named(name.text) else {
+        let Some(mut function) = Function::named(name.text) else {
             let names = Function::names().chain(AggregateOp::names());
             let reason =
                 format!("unknown function {}(){}", name.text, suggestion(name.text, names));
-            return Err(self.invalid(name, &reason));
+            return Err(self.invalid(name, reason));
         };
-        if function.is_experimental(name.text) {
+        if EXPERIMENTAL.contains(&name.text) {
             self.require_experimental(name, &format!("{}()", name.text))?;
         }
         let was_in_info = std::mem::replace(&mut self.is_in_info, name.text == "info");
         let (arguments, height) = self.arguments(depth)?;
         self.is_in_info = was_in_info;
         function.check(name.text, &arguments).map_err(|error| self.locate(name, error))?;
-        let function = function.with_position(name.at);
+        function.at = name.at as u32;
         Ok((Node::Call(name.text.to_owned(), function, arguments), height))
     }
 
     /// Adds a position to a syntax or type error.
     fn locate(&self, start: Token<'_>, error: QueryError) -> QueryError {
         match error {
-            QueryError::Invalid { reason } => self.invalid(start, &reason),
+            QueryError::Invalid { reason } => self.invalid(start, reason),
             other => other,
         }
     }
@@ -435,7 +392,7 @@ impl<'a> Parser<'a> {
         let arity = if op.parameter().is_some() { 2 } else { 1 };
         let (Some(inner), true) = (arguments.pop(), arguments.len() + 1 == arity) else {
             let reason = format!("{}() takes {arity} argument(s)", op.name());
-            return Err(self.invalid(start, &reason));
+            return Err(self.invalid(start, reason));
         };
         self.expect_type(start, &inner, &[Type::Vector], "an aggregation")?;
         let param = arguments.pop();

@@ -1,11 +1,11 @@
-//! Parses selectors: their matchers and the `@` modifier.
+//! Parses selectors: their matchers, ranges and modifiers.
 
 use super::token::{Kind, Token};
 use super::{MAX_DURATION_MS, Parser};
 use crate::error::QueryError;
 use crate::labels::METRIC_NAME;
 use crate::matcher::{MatchOp, Matcher};
-use crate::plan::{At, Ends, Selector, Shift};
+use crate::plan::{At, Ends, Node, Selector, Shift, Subquery, Type};
 use std::sync::Arc;
 use tachometer_support::limits::MAX_QUERY_REGEXES;
 
@@ -13,42 +13,37 @@ impl<'a> Parser<'a> {
     /// Parses the optional matchers in braces. `name` is the metric name before them, if any.
     pub(super) fn selector(&mut self, name: Option<Token<'a>>) -> Result<Selector, QueryError> {
         let start = name.unwrap_or(self.token());
+        let is_named = name.is_some();
         let name_matcher = name.map(|name| Matcher::new(METRIC_NAME, MatchOp::Equal, name.text));
-        let name_matcher: Vec<_> = name_matcher.transpose()?.into_iter().collect();
-        let (mut alternatives, mut matchers): (Vec<Arc<[Matcher]>>, _) =
-            (Vec::new(), name_matcher.clone());
+        let name_matcher = Vec::from_iter(name_matcher.transpose()?);
+        let mut others = Vec::new();
+        let mut matchers = name_matcher.clone();
         if self.eat("{") {
             while !self.eat("}") {
                 matchers.push(self.matcher()?);
                 if self.eat("or") {
                     let finished = std::mem::replace(&mut matchers, name_matcher.clone());
-                    alternatives.push(self.validate_matchers(
-                        start,
-                        finished,
-                        name_matcher.len(),
-                    )?);
+                    others.push(self.validate_matchers(start, finished, is_named)?);
                 } else if !self.token().is("}") && !self.eat(",") {
                     return Err(self.expected("\",\", \"or\" or \"}\""));
                 }
             }
         }
-        alternatives.push(self.validate_matchers(start, matchers, name_matcher.len())?);
-        let matchers = alternatives.remove(0);
-        let (is_named, at) = (!name_matcher.is_empty(), start.at as u32);
-        let (shift, ends) = (Shift::default(), Ends::default());
-        Ok(Selector { matchers, others: alternatives, is_named, shift, ends, at })
+        others.push(self.validate_matchers(start, matchers, is_named)?);
+        let matchers = others.remove(0);
+        Ok(Selector { matchers, others, is_named, at: start.at as u32, ..Selector::default() })
     }
 
-    /// Rejects matchers that select every series or that set the metric name twice. `name_count` is
-    /// 1 if the first matcher is a name written before the braces, and otherwise 0.
+    /// Rejects matchers that select every series or that set the metric name twice. `is_named` is
+    /// set if the first matcher is a name written before the braces.
     fn validate_matchers(
         &self,
         start: Token<'_>,
         matchers: Vec<Matcher>,
-        name_count: usize,
+        is_named: bool,
     ) -> Result<Arc<[Matcher]>, QueryError> {
         let is_name = |matcher: &Matcher| matcher.name() == METRIC_NAME;
-        if name_count > 0 && matchers[name_count..].iter().any(is_name) {
+        if is_named && matchers[1..].iter().any(is_name) {
             return Err(self.invalid(start, "the metric name is set twice"));
         }
         if !self.is_in_info && matchers.iter().all(|matcher| matcher.matches_value("")) {
@@ -60,11 +55,7 @@ impl<'a> Parser<'a> {
 
     fn matcher(&mut self) -> Result<Matcher, QueryError> {
         let start = self.token();
-        let name = match start.kind {
-            Kind::Word if !start.text.contains(':') => self.advance().text.to_owned(),
-            Kind::Text => self.string()?,
-            _ => return Err(self.expected("a label name or \"}\"")),
-        };
+        let name = self.label_name("}")?;
         let operator = self.token();
         let ops = [MatchOp::Equal, MatchOp::NotEqual, MatchOp::Regex, MatchOp::NotRegex];
         let Some(op) = ops.into_iter().find(|op| operator.is(op.as_str())) else {
@@ -88,12 +79,66 @@ impl<'a> Parser<'a> {
         Matcher::new(&name, op, &value).map_err(|error| self.locate(start, error))
     }
 
+    /// Parses the range or the subquery of `node`, after the opening bracket `start`.
+    pub(super) fn range(&mut self, start: Token<'_>, node: Node) -> Result<Node, QueryError> {
+        let range_ms = self.range_ms("a range")?;
+        if self.eat(":") {
+            self.expect_type(start, &node, &[Type::Vector], "a subquery")?;
+            let step_ms =
+                if self.token().is("]") { None } else { Some(self.range_ms("a subquery's step")?) };
+            let subquery = Subquery { inner: node, range_ms, step_ms, shift: Shift::default() };
+            return Ok(Node::Subquery(Box::new(subquery)));
+        }
+        let reason = "a range must directly follow a selector, before `offset` and `@`; for a \
+                      subquery, add a colon: [5m:]";
+        match node {
+            Node::Selector(inner) if inner.shift.is_none() => Ok(Node::Matrix(inner, range_ms)),
+            _ => Err(self.invalid(start, reason)),
+        }
+    }
+
+    /// Parses the argument of the modifier `start`, which is `offset` or `@`, into `node`.
+    pub(super) fn shift(&mut self, start: Token<'_>, node: &mut Node) -> Result<(), QueryError> {
+        let problem = |what| Err(self.invalid(start, format!("`{}` {what}", start.text)));
+        let shift = match node {
+            Node::Selector(selector) | Node::Matrix(selector, _) => &mut selector.shift,
+            Node::Subquery(subquery) => &mut subquery.shift,
+            _ => return problem("must follow a selector or a subquery"),
+        };
+        let is_repeated = if start.is("@") { shift.at.is_some() } else { shift.offset_ms != 0 };
+        if is_repeated {
+            return problem("cannot be specified twice");
+        }
+        if start.is("@") {
+            shift.at = Some(self.time()?);
+        } else {
+            shift.offset_ms = self.offset_ms()?;
+        }
+        Ok(())
+    }
+
+    /// Applies the modifier `start`, which is `anchored` or `smoothed`, to `node`.
+    pub(super) fn set_ends(
+        &self,
+        start: Token<'_>,
+        node: &mut Node,
+        ends: Ends,
+    ) -> Result<(), QueryError> {
+        self.require_experimental(start, ends.name())?;
+        if let (Node::Matrix(selector, _), _) | (Node::Selector(selector), Ends::Smoothed) =
+            (node, ends)
+            && selector.ends == Ends::Samples
+        {
+            selector.ends = ends;
+            return Ok(());
+        }
+        Err(self.invalid(start, format!("`{}` must follow a range selector", ends.name())))
+    }
+
     /// Parses the argument of `@`.
-    pub(super) fn time(&mut self) -> Result<At, QueryError> {
+    fn time(&mut self) -> Result<At, QueryError> {
         for (name, at) in [("start", At::Start), ("end", At::End)] {
-            if self.eat(name) {
-                self.expect("(")?;
-                self.expect(")")?;
+            if self.eat_call(name)? {
                 return Ok(at);
             }
         }
@@ -104,9 +149,8 @@ impl<'a> Parser<'a> {
             .ok_or_else(|| self.expected("a Unix timestamp in seconds, start() or end()"))?;
         let ms = (seconds * 1000.0).round();
         if !(0.0..=MAX_DURATION_MS as f64).contains(&ms) {
-            return Err(
-                self.invalid(start, "the timestamp after `@` must be within 1,000 years of 1970")
-            );
+            let reason = "the timestamp after `@` must be within 1,000 years of 1970";
+            return Err(self.invalid(start, reason));
         }
         Ok(At::Time(sign * ms as i64))
     }

@@ -1,6 +1,8 @@
 //! Splits a query into tokens, and reports positions in it.
 
+use crate::duration;
 use crate::error::QueryError;
+use std::fmt::Display;
 use tachometer_engine::declare::scan::{is_of_name, quoted};
 use tachometer_support::limits::{MAX_QUERY_BYTES, MAX_QUERY_OPERATIONS};
 
@@ -62,7 +64,7 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
             }
             _ => match SYMBOLS.iter().find(|symbol| rest.starts_with(**symbol)) {
                 Some(symbol) => (Kind::Symbol, symbol.len()),
-                None => return Err(invalid(text, at, &format!("unexpected character {first:?}"))),
+                None => return Err(invalid(text, at, format!("unexpected character {first:?}"))),
             },
         };
         let token = Token { kind, text: &rest[..length], at };
@@ -110,8 +112,13 @@ impl Token<'_> {
         matches!(self.kind, Kind::Word | Kind::Symbol) && self.text.eq_ignore_ascii_case(text)
     }
 
+    /// Parses a number, or a duration as seconds.
+    pub(super) fn seconds(&self) -> Option<f64> {
+        self.number().or_else(|| Some(duration::milliseconds(self.text)? as f64 / 1000.0))
+    }
+
     /// Parses a number as Go does: `0x1F`, `1e3`, `1_000`, or octal with a leading zero.
-    pub(super) fn number(&self) -> Option<f64> {
+    fn number(&self) -> Option<f64> {
         let digits = self.text.replace('_', "");
         if let Some(hex) = digits.strip_prefix("0x").or(digits.strip_prefix("0X")) {
             return u64::from_str_radix(hex, 16).ok().map(|number| number as f64);
@@ -129,7 +136,7 @@ pub(crate) fn position(query: &str, at: usize) -> (usize, usize) {
 }
 
 /// Returns a parse error in the format of Prometheus, which editors use to mark the position.
-pub(super) fn invalid(query: &str, at: usize, reason: &str) -> QueryError {
+pub(super) fn invalid(query: &str, at: usize, reason: impl Display) -> QueryError {
     let (line, column) = position(query, at);
     QueryError::invalid(format!("{line}:{column}: parse error: {reason}"))
 }

@@ -75,22 +75,47 @@ impl Op {
         OPS.iter().find(|(_, op, _)| *op == self).map_or("", |(name, ..)| name)
     }
 
+    /// Applies an arithmetic operator or a comparison, which returns 0 or 1. The result of any
+    /// other operator is NaN.
+    #[inline]
+    pub(crate) fn apply(self, lhs: f64, rhs: f64) -> f64 {
+        match self {
+            Op::Add => lhs + rhs,
+            Op::Sub => lhs - rhs,
+            Op::Mul => lhs * rhs,
+            Op::Div => lhs / rhs,
+            Op::Mod => lhs % rhs,
+            Op::Pow => lhs.powf(rhs),
+            Op::Atan2 => lhs.atan2(rhs),
+            Op::Equal => f64::from(lhs == rhs),
+            Op::NotEqual => f64::from(lhs != rhs),
+            Op::Greater => f64::from(lhs > rhs),
+            Op::Less => f64::from(lhs < rhs),
+            Op::GreaterEqual => f64::from(lhs >= rhs),
+            Op::LessEqual => f64::from(lhs <= rhs),
+            Op::TrimAbove | Op::TrimBelow | Op::And | Op::Or | Op::Unless => f64::NAN,
+        }
+    }
+
     pub(crate) fn is_comparison(self) -> bool {
         use Op::{Equal, Greater, GreaterEqual, Less, LessEqual, NotEqual};
         matches!(self, Equal | NotEqual | Greater | Less | GreaterEqual | LessEqual)
     }
 
-    /// Returns the spelling of a comparison, and of its equivalent with the operands swapped.
-    pub(super) fn comparison(self) -> Option<(&'static str, &'static str)> {
-        let swapped = match self {
-            Op::Equal | Op::NotEqual => self,
+    /// Returns `true` for `</` and `>/`.
+    pub(crate) fn is_trim(self) -> bool {
+        matches!(self, Op::TrimAbove | Op::TrimBelow)
+    }
+
+    /// Returns the comparison that has the same result with the operands swapped.
+    pub(super) fn mirrored(self) -> Op {
+        match self {
             Op::Greater => Op::Less,
             Op::Less => Op::Greater,
             Op::GreaterEqual => Op::LessEqual,
             Op::LessEqual => Op::GreaterEqual,
-            _ => return None,
-        };
-        Some((self.name(), swapped.name()))
+            other => other,
+        }
     }
 
     /// Returns `true` for the set operators: `and`, `or` and `unless`.

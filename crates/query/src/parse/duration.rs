@@ -1,9 +1,8 @@
 //! Parses durations and arithmetic on them. Values are in seconds until the final conversion to
 //! milliseconds.
 
-use super::token::Kind;
+use super::token::{Kind, Token};
 use super::{MAX_DURATION_MS, POW_PRECEDENCE, Parser, check_depth};
-use crate::duration;
 use crate::error::QueryError;
 use crate::plan::Op;
 
@@ -14,11 +13,10 @@ impl Parser<'_> {
     pub(super) fn range_ms(&mut self, what: &str) -> Result<i64, QueryError> {
         let start = self.token();
         let seconds = self.duration_expression(0, 0)?;
-        match self.checked_ms(start.at, seconds)? {
+        match self.checked_ms(start, seconds)? {
             ms @ 1.. => Ok(ms),
-            // `step()` and `range()` are placeholders until the query is evaluated.
-            _ if self.uses_step_or_range && self.times.is_none() => Ok(1),
-            _ => Err(self.invalid(start, &format!("{what} must be at least a millisecond"))),
+            _ if self.has_placeholders() => Ok(1),
+            _ => Err(self.invalid(start, format!("{what} must be at least a millisecond"))),
         }
     }
 
@@ -26,28 +24,26 @@ impl Parser<'_> {
     pub(super) fn offset_ms(&mut self) -> Result<i64, QueryError> {
         let start = self.token();
         let mut sign = 1.0;
-        while start.kind == Kind::Symbol && (self.token().is("-") || self.token().is("+")) {
+        while self.token().is("-") || self.token().is("+") {
             sign = if self.advance().is("-") { -sign } else { sign };
         }
         let seconds = self.duration_operand(0)?;
-        self.checked_ms(start.at, sign * seconds)
+        self.checked_ms(start, sign * seconds)
     }
 
-    /// Converts seconds to milliseconds, or reports an error at the byte offset `at`.
-    fn checked_ms(&self, at: usize, seconds: f64) -> Result<i64, QueryError> {
+    /// Returns `true` if `step()` or `range()` has a placeholder value. Durations are then checked
+    /// when the query is parsed again for an evaluation.
+    fn has_placeholders(&self) -> bool {
+        self.uses_step_or_range && self.times.is_none()
+    }
+
+    /// Converts seconds to milliseconds, or reports an error at `start`.
+    fn checked_ms(&self, start: Token<'_>, seconds: f64) -> Result<i64, QueryError> {
         let ms = (seconds * 1000.0).round();
-        // A duration computed from placeholders is checked when the query is parsed again.
-        if self.uses_step_or_range && self.times.is_none() {
+        if self.has_placeholders() || ms.abs() <= MAX_DURATION_MS as f64 {
             return Ok(ms as i64);
         }
-        if ms.abs() <= MAX_DURATION_MS as f64 {
-            return Ok(ms as i64);
-        }
-        Err(super::invalid(
-            self.text,
-            at,
-            "a duration must be a finite number of at most 1,000 years",
-        ))
+        Err(self.invalid(start, "a duration must be a finite number of at most 1,000 years"))
     }
 
     /// Parses a duration expression whose operators have at least `min_precedence`.
@@ -60,33 +56,16 @@ impl Parser<'_> {
         } else {
             self.duration_operand(depth)?
         };
-        while let Some((op, precedence)) =
-            Op::named(self.token().text).filter(|(_, precedence)| *precedence >= min_precedence)
-        {
-            let start = self.advance();
-            let rhs = self.duration_expression(
-                if op == Op::Pow { precedence } else { precedence + 1 },
-                depth + 1,
-            )?;
-            value = match op {
-                Op::Add => value + rhs,
-                Op::Sub => value - rhs,
-                Op::Mul => value * rhs,
-                Op::Div | Op::Mod
-                    if rhs == 0.0 && (!self.uses_step_or_range || self.times.is_some()) =>
-                {
-                    return Err(self.invalid(start, "a duration cannot be divided by zero"));
-                }
-                Op::Div => value / rhs,
-                Op::Mod => value % rhs,
-                Op::Pow => value.powf(rhs),
-                _ => {
-                    return Err(self.invalid(
-                        start,
-                        "duration expressions support only the operators + - * / % and ^",
-                    ));
-                }
-            };
+        while let Some((start, op, rhs_precedence)) = self.operator(min_precedence) {
+            let rhs = self.duration_expression(rhs_precedence, depth + 1)?;
+            if !matches!(op, Op::Add | Op::Sub | Op::Mul | Op::Div | Op::Mod | Op::Pow) {
+                let reason = "duration expressions support only the operators + - * / % and ^";
+                return Err(self.invalid(start, reason));
+            }
+            if matches!(op, Op::Div | Op::Mod) && rhs == 0.0 && !self.has_placeholders() {
+                return Err(self.invalid(start, "a duration cannot be divided by zero"));
+            }
+            value = op.apply(value, rhs);
         }
         Ok(value)
     }
@@ -96,14 +75,10 @@ impl Parser<'_> {
         let token = self.token();
         if token.kind == Kind::Number {
             self.advance();
-            let ms = || duration::milliseconds(token.text).map(|ms| ms as f64 / 1000.0);
-            return token.number().or_else(ms).ok_or_else(|| {
-                let reason = format!(
-                    "{:?} is not a duration of at most 1,000 years: use a value such as 5m or 1h30m",
-                    token.text
-                );
-                self.invalid(token, &reason)
-            });
+            let reason =
+                "is not a duration of at most 1,000 years: use a value such as 5m or 1h30m";
+            let invalid = || self.invalid(token, format!("{:?} {reason}", token.text));
+            return token.seconds().ok_or_else(invalid);
         }
         if self.eat("(") {
             let value = self.duration_expression(0, depth + 1)?;
@@ -112,9 +87,7 @@ impl Parser<'_> {
         }
         let (step, range) = self.times.unwrap_or((1.0, 1.0));
         for (name, seconds) in [("step", step), ("range", range)] {
-            if self.eat(name) {
-                self.expect("(")?;
-                self.expect(")")?;
+            if self.eat_call(name)? {
                 self.uses_step_or_range = true;
                 return Ok(seconds);
             }
