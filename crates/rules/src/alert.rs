@@ -11,6 +11,8 @@
 //! alerts and omits new ones. A resolved alert is retained for [`RESOLVED_RETENTION`], and may
 //! become pending again.
 
+use crate::evaluate::millis;
+use crate::file::Rule;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tachometer_query::Labels;
@@ -85,6 +87,20 @@ pub struct Transition {
 }
 
 impl Alert {
+    /// Creates an alert without annotations and with a value of 0.
+    pub(crate) fn new(labels: Labels, state: AlertState, active_at_ms: i64) -> Alert {
+        Alert {
+            labels,
+            annotations: Labels::empty(),
+            state,
+            value: 0.0,
+            active_at_ms,
+            fired_at_ms: None,
+            resolved_at_ms: None,
+            keep_firing_since_ms: None,
+        }
+    }
+
     /// Whether the alert is pending or firing.
     pub(crate) fn is_active(&self) -> bool {
         matches!(self.state, AlertState::Pending | AlertState::Firing)
@@ -95,20 +111,19 @@ impl Alert {
 pub(crate) type Changes = Vec<(AlertState, Alert)>;
 
 /// Updates a rule's alerts from the current result of its expression. `results` maps the labels of
-/// each alert to its annotations and value. `hold_ms` is the `for` duration. `max_alerts` limits
-/// the number of active alerts. An alert that is missing from the result ends only if `has_cleared`
-/// returns `true` for it. Returns the state changes, and the number of alerts omitted because of
-/// the limit.
+/// each alert to its annotations and value. `max_alerts` limits the number of active alerts. An
+/// alert that is missing from the result ends only if `has_cleared` returns `true` for it. Returns
+/// the state changes, and the number of alerts omitted because of the limit.
 pub(crate) fn advance(
     alerts: &mut BTreeMap<Labels, Alert>,
     results: BTreeMap<Labels, (Labels, f64)>,
     now_ms: i64,
-    (hold_ms, keep_firing_ms): (i64, i64),
+    rule: &Rule,
     max_alerts: usize,
     has_cleared: impl Fn(&Alert) -> bool,
 ) -> (Changes, usize) {
     let mut changes = Vec::new();
-    let retention_ms = RESOLVED_RETENTION.as_millis() as i64;
+    let (hold_ms, keep_firing_ms) = (millis(rule.hold), millis(rule.keep_firing));
     alerts.retain(|labels, alert| {
         if results.contains_key(labels) || (alert.is_active() && !has_cleared(alert)) {
             return true;
@@ -126,7 +141,7 @@ pub(crate) fn advance(
             }
             AlertState::Resolved => {
                 let resolved = alert.resolved_at_ms.unwrap_or(now_ms);
-                now_ms.saturating_sub(resolved) <= retention_ms
+                now_ms.saturating_sub(resolved) <= millis(RESOLVED_RETENTION)
             }
             AlertState::Pending | AlertState::Inactive => {
                 alert.state = AlertState::Inactive;
@@ -147,17 +162,8 @@ pub(crate) fn advance(
             }
             active_count += 1;
         }
-        let new_alert = || Alert {
-            labels: labels.clone(),
-            annotations: Labels::empty(),
-            state: AlertState::Inactive,
-            value,
-            active_at_ms: now_ms,
-            fired_at_ms: None,
-            resolved_at_ms: None,
-            keep_firing_since_ms: None,
-        };
-        let alert = alerts.entry(labels.clone()).or_insert_with(new_alert);
+        let new_alert = |labels: &Labels| Alert::new(labels.clone(), AlertState::Inactive, now_ms);
+        let alert = alerts.entry(labels).or_insert_with_key(new_alert);
         alert.annotations = annotations;
         alert.value = value;
         alert.keep_firing_since_ms = None;

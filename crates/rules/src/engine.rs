@@ -1,21 +1,21 @@
 //! [`Rules`]: groups of rules with their alerts and recorded series, evaluated on demand.
 
 use super::alert::{Alert, AlertState, Transition};
-use super::binding::{Binding, BindingBudget};
-use super::evaluate::{Context, Samples, millis};
-use super::file::{Group, RuleFile};
-use super::inputs::Inputs;
+use super::binding::{BindingBudget, BindingSlot};
+use super::evaluate::{Context, Output, Samples, millis};
+use super::file::{Group, Rule, RuleFile};
 use super::missing::MetricCheck;
 use super::output::{OutputLabels, ended};
 use super::recorded::{Layers, Overlay, Recorded};
 use super::replace::RemovedRules;
 use super::resolution::reads_any;
 use super::silence::{Silence, Silences};
+use super::tracked::TrackedSource;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::WeakRegistry;
-use tachometer_query::bound::{self, Bind};
+use tachometer_query::bound::{Bind, Inputs};
 use tachometer_query::{Labels, QueryError, STALE, Sample, Settings, Source};
 use tachometer_support::limits::DEFAULT_RECORDED_RETENTION;
 
@@ -67,6 +67,17 @@ pub struct RuleStatus {
     pub series: usize,
     /// The duration of the last evaluation, measured with the clock in [`RuleSettings::query`].
     pub duration: Duration,
+}
+
+impl RuleStatus {
+    /// Records an evaluation, which failed if there is an `error`.
+    fn record(&mut self, now_ms: i64, duration: Duration, error: Option<String>) {
+        self.evaluations += 1;
+        self.failures += u64::from(error.is_some());
+        self.last_error = error;
+        self.last_ms = Some(now_ms);
+        self.duration = duration;
+    }
 }
 
 /// The result of one evaluation of all groups that were due.
@@ -143,7 +154,7 @@ pub struct RuleState {
     /// The cached output series of a recording rule.
     pub(crate) output_labels: OutputLabels,
     /// Caches which series the rule's expression selects, and how they are grouped.
-    pub(crate) binding: Binding,
+    pub(crate) bindings: BindingSlot,
     /// The result of the last evaluation.
     pub status: RuleStatus,
     /// The result of checking whether the rule's input metrics exist.
@@ -223,20 +234,24 @@ impl Rules {
     /// Creates a rule set from `files`, without evaluating it. To reload files later, use
     /// [`Rules::replace`].
     pub fn new(files: impl IntoIterator<Item = RuleFile>, settings: RuleSettings) -> Rules {
-        let groups = GroupState::of(files, &settings);
-        let (silences, recorded, removed, budget, evaluations, last_time_ms, registry) =
-            Default::default();
         Rules {
-            groups,
-            silences,
-            recorded,
+            groups: GroupState::of(files, &settings),
+            silences: Silences::default(),
+            recorded: Recorded::default(),
             settings,
-            removed,
-            budget,
-            evaluations,
-            last_time_ms,
-            registry,
+            removed: RemovedRules::default(),
+            budget: BindingBudget::default(),
+            evaluations: 0,
+            last_time_ms: None,
+            registry: None,
         }
+    }
+
+    /// Returns each rule with its group and its state, in evaluation order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Group, &Rule, &RuleState)> {
+        self.groups.iter().flat_map(|GroupState { group, rules, .. }| {
+            group.rules.iter().zip(rules).map(|(rule, state)| (&**group, rule, state))
+        })
     }
 
     /// Returns the settings that the rules are evaluated with.
@@ -258,7 +273,7 @@ impl Rules {
     /// A rule that exceeds its alert limit keeps its existing alerts, drops the new ones and counts
     /// as failed.
     pub fn evaluate(&mut self, now_ms: i64, source: &dyn Source) -> Evaluation {
-        self.evaluate_due(Duration::ZERO, now_ms, (source, None), true)
+        self.evaluate_due(Duration::ZERO, now_ms, source, None, true)
     }
 
     /// Like [`Rules::evaluate`], for a caller that evaluates about once per `tick`. Groups whose
@@ -270,22 +285,22 @@ impl Rules {
         &mut self,
         tick: Duration,
         now_ms: i64,
-        (source, bind): (&dyn Source, Option<&dyn Bind>),
+        source: &dyn Source,
+        bind: Option<&dyn Bind>,
         is_fresh: bool,
     ) -> Evaluation {
+        // The known labels of the series from rules that are failing, or that depend on a failing
+        // rule.
+        let failing = self.iter().filter(|(_, _, state)| state.status.last_error.is_some());
+        let mut failing_outputs: HashSet<Labels> =
+            failing.map(|(_, rule, _)| rule.known_labels()).collect();
         let Rules { groups, silences, recorded, settings, removed, budget, evaluations, .. } = self;
-        budget.recount(groups.iter().flat_map(|group| &group.rules).map(|state| &state.binding));
+        budget.recount(groups.iter().flat_map(|group| &group.rules).map(|state| &state.bindings));
+        let overlay = Overlay { recorded, base: source };
         let bind = bind.map(|base| Layers { recorded: &*recorded, base });
         let mut out = Evaluation::default();
         removed.report(now_ms, silences, &mut out);
-        let clock = settings.query.clock.clone();
-        let elapsed = || clock.elapsed();
-        // `failing_outputs` holds the known labels of the series from rules that are failing, or
-        // that depend on a failing rule.
-        let rules = groups.iter().flat_map(|state| state.group.rules.iter().zip(&state.rules));
-        let failing = rules.filter(|(_, state)| state.status.last_error.is_some());
-        let mut failing_outputs: HashSet<Labels> =
-            failing.map(|(rule, _)| rule.known_labels()).collect();
+        let elapsed = || settings.query.clock.elapsed();
         for group_state in &mut *groups {
             let interval = group_state.interval;
             let slot = Some(now_ms.div_euclid(millis(interval).max(1)));
@@ -301,83 +316,39 @@ impl Rules {
             group_state.slot = slot;
             out.groups += 1;
             let group_started = elapsed();
-            let at_ms = now_ms.saturating_sub(millis(group_state.group.query_offset()));
-            for (rule, state) in group_state.group.rules.iter().zip(&mut group_state.rules) {
-                let limit = group_state.group.limit;
-                let overlay = Overlay { recorded, base: source };
+            let group = &*group_state.group;
+            let (at_ms, limit) = (now_ms.saturating_sub(millis(group.query_offset())), group.limit);
+            for (rule, state) in group.rules.iter().zip(&mut group_state.rules) {
                 if !failing_outputs.is_empty() {
                     failing_outputs.remove(&rule.known_labels());
                 }
                 let reads_failing = reads_any(&rule.query, &failing_outputs);
                 let lacks_input = !is_fresh || reads_failing;
-                let restored_ms = state.restored_ms;
-                let inputs = Inputs::new(&overlay);
-                let source: &dyn Source = if rule.is_alert() { &inputs } else { &overlay };
-                let on_read = |has_data: bool| {
-                    if rule.is_alert() {
-                        inputs.record_read(|| has_data);
-                    }
-                };
-                let bound =
-                    bind.as_ref().map(|bind| bound::Inputs { source, bind, on_read: &on_read });
-                let binding_bytes = state.binding.lock().bytes();
-                let context = Context {
-                    source,
-                    bound: bound.map(|inputs| (&state.binding, inputs)),
-                    settings,
-                    now_ms,
-                    at_ms,
-                    limit,
-                    lacks_input,
-                    restored_ms,
-                };
+                let tracked = TrackedSource::new(&overlay);
+                let source: &dyn Source = if rule.is_alert { &tracked } else { &overlay };
+                let on_read = |has_data| tracked.record_read(|| has_data);
+                let bound = bind.as_ref().map(|bind| Inputs { source, bind, on_read: &on_read });
+                let context = Context { source, settings, now_ms, at_ms, limit, lacks_input };
                 let started = elapsed();
-                let result = match &rule.stored {
-                    Some(stored) => {
-                        context.load_stored(rule, stored, &mut state.alerts);
-                        Ok(Default::default())
-                    }
-                    None if rule.is_alert() => context.alert(rule, &mut state.alerts),
-                    None => {
-                        let samples = context.record(rule, &mut state.output_labels);
-                        samples.map(|samples| (samples, Vec::new(), 0))
-                    }
-                };
-                budget.update(&state.binding, binding_bytes);
-                state.has_no_data = inputs.are_absent();
+                let result = context.evaluate(rule, state, bound, budget);
+                state.has_no_data = rule.is_alert && tracked.found_no_data();
                 if reads_failing || result.is_err() {
                     failing_outputs.insert(rule.known_labels());
                 }
-                state.status.duration = elapsed().saturating_sub(started);
-                state.status.evaluations += 1;
-                *evaluations += 1;
-                state.status.last_ms = Some(now_ms);
-                let (samples, changes, left_out) = match result {
-                    Ok(result) => result,
-                    Err(error) => {
-                        state.status.failures += 1;
-                        state.status.last_error = Some(error);
-                        out.failures += 1;
-                        continue;
-                    }
+                let error = match &result {
+                    Ok(output) if output.omitted == 0 => None,
+                    Ok(output) => Some(context.limit_error(state, output.omitted)),
+                    Err(error) => Some(error.clone()),
                 };
-                state.status.last_error = None;
-                state.left_out = left_out;
-                if left_out > 0 {
-                    let max_alerts = context.max_alerts();
-                    let total =
-                        state.alerts.values().filter(|alert| alert.is_active()).count() + left_out;
-                    state.status.failures += 1;
-                    state.status.last_error = Some(format!(
-                        "exceeded limit of {max_alerts} with {total} alerts: existing alerts are kept, and \
-                         {left_out} are omitted"
-                    ));
-                    out.failures += 1;
-                }
+                *evaluations += 1;
+                out.failures += u64::from(error.is_some());
+                state.status.record(now_ms, elapsed().saturating_sub(started), error);
+                let Ok(Output { samples, changes, omitted }) = result else { continue };
+                state.left_out = omitted;
                 state.status.series = samples.len();
                 for (from, alert) in changes {
-                    let (group, rule) = (group_state.group.name.clone(), rule.name.clone());
-                    out.changed(now_ms, (group, rule), from, alert, silences);
+                    let names = (group.name.clone(), rule.name.clone());
+                    out.changed(now_ms, names, from, alert, silences);
                 }
                 let ended = ended(&mut state.previous, &samples);
                 out.record(recorded, at_ms, samples, ended);
@@ -399,11 +370,8 @@ impl Rules {
     /// Returns all pending, firing and recently resolved alerts, each with its group name and rule
     /// name.
     pub fn alerts(&self) -> impl Iterator<Item = (&str, &str, &Alert)> {
-        self.groups.iter().flat_map(|group_state| {
-            let rules = group_state.group.rules.iter().zip(&group_state.rules);
-            rules.flat_map(|(rule, state)| {
-                state.alerts.values().map(|alert| (group_state.group.name(), rule.name(), alert))
-            })
+        self.iter().flat_map(|(group, rule, state)| {
+            state.alerts.values().map(|alert| (group.name(), rule.name(), alert))
         })
     }
 

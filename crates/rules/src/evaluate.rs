@@ -1,10 +1,9 @@
 //! Evaluates one rule: its query, the series it records, its alerts.
 
 use super::alert::{self, Alert, Changes};
-use super::binding::Binding;
-use super::engine::RuleSettings;
+use super::binding::BindingBudget;
+use super::engine::{RuleSettings, RuleState};
 use super::file::Rule;
-use super::output::OutputLabels;
 use super::resolution::{PresentSeries, restart_hold_ms};
 use super::template::{Data, Template};
 use std::collections::BTreeMap;
@@ -27,8 +26,6 @@ const DUPLICATE_LABELS_ERROR: &str =
 /// The inputs and settings for evaluating one rule.
 pub(crate) struct Context<'a> {
     pub(crate) source: &'a dyn Source,
-    /// The rule's bindings and the series that they read, if the source supports them.
-    pub(crate) bound: Option<(&'a Binding, Inputs<'a>)>,
     pub(crate) settings: &'a RuleSettings,
     pub(crate) now_ms: i64,
     /// The time at which the expression is evaluated and its results are recorded: `now_ms` minus
@@ -38,54 +35,69 @@ pub(crate) struct Context<'a> {
     pub(crate) limit: u64,
     /// Whether input data is missing, in which case no alert may resolve.
     pub(crate) lacks_input: bool,
-    /// The time at which the rule's alerts were restored from an earlier process.
-    pub(crate) restored_ms: Option<i64>,
 }
 
 /// The samples that a rule records.
 pub(crate) type Samples = Vec<(Labels, Sample)>;
 
+/// The result of evaluating one rule.
+#[derive(Default)]
+pub(crate) struct Output {
+    pub(crate) samples: Samples,
+    pub(crate) changes: Changes,
+    /// The number of alerts that were omitted because of the limit.
+    pub(crate) omitted: usize,
+}
+
 impl Context<'_> {
+    /// Evaluates `rule` and updates its alerts. `bound` has the series that its bindings read, if
+    /// the source supports bindings.
+    pub(crate) fn evaluate(
+        &self,
+        rule: &Rule,
+        state: &mut RuleState,
+        bound: Option<Inputs<'_>>,
+        budget: &mut BindingBudget,
+    ) -> Result<Output, String> {
+        if let Some(stored) = &rule.stored {
+            self.load_stored(rule, stored, &mut state.alerts);
+            return Ok(Output::default());
+        }
+        let results = match bound {
+            Some(inputs) => samples_of(budget.lend(&mut state.bindings, |bindings| {
+                bindings.instant(&rule.query, inputs, self.at_ms, &self.settings.query)
+            }))?,
+            None => self.query_at(&rule.query, self.at_ms)?,
+        };
+        if rule.is_alert {
+            return self.alert(rule, state, results);
+        }
+        let Some(series) = state.output_labels.series(rule, &results) else {
+            return Err(DUPLICATE_LABELS_ERROR.to_owned() + "rule labels");
+        };
+        if self.limit > 0 && series.len() as u64 > self.limit {
+            return Err(format!("exceeded limit of {} with {} series", self.limit, series.len()));
+        }
+        let values = results.into_iter().map(|sample| sample.value);
+        let samples = clone_labels(series.iter()).zip(values).collect();
+        Ok(Output { samples, ..Output::default() })
+    }
+
     /// Evaluates `query` at `at_ms`, without bindings.
     pub(crate) fn query_at(&self, query: &Query, at_ms: i64) -> Result<Vec<InstantSample>, String> {
         samples_of(query.instant(self.source, at_ms, &self.settings.query))
     }
 
-    /// Evaluates the expression of `rule`.
-    fn results(&self, rule: &Rule) -> Result<Vec<InstantSample>, String> {
-        let Some((binding, inputs)) = self.bound else {
-            return self.query_at(&rule.query, self.at_ms);
-        };
-        samples_of(binding.lock().instant(&rule.query, inputs, self.at_ms, &self.settings.query))
-    }
-
-    /// Evaluates a recording rule. `output_labels` caches the label sets from its previous
-    /// evaluation.
-    pub(crate) fn record(
+    /// Updates the alerts of an alerting rule from the `results` of its expression.
+    fn alert(
         &self,
         rule: &Rule,
-        output_labels: &mut OutputLabels,
-    ) -> Result<Samples, String> {
-        let samples = self.results(rule)?;
-        let duplicate_error = || DUPLICATE_LABELS_ERROR.to_owned() + "rule labels";
-        let series = output_labels.series(rule, &samples).ok_or_else(duplicate_error)?;
-        if self.limit > 0 && series.len() as u64 > self.limit {
-            return Err(format!("exceeded limit of {} with {} series", self.limit, series.len()));
-        }
-        let values = samples.into_iter().map(|sample| sample.value);
-        Ok(clone_labels(series.iter()).zip(values).collect())
-    }
-
-    /// Evaluates an alerting rule and updates its alerts. Returns the samples to record, the state
-    /// changes, and the number of alerts that were omitted because of the limit.
-    pub(crate) fn alert(
-        &self,
-        rule: &Rule,
-        active: &mut BTreeMap<Labels, Alert>,
-    ) -> Result<(Samples, Changes, usize), String> {
-        let samples = self.results(rule)?;
+        state: &mut RuleState,
+        results: Vec<InstantSample>,
+    ) -> Result<Output, String> {
+        let active = &mut state.alerts;
         let mut current_alerts = BTreeMap::new();
-        for sample in samples {
+        for sample in results {
             let expand = |template: &Template| self.expand(template, rule, &sample);
             let labels = self.alert_labels(rule, &sample);
             let annotations = rule.annotations.iter();
@@ -96,7 +108,6 @@ impl Context<'_> {
                 return Err(DUPLICATE_LABELS_ERROR.to_owned() + "alert labels");
             }
         }
-        let delays = (millis(rule.hold), millis(rule.keep_firing));
         let lookback_ms = millis(self.settings.query.lookback);
         // Matches a pending or firing alert that the expression no longer returns.
         let is_missing =
@@ -105,44 +116,49 @@ impl Context<'_> {
         // That is unnecessary if a remote server evaluates the query, because it still has the data
         // from before the restart.
         let is_in_restart_hold = !self.source.evaluates()
-            && self.restored_ms.is_some_and(|at| {
-                (0..restart_hold_ms(&rule.query, lookback_ms))
-                    .contains(&self.at_ms.saturating_sub(at).max(0))
+            && state.restored_ms.is_some_and(|restored_ms| {
+                self.at_ms.saturating_sub(restored_ms).max(0)
+                    < restart_hold_ms(&rule.query, lookback_ms)
             });
         let present_series = (is_in_restart_hold && active.values().any(is_missing)).then(|| {
             PresentSeries::of(active.values(), &rule.query, self.source, (self.at_ms, lookback_ms))
         });
         let has_cleared = |alert: &Alert| {
-            !self.lacks_input
-                && present_series
-                    .as_ref()
-                    .is_none_or(|present_series| present_series.has(&alert.labels))
+            !self.lacks_input && present_series.as_ref().is_none_or(|all| all.has(&alert.labels))
         };
         let max_alerts = self.max_alerts();
-        let (changes, omitted_alerts) =
-            alert::advance(active, current_alerts, self.now_ms, delays, max_alerts, has_cleared);
-        let mut out = Vec::new();
-        for alert in active.values() {
-            if alert.is_active() {
-                let since_secs = alert.active_at_ms.div_euclid(1_000) as f64;
-                // As in Prometheus, if a label expanded to an empty string, `ALERTS` and
-                // `ALERTS_FOR_STATE` use the label's template text as its value.
-                let mut base = alert.labels.clone();
-                for (name, template) in &rule.labels {
-                    if base.get(name).is_none() {
-                        base = base.with(name, template.text());
-                    }
+        let (changes, omitted) =
+            alert::advance(active, current_alerts, self.now_ms, rule, max_alerts, has_cleared);
+        let mut samples = Vec::new();
+        for alert in active.values().filter(|alert| alert.is_active()) {
+            let since_secs = alert.active_at_ms.div_euclid(1_000) as f64;
+            // As in Prometheus, if a label expanded to an empty string, `ALERTS` and
+            // `ALERTS_FOR_STATE` use the label's template text as its value.
+            let mut base = alert.labels.clone();
+            for (name, template) in &rule.labels {
+                if base.get(name).is_none() {
+                    base = base.with(name, template.text());
                 }
-                let labels = base.with(METRIC_NAME, ALERTS);
-                out.push((labels.with("alertstate", alert.state.as_str()), Sample::Float(1.0)));
-                out.push((base.with(METRIC_NAME, ALERTS_FOR_STATE), Sample::Float(since_secs)));
             }
+            let labels = base.with(METRIC_NAME, ALERTS);
+            samples.push((labels.with("alertstate", alert.state.as_str()), Sample::Float(1.0)));
+            samples.push((base.with(METRIC_NAME, ALERTS_FOR_STATE), Sample::Float(since_secs)));
         }
-        Ok((out, changes, omitted_alerts))
+        Ok(Output { samples, changes, omitted })
+    }
+
+    /// Returns the error of a rule that has omitted alerts.
+    pub(crate) fn limit_error(&self, state: &RuleState, omitted: usize) -> String {
+        let total = state.alerts.values().filter(|alert| alert.is_active()).count() + omitted;
+        format!(
+            "exceeded limit of {} with {total} alerts: existing alerts are kept, and {omitted} are \
+             omitted",
+            self.max_alerts()
+        )
     }
 
     /// Returns the maximum number of alerts for one rule.
-    pub(crate) fn max_alerts(&self) -> usize {
+    fn max_alerts(&self) -> usize {
         let group_limit = usize::try_from(self.limit).ok().filter(|limit| *limit > 0);
         group_limit.map_or(MAX_RULE_ALERTS, |limit| limit.min(MAX_RULE_ALERTS))
     }
@@ -183,11 +199,10 @@ impl Context<'_> {
 fn samples_of(answer: Result<Answer, QueryError>) -> Result<Vec<InstantSample>, String> {
     match answer.map_err(|error| error.to_string())? {
         Answer::Vector(samples) => Ok(samples),
-        Answer::Scalar { time_ms, value } => Ok(vec![InstantSample {
-            labels: Labels::empty(),
-            time_ms,
-            value: Sample::Float(value),
-        }]),
+        Answer::Scalar { time_ms, value } => {
+            let value = Sample::Float(value);
+            Ok(vec![InstantSample { labels: Labels::empty(), time_ms, value }])
+        }
         _ => Err("rule result is not a vector or scalar".to_owned()),
     }
 }

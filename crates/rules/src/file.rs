@@ -37,6 +37,7 @@ use tachometer_query::{Labels, METRIC_NAME, Query};
 pub struct RuleFile {
     pub(crate) name: String,
     pub(crate) groups: Vec<Group>,
+    /// The bytes that parsing counted towards the limits on expanded text and regular expressions.
     pub(crate) expanded_bytes: usize,
 }
 
@@ -90,17 +91,11 @@ impl RuleFile {
     pub fn groups(&self) -> &[Group] {
         &self.groups
     }
-
-    /// The bytes that parsing counted towards the limits on expanded text and regular expressions.
-    pub(crate) fn expanded_bytes(&self) -> usize {
-        self.expanded_bytes
-    }
 }
 
 impl Group {
     pub(crate) fn new(name: String, rules: Vec<Rule>) -> Group {
-        let (interval, query_offset, limit, labels) = Default::default();
-        Group { name, interval, query_offset, limit, labels, rules }
+        Group { name, interval: None, query_offset: None, limit: 0, labels: Vec::new(), rules }
     }
 
     /// Returns the group's name, which is unique within its file.

@@ -24,8 +24,6 @@ mod error;
 mod evaluate;
 #[cfg(feature = "rules")]
 mod file;
-#[cfg(feature = "rules")]
-mod inputs;
 #[cfg(all(feature = "history", feature = "rules"))]
 mod manager;
 #[cfg(feature = "rules")]
@@ -56,6 +54,8 @@ pub mod status;
 mod stored;
 #[cfg(feature = "rules")]
 mod template;
+#[cfg(feature = "rules")]
+mod tracked;
 #[cfg(feature = "rules")]
 mod write;
 #[cfg(feature = "rules")]

@@ -7,13 +7,12 @@
 
 use super::engine::Rules;
 use super::evaluate::{ALERTS, ALERTS_FOR_STATE, millis};
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use tachometer_engine::WeakRegistry;
 use tachometer_engine::naming::registered_names;
 use tachometer_query::spelling::nearest;
-use tachometer_query::syntax::Inspect;
-use tachometer_query::syntax::{Node, Op};
+use tachometer_query::syntax::{Inspect, Node, Op};
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, Source};
 use tachometer_support::limits::RULE_METRICS_PERIOD;
 
@@ -68,12 +67,6 @@ fn missing_metrics<'a>(node: &'a Node, exists: &mut dyn FnMut(&str) -> bool) -> 
     }
 }
 
-/// Whether a metric has series in the time range, or `None` if the source cannot be read.
-fn has_series(source: &dyn Source, name: &str, (from_ms, now_ms): (i64, i64)) -> Option<bool> {
-    let name = Matcher::new(METRIC_NAME, MatchOp::Equal, name).ok()?;
-    Some(!source.label_values(METRIC_NAME, &[name], from_ms, now_ms).ok()?.is_empty())
-}
-
 fn describe(missing: &[&str], names: &BTreeSet<String>) -> Arc<str> {
     let messages =
         missing.iter().map(|missing| match nearest(missing, names.iter().map(String::as_str)) {
@@ -107,19 +100,14 @@ impl Rules {
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn notes(&self) -> impl Iterator<Item = (&str, &str, &str)> {
-        self.groups.iter().flat_map(|group_state| {
-            let rules = group_state.group.rules.iter().zip(&group_state.rules);
-            rules.filter_map(|(rule, state)| {
-                Some((group_state.group.name(), rule.name(), state.note()?))
-            })
-        })
+        self.iter()
+            .filter_map(|(group, rule, state)| Some((group.name(), rule.name(), state.note()?)))
     }
 
     /// Checks the metrics of rules that have had no result yet.
     pub(crate) fn check_metrics(&mut self, now_ms: i64, source: &dyn Source) {
-        let Rules { groups, registry, settings, .. } = self;
         let mut is_any_due = false;
-        for state in groups.iter_mut().flat_map(|group| &mut group.rules) {
+        for state in self.groups.iter_mut().flat_map(|group| &mut group.rules) {
             if state.status.series > 0 {
                 state.metrics = MetricCheck { all_exist: true, ..MetricCheck::default() };
             }
@@ -128,23 +116,27 @@ impl Rules {
         if !is_any_due {
             return;
         }
-        let rules = groups
-            .iter()
-            .flat_map(|group_state| group_state.group.rules.iter().zip(&group_state.rules));
-        let recording_rules =
-            rules.filter(|(rule, state)| !rule.is_alert && state.metrics.note.is_none());
-        let (recorded, not_yet_recorded): (Vec<_>, Vec<_>) =
-            recording_rules.partition(|(_, state)| state.status.series > 0);
-        let not_yet_recorded: HashSet<String> =
-            not_yet_recorded.iter().map(|(rule, _)| rule.name.clone()).collect();
-        let registry = registry.as_ref().and_then(WeakRegistry::upgrade);
+        let registry = self.registry.as_ref().and_then(WeakRegistry::upgrade);
         let mut names: BTreeSet<String> = registry.iter().flat_map(registered_names).collect();
-        names.extend(recorded.iter().map(|(rule, _)| rule.name.clone()));
         names.extend([ALERTS, ALERTS_FOR_STATE].map(str::to_owned));
-        let time_range = (now_ms.saturating_sub(millis(settings.query.lookback)), now_ms);
+        let mut not_yet_recorded = BTreeSet::new();
+        for (_, rule, state) in self.iter() {
+            if !rule.is_alert && state.metrics.note.is_none() {
+                let set = if state.status.series > 0 { &mut names } else { &mut not_yet_recorded };
+                set.insert(rule.name.clone());
+            }
+        }
+        let from_ms = now_ms.saturating_sub(millis(self.settings.query.lookback));
+        let stored_names =
+            |matchers: &[Matcher]| source.label_values(METRIC_NAME, matchers, from_ms, now_ms).ok();
+        // Returns `None` if the source cannot be read.
+        let look_up = |name: &String| {
+            let matcher = Matcher::new(METRIC_NAME, MatchOp::Equal, name).ok()?;
+            Some(names.contains(name) || !stored_names(&[matcher])?.is_empty())
+        };
         let mut exists_by_name: HashMap<String, Option<bool>> = HashMap::new();
         let mut failed_checks = Vec::new();
-        for group_state in groups {
+        for group_state in &mut self.groups {
             for (rule, state) in group_state.group.rules.iter().zip(&mut group_state.rules) {
                 if !state.metrics.is_check_due(now_ms) {
                     continue;
@@ -153,39 +145,31 @@ impl Rules {
                 // again later, because the recording rule's own inputs may turn out to be missing.
                 let mut all_exist = true;
                 let missing_names = missing_metrics(rule.query.root(), &mut |name| {
-                    let exists = exists_by_name.entry(name.to_owned()).or_insert_with(|| {
-                        if names.contains(name) {
-                            Some(true)
-                        } else {
-                            has_series(source, name, time_range)
-                        }
-                    });
+                    let exists = exists_by_name.entry(name.to_owned()).or_insert_with_key(look_up);
                     all_exist &= *exists == Some(true);
                     *exists != Some(false) || not_yet_recorded.contains(name)
                 });
                 let metrics = &mut state.metrics;
                 let first = metrics.checked_ms.map_or(now_ms, |(first, _)| first);
-                (metrics.all_exist, metrics.checked_ms) = (all_exist, Some((first, now_ms)));
+                metrics.all_exist = all_exist;
+                metrics.checked_ms = Some((first, now_ms));
                 if missing_names.is_empty() {
-                    metrics.note = None
+                    metrics.note = None;
                 } else {
-                    failed_checks.push((missing_names, metrics))
+                    failed_checks.push((missing_names, metrics));
                 }
             }
         }
         // Without a registry, take the candidates for the closest name from the source.
         if registry.is_none() && !failed_checks.is_empty() {
-            names.extend(
-                source
-                    .label_values(METRIC_NAME, &[], time_range.0, time_range.1)
-                    .unwrap_or_default(),
-            );
+            names.extend(stored_names(&[]).unwrap_or_default());
         }
         for (missing, metrics) in failed_checks {
             // Reuse the note if possible, because comparing with all names is slow.
             let note_key = (missing.join(" "), names.len());
             if metrics.note.is_none() || metrics.note_key != note_key {
-                (metrics.note, metrics.note_key) = (Some(describe(&missing, &names)), note_key);
+                metrics.note = Some(describe(&missing, &names));
+                metrics.note_key = note_key;
             }
         }
     }

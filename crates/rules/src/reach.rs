@@ -3,16 +3,17 @@
 use crate::evaluate::millis;
 use crate::{Group, Rule, Span};
 use std::time::Duration;
+use tachometer_query::Query;
 use tachometer_query::syntax::Inspect;
+
+/// Returns how far before the evaluation time the selectors of `query` read, in milliseconds.
+pub(crate) fn reach_ms(query: &Query) -> i64 {
+    query.selectors().into_iter().map(|(_, back_ms)| back_ms).fold(0, i64::max)
+}
 
 /// Describes the problem if `rule` of `group` reads further back than `retention`.
 pub fn beyond_retention(group: &Group, rule: &Rule, retention: Duration) -> Option<String> {
-    let mut back_ms = 0;
-    rule.query.any_selector(|_, selector_ms| {
-        back_ms = selector_ms.max(back_ms);
-        false
-    });
-    let back_ms = back_ms.saturating_add(millis(group.query_offset()));
+    let back_ms = reach_ms(&rule.query).saturating_add(millis(group.query_offset()));
     (back_ms > millis(retention)).then(|| {
         let (back, retention) = (Span::from_millis(back_ms.unsigned_abs()), Span(retention));
         format!(

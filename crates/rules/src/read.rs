@@ -16,6 +16,10 @@ use tachometer_support::input::Allowance;
 /// How many times a byte of an expression counts towards [`MAX_RULE_FILE_EXPANDED_BYTES`].
 const EXPRESSION_WEIGHT: usize = 8;
 
+// The valid keys, as errors list them.
+const GROUP_KEYS: &str = "name, interval, query_offset, limit, labels and rules";
+const RULE_KEYS: &str = "record or alert, expr, for, keep_firing_for, labels and annotations";
+
 /// See [`RuleFile::parse`].
 pub(crate) fn file(name: &str, text: &str) -> Result<RuleFile, RuleErrors> {
     let mut reader = Reader {
@@ -164,10 +168,8 @@ impl Reader<'_> {
 
     fn unknown_key(&mut self, key: &Node, context: &str, valid_keys: &str) {
         let name = key.text();
-        self.fail(
-            key.at,
-            format!("unknown key {name:?} in {context}: expected one of {valid_keys}"),
-        );
+        let reason = format!("unknown key {name:?} in {context}: expected one of {valid_keys}");
+        self.fail(key.at, reason);
     }
 
     fn groups(&mut self, documents: &[Node]) -> Vec<Group> {
@@ -258,11 +260,7 @@ impl Reader<'_> {
                         self.rule = None;
                     }
                 }
-                _ => self.unknown_key(
-                    key,
-                    "a group",
-                    "name, interval, query_offset, limit, labels and rules",
-                ),
+                _ => self.unknown_key(key, "a group", GROUP_KEYS),
             }
         }
         group.labels = labels.into_iter().map(|label| (label.name, label.value)).collect();
@@ -296,11 +294,7 @@ impl Reader<'_> {
                 }
                 "labels" => labels = self.entries(value, "label"),
                 "annotations" => annotations = self.entries(value, "annotation"),
-                _ => self.unknown_key(
-                    key,
-                    "a rule",
-                    "record or alert, expr, for, keep_firing_for, labels and annotations",
-                ),
+                _ => self.unknown_key(key, "a rule", RULE_KEYS),
             }
         }
         let at = |name: &str| value(name).map_or(node.at, |node| node.at);
@@ -324,29 +318,21 @@ impl Reader<'_> {
                 ("annotations", !annotations.is_empty()),
             ] {
                 if is_set {
-                    self.fail(
-                        at(name),
-                        format!(
-                            "{name} is only valid in alerting rules, but this is a recording rule"
-                        ),
-                    );
+                    let problem = "is only valid in alerting rules, but this is a recording rule";
+                    self.fail(at(name), format!("{name} {problem}"));
                 }
             }
         }
         let texts = labels.iter().chain(&annotations).chain(group_labels);
         let bytes = |text: &RawEntry| size_of::<RawEntry>() + text.name.len() + text.value.len();
         self.count_text(node.at, texts.map(bytes).sum())?;
-        let rule_label_names: HashSet<&str> = labels.iter().map(|label| &*label.name).collect();
-        let group_labels: Vec<_> = group_labels
-            .iter()
-            .filter(|label| !rule_label_names.contains(&*label.name))
-            .cloned()
-            .collect();
-        labels.extend(group_labels);
+        let own_names: HashSet<String> = labels.iter().map(|label| label.name.clone()).collect();
+        labels
+            .extend(group_labels.iter().filter(|label| !own_names.contains(&label.name)).cloned());
         let labels = self.templates(labels, "label", is_alert);
         let annotations = self.templates(annotations, "annotation", is_alert);
-        let rule =
-            Rule::recording(name, query.ok().filter(|_| self.errors.len() == errors_before)?);
+        let query = query.ok().filter(|_| self.errors.len() == errors_before)?;
+        let rule = Rule::recording(name, query);
         Some(Rule { labels, is_alert, hold, keep_firing, annotations, ..rule })
     }
 

@@ -7,7 +7,7 @@ pub(crate) mod table;
 mod union;
 
 use std::borrow::Borrow;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeSet, HashMap};
 use std::ops::Deref;
 use std::sync::Arc;
 use table::RecordedTable;
@@ -25,21 +25,28 @@ type Map<K, V> = HashMap<K, V, foldhash::fast::RandomState>;
 struct QuerySeries {
     recorded: Recorded,
     labels: Labels,
+    /// The series with the same labels in the underlying source. It provides the samples before the
+    /// first recorded one.
+    stored: Option<Arc<dyn Series>>,
 }
 
 impl QuerySeries {
-    fn for_each_sample(&self, from_ms: i64, to_ms: i64, mut visit: impl FnMut(i64, &Sample)) {
+    /// Returns the stored series and the end of its part of `from_ms..=to_ms`, if it has a part.
+    fn stored_part(&self, from_ms: i64, to_ms: i64) -> Option<(&dyn Series, i64)> {
+        let stored = self.stored.as_deref()?;
+        let table = self.recorded.read();
+        let first = table.series.get(&self.labels).and_then(|series| series.samples.front());
+        let end_ms = first.map_or(to_ms, |(first_ms, _)| to_ms.min(first_ms.saturating_sub(1)));
+        (from_ms <= end_ms).then_some((stored, end_ms))
+    }
+
+    fn for_each_recorded(&self, from_ms: i64, to_ms: i64, mut visit: impl FnMut(i64, &Sample)) {
         let table = self.recorded.read();
         let Some(series) = table.series.get(&self.labels) else { return };
         let first = series.samples.partition_point(|(time, _)| *time < from_ms);
         for (time, sample) in series.samples.range(first..).take_while(|(time, _)| *time <= to_ms) {
             visit(*time, sample);
         }
-    }
-
-    /// Returns the time of the first sample.
-    fn first_ms(&self) -> Option<i64> {
-        Some(self.recorded.read().series.get(&self.labels)?.samples.front()?.0)
     }
 }
 
@@ -49,13 +56,19 @@ impl Series for QuerySeries {
     }
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        self.for_each_sample(from_ms, to_ms, |time, sample| {
+        if let Some((stored, end_ms)) = self.stored_part(from_ms, to_ms) {
+            stored.floats(from_ms, end_ms, out);
+        }
+        self.for_each_recorded(from_ms, to_ms, |time, sample| {
             out.extend(sample.as_float().map(|value| (time, value)));
         });
     }
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
-        self.for_each_sample(from_ms, to_ms, |time, sample| {
+        if let Some((stored, end_ms)) = self.stored_part(from_ms, to_ms) {
+            stored.histograms(from_ms, end_ms, out);
+        }
+        self.for_each_recorded(from_ms, to_ms, |time, sample| {
             out.extend(sample.as_histogram().map(|histogram| (time, histogram.clone())));
         });
     }
@@ -115,27 +128,24 @@ where
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        let base_series = self.base.select(matchers, from_ms, to_ms)?;
-        let table = self.recorded.borrow().read();
-        let selected = table.select(matchers).map(|position| table.series.labels(position));
-        let series = |labels: &Labels| QuerySeries {
-            recorded: self.recorded.borrow().clone(),
-            labels: labels.clone(),
+        let mut all = self.base.select(matchers, from_ms, to_ms)?;
+        let recorded = self.recorded.borrow();
+        let table = recorded.read();
+        let mut selected: BTreeSet<_> =
+            table.select(matchers).map(|position| table.series.labels(position)).collect();
+        if selected.is_empty() {
+            return Ok(all);
+        }
+        let with_recorded = |labels: &Labels, stored| -> Arc<dyn Series> {
+            Arc::new(QuerySeries { recorded: recorded.clone(), labels: labels.clone(), stored })
         };
-        let mut recorded: BTreeMap<_, _> =
-            selected.map(|labels| (labels, series(labels))).collect();
-        if recorded.is_empty() {
-            return Ok(base_series);
+        for series in &mut all {
+            if selected.remove(series.labels()) {
+                *series = with_recorded(series.labels(), Some(series.clone()));
+            }
         }
-        let mut out: Vec<Arc<dyn Series>> = Vec::with_capacity(base_series.len() + recorded.len());
-        for series in base_series {
-            out.push(match recorded.remove(series.labels()) {
-                Some(later) => Arc::new(MergedSeries { earlier: series, later }),
-                None => series,
-            });
-        }
-        out.extend(recorded.into_values().map(|series| Arc::new(series) as Arc<dyn Series>));
-        Ok(out)
+        all.extend(selected.into_iter().map(|labels| with_recorded(labels, None)));
+        Ok(all)
     }
 
     /// Delegates to the underlying source, unless a recorded series is selected.
@@ -169,15 +179,14 @@ where
         }
         // If both layers have a series, the recorded sample is the newer one. Replacing the
         // source's sample in place keeps the list sorted.
-        latest.retain_mut(|sample| match recorded.remove(&sample.labels) {
-            Some(series) => match series.last_until(to_ms) {
-                Some(last) => {
-                    (sample.time_ms, sample.value) = last.clone();
-                    sample.time_ms >= from_ms
-                }
-                None => true,
-            },
-            None => true,
+        latest.retain_mut(|sample| {
+            let series = recorded.remove(&sample.labels);
+            let Some((time_ms, value)) = series.and_then(|series| series.last_until(to_ms)) else {
+                return true;
+            };
+            sample.time_ms = *time_ms;
+            sample.value = value.clone();
+            *time_ms >= from_ms
         });
         latest.extend(recorded.into_iter().filter_map(|(labels, series)| {
             let (time_ms, value) =
@@ -233,37 +242,5 @@ where
         to_ms: i64,
     ) -> Result<Vec<SlowOperation>, QueryError> {
         self.base.slowest_operations(from_ms, to_ms)
-    }
-}
-
-/// A series that is both in the underlying source and recorded by rules.
-struct MergedSeries {
-    earlier: Arc<dyn Series>,
-    later: QuerySeries,
-}
-
-impl MergedSeries {
-    /// Reads the source's samples up to the first recorded sample, and then the recorded samples.
-    fn read(&self, from_ms: i64, to_ms: i64, mut read: impl FnMut(&dyn Series, i64, i64)) {
-        let last_base_ms =
-            self.later.first_ms().map_or(to_ms, |first| to_ms.min(first.saturating_sub(1)));
-        if from_ms <= last_base_ms {
-            read(&*self.earlier, from_ms, last_base_ms);
-        }
-        read(&self.later, from_ms, to_ms);
-    }
-}
-
-impl Series for MergedSeries {
-    fn labels(&self) -> &Labels {
-        self.earlier.labels()
-    }
-
-    fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        self.read(from_ms, to_ms, |series, from_ms, to_ms| series.floats(from_ms, to_ms, out));
-    }
-
-    fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
-        self.read(from_ms, to_ms, |series, from_ms, to_ms| series.histograms(from_ms, to_ms, out));
     }
 }

@@ -92,7 +92,8 @@ impl Rules {
                 |new: &&mut GroupState| new.file == old.file && new.group.name == old.group.name;
             let mut new = self.groups.iter_mut().find(is_same_group);
             if let Some(new) = &mut new {
-                (new.slot, new.last) = (old.slot, old.last);
+                new.slot = old.slot;
+                new.last = old.last;
             }
             let mut indices: HashMap<Identity, VecDeque<usize>> = HashMap::new();
             for (index, rule) in new.iter().flat_map(|new| new.group.rules.iter().enumerate()) {
@@ -104,8 +105,8 @@ impl Rules {
                     // Reset the metric check and the bindings, because the expression may have
                     // changed.
                     (Some(index), Some(new)) => {
-                        let (metrics, binding) = Default::default();
-                        new.rules[index] = RuleState { metrics, binding, ..state };
+                        let (metrics, bindings) = Default::default();
+                        new.rules[index] = RuleState { metrics, bindings, ..state };
                     }
                     _ => self.removed.add_rule(&old.group.name, &rule.name, state),
                 }

@@ -4,6 +4,7 @@
 
 use super::alert::Alert;
 use super::evaluate::millis;
+use super::reach::reach_ms;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, Matcher, Query, Series, Source, is_stale};
@@ -24,12 +25,7 @@ pub(crate) fn reads_any(query: &Query, candidates: &HashSet<Labels>) -> bool {
 /// their series are present. The period lasts until the rule's windows are full, but no longer than
 /// [`RULE_OUTAGE_TOLERANCE`].
 pub(crate) fn restart_hold_ms(query: &Query, lookback_ms: i64) -> i64 {
-    let mut longest = 0;
-    query.any_selector(|_, back_ms| {
-        longest = longest.max(back_ms);
-        false
-    });
-    longest.saturating_add(lookback_ms).min(millis(RULE_OUTAGE_TOLERANCE))
+    reach_ms(query).saturating_add(lookback_ms).min(millis(RULE_OUTAGE_TOLERANCE))
 }
 
 /// The series of one selector, each reduced to the labels that alerts also have. The key lists the
@@ -50,7 +46,7 @@ impl PresentSeries {
         let names: BTreeSet<&str> =
             alerts.flat_map(|alert| alert.labels.iter().map(|(name, _)| name)).collect();
         let mut all = Vec::new();
-        query.any_selector(|matchers, back_ms| {
+        for (matchers, back_ms) in query.selectors() {
             let mut by_label_names = ByLabelNames::new();
             let from_ms = now_ms.saturating_sub(back_ms).saturating_sub(lookback_ms);
             let midpoint_ms = now_ms.saturating_sub(back_ms / 2);
@@ -68,8 +64,7 @@ impl PresentSeries {
                 }
             }
             all.push(by_label_names);
-            false
-        });
+        }
         PresentSeries(all)
     }
 

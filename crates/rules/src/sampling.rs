@@ -42,8 +42,7 @@ impl RuleFile {
     pub fn sampled_every(mut self, interval: Duration) -> RuleFile {
         if interval > ASSUMED_INTERVAL {
             let interval_ms = millis(interval.min(LONGEST_INTERVAL));
-            let rules = self.groups.iter_mut().flat_map(|group| &mut group.rules);
-            for rule in rules {
+            for rule in self.groups.iter_mut().flat_map(|group| &mut group.rules) {
                 adapt(rule, interval_ms);
             }
         }
@@ -87,7 +86,8 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
     if text != rule.formatted
         && let Ok(query) = Query::parse(&text)
     {
-        (rule.query, rule.formatted) = (query, text);
+        rule.query = query;
+        rule.formatted = text;
     }
     let extend = |duration: &mut Duration, min_ms: i64| {
         if !duration.is_zero() {

@@ -156,12 +156,8 @@ impl Rules {
             let matcher = |(name, op, value): &(String, String, String)| {
                 use MatchOp::{Equal, NotEqual, NotRegex, Regex};
                 let ops = [Equal, NotEqual, Regex, NotRegex];
-                Matcher::new(
-                    name,
-                    ops.into_iter().find(|candidate| candidate.as_str() == op)?,
-                    value,
-                )
-                .ok()
+                let op = ops.into_iter().find(|candidate| candidate.as_str() == op)?;
+                Matcher::new(name, op, value).ok()
             };
             let matchers: Option<Vec<_>> = saved.matchers.iter().map(matcher).collect();
             let Some(matchers) = matchers.filter(|_| saved.ends_ms > now_ms) else { continue };

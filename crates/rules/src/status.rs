@@ -22,13 +22,13 @@ pub fn formatted(rule: &Rule) -> &str {
 
 /// Estimates the memory of a file's rules after YAML aliases are expanded.
 pub fn expanded_bytes(file: &RuleFile) -> usize {
-    file.expanded_bytes()
+    file.expanded_bytes
 }
 
 /// Returns the evaluator that the manager shares with its thread.
 #[cfg(feature = "history")]
 pub fn evaluator(manager: &crate::RuleManager) -> &std::sync::Arc<Evaluator> {
-    manager.evaluator()
+    &manager.evaluator
 }
 
 /// Returns the operator and the number that an alert's values are compared with.

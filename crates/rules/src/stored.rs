@@ -90,25 +90,18 @@ impl Context<'_> {
             return;
         }
         let mut results: HashMap<i64, HashMap<Labels, InstantSample>> = HashMap::new();
-        for stored_alert in stored {
-            let context =
-                Context { now_ms: stored_alert.time_ms, at_ms: stored_alert.time_ms, ..*self };
-            let results = results.entry(stored_alert.time_ms).or_insert_with(|| {
-                let samples =
-                    context.query_at(&rule.query, stored_alert.time_ms).unwrap_or_default();
-                samples
-                    .into_iter()
-                    .map(|sample| (context.alert_labels(rule, &sample), sample))
-                    .collect()
+        for &StoredAlert { ref labels, state, active_at_ms, time_ms } in stored {
+            let context = Context { now_ms: time_ms, at_ms: time_ms, ..*self };
+            let results = results.entry(time_ms).or_insert_with(|| {
+                let samples = context.query_at(&rule.query, time_ms).unwrap_or_default();
+                let labelled = |sample| (context.alert_labels(rule, &sample), sample);
+                samples.into_iter().map(labelled).collect()
             });
             // The expression may differ from the one that the other process used, so the value can
             // be unknown.
-            let unknown = InstantSample {
-                labels: stored_alert.labels.clone(),
-                time_ms: stored_alert.time_ms,
-                value: Sample::Float(f64::NAN),
-            };
-            let result = results.get(&stored_alert.labels);
+            let unknown =
+                InstantSample { labels: labels.clone(), time_ms, value: Sample::Float(f64::NAN) };
+            let result = results.get(labels);
             let needs_value = |text: &str| text.contains("$value") || text.contains(".Value");
             let templates = rule.annotations.iter();
             let templates =
@@ -116,17 +109,10 @@ impl Context<'_> {
             let sample = result.unwrap_or(&unknown);
             let annotations = templates
                 .map(|(name, template)| (name.as_str(), context.expand(template, rule, sample)));
-            let alert = Alert {
-                labels: stored_alert.labels.clone(),
-                annotations: Labels::new(annotations),
-                state: stored_alert.state,
-                value: sample.value.as_float().unwrap_or(0.0),
-                active_at_ms: stored_alert.active_at_ms,
-                fired_at_ms: None,
-                resolved_at_ms: None,
-                keep_firing_since_ms: None,
-            };
-            active.insert(stored_alert.labels.clone(), alert);
+            let mut alert = Alert::new(labels.clone(), state, active_at_ms);
+            alert.annotations = Labels::new(annotations);
+            alert.value = sample.value.as_float().unwrap_or(0.0);
+            active.insert(labels.clone(), alert);
         }
     }
 }

@@ -29,12 +29,8 @@ impl RuleFile {
         out += if self.groups.is_empty() { " []\n" } else { "\n" };
         for group in &self.groups {
             write_line(&mut out, "- ", "name", &scalar(&group.name));
-            if let Some(interval) = group.interval {
-                write_line(&mut out, "  ", "interval", &format_duration(interval));
-            }
-            if let Some(offset) = group.query_offset {
-                write_line(&mut out, "  ", "query_offset", &format_duration(offset));
-            }
+            write_duration(&mut out, "  ", "interval", group.interval);
+            write_duration(&mut out, "  ", "query_offset", group.query_offset);
             if group.limit > 0 {
                 write_line(&mut out, "  ", "limit", &group.limit.to_string());
             }
@@ -51,11 +47,8 @@ impl RuleFile {
 fn write_rule(out: &mut String, rule: &Rule, group: &Group) {
     write_line(out, "  - ", if rule.is_alert() { "alert" } else { "record" }, &scalar(&rule.name));
     write_line(out, "    ", "expr", &scalar(rule.query.text()));
-    if !rule.hold().is_zero() {
-        write_line(out, "    ", "for", &format_duration(rule.hold()));
-    }
-    if !rule.keep_firing().is_zero() {
-        write_line(out, "    ", "keep_firing_for", &format_duration(rule.keep_firing()));
+    for (key, duration) in [("for", rule.hold), ("keep_firing_for", rule.keep_firing)] {
+        write_duration(out, "    ", key, Some(duration).filter(|duration| !duration.is_zero()));
     }
     let is_group_label =
         |label: &(&str, &str)| group.labels().any(|group_label| group_label == *label);
@@ -76,14 +69,11 @@ fn write_texts<'a>(
     }
     for (name, text) in texts {
         // A long key is written as `? key`, with the colon and the value on the next line.
-        let mark = if name.len() > LONGEST_SIMPLE_KEY { "? " } else { "" };
-        let end = if mark.is_empty() { String::new() } else { format!("\n{indent}  ") };
-        write_line(
-            out,
-            &format!("{indent}  {mark}"),
-            &format!("{}{end}", scalar(name)),
-            &scalar(text),
-        );
+        let _ = if name.len() > LONGEST_SIMPLE_KEY {
+            writeln!(out, "{indent}  ? {}\n{indent}  : {}", scalar(name), scalar(text))
+        } else {
+            writeln!(out, "{indent}  {}: {}", scalar(name), scalar(text))
+        };
     }
 }
 
@@ -91,10 +81,12 @@ fn write_line(out: &mut String, indent: &str, key: &str, value: &str) {
     let _ = writeln!(out, "{indent}{key}: {value}");
 }
 
-/// Formats a duration. This cannot fail, because the duration was validated when the rule was
-/// built.
-fn format_duration(duration: Duration) -> String {
-    duration::format(duration).unwrap_or_default()
+/// Writes a duration, if it is set.
+fn write_duration(out: &mut String, indent: &str, key: &str, duration: Option<Duration>) {
+    if let Some(duration) = duration {
+        // Formatting cannot fail, because the duration was validated when the rule was built.
+        write_line(out, indent, key, &duration::format(duration).unwrap_or_default());
+    }
 }
 
 /// Formats a string as a single-line scalar.
@@ -112,14 +104,9 @@ fn scalar(text: &str) -> String {
             '"' | '\\' => out.extend(['\\', c]),
             '\n' => out += "\\n",
             '\t' => out += "\\t",
-            c if must_be_escaped(c) => {
-                let code = u32::from(c);
-                // Both escapes have a fixed number of digits in every version of YAML.
-                let _ = match code {
-                    0..=0xFFFF => write!(out, "\\u{code:04X}"),
-                    _ => write!(out, "\\U{code:08X}"),
-                };
-            }
+            // Both escapes have a fixed number of digits in every version of YAML.
+            '\0'..='\u{FFFF}' if must_be_escaped(c) => out += &format!("\\u{:04X}", u32::from(c)),
+            c if must_be_escaped(c) => out += &format!("\\U{:08X}", u32::from(c)),
             c => out.push(c),
         }
     }

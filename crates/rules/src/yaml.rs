@@ -184,14 +184,11 @@ fn close_collection(open: OpenCollection) -> Result<Node, (Position, String)> {
             let reason = format!("<< is {found}, but must be a mapping or a list of mappings");
             return Err((mapping.at, reason));
         };
-        pairs.extend(
-            merged_pairs
-                .iter()
-                .filter(|(key, _)| {
-                    first_line_by_key.insert(key.text().into(), key.at.line).is_none()
-                })
-                .cloned(),
-        );
+        for (key, value) in merged_pairs.iter() {
+            if first_line_by_key.insert(key.text().into(), key.at.line).is_none() {
+                pairs.push((key.clone(), value.clone()));
+            }
+        }
     }
     Ok(Node { at, kind: Kind::Map(pairs.into()), size, bytes })
 }

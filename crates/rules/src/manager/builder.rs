@@ -9,14 +9,12 @@ use super::state_file::{SavedState, StateFile};
 use crate::evaluate::millis;
 use crate::{RuleFile, RuleObserver, RuleSettings, Rules};
 use arc_swap::ArcSwap;
-use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
-use tachometer_engine::runtime::EngineExt as _;
-use tachometer_engine::runtime::register_own_metrics;
+use tachometer_engine::runtime::{EngineExt as _, register_own_metrics};
 use tachometer_engine::{Engine, Error};
 use tachometer_history::History;
-use tachometer_query::Source;
+use tachometer_query::{Labels, Source};
 use tachometer_support::sync::Mutex;
 use tachometer_support::worker::Worker;
 
@@ -30,15 +28,7 @@ pub struct RuleManagerBuilder {
     state_file: Option<PathBuf>,
 }
 
-impl fmt::Debug for RuleManagerBuilder {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("RuleManagerBuilder")
-            .field("files", &self.files)
-            .field("settings", &self.settings)
-            .field("state_file", &self.state_file)
-            .finish_non_exhaustive()
-    }
-}
+tachometer_engine::debug! { RuleManagerBuilder { files, settings, state_file } }
 
 impl RuleManagerBuilder {
     /// Sets [`RuleSettings::external_labels`] in the current settings. Empty values are skipped.
@@ -46,10 +36,8 @@ impl RuleManagerBuilder {
         mut self,
         labels: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
     ) -> Self {
-        let labels: Vec<_> =
-            labels.into_iter().filter(|label| !label.1.as_ref().is_empty()).collect();
-        let pairs = labels.iter().map(|(name, value)| (name.as_ref(), value.as_ref()));
-        self.settings.external_labels = tachometer_query::Labels::new(pairs);
+        let labels = labels.into_iter().filter(|(_, value)| !value.as_ref().is_empty());
+        self.settings.external_labels = Labels::new(labels);
         self
     }
 
@@ -65,10 +53,9 @@ impl RuleManagerBuilder {
         self
     }
 
-    /// Sets the evaluation settings and limits. Defaults to the default [`RuleSettings`].
-    pub fn settings(mut self, settings: RuleSettings) -> Self {
-        self.settings = settings;
-        self
+    tachometer_engine::setters! {
+        /// Sets the evaluation settings and limits. Defaults to the default [`RuleSettings`].
+        settings(settings: RuleSettings) => settings;
     }
 
     /// Adds an observer. Observers are called in the order in which they were added.

@@ -7,7 +7,7 @@ use crate::evaluate::millis;
 use std::time::Duration;
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_support::sync::{Mutex, MutexGuard};
+use tachometer_support::sync::Mutex;
 
 /// Rules count as late once snapshots have been skipped for two intervals or for this duration,
 /// whichever is longer. Shorter delays are ignored, because even a burst of scrapes can cause a few
@@ -54,18 +54,14 @@ impl Conditions {
         }
     }
 
-    fn last(&self) -> MutexGuard<'_, LastReport> {
-        self.last.lock()
-    }
-
     /// Records that a snapshot is waiting for evaluation. `has_skipped` is set if the snapshot
     /// replaces one that was still waiting.
     pub(super) fn arrived(&self, now_ms: i64, has_skipped: bool) {
         if !has_skipped {
-            self.last().waiting_since_ms = now_ms;
+            self.last.lock().waiting_since_ms = now_ms;
             return;
         }
-        let waited_ms = now_ms.saturating_sub(self.last().waiting_since_ms);
+        let waited_ms = now_ms.saturating_sub(self.last.lock().waiting_since_ms);
         if waited_ms >= self.max_wait_ms {
             let message = format!(
                 "rules were not evaluated for {} s, so alerts are late; see the duration of each rule at /api/v1/rules",
@@ -86,7 +82,7 @@ impl Conditions {
         let effect = "cannot be evaluated";
         report(&self.failing, rules, effect, |state| state.status.last_error.as_deref());
         let losses = rules.recorded.read().losses;
-        if std::mem::replace(&mut self.last().losses, losses) < losses {
+        if std::mem::replace(&mut self.last.lock().losses, losses) < losses {
             let message = "the results of rules exceed their limit, so other rules may miss samples; \
                         record fewer series, or raise the memory budget";
             self.unrecorded.occurred(Level::Warn, message);
@@ -114,11 +110,8 @@ fn report(
     effect: &str,
     problem: impl Fn(&RuleState) -> Option<&str>,
 ) {
-    let all = rules
-        .groups
-        .iter()
-        .flat_map(|group_state| group_state.group.rules.iter().zip(&group_state.rules));
-    let mut affected = all.filter_map(|(rule, state)| Some((rule.name(), problem(state)?)));
+    let mut affected =
+        rules.iter().filter_map(|(_, rule, state)| Some((rule.name(), problem(state)?)));
     let Some((name, reason)) = affected.next() else { return condition.clear() };
     let others = match affected.count() {
         0 => String::new(),

@@ -10,13 +10,11 @@ use crate::engine::GroupState;
 use crate::evaluate::millis;
 use crate::reach::beyond_retention;
 use crate::recorded::Recorded;
-use crate::recorded::retention::selectors;
 use crate::{AlertState, Evaluation, RuleObserver, Rules};
 use arc_swap::ArcSwap;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use tachometer_engine::runtime::{
     ActiveAlerts, EngineHandle, EngineStatus, Subscriber, Urgency, spawn_error,
@@ -25,6 +23,7 @@ use tachometer_engine::{Counter, Error, Snapshot};
 use tachometer_history::History;
 use tachometer_history::rules::{Interest, Priority, now_ms, prioritize, record, retention_ms};
 use tachometer_query::Source;
+use tachometer_query::syntax::Inspect;
 use tachometer_support::sync::{Mutex, MutexGuard};
 use tachometer_support::worker::Worker;
 
@@ -182,11 +181,17 @@ impl Evaluator {
             }
         }
         self.conditions.loaded(rules);
-        let mut interest = Interest::default();
-        selectors(&rules.groups, |matchers, back_ms| interest.add(matchers, back_ms));
+        let (mut interest, mut selectors) = (Interest::default(), Vec::new());
+        for (group, rule, _) in rules.iter() {
+            for (matchers, back_ms) in rule.query.selectors() {
+                let back_ms = back_ms.saturating_add(millis(group.query_offset()));
+                interest.add(matchers, back_ms);
+                selectors.push((matchers, back_ms));
+            }
+        }
         let priority = prioritize(history, interest);
         *self.priority.lock() = Some(priority);
-        self.recorded.write().share_with_history(&rules.groups);
+        self.recorded.write().share_with_history(&selectors);
     }
 
     /// The main loop of the manager's thread.
@@ -225,8 +230,8 @@ impl Evaluator {
         let evaluations_before = rules.evaluations;
         // If the engine is about to stop, there may be no later evaluation, so every group is due.
         let tick = if self.mailbox.is_closing() { Duration::MAX } else { self.engine.interval() };
-        let source_and_bind = (&*self.source, self.source.as_bind());
-        let evaluate = || rules.evaluate_due(tick, now_ms, source_and_bind, generation.is_some());
+        let (source, bind) = (&*self.source, self.source.as_bind());
+        let evaluate = || rules.evaluate_due(tick, now_ms, source, bind, generation.is_some());
         // The panic hook has reported the panic. The next snapshot evaluates the remaining rules.
         let evaluation = catch_unwind(AssertUnwindSafe(evaluate)).unwrap_or_else(|_| {
             self.panicked();
@@ -245,12 +250,8 @@ impl Evaluator {
         }
         self.notify_followers(&Round { generation, now_ms, evaluation: &evaluation });
         if let Some(metrics) = &self.metrics {
-            metrics.evaluated(
-                &evaluation,
-                &rules,
-                rules.evaluations - evaluations_before,
-                started.elapsed(),
-            );
+            let count = rules.evaluations - evaluations_before;
+            metrics.evaluated(&evaluation, &rules, count, started.elapsed());
         }
         let Some(file) = &self.state_file else { return };
         if !evaluation.transitions.is_empty() {
@@ -261,20 +262,16 @@ impl Evaluator {
         // With a manual clock, a call of `stop` during this evaluation found the rules locked and
         // left the final write to this function; see `save`.
         let is_final = self.engine.is_manual() && self.mailbox.is_stopping();
-        if !is_final && !file.is_due(now_ms, has_active_alerts) {
-            return;
+        if is_final || file.is_due(now_ms, has_active_alerts) {
+            self.write(file, rules, now_ms);
         }
-        self.write(file, rules, now_ms);
     }
 
     fn notify_followers(&self, round: &Round<'_>) {
-        let mut alive = Vec::new();
-        self.followers.lock().retain(|follower| {
-            let follower = follower.upgrade();
-            let is_alive = follower.is_some();
-            alive.extend(follower);
-            is_alive
-        });
+        let mut followers = self.followers.lock();
+        followers.retain(|follower| follower.strong_count() > 0);
+        let alive: Vec<_> = followers.iter().filter_map(Weak::upgrade).collect();
+        drop(followers);
         for follower in &alive {
             follower.followed(round);
         }

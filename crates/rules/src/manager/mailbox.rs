@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 use tachometer_engine::resources::{Pace, Work};
 use tachometer_support::limits::RULE_OVERDUE_INTERVALS;
-use tachometer_support::sync::{Condvar, Mutex, MutexGuard};
+use tachometer_support::sync::{Condvar, Mutex};
 
 #[derive(Debug)]
 pub(super) struct Mailbox {
@@ -16,7 +16,7 @@ pub(super) struct Mailbox {
     pub(super) pace: Pace,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Inner {
     /// The generation and time of the latest snapshot, until the rule thread receives it.
     due: Option<(u64, i64)>,
@@ -43,21 +43,15 @@ pub(super) enum Message {
 
 impl Mailbox {
     pub(super) fn new(interval: Duration) -> Mailbox {
-        let (due, closing, stopping, is_busy) = Default::default();
-        let inner =
-            Inner { due, overdue_at: overdue_deadline(interval), closing, stopping, is_busy };
+        let inner = Inner { overdue_at: overdue_deadline(interval), ..Inner::default() };
         let pace = Pace::new(Work::Rules);
         Mailbox { inner: Mutex::new(inner), changed: Condvar::new(), interval, pace }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock()
     }
 
     /// Posts a snapshot. Returns `true` if it replaced one that had not been taken.
     pub(super) fn post(&self, generation: u64, time_ms: i64) -> bool {
         self.pace.record_due();
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if inner.stopping {
             // The thread may already have ended.
             return false;
@@ -72,35 +66,35 @@ impl Mailbox {
 
     /// Requests that the thread stop. Returns `false` if that was already requested.
     pub(super) fn stop(&self) -> bool {
-        let was_stopping = std::mem::replace(&mut self.lock().stopping, true);
+        let was_stopping = std::mem::replace(&mut self.inner.lock().stopping, true);
         self.changed.notify_all();
         !was_stopping
     }
 
     /// Signals that the engine is about to stop.
     pub(super) fn close_soon(&self) {
-        self.lock().closing = true;
+        self.inner.lock().closing = true;
         self.changed.notify_all();
     }
 
     pub(super) fn is_closing(&self) -> bool {
-        self.lock().closing
+        self.inner.lock().closing
     }
 
     /// Waits until the thread has evaluated the latest snapshot, or until `timeout` elapses.
     pub(super) fn wait_until_idle(&self, timeout: Duration) {
         let has_work = |inner: &mut Inner| inner.is_busy || inner.due.is_some();
-        drop(self.changed.wait_timeout_while(self.lock(), timeout, has_work));
+        drop(self.changed.wait_timeout_while(self.inner.lock(), timeout, has_work));
     }
 
     pub(super) fn is_stopping(&self) -> bool {
-        self.lock().stopping
+        self.inner.lock().stopping
     }
 
     /// Waits until a snapshot arrives or is overdue, or the thread must stop.
     pub(super) fn take(&self) -> Message {
         const MAX_WAIT: Duration = Duration::from_secs(86_400);
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         inner.is_busy = false;
         self.changed.notify_all();
         loop {

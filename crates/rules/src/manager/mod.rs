@@ -93,7 +93,7 @@ use tachometer_support::worker::Worker;
 #[derive(Debug)]
 #[must_use = "rules are no longer evaluated when the manager is dropped"]
 pub struct RuleManager {
-    evaluator: Arc<Evaluator>,
+    pub(crate) evaluator: Arc<Evaluator>,
     /// There is no thread if the engine has a manual clock.
     thread: Worker,
 }
@@ -184,10 +184,6 @@ impl RuleManager {
             }
             self.thread.join();
         }
-    }
-
-    pub(crate) fn evaluator(&self) -> &Arc<Evaluator> {
-        &self.evaluator
     }
 }
 

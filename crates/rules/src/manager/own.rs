@@ -63,8 +63,7 @@ impl Manager {
         self.duration.record_duration(elapsed);
         self.alerts.at(Active::Pending).set(rules.count(AlertState::Pending) as f64);
         self.alerts.at(Active::Firing).set(rules.count(AlertState::Firing) as f64);
-        let rule_states = rules.groups.iter().flat_map(|group| &group.rules);
-        self.left_out.set(rule_states.map(|state| state.left_out).sum::<usize>() as f64);
+        self.left_out.set(rules.iter().map(|(_, _, state)| state.left_out).sum::<usize>() as f64);
         self.dropped.set(rules.dropped() as f64);
     }
 }

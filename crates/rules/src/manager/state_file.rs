@@ -21,7 +21,7 @@ use tachometer_engine::runtime::EngineHandle;
 use tachometer_records::{StagedFile, WriteLock, WriteStatus, with_suffix};
 use tachometer_support::input::text::utf8;
 use tachometer_support::limits::{MAX_RULE_STATE_BYTES, RULE_STATE_PERIOD, RULE_STATE_REFRESH};
-use tachometer_support::sync::{Mutex, MutexGuard};
+use tachometer_support::sync::Mutex;
 
 /// The prefix of every state file.
 const PREFIX: &[u8] = br#"{"format":"tachometer-rules","version":"#;
@@ -111,11 +111,6 @@ fn too_large_message() -> String {
     format!("the file is larger than {MAX_RULE_STATE_BYTES} bytes")
 }
 
-/// Serializes the contents of a state file.
-fn serialize(state: &RulesState) -> serde_json::Result<Vec<u8>> {
-    serde_json::to_vec(&Content { format: "tachometer-rules".to_owned(), version: VERSION, state })
-}
-
 impl StateFile {
     pub(super) fn new(path: PathBuf, engine: &EngineHandle) -> StateFile {
         let write_status = WriteStatus::new("the rule state", &path, engine, Part::Rules);
@@ -154,10 +149,8 @@ impl StateFile {
                 Ok((None, None))
             }
             (Err(LoadError::Unsupported(problem)), _) => {
-                let reason = format!(
-                    "{} {problem}; choose another file, or move it away",
-                    self.path.display()
-                );
+                let path = self.path.display();
+                let reason = format!("{path} {problem}; choose another file, or move it away");
                 self.write_status.set(Some(reason.clone()));
                 Err(Error::InvalidSetting { setting: "state_file", reason })
             }
@@ -193,30 +186,28 @@ impl StateFile {
         if version.is_ok_and(|head| head.version != VERSION) {
             return Err(LoadError::Unsupported("has an unsupported format version"));
         }
-        let reason =
-            match (!is_too_large).then(|| serde_json::from_slice::<Content<RulesState>>(&bytes)) {
-                None => too_large_message(),
-                Some(Ok(content)) => return Ok((Some(content.state), None)),
-                Some(Err(error)) => error.to_string(),
-            };
+        let reason = if is_too_large {
+            too_large_message()
+        } else {
+            match serde_json::from_slice::<Content<RulesState>>(&bytes) {
+                Ok(content) => return Ok((Some(content.state), None)),
+                Err(error) => error.to_string(),
+            }
+        };
         let damaged_path = with_suffix(path, ".damaged");
         fs::rename(path, &damaged_path)?;
         Ok((None, Some(format!("{reason}; the file was renamed to {}", damaged_path.display()))))
     }
 
-    fn schedule(&self) -> MutexGuard<'_, WriteSchedule> {
-        self.schedule.lock()
-    }
-
     /// Marks the file as out of date.
     pub(super) fn changed(&self) {
-        self.schedule().changed = true;
+        self.schedule.lock().changed = true;
     }
 
     /// Whether a write is due. While alerts are active, the file is refreshed periodically,
     /// because its timestamp determines the downtime after a restart.
     pub(super) fn is_due(&self, now_ms: i64, has_active_alerts: bool) -> bool {
-        let schedule = self.schedule();
+        let schedule = self.schedule.lock();
         let Some(last_attempt_ms) = schedule.last_attempt_ms else { return true };
         let elapsed_ms = now_ms.saturating_sub(last_attempt_ms);
         // A clock that steps back must not prevent writes.
@@ -227,7 +218,7 @@ impl StateFile {
 
     /// Writes the state, and returns `true` on success. A failure leaves the previous file intact.
     pub(super) fn write(&self, state: &RulesState, now_ms: i64) -> bool {
-        *self.schedule() = WriteSchedule { changed: false, last_attempt_ms: Some(now_ms) };
+        *self.schedule.lock() = WriteSchedule { changed: false, last_attempt_ms: Some(now_ms) };
         let ownership = self.ownership.lock();
         let is_written = ownership.write_lock.is_some() && {
             let written = self.replace(state);
@@ -241,7 +232,8 @@ impl StateFile {
     }
 
     fn replace(&self, state: &RulesState) -> io::Result<()> {
-        let bytes = serialize(state)?;
+        let content = Content { format: "tachometer-rules".to_owned(), version: VERSION, state };
+        let bytes = serde_json::to_vec(&content)?;
         if bytes.len() > MAX_RULE_STATE_BYTES {
             return Err(io::Error::new(ErrorKind::FileTooLarge, too_large_message()));
         }
@@ -268,7 +260,7 @@ mod tests {
             !file.is_due(10_999, true) && file.is_due(11_000, false),
             "a failed write is retried"
         );
-        file.schedule().changed = false;
+        file.schedule.lock().changed = false;
         assert!(!file.is_due(60_000, false) && !file.is_due(24_999, true));
         assert!(file.is_due(25_000, true) && file.is_due(9_000, true));
     }

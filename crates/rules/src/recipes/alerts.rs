@@ -10,10 +10,6 @@ use tachometer_query::duration;
 /// The window for rates and ratios of frequent events.
 const MINUTE: Duration = Duration::from_secs(60);
 
-const fn seconds(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
-}
-
 impl AlertConfig {
     /// Builds a rule file with the configured alerts in one group, named `alerts`.
     ///
@@ -46,9 +42,7 @@ impl AlertConfig {
     /// Returns the same errors as [`AlertConfig::rules`].
     pub fn recipes(&self) -> Result<Vec<Recipe>, RecipeError> {
         use Bound::{Above, Below};
-        let setting_error =
-            |(key, reason): (&str, String)| RecipeError::of("alerts", (key.to_owned(), reason));
-        self.check().map_err(setting_error)?;
+        self.check().map_err(|error| RecipeError::of("alerts", error))?;
         // Selects the expression for the consensus protocol, and replaces each `$` with the metric
         // name prefix.
         let for_protocol = |hotstuff2: &str, raft: &str| {
@@ -72,7 +66,7 @@ impl AlertConfig {
                     ConsensusKind::Raft => "The 99th percentile of commit latency",
                 };
                 Recipe::threshold("ConsensusBlockTimeHigh", expression, Above(max.as_secs_f64()))
-                    .hold(seconds(10))
+                    .hold(Duration::from_secs(10))
                     .severity(Severity::Critical)
                     .component("consensus")
                     .summary("Blocks are committed too slowly")
@@ -99,7 +93,7 @@ impl AlertConfig {
                     "rate($entries_committed_total[1m])",
                 );
                 Recipe::threshold("ConsensusThroughputLow", expression, Below(min))
-                    .hold(seconds(30))
+                    .hold(Duration::from_secs(30))
                     .component("consensus")
                     .summary("Throughput is low")
                     .description("{{ $value | humanize }} commits per second over the last minute.")
@@ -123,7 +117,7 @@ impl AlertConfig {
                      / sum without (rpc, result) (rate($rpc_requests_total[1m]))",
                 );
                 Recipe::threshold("NetworkMessageLoss", expression, Above(max))
-                    .hold(seconds(15))
+                    .hold(Duration::from_secs(15))
                     .component("network")
                     .summary("Messages are being lost")
                     .description("{{ $value | humanizePercentage }} of messages are not delivered.")
@@ -135,7 +129,7 @@ impl AlertConfig {
                     &p99("$rpc_duration_seconds", r#"{rpc="append_entries"}"#),
                 );
                 Recipe::threshold("NetworkLatencyHigh", expression, Above(max.as_secs_f64()))
-                    .hold(seconds(30))
+                    .hold(Duration::from_secs(30))
                     .component("network")
                     .summary("Peers respond slowly")
                     .description("The 99th percentile of peer latency is {{ $value | humanizeDuration }}.")
@@ -149,7 +143,7 @@ impl AlertConfig {
                 // Dividing by the window's 300 seconds gives events per second.
                 let expression = for_protocol(&format!("sum without (kind) ({events}) / 300"), "");
                 Recipe::threshold("ConsensusByzantineBehavior", expression, Above(max))
-                    .keep_firing(seconds(300))
+                    .keep_firing(Duration::from_secs(300))
                     .severity(Severity::Critical)
                     .component("consensus")
                     .summary("Validator {{ $labels.validator }} is misbehaving")
@@ -160,7 +154,7 @@ impl AlertConfig {
                 let events = new_events("$safety_violations_total");
                 let expression = for_protocol(&format!("round({events})"), "");
                 Recipe::threshold("ConsensusSafetyViolation", expression, Above(max as f64))
-                    .keep_firing(seconds(900))
+                    .keep_firing(Duration::from_secs(900))
                     .severity(Severity::Page)
                     .component("consensus")
                     .summary("Safety was violated: {{ $labels.kind }}")

@@ -2,7 +2,7 @@
 
 use super::Severity;
 use super::draft::Draft;
-use super::error::{SettingError, invalid};
+use super::error::SettingError;
 use super::parts::{self, Subject};
 use std::time::Duration;
 
@@ -68,21 +68,18 @@ impl Anomaly {
     }
 
     /// Detects values more than `z` standard deviations above or below the mean.
-    pub fn beyond(mut self, z: f64) -> Self {
-        (self.z, self.direction) = (z, Direction::Either);
-        self
+    pub fn beyond(self, z: f64) -> Self {
+        Anomaly { z, direction: Direction::Either, ..self }
     }
 
     /// Detects values more than `z` standard deviations above the mean.
-    pub fn above(mut self, z: f64) -> Self {
-        (self.z, self.direction) = (z, Direction::Above);
-        self
+    pub fn above(self, z: f64) -> Self {
+        Anomaly { z, direction: Direction::Above, ..self }
     }
 
     /// Detects values more than `z` standard deviations below the mean.
-    pub fn below(mut self, z: f64) -> Self {
-        (self.z, self.direction) = (z, Direction::Below);
-        self
+    pub fn below(self, z: f64) -> Self {
+        Anomaly { z, direction: Direction::Below, ..self }
     }
 
     tachometer_engine::setters! {
@@ -98,12 +95,10 @@ impl Anomaly {
         let subject = Subject::new("expression", &self.expression)?;
         let window = parts::window("window", self.window)?;
         if !(self.z > 0.0 && self.z.is_finite()) {
-            return invalid(
-                "z",
-                format!("{}: the number of standard deviations must be greater than 0", self.z),
-            );
+            let problem = "the number of standard deviations must be greater than 0";
+            return Err(("z", format!("{}: {problem}", self.z)));
         }
-        let window_start = self.window.checked_add(self.offset).unwrap_or(Duration::MAX);
+        let window_start = self.window.saturating_add(self.offset);
         let range = subject.range(self.window, self.offset)?;
         let value_at_start = subject.at(window_start)?;
         let now = subject.now();
@@ -120,7 +115,7 @@ impl Anomaly {
                 format!("clamp_min({deviation}, {floor})")
             }
             Some(floor) => {
-                return invalid("floor", format!("{floor}: the deviation must be greater than 0"));
+                return Err(("floor", format!("{floor}: the deviation must be greater than 0")));
             }
         };
         Ok(Draft::alert(

@@ -12,22 +12,21 @@ impl From<&Alert> for Recipe {
             Some(bound) => Recipe::threshold(alert.name, alert.expression(), bound),
             None => Recipe::condition(alert.name, alert.expression()),
         };
-        let recipe =
+        let mut recipe =
             recipe.hold(alert.hold).keep_firing(alert.keep_firing).severity(alert.severity);
-        let recipe = match alert.component {
-            "" => recipe,
-            component => recipe.component(component),
-        };
+        if !alert.component.is_empty() {
+            recipe = recipe.component(alert.component);
+        }
         // Keep the recipe's default where the declaration has no text.
         let texts = [
             ("summary", alert.summary),
             ("description", alert.description),
             ("action", alert.action),
         ];
-        texts
-            .into_iter()
-            .filter(|(_, text)| !text.is_empty())
-            .fold(recipe, |recipe, (name, text)| recipe.annotation(name, text))
+        for (name, text) in texts.into_iter().filter(|(_, text)| !text.is_empty()) {
+            recipe = recipe.annotation(name, text);
+        }
+        recipe
     }
 }
 
@@ -66,7 +65,7 @@ impl RuleFile {
             for alert in bundle.alerts() {
                 if !names.insert(alert.name) {
                     let reason = "there is already an alert with this name".to_owned();
-                    return Err(RecipeError::of(alert.name, ("name".to_owned(), reason)));
+                    return Err(RecipeError::of(alert.name, ("name", reason)));
                 }
                 rules.extend(Recipe::from(alert).rules()?);
             }

@@ -3,7 +3,7 @@
 
 use super::Severity;
 use super::draft::{AlertDraft, Draft};
-use super::error::{SettingError, invalid};
+use super::error::SettingError;
 use super::parts::{self, Subject};
 use std::time::Duration;
 use tachometer_query::is_label_name;
@@ -115,9 +115,8 @@ impl BurnRate {
     }
 
     /// Sets the window pairs to use instead of [`BURN_WINDOWS`].
-    pub fn windows(mut self, pairs: impl IntoIterator<Item = BurnWindows>) -> Self {
-        (self.pairs, self.is_custom) = (pairs.into_iter().collect(), true);
-        self
+    pub fn windows(self, pairs: impl IntoIterator<Item = BurnWindows>) -> Self {
+        BurnRate { pairs: pairs.into_iter().collect(), is_custom: true, ..self }
     }
 
     /// Sets the retention of the source that the rules are evaluated against. Defaults to one day,
@@ -138,12 +137,10 @@ impl BurnRate {
                 "{}: the objective must be greater than 0 and less than 1, such as 0.999 for 99.9 %",
                 self.objective
             );
-            return invalid("objective", reason);
+            return Err(("objective", reason));
         }
-        for label in &self.by {
-            if !is_label_name(label) {
-                return invalid("by", format!("{label:?} is not a valid label name"));
-            }
+        if let Some(label) = self.by.iter().find(|label| !is_label_name(label)) {
+            return Err(("by", format!("{label:?} is not a valid label name")));
         }
         let budget = 1.0 - self.objective;
         let sum = if self.by.is_empty() {
@@ -212,20 +209,17 @@ impl BurnRate {
                 continue;
             };
             if self.is_custom {
-                return invalid("windows", reason);
+                return Err(("windows", reason));
             }
         }
-        let (objective, kept) = (self.objective, self.kept);
         if usable.is_empty() {
-            invalid(
-                "windows",
-                format!(
-                    "no window for the objective {objective} fits within the retention of {kept:?}"
-                ),
-            )
-        } else {
-            Ok(usable)
+            let (objective, kept) = (self.objective, self.kept);
+            let reason = format!(
+                "no window for the objective {objective} fits within the retention of {kept:?}"
+            );
+            return Err(("windows", reason));
         }
+        Ok(usable)
     }
 }
 

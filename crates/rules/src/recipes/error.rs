@@ -13,18 +13,14 @@ pub struct RecipeError {
     pub reason: String,
 }
 
-/// A setting's name and the reason why it is invalid: a [`RecipeError`] without its recipe.
-pub(super) type SettingError = (String, String);
-
-pub(super) fn invalid<T>(setting: &str, reason: impl Into<String>) -> Result<T, SettingError> {
-    Err((setting.to_owned(), reason.into()))
-}
-
 impl RecipeError {
     pub(super) fn of(recipe: &str, (setting, reason): SettingError) -> RecipeError {
-        RecipeError { recipe: recipe.to_owned(), setting, reason }
+        RecipeError { recipe: recipe.to_owned(), setting: setting.to_owned(), reason }
     }
 }
+
+/// A setting's name and the reason why it is invalid: a [`RecipeError`] without its recipe.
+pub(super) type SettingError = (&'static str, String);
 
 impl fmt::Display for RecipeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

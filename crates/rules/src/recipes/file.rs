@@ -1,14 +1,12 @@
 //! Converts recipes to rules and rule files.
 
 use super::draft::AlertDraft;
-use super::error::{SettingError, invalid};
-use super::{Recipe, RecipeError, Severity, parts};
+use super::error::SettingError;
+use super::{Recipe, RecipeError, parts};
 use crate::file::{Group, Rule, RuleFile};
 use crate::template::Template;
 use std::collections::{BTreeMap, HashSet};
-use std::time::Duration;
-use tachometer_query::{METRIC_NAME, Query};
-use tachometer_query::{duration, is_label_name};
+use tachometer_query::{METRIC_NAME, Query, duration, is_label_name};
 
 impl Recipe {
     /// Builds the recipe's rules: its recording rules, followed by its alerting rules.
@@ -22,10 +20,10 @@ impl Recipe {
 
     fn build_rules(&self) -> Result<Vec<Rule>, SettingError> {
         if !is_label_name(&self.name) {
-            return invalid("name", invalid_name(&self.name, "an alert"));
+            return Err(("name", invalid_name(&self.name, "an alert")));
         }
         for (setting, span) in [("hold", self.hold), ("keep_firing", self.keep_firing)] {
-            duration::format(span).map_err(|reason| (setting.to_owned(), reason))?;
+            duration::format(span).map_err(|reason| (setting, reason))?;
         }
         if let Some(interval) = self.interval {
             parts::window("interval", interval)?;
@@ -42,26 +40,18 @@ impl Recipe {
     }
 
     fn alert(&self, draft: AlertDraft) -> Result<Rule, SettingError> {
-        let severity: Severity = self.severity.unwrap_or(draft.severity);
-        let default_labels = draft.labels.into_iter().map(|(name, value)| (name.to_owned(), value));
-        let mut labels: BTreeMap<String, String> = default_labels.collect();
-        labels.insert("severity".to_owned(), severity.as_str().to_owned());
-        labels.extend(self.labels.clone());
-        if let Some(name) =
-            ["alertname", METRIC_NAME].iter().find(|name| labels.contains_key(**name))
-        {
-            return invalid(
-                "label",
-                format!("{name:?} is reserved for the generated rules: choose another name"),
-            );
+        let severity = self.severity.unwrap_or(draft.severity).as_str().to_owned();
+        let labels = draft.labels.into_iter().chain([("severity", severity)]);
+        let annotations = [("summary", draft.summary), ("description", draft.description)];
+        for name in ["alertname", METRIC_NAME] {
+            if self.labels.contains_key(name) {
+                let problem = "is reserved for the generated rules: choose another name";
+                return Err(("label", format!("{name:?} {problem}")));
+            }
         }
-        let texts = [("summary", draft.summary), ("description", draft.description)];
-        let mut annotations: BTreeMap<String, String> =
-            texts.into_iter().map(|(name, text)| (name.to_owned(), text)).collect();
-        annotations.extend(self.annotations.clone());
         Ok(Rule {
-            annotations: templates("annotation", annotations)?,
-            labels: templates("label", labels)?,
+            annotations: templates("annotation", annotations, &self.annotations)?,
+            labels: templates("label", labels, &self.labels)?,
             is_alert: true,
             hold: self.hold,
             keep_firing: self.keep_firing,
@@ -80,21 +70,23 @@ fn invalid_name(name: &str, kind: &str) -> String {
 /// Parses a complete expression. Its parts are already validated, but together they may exceed a
 /// limit.
 pub(super) fn query(expr: &str) -> Result<Query, SettingError> {
-    Query::parse(expr).map_err(|error| ("expression".to_owned(), format!("{expr:?}: {error}")))
+    Query::parse(expr).map_err(|error| ("expression", format!("{expr:?}: {error}")))
 }
 
+/// Parses labels or annotations, sorted by name. `overrides` replaces `defaults` of the same name.
 fn templates(
-    what: &str,
-    texts: BTreeMap<String, String>,
+    what: &'static str,
+    defaults: impl IntoIterator<Item = (&'static str, String)>,
+    overrides: &BTreeMap<String, String>,
 ) -> Result<Vec<(String, Template)>, SettingError> {
-    let parsed = texts.into_iter().map(|(name, text)| {
-        if !is_label_name(&name) {
-            return invalid(what, invalid_name(&name, &format!("{what}s")));
-        }
-        match Template::parse(&text) {
-            Ok(template) => Ok((name, template)),
-            Err(reason) => invalid(what, format!("{name:?}: {reason}")),
-        }
+    let mut texts = overrides.clone();
+    for (name, text) in defaults {
+        texts.entry(name.to_owned()).or_insert(text);
+    }
+    let parsed = texts.into_iter().map(|(name, text)| match Template::parse(&text) {
+        _ if !is_label_name(&name) => Err((what, invalid_name(&name, &format!("{what}s")))),
+        Ok(template) => Ok((name, template)),
+        Err(reason) => Err((what, format!("{name:?}: {reason}"))),
     });
     parsed.collect()
 }
@@ -131,10 +123,10 @@ impl RuleFile {
         for recipe in recipes {
             if !names.insert(recipe.name.as_str()) {
                 let reason = "there is already a recipe with this name".to_owned();
-                return Err(RecipeError::of(&recipe.name, ("name".to_owned(), reason)));
+                return Err(RecipeError::of(&recipe.name, ("name", reason)));
             }
             let rules = recipe.rules()?;
-            let interval: Option<Duration> = recipe.interval;
+            let interval = recipe.interval;
             match groups.iter_mut().find(|group| group.interval == interval) {
                 Some(group) => group.rules.extend(rules),
                 None => {
@@ -145,13 +137,8 @@ impl RuleFile {
             }
         }
         if group.is_empty() && !groups.is_empty() {
-            Err(RecipeError {
-                recipe: String::new(),
-                setting: "group".to_owned(),
-                reason: "a group needs a name".to_owned(),
-            })
-        } else {
-            Ok(RuleFile { name: name.to_owned(), groups, expanded_bytes: 0 })
+            return Err(RecipeError::of("", ("group", "a group needs a name".to_owned())));
         }
+        Ok(RuleFile { name: name.to_owned(), groups, expanded_bytes: 0 })
     }
 }

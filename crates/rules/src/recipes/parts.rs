@@ -1,6 +1,6 @@
 //! Validated building blocks for the expressions of recipes.
 
-use super::error::{SettingError, invalid};
+use super::error::SettingError;
 use std::time::Duration;
 use tachometer_query::Query;
 use tachometer_query::duration;
@@ -17,52 +17,48 @@ const SHORTEST_STEP: Duration = Duration::from_secs(1);
 pub(super) struct Subject<'a> {
     pub(super) text: &'a str,
     is_selector: bool,
+    /// Whether the text is a selector with a metric name.
+    names_metric: bool,
     /// Whether the text can be an operand without parentheses.
     is_operand: bool,
 }
 
 impl Subject<'_> {
     /// Validates an expression.
-    pub(super) fn new<'a>(setting: &str, text: &'a str) -> Result<Subject<'a>, SettingError> {
+    pub(super) fn new<'a>(
+        setting: &'static str,
+        text: &'a str,
+    ) -> Result<Subject<'a>, SettingError> {
         let text = text.trim();
-        let query = match Query::parse(text) {
-            Ok(query) => query,
-            Err(error) => return invalid(setting, format!("{text:?}: {error}")),
-        };
+        let query = Query::parse(text).map_err(|error| (setting, format!("{text:?}: {error}")))?;
         if !query.is_vector() {
             let reason = format!(
                 "{text:?} does not return an instant vector, which alerts need: use a selector, or \
                  a function of one"
             );
-            return invalid(setting, reason);
+            return Err((setting, reason));
         }
         // If the text ends with a comment, the rest of the rule would become part of that comment.
         if Query::parse(&format!("({text})")).is_err() {
-            return invalid(setting, format!("{text:?} ends with a comment: remove it"));
+            return Err((setting, format!("{text:?} ends with a comment: remove it")));
         }
-        let is_selector = query.matchers().is_some() && !text.starts_with('(');
-        Ok(Subject { text, is_selector, is_operand: query.is_operand() })
+        let matchers = query.matchers().filter(|_| !text.starts_with('('));
+        let is_selector = matchers.is_some();
+        let names_metric = matchers.unwrap_or_default().iter().any(|m| m.metric().is_some());
+        Ok(Subject { text, is_selector, names_metric, is_operand: query.is_operand() })
     }
 
     /// Validates a selector, which must name a metric and have no `offset` or `@`.
-    pub(super) fn selector<'a>(setting: &str, text: &'a str) -> Result<Subject<'a>, SettingError> {
+    pub(super) fn selector<'a>(
+        setting: &'static str,
+        text: &'a str,
+    ) -> Result<Subject<'a>, SettingError> {
         let subject = Subject::new(setting, text)?;
-        let names_metric = Query::parse(subject.text).ok().is_some_and(|query| {
-            let matchers = query.matchers().unwrap_or_default();
-            matchers.iter().any(|matcher| matcher.metric().is_some())
-        });
-        if subject.is_selector && names_metric {
-            Ok(subject)
-        } else {
-            invalid(
-                setting,
-                format!(
-                    "{:?} does not select a single metric: use a name with optional labels, such \
-                     as requests_total{{code=\"500\"}}",
-                    subject.text
-                ),
-            )
+        if subject.names_metric {
+            return Ok(subject);
         }
+        let advice = r#"use a name with optional labels, such as requests_total{code="500"}"#;
+        Err((setting, format!("{:?} does not select a single metric: {advice}", subject.text)))
     }
 
     /// Returns an expression for the subject's current value, in parentheses if it needs them as an
@@ -100,31 +96,28 @@ impl Subject<'_> {
 }
 
 fn format_duration(duration: Duration) -> Result<String, SettingError> {
-    duration::format(duration).map_err(|reason| ("window".to_owned(), reason))
+    duration::format(duration).map_err(|reason| ("window", reason))
 }
 
 fn offset_clause(offset: Duration) -> Result<String, SettingError> {
-    Ok(if offset.is_zero() {
-        String::new()
-    } else {
-        format!(" offset {}", format_duration(offset)?)
-    })
+    if offset.is_zero() {
+        return Ok(String::new());
+    }
+    Ok(format!(" offset {}", format_duration(offset)?))
 }
 
 /// Formats a window, which must be at least a millisecond.
-pub(super) fn window(setting: &str, window: Duration) -> Result<String, SettingError> {
+pub(super) fn window(setting: &'static str, window: Duration) -> Result<String, SettingError> {
     if window.is_zero() {
-        let reason = "a length of 0s contains no samples: use 1ms or more";
-        return invalid(setting, reason);
+        return Err((setting, "a length of 0s contains no samples: use 1ms or more".to_owned()));
     }
-    duration::format(window).map_err(|reason| (setting.to_owned(), reason))
+    duration::format(window).map_err(|reason| (setting, reason))
 }
 
 /// Formats a number for an expression. It must be finite.
-pub(super) fn number(setting: &str, value: f64) -> Result<String, SettingError> {
+pub(super) fn number(setting: &'static str, value: f64) -> Result<String, SettingError> {
     if !value.is_finite() {
-        let reason = format!("{value} is not a finite number");
-        return invalid(setting, reason);
+        return Err((setting, format!("{value} is not a finite number")));
     }
     Ok(value.to_string())
 }

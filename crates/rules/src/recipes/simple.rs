@@ -7,7 +7,7 @@ use super::{Bound, Recipe, Severity};
 use std::time::Duration;
 
 /// A function that validates a recipe's subject.
-type Validator = for<'a> fn(&str, &'a str) -> Result<Subject<'a>, SettingError>;
+type Validator = for<'a> fn(&'static str, &'a str) -> Result<Subject<'a>, SettingError>;
 // Each is a setting's name, for errors, and its validator.
 const EXPRESSION: (&str, Validator) = ("expression", Subject::new);
 const SERIES: (&str, Validator) = ("series", Subject::selector);
@@ -16,7 +16,7 @@ impl Recipe {
     /// Creates a recipe by validating `subject` and passing it to `draft`.
     fn with_subject(
         name: impl Into<String>,
-        (setting, validate): (&str, Validator),
+        (setting, validate): (&'static str, Validator),
         subject: impl Into<String>,
         draft: impl FnOnce(Subject<'_>) -> Result<Draft, SettingError>,
     ) -> Recipe {

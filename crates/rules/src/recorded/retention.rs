@@ -3,14 +3,9 @@
 use super::table::{RecordedSeries, RecordedTable};
 use crate::limits::MAX_RECORDED_BYTES;
 use tachometer_engine::resources::within_cgroup;
-#[cfg(feature = "history")]
-use tachometer_query::syntax::Inspect;
 use tachometer_query::{Sample, SharedLabel, is_stale};
 #[cfg(feature = "history")]
-use {
-    super::table::Reach, crate::engine::GroupState, crate::evaluate::millis,
-    tachometer_query::Matcher,
-};
+use {super::table::Reach, tachometer_query::Matcher};
 
 /// Once the table exceeds this size, samples that a history also stores are kept only as far back
 /// as rules read them.
@@ -18,36 +13,24 @@ const UNTRIMMED_TABLE_BYTES: usize = 2 << 20;
 /// The size of a series and its map entry, apart from labels and samples.
 const SERIES_BYTES: usize = 256;
 
-/// Calls `each` with every selector of the rules and how many milliseconds it looks back.
-#[cfg(feature = "history")]
-pub(crate) fn selectors(groups: &[GroupState], mut each: impl FnMut(&[Matcher], i64)) {
-    for group in groups.iter().map(|state| &state.group) {
-        for rule in &group.rules {
-            rule.query.any_selector(|matchers, back_ms| {
-                each(matchers, back_ms.saturating_add(millis(group.query_offset())));
-                false
-            });
-        }
-    }
-}
-
 impl RecordedTable {
     /// Declares that a history stores the float samples too, so the table need only keep those that
-    /// the rules of `groups` read.
+    /// `selectors` read, each of which looks back the given number of milliseconds.
     #[cfg(feature = "history")]
-    pub(crate) fn share_with_history(&mut self, groups: &[GroupState]) {
+    pub(crate) fn share_with_history(&mut self, selectors: &[(&[Matcher], i64)]) {
         let mut reach = Reach::default();
-        selectors(groups, |matchers, back_ms| {
+        for &(matchers, back_ms) in selectors {
             let longest = match matchers.iter().find_map(Matcher::metric) {
                 Some(name) => reach.by_name.entry(name.to_owned()).or_default(),
                 None => &mut reach.unnamed,
             };
             *longest = back_ms.max(*longest);
-        });
+        }
         for (labels, series) in self.series.iter_mut() {
             series.reach_ms = reach.for_series(labels);
         }
-        (self.reach, self.is_in_history) = (reach, true);
+        self.reach = reach;
+        self.is_in_history = true;
     }
 
     /// Drops samples older than `retention_ms`, and newer ones too if the table exceeds its memory

@@ -39,7 +39,7 @@ impl OverlaySelection {
         };
         let all = || table.select(matchers).map(|position| position as u32).collect();
         self.union.update(Layer::Recorded, &table.changes, selected, all);
-        !self.union.members().is_empty()
+        !self.union.members.is_empty()
     }
 }
 
@@ -53,14 +53,14 @@ impl Selection for OverlaySelection {
         if !self.select() {
             return self.base.latest(from_ms, to_ms, each);
         }
-        let mut base_samples = Vec::with_capacity(self.union.members().len());
+        let mut base_samples = Vec::with_capacity(self.union.members.len());
         let mut push = |index, time_ms, value| base_samples.push((index, (time_ms, value)));
         let base = self.base.latest(from_ms, to_ms, &mut push)?.shape;
         let all = || base.iter().map(|(index, _)| index).collect();
         self.union.update(Layer::Base, base.changes(), |index| base.get(index), all);
         let table = self.recorded.read();
         let (mut base_samples, mut has_data) = (base_samples.into_iter().peekable(), false);
-        for member in self.union.members() {
+        for member in &self.union.members {
             let in_base = member.position(Layer::Base);
             let stored = base_samples.next_if(|(index, _)| Some(*index) == in_base);
             // A recorded sample takes precedence over the source's, which is older.
@@ -78,7 +78,7 @@ impl Selection for OverlaySelection {
             each(member.index, time_ms, value);
             has_data = true;
         }
-        Some(Found { shape: self.union.shape().clone(), has_data })
+        Some(Found { shape: self.union.shape.clone(), has_data })
     }
 
     fn ends(

@@ -34,22 +34,14 @@ impl Member {
 #[derive(Default)]
 pub(super) struct Union {
     /// The label sets of the members, each at a stable index.
-    shape: Shape,
+    pub(super) shape: Shape,
     /// Sorted by labels.
-    members: Vec<Member>,
+    pub(super) members: Vec<Member>,
     /// For each layer, how far its change log had been read at the last update.
     log_positions: [LogPosition; 2],
 }
 
 impl Union {
-    pub(super) fn shape(&self) -> &Shape {
-        &self.shape
-    }
-
-    pub(super) fn members(&self) -> &[Member] {
-        &self.members
-    }
-
     /// Applies the changes in one layer's `log`. `selected` returns the labels of the series at a
     /// position in that layer, if the selector matches it. `all` returns the positions of all
     /// matching series, and is called only if the log does not reach back to the last update.
@@ -105,10 +97,8 @@ impl Union {
                 Err(before) => {
                     let mut positions = [ABSENT; 2];
                     positions[layer as usize] = position;
-                    new.push((
-                        before,
-                        Member { index: self.shape.insert(labels.clone()), positions },
-                    ));
+                    let index = self.shape.insert(labels.clone());
+                    new.push((before, Member { index, positions }));
                 }
             }
         }

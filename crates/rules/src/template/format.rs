@@ -1,55 +1,10 @@
-//! Go-compatible number formatting and `printf`.
+//! Go's `printf`.
 
 use super::value::Value;
+use tachometer_query::number::{general, with_exponent};
 
 /// The largest width or precision. Go's limit is a million.
 const MAX_WIDTH: usize = 1_000;
-
-/// Formats like `%g`, which uses scientific notation if the exponent is below -4 or at least the
-/// precision. Without a precision, as for `%v`, it prints the fewest digits that identify the value
-/// and switches to scientific notation at an exponent of 6.
-pub(crate) fn general(value: f64, precision: Option<usize>) -> String {
-    match value {
-        _ if value.is_nan() => return "NaN".to_owned(),
-        f64::INFINITY => return "+Inf".to_owned(),
-        f64::NEG_INFINITY => return "-Inf".to_owned(),
-        _ => {}
-    }
-    let digits = precision.map(|precision| precision.max(1));
-    let (mantissa, exponent) = scientific(value, digits.map(|digits| digits - 1));
-    if exponent < -4 || exponent >= digits.unwrap_or(6) as i32 {
-        return format!("{}{}", trim_zeros(&mantissa), format_exponent(exponent));
-    }
-    match digits {
-        None => value.to_string(),
-        Some(digits) => {
-            let decimals = (digits as i32 - 1 - exponent).max(0) as usize;
-            trim_zeros(&format!("{value:.decimals$}")).to_owned()
-        }
-    }
-}
-
-/// Returns the mantissa and the exponent. The mantissa has `decimals` digits after the point, or as
-/// many as it needs.
-fn scientific(value: f64, decimals: Option<usize>) -> (String, i32) {
-    let text = match decimals {
-        Some(decimals) => format!("{value:.decimals$e}"),
-        None => format!("{value:e}"),
-    };
-    let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
-    (mantissa.to_owned(), exponent.parse().unwrap_or(0))
-}
-
-/// Removes trailing zeros from the fractional part.
-fn trim_zeros(text: &str) -> &str {
-    if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { text }
-}
-
-/// Formats an exponent with at least two digits.
-fn format_exponent(exponent: i32) -> String {
-    let sign = if exponent < 0 { '-' } else { '+' };
-    format!("e{sign}{:02}", exponent.abs())
-}
 
 /// The flags, width and precision of a formatting verb.
 struct Verb<'a> {
@@ -112,8 +67,7 @@ fn format_arg(letter: char, verb: &Verb<'_>, arg: &Value) -> String {
             signed(verb, format!("{value:.*}", verb.precision.unwrap_or(6)))
         }
         ('e', Value::Float(value)) => {
-            let (mantissa, exponent) = scientific(*value, verb.precision.or(Some(6)));
-            signed(verb, mantissa + &format_exponent(exponent))
+            signed(verb, with_exponent(*value, verb.precision.or(Some(6))))
         }
         ('v' | 'd', Value::Int(value)) | ('d', Value::Named(value, _)) => {
             signed(verb, value.to_string())

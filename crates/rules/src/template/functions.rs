@@ -6,8 +6,7 @@ use super::value::{Value, joined};
 use super::{Data, time};
 use regex::RegexBuilder;
 use std::cmp::Ordering;
-use tachometer_query::Labels;
-use tachometer_query::duration;
+use tachometer_query::{Labels, Sample, duration};
 use tachometer_support::limits::MAX_TEMPLATE_BYTES;
 
 /// A function's name, and its minimum and maximum number of arguments.
@@ -74,13 +73,8 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
         "index" => args[1..].iter().try_fold(args[0].clone(), |value, key| index(&value, key)),
         "slice" => slice(args),
         "query" => (data.query)(text(0)?).map(|samples| {
-            let value = |sample| Box::new(Value::from(sample));
-            let samples = samples.iter();
-            Value::List(
-                samples
-                    .map(|sample| Value::Sample(sample.labels.clone(), value(&sample.value)))
-                    .collect(),
-            )
+            let items = samples.into_iter().map(|item| Value::Sample(item.labels, item.value));
+            Value::List(items.collect())
         }),
         "first" => {
             let first = list(&args[0])?.first().cloned();
@@ -88,7 +82,7 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
         }
         "label" => Ok(label(sample(&args[1])?.0, text(0)?)),
         "strvalue" => Ok(label(sample(&args[0])?.0, "__value__")),
-        "value" => Ok(sample(&args[0])?.1.clone()),
+        "value" => Ok(sample(&args[0])?.1.into()),
         "sortByLabel" => {
             let (by, mut items) = (text(0)?, list(&args[1])?.to_vec());
             items.sort_by_cached_key(|item| match item {
@@ -152,7 +146,7 @@ fn list(value: &Value) -> Result<&[Value], String> {
     }
 }
 
-fn sample(value: &Value) -> Result<(&Labels, &Value), String> {
+fn sample(value: &Value) -> Result<(&Labels, &Sample), String> {
     match value {
         Value::Sample(labels, value) => Ok((labels, value)),
         other => Err(expected("*template.sample", other)),
@@ -233,6 +227,7 @@ fn index(value: &Value, key: &Value) -> Result<Value, String> {
 
 fn slice(args: &[Value]) -> Result<Value, String> {
     let length = match &args[0] {
+        Value::Text(_) if args.len() > 3 => return Err("cannot 3-index slice a string".to_owned()),
         Value::Text(text) => text.len(),
         Value::List(items) => items.len(),
         other => return Err(format!("can't slice item of type {}", other.type_name())),
@@ -245,9 +240,12 @@ fn slice(args: &[Value]) -> Result<Value, String> {
         }
         Some(other) => Err(format!("cannot index slice/array with type {}", other.type_name())),
     };
-    let (from, to) = (bound(1, 0)?, bound(2, length)?);
-    if from > to {
-        return Err(format!("invalid slice index: {from} > {to}"));
+    // The third index sets the capacity of the result, which has no other effect.
+    let (from, to, capacity) = (bound(1, 0)?, bound(2, length)?, bound(3, length)?);
+    for (lower, upper) in [(from, to), (to, capacity)] {
+        if lower > upper {
+            return Err(format!("invalid slice index: {lower} > {upper}"));
+        }
     }
     Ok(match &args[0] {
         Value::List(items) => Value::List(items[from..to].to_vec()),

@@ -1,8 +1,8 @@
 //! The `humanize` family of template functions.
 
-use super::format::general;
 use super::time;
 use super::value::Value;
+use tachometer_query::number::general;
 
 /// Converts a number, a duration or a numeric string to a float.
 pub(super) fn number(value: &Value) -> Result<f64, String> {

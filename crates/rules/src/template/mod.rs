@@ -2,8 +2,8 @@
 //! 3.14.
 //!
 //! `parse` builds a syntax tree, and `run` evaluates it. `functions` has Go's built-in functions
-//! and Prometheus's additions; the larger ones are in `humanize` and `time`. `format` prints
-//! numbers as Go does.
+//! and Prometheus's additions; the larger ones are in `humanize` and `time`. `format`
+//! implements `printf`.
 
 mod format;
 mod functions;

@@ -10,23 +10,12 @@ use tachometer_support::limits::MAX_TEMPLATE_DEPTH;
 
 const SPACES: [char; 4] = [' ', '\t', '\r', '\n'];
 
-/// A control structure whose `end` has not been reached.
-struct Frame<'a> {
-    /// `if`, `with`, `range`, `define` or `block`.
-    word: &'a str,
-    pipe: Pipe,
-    /// For `define` and `block`: the template's name, and the variables of the enclosing scope.
-    defines: Option<(String, Vec<String>)>,
-    /// The items that precede the structure.
-    before: Vec<Item>,
-    /// The items of the first branch, once `else` has been reached.
-    then: Option<Vec<Item>>,
-    /// The number of variables in scope before the structure.
-    outer_variables: usize,
-    /// The number of variables in scope at the start of its body.
-    body_variables: usize,
-    /// Whether this is an `else if` or `else with`, which shares the enclosing frame's `end`.
-    is_chained: bool,
+/// What ends a list of items. The braces after `else` and `end` have yet to be consumed.
+#[derive(PartialEq)]
+enum Terminator {
+    Else,
+    End,
+    EndOfText,
 }
 
 /// Templates by name.
@@ -36,7 +25,12 @@ pub(crate) fn parse(text: &str) -> Result<(Vec<Item>, Defined), String> {
     // Variable names omit the `$`, so the empty name is `$` itself.
     let variables = ["", "labels", "externalLabels", "externalURL", "value"].map(str::to_owned);
     let (variables, defined) = (variables.to_vec(), Defined::new());
-    Parser { text, at: 0, variables, frames: Vec::new(), items: Vec::new(), defined }.run()
+    let mut parser = Parser { text, at: 0, variables, open: Vec::new(), defined };
+    match parser.items(false)? {
+        (items, Terminator::EndOfText) => Ok((items, parser.defined)),
+        (_, Terminator::Else) => parser.fail("unexpected {{else}}"),
+        (_, Terminator::End) => parser.fail("unexpected {{end}}"),
+    }
 }
 
 struct Parser<'a> {
@@ -45,9 +39,8 @@ struct Parser<'a> {
     at: usize,
     /// The names of the variables in scope.
     variables: Vec<String>,
-    frames: Vec<Frame<'a>>,
-    /// The items of the innermost open branch.
-    items: Vec<Item>,
+    /// The keywords of the enclosing actions, such as `range`, with the innermost last.
+    open: Vec<&'a str>,
     defined: Defined,
 }
 
@@ -81,8 +74,19 @@ impl<'a> Parser<'a> {
         &rest[..end]
     }
 
-    fn run(mut self) -> Result<(Vec<Item>, Defined), String> {
-        let mut trims_start = false;
+    /// Consumes the next word if it is `word`, and returns `true` in that case.
+    fn eat_word(&mut self, word: &str) -> bool {
+        let start = self.at;
+        if self.word() != word {
+            self.at = start;
+        }
+        self.at > start
+    }
+
+    /// Parses text and actions up to `else`, `end` or the end of the template. `trims_start` is set
+    /// if the preceding action ended with `-}}`.
+    fn items(&mut self, mut trims_start: bool) -> Result<(Vec<Item>, Terminator), String> {
+        let mut items = Vec::new();
         loop {
             let rest = self.rest();
             let (text, after) = rest.split_once("{{").unwrap_or((rest, ""));
@@ -91,10 +95,10 @@ impl<'a> Parser<'a> {
             let text = if trims_start { text.trim_start_matches(SPACES) } else { text };
             let text = if trims_end { text.trim_end_matches(SPACES) } else { text };
             if !text.is_empty() {
-                self.items.push(Item::Text(text.to_owned()));
+                items.push(Item::Text(text.to_owned()));
             }
             if !self.eat("{{") {
-                break;
+                return Ok((items, Terminator::EndOfText));
             }
             self.at += usize::from(trims_end);
             self.skip_spaces();
@@ -103,15 +107,26 @@ impl<'a> Parser<'a> {
                     return self.fail("unclosed comment");
                 };
                 self.at += end + 2;
+            } else if self.eat_word("else") {
+                return Ok((items, Terminator::Else));
+            } else if self.eat_word("end") {
+                return Ok((items, Terminator::End));
             } else {
-                self.action()?;
+                items.extend(self.action()?);
             }
             trims_start = self.close()?;
         }
-        if self.frames.is_empty() {
-            Ok((self.items, self.defined))
-        } else {
-            self.fail("unexpected end of template: `{{end}}` is missing")
+    }
+
+    /// Closes the current action, and parses the items up to `end` or, if it is allowed, `else`.
+    fn body(&mut self, allows_else: bool) -> Result<(Vec<Item>, Terminator), String> {
+        let trims_start = self.close()?;
+        match self.items(trims_start)? {
+            (_, Terminator::EndOfText) => {
+                self.fail("unexpected end of template: `{{end}}` is missing")
+            }
+            (_, Terminator::Else) if !allows_else => self.fail("unexpected {{else}}"),
+            body => Ok(body),
         }
     }
 
@@ -136,40 +151,41 @@ impl<'a> Parser<'a> {
         rest.starts_with("}}") || rest.starts_with("-}}") || rest.is_empty()
     }
 
-    fn action(&mut self) -> Result<(), String> {
+    /// Parses an action, and its body if it has one, up to the last closing braces. A `define`
+    /// produces no item.
+    fn action(&mut self) -> Result<Option<Item>, String> {
         let start = self.at;
-        match self.word() {
-            word @ ("if" | "with" | "range") => return self.begin(word, false),
-            "else" => return self.else_branch(),
-            "end" => return self.end(),
-            word @ ("break" | "continue") => {
-                let enclosing =
-                    self.frames.iter().rev().take_while(|frame| frame.defines.is_none());
-                if !enclosing.clone().any(|frame| frame.word == "range") {
-                    return self.fail(format!("{word} outside of a range"));
-                }
-                self.items.push(if word == "break" { Item::Break } else { Item::Continue });
-            }
+        Ok(Some(match self.word() {
+            word @ ("if" | "with" | "range") => self.control(word)?,
             word @ ("define" | "block") => return self.define(word),
+            word @ ("break" | "continue") if !self.is_in_range() => {
+                return self.fail(format!("{word} outside of a range"));
+            }
+            "break" => Item::Break,
+            "continue" => Item::Continue,
             "template" => {
                 let (name, pipe) = self.name_and_pipe()?;
-                self.items.push(Item::Call(name, pipe));
+                Item::Call(name, pipe)
             }
             _ => {
                 self.at = start;
-                let pipe = self.pipe(0)?;
-                self.items.push(Item::Print(pipe));
+                Item::Print(self.pipe(0)?)
             }
-        }
-        Ok(())
+        }))
     }
 
-    fn check_depth(&self) -> Result<(), String> {
-        if self.frames.len() < MAX_TEMPLATE_DEPTH {
-            Ok(())
-        } else {
-            self.fail(format!("actions nest deeper than {MAX_TEMPLATE_DEPTH} levels"))
+    /// Returns `true` if a `range` of the current template is open.
+    fn is_in_range(&self) -> bool {
+        self.open.iter().rfind(|word| !matches!(**word, "if" | "with")) == Some(&"range")
+    }
+
+    /// Opens the action `word`. This limits the depth of the parser's recursion.
+    fn enter(&mut self, word: &'a str) -> Result<(), String> {
+        if self.open.len() >= MAX_TEMPLATE_DEPTH {
+            return self.fail(format!("actions nest deeper than {MAX_TEMPLATE_DEPTH} levels"));
         }
+        self.open.push(word);
+        Ok(())
     }
 
     /// Parses a quoted template name and an optional pipeline.
@@ -186,9 +202,10 @@ impl<'a> Parser<'a> {
         Ok((name, Pipe { at, ..pipe }))
     }
 
-    fn define(&mut self, word: &'a str) -> Result<(), String> {
-        self.check_depth()?;
-        if word == "define" && !self.frames.is_empty() {
+    /// Parses `define` or `block`. A `block` also calls the template that it defines.
+    fn define(&mut self, word: &'a str) -> Result<Option<Item>, String> {
+        self.enter(word)?;
+        if word == "define" && self.open.len() > 1 {
             return self.fail("define is not allowed within another action");
         }
         let (name, pipe) = self.name_and_pipe()?;
@@ -196,25 +213,22 @@ impl<'a> Parser<'a> {
             return self.fail("define takes only a name, and block takes a name and a value");
         }
         // Only `$` is in scope within a defined template.
-        let defines = Some((name, mem::replace(&mut self.variables, vec![String::new()])));
-        let before = mem::take(&mut self.items);
-        let (then, outer_variables, body_variables, is_chained) = (None, 1, 1, false);
-        self.frames.push(Frame {
-            word,
-            pipe,
-            defines,
-            before,
-            then,
-            outer_variables,
-            body_variables,
-            is_chained,
-        });
-        Ok(())
+        let outer_variables = mem::replace(&mut self.variables, vec![String::new()]);
+        let (items, _) = self.body(false)?;
+        self.variables = outer_variables;
+        self.open.pop();
+        let existing = self.defined.entry(name.clone()).or_default();
+        if existing.is_empty() {
+            *existing = items;
+        } else if !items.is_empty() {
+            return self.fail(format!("multiple definition of template {name:?}"));
+        }
+        Ok((word == "block").then_some(Item::Call(name, pipe)))
     }
 
-    /// Parses the pipeline after `if`, `with` or `range`, and opens a frame for the body.
-    fn begin(&mut self, word: &'a str, is_chained: bool) -> Result<(), String> {
-        self.check_depth()?;
+    /// Parses `if`, `with` or `range`.
+    fn control(&mut self, word: &'a str) -> Result<Item, String> {
+        self.enter(word)?;
         let outer_variables = self.variables.len();
         self.skip_spaces();
         if self.at_close() {
@@ -225,69 +239,22 @@ impl<'a> Parser<'a> {
             return self.fail(format!("too many declarations in {word}"));
         }
         let body_variables = self.variables.len();
-        let (before, defines, then) = (mem::take(&mut self.items), None, None);
-        self.frames.push(Frame {
-            word,
-            pipe,
-            defines,
-            before,
-            then,
-            outer_variables,
-            body_variables,
-            is_chained,
-        });
-        Ok(())
-    }
-
-    fn else_branch(&mut self) -> Result<(), String> {
-        let accepts_else = |frame: &&mut Frame<'_>| frame.then.is_none() && frame.defines.is_none();
-        let Some(frame) = self.frames.last_mut().filter(accepts_else) else {
-            return self.fail("unexpected {{else}}");
-        };
-        frame.then = Some(mem::take(&mut self.items));
-        self.variables.truncate(frame.body_variables);
-        let word = frame.word;
-        self.skip_spaces();
-        let after = self.at;
-        if word != "range" && self.word() == word {
-            return self.begin(word, true);
+        let (then, terminator) = self.body(true)?;
+        let mut otherwise = Vec::new();
+        if terminator == Terminator::Else {
+            self.variables.truncate(body_variables);
+            self.skip_spaces();
+            // `else if` and `else with` share the `end` of this action.
+            let is_chained = word != "range" && self.eat_word(word);
+            otherwise = if is_chained { vec![self.control(word)?] } else { self.body(false)?.0 };
         }
-        self.at = after;
-        Ok(())
-    }
-
-    fn end(&mut self) -> Result<(), String> {
-        loop {
-            let Some(frame) = self.frames.pop() else { return self.fail("unexpected {{end}}") };
-            let items = mem::replace(&mut self.items, frame.before);
-            if let Some((name, variables)) = frame.defines {
-                self.variables = variables;
-                if frame.word == "block" {
-                    self.items.push(Item::Call(name.clone(), frame.pipe));
-                }
-                let existing = self.defined.entry(name.clone()).or_default();
-                if existing.is_empty() {
-                    *existing = items;
-                } else if !items.is_empty() {
-                    return self.fail(format!("multiple definition of template {name:?}"));
-                }
-                return Ok(());
-            }
-            let (then, otherwise) = match frame.then {
-                Some(then) => (then, items),
-                None => (items, Vec::new()),
-            };
-            let item = match frame.word {
-                "if" => Item::If,
-                "with" => Item::With,
-                _ => Item::Range,
-            };
-            self.items.push(item(frame.pipe, then, otherwise));
-            self.variables.truncate(frame.outer_variables);
-            if !frame.is_chained {
-                return Ok(());
-            }
-        }
+        self.variables.truncate(outer_variables);
+        self.open.pop();
+        Ok(match word {
+            "if" => Item::If(pipe, then, otherwise),
+            "with" => Item::With(pipe, then, otherwise),
+            _ => Item::Range(pipe, then, otherwise),
+        })
     }
 
     /// Parses a pipeline that is enclosed in `depth` pairs of parentheses.
@@ -389,13 +356,11 @@ impl<'a> Parser<'a> {
                 self.check_declared(name)?;
                 ArgKind::Variable(name.to_owned())
             }
-            '"' | '`' => match quoted(rest) {
-                Ok((text, length)) => {
-                    self.at += length;
-                    ArgKind::Constant(Value::Text(text))
-                }
-                Err(reason) => return self.fail(reason),
-            },
+            '"' | '`' => {
+                let (text, length) = quoted(rest).or_else(|reason| self.fail(reason))?;
+                self.at += length;
+                ArgKind::Constant(Value::Text(text))
+            }
             '(' => {
                 if depth >= MAX_TEMPLATE_DEPTH {
                     return self
@@ -415,10 +380,7 @@ impl<'a> Parser<'a> {
                 "true" => ArgKind::Constant(Value::Bool(true)),
                 "false" => ArgKind::Constant(Value::Bool(false)),
                 "nil" => ArgKind::Constant(Value::Nil),
-                word => match functions::find(word) {
-                    Ok(function) => ArgKind::Function(function),
-                    Err(reason) => return self.fail(reason),
-                },
+                word => ArgKind::Function(functions::find(word).or_else(|why| self.fail(why))?),
             },
             c => return self.fail(format!("unexpected {c:?} in an action")),
         };

@@ -190,8 +190,9 @@ impl Run<'_> {
         otherwise: &[Item],
         dot: &Value,
     ) -> Result<Flow, Failure> {
-        let value = self.commands(pipe, dot)?;
-        let pairs: Vec<(Value, Value)> = match value {
+        let end = pipe.commands.last().map_or(pipe.at, |command| command.end);
+        let fail = |reason| Err(Failure::new(pipe.at, end, reason));
+        let pairs: Vec<(Value, Value)> = match self.commands(pipe, dot)? {
             Value::List(items) => (0..).map(Value::Int).zip(items).collect(),
             Value::Map(labels) => {
                 let text = |text: &str| Value::Text(text.to_owned());
@@ -206,19 +207,10 @@ impl Run<'_> {
                 (0..count).map(|number| (Value::Nil, Value::Int(number))).collect()
             }
             Value::Nil => Vec::new(),
-            other => {
-                let reason = match other {
-                    Value::Int(_) => {
-                        format!(
-                            "can't use {} to iterate over more than one variable",
-                            other.plain()
-                        )
-                    }
-                    other => format!("range can't iterate over {}", other.plain()),
-                };
-                let end = pipe.commands.last().map_or(pipe.at, |command| command.end);
-                return Err(Failure::new(pipe.at, end, reason));
+            Value::Int(count) => {
+                return fail(format!("can't use {count} to iterate over more than one variable"));
             }
+            other => return fail(format!("range can't iterate over {}", other.plain())),
         };
         if pairs.is_empty() {
             return self.run_nested(otherwise, dot);
@@ -272,34 +264,12 @@ impl Run<'_> {
     ) -> Result<Value, Failure> {
         self.step(command.at, command.end)?;
         let Some((first, rest)) = command.args.split_first() else { return Ok(Value::Nil) };
-        let error_at_first_arg = |reason| Failure::at_arg(first, reason);
-        let ArgKind::Function(function) = &first.kind else {
-            if !rest.is_empty() || last.is_some() {
-                let Some((method, fields)) = first.fields.split_last() else {
-                    return Err(error_at_first_arg(
-                        "can't give argument to non-function".to_owned(),
-                    ));
-                };
-                let receiver = self.arg(&Arg { fields: fields.to_vec(), ..first.clone() }, dot)?;
-                let method_args =
-                    rest.iter().map(|arg| self.arg(arg, dot)).collect::<Result<Vec<_>, _>>()?;
-                let method_args: Vec<_> = method_args.into_iter().chain(last).collect();
-                return match time::call(&receiver, method, &method_args) {
-                    Some(result) => result.map_err(|reason| match rest.last() {
-                        Some(arg) if !reason.starts_with("wrong number") => {
-                            Failure::at_arg(arg, reason)
-                        }
-                        _ => error_at_first_arg(reason),
-                    }),
-                    None => Err(error_at_first_arg(format!(
-                        "{method} has arguments but cannot be invoked as function"
-                    ))),
-                };
-            }
-            if let ArgKind::Constant(Value::Nil) = first.kind {
-                return Err(error_at_first_arg("nil is not a command".to_owned()));
-            }
-            return self.arg(first, dot);
+        let fail = |reason| Err(Failure::at_arg(first, reason));
+        let function = match &first.kind {
+            ArgKind::Function(function) => function,
+            _ if !rest.is_empty() || last.is_some() => return self.method(first, rest, last, dot),
+            ArgKind::Constant(Value::Nil) => return fail("nil is not a command".to_owned()),
+            _ => return self.arg(first, dot),
         };
         // `and` stops at the first false argument, and `or` at the first true one.
         let short_circuit_on = match function.name.as_str() {
@@ -318,21 +288,40 @@ impl Run<'_> {
         args.extend(last);
         let (min_args, max_args) = function.args;
         if args.len() < min_args || args.len() > max_args {
-            let want = if min_args == max_args {
-                min_args.to_string()
-            } else {
-                format!("at least {min_args}")
-            };
+            let at_least = if min_args == max_args { "" } else { "at least " };
             let (name, got) = (&function.name, args.len());
-            return Err(error_at_first_arg(format!(
-                "wrong number of args for {name}: want {want} got {got}"
-            )));
+            return fail(format!(
+                "wrong number of args for {name}: want {at_least}{min_args} got {got}"
+            ));
         }
         let value = functions::call(&function.name, &args, self.data);
         let value = value.and_then(|value| {
             first.fields.iter().try_fold(value, |value, name| self.field(&value, name))
         });
         value.map_err(|reason| Failure::new(command.at, command.end, reason))
+    }
+
+    /// Calls the last field of `first` as a method, with the arguments `rest` and `last`.
+    fn method(
+        &mut self,
+        first: &Arg,
+        rest: &[Arg],
+        last: Option<Value>,
+        dot: &Value,
+    ) -> Result<Value, Failure> {
+        let fail = |reason| Err(Failure::at_arg(first, reason));
+        let Some((name, fields)) = first.fields.split_last() else {
+            return fail("can't give argument to non-function".to_owned());
+        };
+        let receiver = self.arg(&Arg { fields: fields.to_vec(), ..first.clone() }, dot)?;
+        let mut args = rest.iter().map(|arg| self.arg(arg, dot)).collect::<Result<Vec<_>, _>>()?;
+        args.extend(last);
+        match time::call(&receiver, name, &args) {
+            Some(Ok(value)) => Ok(value),
+            Some(Err(reason)) if reason.starts_with("wrong number") => fail(reason),
+            Some(Err(reason)) => Err(Failure::at_arg(rest.last().unwrap_or(first), reason)),
+            None => fail(format!("{name} has arguments but cannot be invoked as function")),
+        }
     }
 
     fn arg(&mut self, arg: &Arg, dot: &Value) -> Result<Value, Failure> {
@@ -367,7 +356,7 @@ impl Run<'_> {
             (Value::Root, "ExternalURL") => Value::Text(data.external_url.to_owned()),
             (Value::Root, "Value") => Value::from(data.value),
             (Value::Sample(labels, _), "Labels") => Value::Map(labels.clone()),
-            (Value::Sample(_, value), "Value") => (**value).clone(),
+            (Value::Sample(_, value), "Value") => Value::from(value),
             (Value::Histogram(histogram), "Count") => Value::Float(histogram.count()),
             (Value::Histogram(histogram), "Sum") => Value::Float(histogram.sum()),
             (Value::Map(labels), name) => functions::label(labels, name),
@@ -379,15 +368,9 @@ impl Run<'_> {
                      ExternalLabels map[string]string; ExternalURL string; Value interface {{}} }}"
                 ));
             }
-            (other, name) => match time::call(other, name, &[]) {
-                Some(result) => result?,
-                None => {
-                    return Err(format!(
-                        "can't evaluate field {name} in type {}",
-                        other.type_name()
-                    ));
-                }
-            },
+            (other, name) => time::call(other, name, &[]).ok_or_else(|| {
+                format!("can't evaluate field {name} in type {}", other.type_name())
+            })??,
         })
     }
 }

@@ -1,28 +1,13 @@
 //! Times and durations in templates, formatted as by Go's `time` package. All times are UTC.
 
+use super::functions::expected;
 use super::value::Value;
 use jiff::SignedDuration;
 use jiff::civil::{DateTime, date, datetime};
+use tachometer_query::number::general;
 
 const SECOND_NS: i64 = 1_000_000_000;
 const EPOCH: DateTime = datetime(1970, 1, 1, 0, 0, 0, 0);
-
-const MONTHS: [&str; 12] = [
-    "January",
-    "February",
-    "March",
-    "April",
-    "May",
-    "June",
-    "July",
-    "August",
-    "September",
-    "October",
-    "November",
-    "December",
-];
-const WEEKDAYS: [&str; 7] =
-    ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 
 /// The default layout for times.
 const DEFAULT_LAYOUT: &str = "2006-01-02 15:04:05.999999999 -0700 MST";
@@ -152,7 +137,7 @@ pub(crate) fn from_seconds(seconds: f64) -> Result<i64, String> {
         _ if !ns.is_finite() => Err("value is NaN or Inf".to_owned()),
         _ if ns.abs() >= i64::MAX as f64 => Err(format!(
             "{} cannot be represented as a nanoseconds timestamp since it overflows int64",
-            super::format::general(seconds, None)
+            general(seconds, None)
         )),
         _ => Ok(ns as i64 / 1_000_000 * 1_000_000),
     }
@@ -160,44 +145,52 @@ pub(crate) fn from_seconds(seconds: f64) -> Result<i64, String> {
 
 /// Calls a method of a time or a duration. Returns `None` if there is no such method.
 pub(crate) fn call(value: &Value, name: &str, args: &[Value]) -> Option<Result<Value, String>> {
-    let arity = match (value, name) {
-        (Value::Time(_), "Add" | "After" | "Before" | "Equal" | "Format" | "Sub") => 1,
-        (Value::Time(_), "AddDate") => 3,
-        _ => 0,
-    };
-    let result = match (value, name, args) {
-        _ if args.len() != arity => {
-            let got = args.len();
-            // Return `None` rather than an error if the method does not exist.
-            method(value, name)?;
-            return Some(Err(format!("wrong number of args for {name}: want {arity} got {got}")));
+    let result = match (value, name) {
+        (Value::Time(ns), "AddDate") => check_arity(name, args, 3).and_then(|()| {
+            let amount = |arg: &Value| match arg {
+                Value::Int(amount) => Ok(*amount),
+                other => Err(expected("int", other)),
+            };
+            let amounts = [amount(&args[0])?, amount(&args[1])?, amount(&args[2])?];
+            Ok(Value::Time(add_date(*ns, amounts)))
+        }),
+        (Value::Time(ns), "Add" | "After" | "Before" | "Equal" | "Format" | "Sub") => {
+            check_arity(name, args, 1).and_then(|()| unary_method(*ns, name, &args[0]))
         }
-        (Value::Time(ns), "Format", [layout]) => match layout {
-            Value::Text(layout) => Value::Text(format(*ns, layout)),
-            other => return Some(Err(format!("expected string; found {}", other.plain()))),
-        },
-        (Value::Time(ns), "Add", [Value::Span(span, _) | Value::Int(span)]) => {
-            Value::Time(ns.saturating_add(*span))
-        }
-        (Value::Time(ns), "AddDate", [Value::Int(years), Value::Int(months), Value::Int(days)]) => {
-            Value::Time(add_date(*ns, [*years, *months, *days]))
-        }
-        (Value::Time(a), _, [Value::Time(b)]) => match name {
-            "Sub" => Value::Span(a.saturating_sub(*b), false),
-            "After" => Value::Bool(a > b),
-            "Before" => Value::Bool(a < b),
-            _ => Value::Bool(a == b),
-        },
-        (_, _, []) => return method(value, name).map(Ok),
-        (_, _, [other, ..]) => {
-            let expected_type = if name == "Add" { "time.Duration" } else { "time.Time" };
-            return Some(Err(super::functions::expected(expected_type, other)));
+        _ => {
+            let result = method(value, name)?;
+            check_arity(name, args, 0).map(|()| result)
         }
     };
-    Some(Ok(result))
+    Some(result)
 }
 
-/// Calls a method without arguments. Returns `Value::Nil` if the method exists but takes arguments.
+fn check_arity(name: &str, args: &[Value], want: usize) -> Result<(), String> {
+    if args.len() == want {
+        return Ok(());
+    }
+    Err(format!("wrong number of args for {name}: want {want} got {}", args.len()))
+}
+
+/// Calls a method of a time that takes one argument.
+fn unary_method(ns: i64, name: &str, arg: &Value) -> Result<Value, String> {
+    match (name, arg) {
+        ("Format", Value::Text(layout)) => Ok(Value::Text(format(ns, layout))),
+        ("Format", other) => Err(format!("expected string; found {}", other.plain())),
+        ("Add", Value::Span(span, _) | Value::Int(span)) => match ns.checked_add(*span) {
+            Some(sum) => Ok(Value::Time(sum)),
+            None => Err("error calling Add: the result is not between 1677 and 2262".to_owned()),
+        },
+        ("Add", other) => Err(expected("time.Duration", other)),
+        ("Sub", Value::Time(other)) => Ok(Value::Span(ns.saturating_sub(*other), false)),
+        ("After", Value::Time(other)) => Ok(Value::Bool(ns > *other)),
+        ("Before", Value::Time(other)) => Ok(Value::Bool(ns < *other)),
+        ("Equal", Value::Time(other)) => Ok(Value::Bool(ns == *other)),
+        (_, other) => Err(expected("time.Time", other)),
+    }
+}
+
+/// Calls a method that takes no arguments.
 fn method(value: &Value, name: &str) -> Option<Value> {
     Some(match value {
         Value::Time(ns) => {
@@ -205,10 +198,10 @@ fn method(value: &Value, name: &str) -> Option<Value> {
             let (month, weekday) = (time.month(), time.weekday().to_sunday_zero_offset());
             match name {
                 "Year" => Value::Int(time.year().into()),
-                "Month" => Value::Named(month.into(), MONTHS[month as usize - 1]),
+                "Month" => Value::Named(month.into(), field(time, "January")),
                 "Day" => Value::Int(time.day().into()),
                 "YearDay" => Value::Int(time.day_of_year().into()),
-                "Weekday" => Value::Named(weekday.into(), WEEKDAYS[weekday as usize]),
+                "Weekday" => Value::Named(weekday.into(), field(time, "Monday")),
                 "Hour" => Value::Int(time.hour().into()),
                 "Minute" => Value::Int(time.minute().into()),
                 "Second" => Value::Int(time.second().into()),
@@ -219,7 +212,6 @@ fn method(value: &Value, name: &str) -> Option<Value> {
                 "UnixNano" => Value::Int(*ns),
                 "UTC" => Value::Time(*ns),
                 "String" => Value::Text(format_default(*ns)),
-                "Add" | "AddDate" | "After" | "Before" | "Equal" | "Format" | "Sub" => Value::Nil,
                 _ => return None,
             }
         }

@@ -1,10 +1,10 @@
 //! Values of template expressions.
 
-use super::format::general;
 use super::time;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
+use tachometer_query::number::general;
 use tachometer_query::{Distribution, Labels, Sample};
 
 /// A value in a template.
@@ -23,14 +23,14 @@ pub(crate) enum Value {
     List(Vec<Value>),
     Histogram(Arc<Distribution>),
     /// A series' labels and value.
-    Sample(Labels, Box<Value>),
+    Sample(Labels, Sample),
     /// Nanoseconds since the Unix epoch.
     Time(i64),
     /// A duration in nanoseconds. The flag is `true` for a result of `toDuration`, which in Go is a
     /// pointer to a duration and so behaves differently in comparisons and conditions.
     Span(i64, bool),
     /// The number of a month or a weekday, and its name.
-    Named(i64, &'static str),
+    Named(i64, String),
     /// The initial `.`, with `.Labels`, `.Value` and so on.
     Root,
 }
@@ -93,13 +93,13 @@ impl Value {
             Value::Map(labels) => map(labels.iter()),
             Value::Args(args) => map(args.iter().map(|(name, value)| (name, value.plain()))),
             Value::List(items) => format!("[{}]", joined(items)),
-            Value::Histogram(histogram) => format_histogram(histogram),
+            Value::Histogram(histogram) => histogram.to_string(),
             Value::Sample(labels, value) => {
-                format!("&{{{} {}}}", map(labels.iter()), value.plain())
+                format!("&{{{} {}}}", map(labels.iter()), Value::from(value).plain())
             }
             Value::Time(ns) => time::format_default(*ns),
             Value::Span(ns, _) => time::format_duration(*ns),
-            Value::Named(_, name) => (*name).to_owned(),
+            Value::Named(_, name) => name.clone(),
             Value::Root => "{}".to_owned(),
         }
     }
@@ -113,16 +113,4 @@ pub(crate) fn joined(values: &[Value]) -> String {
 fn map(pairs: impl Iterator<Item = (impl Display, impl Display)>) -> String {
     let pairs: Vec<_> = pairs.map(|(name, value)| format!("{name}:{value}")).collect();
     format!("map[{}]", pairs.join(" "))
-}
-
-/// Formats a native histogram as Prometheus does.
-fn format_histogram(histogram: &Distribution) -> String {
-    let number = |value| general(value, None);
-    let mut out = format!("{{count:{}, sum:{}", number(histogram.count()), number(histogram.sum()));
-    for bucket in histogram.buckets() {
-        let (lower, upper, count) =
-            (number(bucket.lower), number(bucket.upper), number(bucket.count));
-        out += &format!(", ({lower},{upper}]:{count}");
-    }
-    out + "}"
 }

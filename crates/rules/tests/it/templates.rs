@@ -1,6 +1,7 @@
 //! Template output and errors match Prometheus.
 
 use crate::oracle::{evaluate_and_verify, input};
+use tachometer::query::Distribution;
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use test_support::promql::memory::Memory;
 
@@ -100,16 +101,50 @@ const NEWER: &[(&str, &str)] = &[
     ("{{ with $labels.nope }}a{{ else with $labels.job }}b {{ . }}{{ else }}c{{ end }}", "b x y"),
 ];
 
+/// Expands `text` as an annotation of an alert for the series `v` of `memory`.
+fn expand(memory: &Memory, text: &str) -> String {
+    let rule = serde_json::json!({"alert": "A", "expr": "v", "annotations": {"a": text}});
+    let file = serde_json::json!({"groups": [{"name": "g", "rules": [rule]}]}).to_string();
+    let mut rules = Rules::new([RuleFile::parse("f", &file).unwrap()], RuleSettings::default());
+    let alert = rules.evaluate(60_000, memory).transitions.remove(0).alert;
+    alert.annotations.get("a").unwrap().to_owned()
+}
+
+fn one_series() -> Memory {
+    Memory::default().with(&[("__name__", "v"), ("job", "x y")], &[(60_000, 1.0)])
+}
+
 #[test]
 fn templates_expand_as_in_prometheus_3() {
-    let memory = Memory::default().with(&[("__name__", "v"), ("job", "x y")], &[(60_000, 1.0)]);
     for (text, expected) in NEWER {
-        let rule = serde_json::json!({"alert": "A", "expr": "v", "annotations": {"a": text}});
-        let file = serde_json::json!({"groups": [{"name": "g", "rules": [rule]}]}).to_string();
-        let mut rules = Rules::new([RuleFile::parse("f", &file).unwrap()], RuleSettings::default());
-        let alert = rules.evaluate(60_000, &memory).transitions.remove(0).alert;
-        assert_eq!(alert.annotations.get("a"), Some(*expected), "{text}");
+        assert_eq!(expand(&one_series(), text), *expected, "{text}");
     }
+}
+
+#[test]
+fn invalid_arguments_of_slice_and_of_time_methods_are_errors() {
+    for (text, expected) in [
+        (r#"{{ slice "abc" 0 1 2 }}"#, "cannot 3-index slice a string"),
+        (r#"{{ slice (query "v") 0 1 2 }}"#, "index out of range: 2"),
+        (r#"{{ slice (query "v") 0 1 0 }}"#, "invalid slice index: 1 > 0"),
+        ("{{ (9e9 | toTime).Add (9e9 | toDuration) }}", "the result is not between 1677 and 2262"),
+        ("{{ (1 | toTime).Add (1 | toTime) }}", "expected time.Duration; got *time.Time"),
+        (r#"{{ (1 | toTime).AddDate 1 2 "x" }}"#, "expected int; got string"),
+    ] {
+        let expanded = expand(&one_series(), text);
+        assert!(expanded.ends_with(&format!("{expected}>")), "{text}: {expanded}");
+    }
+    let valid =
+        r#"{{ len (slice (query "v") 0 1 1) }} {{ ((1 | toTime).Add (2 | toDuration)).Unix }}"#;
+    assert_eq!(expand(&one_series(), valid), "1 3");
+}
+
+#[test]
+fn a_histogram_shows_which_bounds_its_buckets_include() {
+    let histogram = Distribution::exponential(3.0, 0.0, 0, (0.5, 1.0), [(1, 1.0)], [(1, 1.0)]);
+    let memory = Memory::default().with_histograms(&[("__name__", "v")], &[(60_000, histogram)]);
+    let expected = "{count:3, sum:0, [-2,-1):1, [-0.5,0.5]:1, (1,2]:1}";
+    assert_eq!(expand(&memory, "{{ $value }}"), expected);
 }
 
 /// These templates fail with errors from other parsers, whose wording differs.

@@ -10,7 +10,7 @@ use tachometer_query::{
 };
 
 /// Wraps a source to track whether one rule's reads find data.
-pub(crate) struct Inputs<'a> {
+pub(crate) struct TrackedSource<'a> {
     source: &'a dyn Source,
     // The flags are atomic only because a `Source` must be `Sync`. One thread uses them, so relaxed
     // ordering is enough.
@@ -18,14 +18,18 @@ pub(crate) struct Inputs<'a> {
     has_found: AtomicBool,
 }
 
-impl<'a> Inputs<'a> {
-    pub(crate) fn new(source: &'a dyn Source) -> Inputs<'a> {
-        Inputs { source, has_read: AtomicBool::new(false), has_found: AtomicBool::new(false) }
+impl<'a> TrackedSource<'a> {
+    pub(crate) fn new(source: &'a dyn Source) -> TrackedSource<'a> {
+        TrackedSource {
+            source,
+            has_read: AtomicBool::new(false),
+            has_found: AtomicBool::new(false),
+        }
     }
 
     /// Whether at least one selector was read, and every selector found either no series or only
     /// series that have ended.
-    pub(crate) fn are_absent(&self) -> bool {
+    pub(crate) fn found_no_data(&self) -> bool {
         self.has_read.load(Ordering::Relaxed) && !self.has_found.load(Ordering::Relaxed)
     }
 
@@ -38,7 +42,7 @@ impl<'a> Inputs<'a> {
     }
 }
 
-impl Source for Inputs<'_> {
+impl Source for TrackedSource<'_> {
     fn select(
         &self,
         matchers: &[Matcher],
