@@ -6,9 +6,21 @@ use strsim::normalized_damerau_levenshtein as similarity;
 /// more than 50% similar.
 pub fn nearest<'a>(name: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let name = name.to_lowercase();
-    let scored = names.into_iter().map(|other| (similarity(&name, &other.to_lowercase()), other));
-    let similar = scored.filter(|(similarity, _)| *similarity > 0.5);
-    similar.max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, other)| other)
+    let (mut nearest, mut best) = (None, 0.5);
+    for candidate in names {
+        let other = candidate.to_lowercase();
+        // The edit distance is slow to compute, and is at least the difference in length.
+        let (a, b) = (name.chars().count(), other.chars().count());
+        if 1.0 - a.abs_diff(b) as f64 / (a.max(b) as f64) < best {
+            continue;
+        }
+        let similarity = similarity(&name, &other);
+        if similarity > 0.5 && similarity >= best {
+            nearest = Some(candidate);
+            best = similarity;
+        }
+    }
+    nearest
 }
 
 /// Returns `; did you mean X?` for the most similar name, or an empty string if there is none.

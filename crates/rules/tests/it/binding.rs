@@ -196,6 +196,25 @@ impl Source for GeneralSource {
     }
 }
 
+/// Returns `true` if two results have the same `Debug` text, in which NaN equals NaN and the sign
+/// of zero matters. Formatting is slow, so it is skipped for vectors of identical floats.
+fn is_identical(a: &Result<Answer, QueryError>, b: &Result<Answer, QueryError>) -> bool {
+    let bits = |sample: &InstantSample| sample.value.as_float().map(f64::to_bits);
+    let is_same_float = |(a, b): (&InstantSample, &InstantSample)| {
+        bits(a).is_some()
+            && bits(a) == bits(b)
+            && a.time_ms == b.time_ms
+            && a.labels.iter().eq(b.labels.iter())
+    };
+    if let (Ok(Answer::Vector(a)), Ok(Answer::Vector(b))) = (a, b)
+        && a.len() == b.len()
+        && a.iter().zip(b).all(is_same_float)
+    {
+        return true;
+    }
+    format!("{a:?}") == format!("{b:?}")
+}
+
 /// Asserts that the bound and general evaluators return the same values in the same order. Returns
 /// the number of samples, or `None` if the bound query fell back to the general evaluator to read a
 /// series.
@@ -210,7 +229,7 @@ fn compare(
     let is_bound = source.1.load(Relaxed) == 0;
     let general = query.instant(&source, fixture.now_ms, settings);
     let elapsed_ms = fixture.now_ms - START_MS;
-    assert_eq!(format!("{bound:?}"), format!("{general:?}"), "{query:?} after {elapsed_ms} ms");
+    assert!(is_identical(&bound, &general), "{query:?} at {elapsed_ms} ms: {bound:?}, {general:?}");
     is_bound.then_some(if let Ok(Answer::Vector(samples)) = bound { samples.len() } else { 0 })
 }
 

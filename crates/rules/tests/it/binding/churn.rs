@@ -1,6 +1,9 @@
 //! Checks bindings while series appear, end, are evicted, are refused and are admitted again.
 
-use super::{Fixture, GeneralSource, LastEvaluation, START_MS, compare, expression, with_bindings};
+use super::{
+    Fixture, GeneralSource, LastEvaluation, START_MS, compare, expression, is_identical,
+    with_bindings,
+};
 use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -89,10 +92,10 @@ fn random_expressions_match_the_general_evaluator() {
             has_evicted |= fixture.history.series() < stored_before;
             let (history, now_ms, settings) =
                 (&fixture.history, fixture.now_ms, Settings::default());
-            let general =
-                |query: &Query| format!("{:?}", query.instant(history, now_ms, &settings));
+            let general = |query: &Query| query.instant(history, now_ms, &settings);
             // The history caches the series of a name, but searches for those of a pattern.
-            assert_eq!(general(&by_name), general(&by_pattern), "at {second}");
+            let (cached, searched) = (general(&by_name), general(&by_pattern));
+            assert!(is_identical(&cached, &searched), "at {second}: {cached:?}, {searched:?}");
             for ((query, bindings), index) in queries.iter_mut().zip(0..) {
                 // Some queries fall behind by more changes than the history remembers.
                 if fixture.random.below(if index % 5 == 0 { 40 } else { 4 }) > 0 {
@@ -104,7 +107,11 @@ fn random_expressions_match_the_general_evaluator() {
                 let on_read = |has_data| has_read.set(has_read.get() || has_data);
                 let inputs = Inputs { source: history, bind: history, on_read: &on_read };
                 let answer = bindings.instant(query, inputs, now_ms, &settings);
-                assert_eq!(format!("{answer:?}"), general(query), "{query:?} at {second}");
+                let expected = general(query);
+                assert!(
+                    is_identical(&answer, &expected),
+                    "{query:?} at {second}: {answer:?}, {expected:?}"
+                );
                 evaluations += 1;
                 bound += usize::from(has_read.get());
             }
