@@ -2,7 +2,7 @@
 
 use crate::system::{self, sync_directory};
 use std::fs::File;
-use std::io;
+use std::io::{self, Read as _, Write as _};
 use std::ops::Deref;
 use std::path::Path;
 
@@ -73,7 +73,8 @@ impl LogFile {
     /// Returns the operating system's error. The file is then unchanged.
     pub fn truncate(&mut self, length: u64) -> io::Result<()> {
         self.file.set_len(length)?;
-        (self.length, self.is_synced) = (length, false);
+        self.length = length;
+        self.is_synced = false;
         Ok(())
     }
 
@@ -124,6 +125,20 @@ impl LockedFile {
     pub fn is_own(&self) -> bool {
         self.process == std::process::id()
     }
+
+    /// Replaces the contents of the file with this process's ID, for [`lock_owner`].
+    pub fn write_owner(&self) {
+        // Ignore a failure, such as a full disk: the ID is only used in an error message.
+        let _ = self.set_len(0).and_then(|()| writeln!(&self.file, "{}", self.process));
+    }
+}
+
+/// Names the process that holds the lock file at `path`, for an error message.
+pub fn lock_owner(path: &Path) -> String {
+    let mut text = String::new();
+    // 32 bytes are enough for any process ID.
+    let _ = File::open(path).and_then(|file| file.take(32).read_to_string(&mut text));
+    text.trim().parse::<u32>().map_or("another process".to_owned(), |id| format!("process {id}"))
 }
 
 impl Deref for LockedFile {

@@ -24,7 +24,7 @@ mod staged;
 #[cfg_attr(windows, path = "system/windows.rs")]
 mod system;
 
-pub use file::{LockedFile, LogFile, open_or_create};
+pub use file::{LockedFile, LogFile, lock_owner, open_or_create};
 pub use owner::{WriteLock, WriteStatus, is_transient, with_suffix, write_errors};
 pub use record::{Checksum, FRAME, Scanned, Stopped, push, scan, seal};
 pub use staged::StagedFile;

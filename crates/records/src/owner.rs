@@ -4,8 +4,8 @@
 //! missing, the process continues in memory, reports the failure through [`WriteStatus`], and
 //! retries.
 
-use crate::{LockedFile, open_or_create};
-use std::io::{self, ErrorKind, Read as _, Write as _};
+use crate::{LockedFile, lock_owner, open_or_create};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use tachometer_engine::diagnostics::{Condition, Level, Part};
@@ -31,33 +31,21 @@ impl WriteLock {
     /// system's error.
     pub fn acquire(path: &Path) -> io::Result<WriteLock> {
         let lock_path = with_suffix(path, ".lock");
-        let file = open_or_create(&lock_path)?;
-        let lock = match LockedFile::new(file.try_clone()?) {
-            Ok(lock) => lock,
-            Err(error) if error.kind() != ErrorKind::WouldBlock => return Err(error),
-            Err(_) => {
-                let mut holder = String::new();
-                // 32 bytes are enough for any process ID.
-                let _ = file.take(32).read_to_string(&mut holder);
-                let holder = match holder.trim() {
-                    "" => "another process".to_owned(),
-                    id => format!("process {id}"),
-                };
-                let reason = format!("{holder} is writing to the file");
-                return Err(io::Error::new(ErrorKind::ResourceBusy, reason));
+        let busy = |owner: &str| {
+            io::Error::new(ErrorKind::ResourceBusy, format!("{owner} is writing to the file"))
+        };
+        let lock = match LockedFile::new(open_or_create(&lock_path)?) {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                return Err(busy(&lock_owner(&lock_path)));
             }
+            locked => locked?,
         };
         // The previous owner may have removed the lock file after this process opened it, in which
         // case the lock is on a stale file. The next attempt opens the path again.
-        if !crate::system::is_same_file(&file, &lock_path)? {
-            return Err(io::Error::new(
-                ErrorKind::ResourceBusy,
-                "another process is writing to the file",
-            ));
+        if !crate::system::is_same_file(&lock, &lock_path)? {
+            return Err(busy("another process"));
         }
-        // Ignore a failure, such as a full disk: the process ID is only used in the error message
-        // of another process.
-        let _ = file.set_len(0).and_then(|()| writeln!(&file, "{}", std::process::id()));
+        lock.write_owner();
         Ok(WriteLock { lock, lock_path })
     }
 }
