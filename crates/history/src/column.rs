@@ -19,6 +19,11 @@ pub(crate) const ALLOCATION: usize = 16;
 /// The overhead of a reference-counted allocation, including its two counts, in bytes.
 pub(crate) const SHARED: usize = ALLOCATION + 16;
 
+/// The memory of an allocation of `bytes` bytes. An empty collection allocates nothing.
+pub(crate) fn allocated(bytes: usize) -> usize {
+    if bytes > 0 { bytes + ALLOCATION } else { 0 }
+}
+
 /// How the first value of a [`Run`] relates to the series' value in the preceding row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum Origin {

@@ -76,10 +76,7 @@ pub(crate) struct Status {
 
 impl Status {
     pub(crate) fn of(store: &Store) -> Status {
-        let quiet_period = store
-            .tiers
-            .last()
-            .map(|tier| tier.step.saturating_mul(2 * HISTORY_BLOCK_ROWS as i64).min(tier.span));
+        let coarsest = &store.tiers[store.tiers.len() - 1];
         let tiers = store.tiers.iter().map(|tier| (tier.step, tier.span));
         let default_tiers = DEFAULT_HISTORY_TIERS.map(|(step, span)| (millis(step), millis(span)));
         Status {
@@ -90,7 +87,10 @@ impl Status {
             displaced: store.counts.displaced,
             max_bytes: store.max_bytes,
             now: store.axis.last().unwrap_or_default(),
-            quiet_period: quiet_period.unwrap_or_default(),
+            quiet_period: coarsest
+                .step
+                .saturating_mul(2 * HISTORY_BLOCK_ROWS as i64)
+                .min(coarsest.span),
         }
     }
 }

@@ -23,7 +23,6 @@ pub(crate) fn ordinal_limit(precision: Precision) -> usize {
 }
 
 /// Returns the number of values in a gain of the histogram `definition`.
-#[cfg(feature = "promql")]
 pub(crate) fn count(gain: &Gain, definition: &Definition) -> u64 {
     let end = buckets(definition).unwrap_or(usize::MAX);
     let counted = gain.buckets.iter().take_while(|bucket| (bucket.0 as usize) < end);

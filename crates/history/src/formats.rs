@@ -1,14 +1,17 @@
 //! The encodings of columns and of the log, for tests and fuzz targets.
 
 use crate::explicit::ordinal_limit;
-use crate::packing::dense::{self, Dense};
+use crate::log::{Header, SegmentReader, load_segments};
+use crate::packing::dense::{Dense, Packer};
 use crate::packing::{numbers, plain};
-use crate::{History, Store, log};
+use crate::{History, Store};
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::path::Path;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
 use tachometer_engine::resources::{Claim, Kept};
+use tachometer_records::{Checksum, FRAME, seal};
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// A histogram's value or increase: its non-empty buckets as ascending `(ordinal, count)` pairs,
@@ -39,11 +42,12 @@ pub fn pack(
         plain::push(&mut plain_rows, row - last, &gain(part));
         last = *row;
     }
-    if dense {
-        dense::pack(precision(figures), base.as_ref(), &plain_rows)
-    } else {
-        Some(plain_rows)
+    if !dense {
+        return Some(plain_rows);
     }
+    let mut packer = Packer::new(precision(figures), base.as_ref(), &plain_rows)?;
+    packer.advance(&plain_rows, usize::MAX);
+    Some(packer.finish())
 }
 
 /// Reads what [`pack`] wrote.
@@ -90,16 +94,38 @@ pub fn unpack_numbers(bytes: &[u8], count: usize) -> Vec<u64> {
 /// milliseconds. Also returns the number of damaged segments.
 pub fn history(tiers: &[(i64, i64)], max_bytes: usize, segments: &[&[u8]]) -> (History, usize) {
     let mut store = Store::new(tiers, max_bytes);
-    let damaged = log::load_slices(&mut store, segments);
+    let mut readers: Vec<_> = segments.iter().copied().filter_map(reader).collect();
+    let mut damaged = segments.len() - readers.len();
+    load_segments(&mut store, &mut readers, &mut |_, _| {});
+    damaged += readers.iter().filter(|reader| reader.stopped.is_some()).count();
     (History::detached(store, Claim::new(Kept::History, max_bytes)), damaged)
 }
 
 /// Builds a segment with valid checksums from arbitrary row payloads.
 pub fn segment(step: i64, finest: bool, number: u64, payloads: &[Vec<u8>]) -> Vec<u8> {
-    log::assemble(step, finest, number, payloads)
+    let mut bytes = Header { step, span: step, finest, number, run: 0 }.write();
+    let mut checksum = Checksum::chained(&bytes);
+    for payload in payloads {
+        let mut record = [&[0; FRAME], &payload[..]].concat();
+        seal(&mut record, &mut checksum);
+        bytes.extend(record);
+    }
+    bytes
 }
 
 /// Returns the row payloads of an undamaged segment.
 pub fn payloads(segment: &[u8]) -> Vec<Vec<u8>> {
-    log::split_rows(segment)
+    let mut payloads = Vec::new();
+    if let Some(mut reader) = reader(segment) {
+        reader.scan(|payload| {
+            payloads.push(payload.to_vec());
+            Ok(())
+        });
+    }
+    payloads
+}
+
+/// Returns `None` if the header is invalid.
+fn reader(segment: &[u8]) -> Option<SegmentReader<&[u8]>> {
+    SegmentReader::new(Path::new(""), segment, segment.len() as u64).ok()?.ok()
 }

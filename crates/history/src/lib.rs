@@ -35,6 +35,7 @@
 //! then reads them without holding a lock.
 
 #![warn(missing_docs)]
+#![cfg_attr(not(feature = "promql"), allow(dead_code, reason = "only queries use some readers"))]
 
 mod column;
 mod conditions;
@@ -71,6 +72,7 @@ use std::sync::{Arc, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 use store::Store;
 use store::axis::{duration_from_millis, millis};
+use store::series::Series;
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::naming::has_labels;
 use tachometer_engine::resources::{Claim, Pace, Work};
@@ -120,8 +122,8 @@ impl Subscriber for SharedStore {
         let (start, _working) = (Instant::now(), self.pace.begin());
         let (mut store, dropped) = self.owner.lock_for_append();
         store.max_bytes = self.claim.limit();
-        let before = (store.counts, store.axis.steps_back);
-        let origin = store.first_origin;
+        let (before, steps_back, origin) =
+            (store.counts, store.axis.steps_back, store.first_origin);
         store.append(snapshot, origin);
         let log_counts = self.log.get().map(|log| {
             // This row is lost to the log if loading has ended and the log is not open.
@@ -130,12 +132,10 @@ impl Subscriber for SharedStore {
             log.queue.counts()
         });
         self.claim.hold(store.bytes());
-        self.metrics.appended(
-            &store,
-            before,
-            (log_counts.clone(), self.owner.load_report.get()),
-            start.elapsed(),
-        );
+        self.metrics.appended(&store, before, steps_back, start.elapsed());
+        if let Some(counts) = &log_counts {
+            self.metrics.logged(counts, self.owner.load_report.get());
+        }
         let status = Status::of(&store);
         drop(store);
         if let Some(conditions) = &self.conditions {
@@ -240,20 +240,16 @@ impl History {
         let store = self.store();
         let rows = store.rows(after, to);
         let named = || store.series_named(|other| other == name);
-        let has_wanted_labels =
-            |series: &&store::series::Series| has_labels(&series.key.labels, labels);
+        let has_wanted_labels = |series: &&Series| has_labels(&series.key.labels, labels);
         let read = |series| Some((series, store.read(series, &rows)?));
         let found: Vec<_> = named().filter(has_wanted_labels).filter_map(read).collect();
         // An upgrade may have changed the metric's definition. Use the most recent one.
-        if let Some((latest, _)) =
-            found.iter().max_by_key(|(series, _)| (series.live, series.in_layout, series.last_seen))
-        {
+        let recency =
+            |(series, _): &&(&Series, _)| (series.live, series.in_layout, series.last_seen);
+        if let Some((latest, _)) = found.iter().max_by_key(recency) {
             let definition = latest.key.definition.clone();
-            return Ok(Window::new(
-                definition,
-                rows,
-                found.into_iter().map(|(_, data)| data).collect(),
-            ));
+            let series = found.into_iter().map(|(_, data)| data).collect();
+            return Ok(Window::new(definition, rows, series));
         }
         let label_pairs: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
         let advice = match (named().next(), named().find(has_wanted_labels)) {
@@ -275,9 +271,8 @@ impl History {
     pub fn kept(&self) -> Option<(Duration, Duration)> {
         let store = self.store();
         let reader_time = |time| duration_from_millis(store.axis.to_reader_time(time));
-        store.kept().map(|(from, to)| {
-            (reader_time(from.max(store.trimmed.unwrap_or(from))), reader_time(to))
-        })
+        let (from, to) = store.kept()?;
+        Some((reader_time(from.max(store.trimmed.unwrap_or(from))), reader_time(to)))
     }
 
     /// Waits until all snapshots taken so far are written and synced to disk, so that they survive
@@ -310,10 +305,9 @@ impl History {
         if !log.queue.wait(sync, limit.saturating_sub(start.elapsed())) {
             return Err(Error::TimedOut(limit));
         }
-        log.queue.counts().failing.map_or(Ok(()), |reason| {
-            let attempt = "write the history to disk".to_owned();
-            Err(Error::Io { attempt, kind: std::io::ErrorKind::Other, reason })
-        })
+        let Some(reason) = log.queue.counts().failing else { return Ok(()) };
+        let attempt = "write the history to disk".to_owned();
+        Err(Error::Io { attempt, kind: std::io::ErrorKind::Other, reason })
     }
 
     /// Returns the status of the on-disk log, or `None` if the history has no

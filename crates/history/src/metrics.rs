@@ -73,66 +73,63 @@ pub fn own_declarations() -> Vec<Bundle> {
     vec![InMemory::declaration(), OnDisk::declaration()]
 }
 
-/// The log's metrics, and its counts at their last update.
-type LogMetrics = (OnDisk, Mutex<log::Counts>);
-
 /// The metrics of a history and of its log, if any. Records nothing if self-monitoring is off.
 #[derive(Debug, Default)]
-pub(super) struct OwnMetrics(Option<(InMemory, Option<LogMetrics>)>);
+pub(super) struct OwnMetrics {
+    in_memory: Option<InMemory>,
+    on_disk: Option<OnDisk>,
+    /// The log's counts at the last update.
+    logged: Mutex<log::Counts>,
+}
 
 impl OwnMetrics {
-    pub(super) fn register(registry: &Registry, on_disk: bool) -> Result<OwnMetrics, Error> {
-        let metrics = register_own_metrics(registry, |metrics| {
-            let log =
-                on_disk.then(|| Ok::<_, Error>((OnDisk::register(metrics)?, Mutex::default())));
-            Ok((InMemory::register(metrics)?, log.transpose()?))
+    pub(super) fn register(registry: &Registry, has_log: bool) -> Result<OwnMetrics, Error> {
+        let metrics = register_own_metrics(registry, |registry| {
+            let on_disk = if has_log { Some(OnDisk::register(registry)?) } else { None };
+            let in_memory = Some(InMemory::register(registry)?);
+            Ok(OwnMetrics { in_memory, on_disk, logged: Mutex::default() })
         });
-        Ok(OwnMetrics(metrics?))
+        Ok(metrics?.unwrap_or_default())
     }
 
-    /// Updates the metrics after a snapshot. `before` holds two values from before that snapshot:
-    /// the store's counts, and how often the clock had stepped back.
+    /// Updates the metrics after a snapshot. `before` and `steps_back` are the store's counts from
+    /// before that snapshot.
     pub(super) fn appended(
         &self,
         store: &Store,
-        before: (Counts, u64),
-        (counts, load_report): (Option<log::Counts>, Option<&log::LoadReport>),
+        before: Counts,
+        steps_back: u64,
         elapsed: Duration,
     ) {
-        let Some((metrics, log)) = &self.0 else { return };
-        let (now, (previous, steps)) = (store.counts, before);
+        let Some(metrics) = &self.in_memory else { return };
+        let now = store.counts;
         metrics.bytes.set(store.bytes() as f64);
         metrics.series.set(store.by_key.len() as f64);
-        metrics.chunks.set(store.chunks as f64);
-        metrics.dropped.at(Deleted::Age).add(now.expired - previous.expired);
-        metrics.dropped.at(Deleted::Bytes).add(now.displaced - previous.displaced);
-        metrics.dropped.at(Deleted::Bytes).add(now.ended_evicted - previous.ended_evicted);
-        metrics.refused.add(now.refused - previous.refused);
-        metrics.early.add(now.early_rows - previous.early_rows);
-        metrics.steps_back.add(store.axis.steps_back - steps);
+        metrics.chunks.set(store.chunks() as f64);
+        metrics.dropped.at(Deleted::Age).add(now.expired - before.expired);
+        metrics.dropped.at(Deleted::Bytes).add(now.displaced_chunks - before.displaced_chunks);
+        metrics.refused.add(now.refused - before.refused);
+        metrics.early.add(now.early_rows - before.early_rows);
+        metrics.steps_back.add(store.axis.steps_back - steps_back);
         metrics.append.record_duration(elapsed);
-        if let (Some((metrics, last)), Some(counts)) = (log, counts) {
-            let mut last = last.lock();
-            metrics.update(&counts, &last);
-            if let Some(load_report) = load_report {
-                metrics.damaged_segments.set(load_report.damaged as f64);
-                metrics.damaged_bytes.set(load_report.damaged_bytes as f64);
-                metrics.replay.set(load_report.time.as_secs_f64());
-            }
-            *last = counts;
-        }
     }
-}
 
-impl OnDisk {
-    fn update(&self, now: &log::Counts, last: &log::Counts) {
-        self.bytes.set(now.bytes as f64);
-        self.segments.set(now.segments as f64);
-        self.written.add(now.written_bytes - last.written_bytes);
-        self.dropped.at(Unwritten::Waiting).add(now.dropped_waiting - last.dropped_waiting);
-        self.dropped.at(Unwritten::Failed).add(now.dropped_failed - last.dropped_failed);
-        self.deleted.at(Deleted::Age).add(now.expired_segments - last.expired_segments);
-        self.deleted.at(Deleted::Bytes).add(now.displaced_segments - last.displaced_segments);
-        self.errors.add(now.errors - last.errors);
+    /// Updates the metrics of the log.
+    pub(super) fn logged(&self, now: &log::Counts, load_report: Option<&log::LoadReport>) {
+        let Some(metrics) = &self.on_disk else { return };
+        let last = std::mem::replace(&mut *self.logged.lock(), now.clone());
+        metrics.bytes.set(now.bytes as f64);
+        metrics.segments.set(now.segments as f64);
+        metrics.written.add(now.written_bytes - last.written_bytes);
+        metrics.dropped.at(Unwritten::Waiting).add(now.dropped_waiting - last.dropped_waiting);
+        metrics.dropped.at(Unwritten::Failed).add(now.dropped_failed - last.dropped_failed);
+        metrics.deleted.at(Deleted::Age).add(now.expired_segments - last.expired_segments);
+        metrics.deleted.at(Deleted::Bytes).add(now.displaced_segments - last.displaced_segments);
+        metrics.errors.add(now.errors - last.errors);
+        if let Some(load_report) = load_report {
+            metrics.damaged_segments.set(load_report.damaged as f64);
+            metrics.damaged_bytes.set(load_report.damaged_bytes as f64);
+            metrics.replay.set(load_report.time.as_secs_f64());
+        }
     }
 }

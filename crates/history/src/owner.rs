@@ -59,7 +59,7 @@ pub(crate) struct Backlog {
 
 #[derive(Debug)]
 pub(crate) enum BacklogItem {
-    Generation(Arc<Snapshot>),
+    Snapshot(Arc<Snapshot>),
     /// The output of recording rules for the preceding snapshot.
     #[cfg(feature = "promql")]
     Recorded(Vec<crate::promql::recorded::Record>),
@@ -67,7 +67,7 @@ pub(crate) enum BacklogItem {
 
 impl Backlog {
     fn snapshot_count(&self) -> usize {
-        self.items.iter().filter(|item| matches!(item, BacklogItem::Generation(_))).count()
+        self.items.iter().filter(|item| matches!(item, BacklogItem::Snapshot(_))).count()
     }
 }
 
@@ -114,12 +114,12 @@ impl StoreOwner {
             store = self.lock_loaded(HISTORY_PATIENCE);
         }
         let Some(backlog) = &mut store.backlog else { return (store, 0) };
-        backlog.items.push(BacklogItem::Generation(backlog.engine.latest()));
+        backlog.items.push(BacklogItem::Snapshot(backlog.engine.latest()));
         let (before, mut keep) = (backlog.snapshot_count(), false);
         if is_full(backlog) {
             // Snapshots are cumulative, so dropping every other one only lowers the resolution.
             backlog.items.retain(|item| {
-                keep ^= matches!(item, BacklogItem::Generation(_));
+                keep ^= matches!(item, BacklogItem::Snapshot(_));
                 keep
             });
         }
@@ -149,8 +149,8 @@ impl StoreOwner {
             let final_guard = (items.len() <= 2).then_some(store);
             for item in items {
                 match item {
-                    BacklogItem::Generation(generation) => {
-                        loaded.append(&generation, loaded.first_origin)
+                    BacklogItem::Snapshot(snapshot) => {
+                        loaded.append(&snapshot, loaded.first_origin)
                     }
                     #[cfg(feature = "promql")]
                     BacklogItem::Recorded(samples) => loaded.record_all(&samples),
@@ -185,9 +185,9 @@ impl Store {
             self.axis.resume(*now, last);
             for pair in self.tiers.windows(2) {
                 // A coarser tier lacks the row for its last step.
-                let from = pair[1].newest();
-                let to = from.and_then(|from| pair[0].row_from(from + 1));
-                if let Some((from, to)) = from.zip(to) {
+                if let Some(from) = pair[1].newest()
+                    && let Some(to) = pair[0].row_from(from + 1)
+                {
                     self.axis.record_gap(from, to);
                 }
             }

@@ -7,7 +7,7 @@
 //! | [`plain`] | histogram gains, fast to decode | open blocks and the finest tier |
 //! | [`dense`] | histogram gains, range-coded for size | closed blocks of coarse tiers |
 
-mod bits;
+pub(crate) mod bits;
 pub(crate) mod dense;
 pub(crate) mod numbers;
 pub(crate) mod pieces;

@@ -8,6 +8,7 @@
 
 mod changes;
 mod classic;
+mod distribution;
 mod ends;
 mod entries;
 pub(crate) mod interest;
@@ -27,6 +28,7 @@ use crate::store::Store;
 use crate::store::axis::duration_from_millis;
 use crate::store::series::Series as StoredSeries;
 use crate::total::Total;
+use distribution::distribution;
 use entries::Entry;
 use merged::MergedSeries;
 use scrapes::{Scrapes, times_of};
@@ -63,20 +65,16 @@ struct QuerySeries {
 
 impl QuerySeries {
     fn new(
-        (series, labels): (&StoredSeries, Labels),
-        (reading, scrapes): (SeriesData, Option<Scrapes>),
+        series: &StoredSeries,
+        labels: Labels,
+        reading: SeriesData,
+        scrapes: Option<Scrapes>,
         windows: &(Arc<WindowCache>, usize),
     ) -> QuerySeries {
         let has_zeros = scrapes.is_none() && series.has_zeros() && counts_from_zero();
         let zeros = if has_zeros { reading.zeros() } else { vec![] };
-        QuerySeries {
-            labels,
-            reading,
-            zeros,
-            scrapes,
-            counts: OnceLock::new(),
-            windows: windows.clone(),
-        }
+        let windows = windows.clone();
+        QuerySeries { labels, reading, zeros, scrapes, counts: OnceLock::new(), windows }
     }
 
     fn zeros(&self, from_ms: i64, to_ms: i64) -> impl Iterator<Item = i64> {
@@ -94,31 +92,31 @@ impl Source for History {
         let store = self.store();
         let rows = store.even_rows(from_ms.saturating_sub(1), to_ms);
         let windows = self.shared.owner.series_cache().windows(&store);
-        let mut scraped = None;
+        let mut scraped: Option<scrapes::Reader<'_>> = None;
         let mut read = |series: &StoredSeries, labels| -> Result<Option<QuerySeries>, QueryError> {
-            if store.may_be_scraped(series) {
-                let reader = match &mut scraped {
-                    Some(reader) => reader,
-                    None => {
-                        let series_cache = &mut self.shared.owner.series_cache();
-                        scraped.insert(scrapes::Reader::new(
-                            &store,
-                            series_cache,
-                            (from_ms, to_ms),
-                        )?)
-                    }
-                };
-                if let Some((reading, scrapes)) = reader.read(series)? {
-                    let has_started = !scrapes.within(i64::MIN, to_ms).is_empty();
-                    let read = (reading, Some(scrapes));
-                    return Ok(
-                        has_started.then(|| QuerySeries::new((series, labels), read, &windows))
-                    );
+            let may_be_scraped = store.may_be_scraped(series);
+            if may_be_scraped && scraped.is_none() {
+                let cache = &mut self.shared.owner.series_cache();
+                scraped = Some(scrapes::Reader::new(&store, cache, (from_ms, to_ms))?);
+            }
+            if may_be_scraped
+                && let Some(reader) = &mut scraped
+                && let Some((reading, scrapes)) = reader.read(series)?
+            {
+                if scrapes.within(i64::MIN, to_ms).is_empty() {
+                    return Ok(None);
                 }
+                return Ok(Some(QuerySeries::new(
+                    series,
+                    labels,
+                    reading,
+                    Some(scrapes),
+                    &windows,
+                )));
             }
             let Some(reading) = store.read(series, &rows) else { return Ok(None) };
             charge(reading.heap())?;
-            Ok(Some(QuerySeries::new((series, labels), (reading, None), &windows)))
+            Ok(Some(QuerySeries::new(series, labels, reading, None, &windows)))
         };
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
         let selected = self.shared.owner.series_cache().select(&store, matchers)?;
@@ -128,12 +126,12 @@ impl Source for History {
         if let Some((part_selector, successor)) = self.parts(&store, matchers, found.is_empty())? {
             let selected =
                 self.shared.owner.series_cache().select(&store, &part_selector.matchers)?;
-            for (series, labels) in
-                selected.into_iter().filter(|(series, _)| series.key.is_histogram())
-            {
-                if let Some(histogram) = read(series, labels)? {
+            for (series, labels) in selected {
+                if series.key.is_histogram()
+                    && let Some(histogram) = read(series, labels)?
+                {
                     let definition = classic::with_bounds(series, successor.as_ref());
-                    found.extend(part_selector.series((histogram, &definition), matchers)?);
+                    found.extend(part_selector.series(histogram, &definition, matchers)?);
                 }
             }
             found.sort_by(|a, b| a.labels().cmp(b.labels()));
@@ -407,9 +405,10 @@ impl Series for QuerySeries {
         // result.
         let (mut has_capacity, mut bytes, mut first_dropped_ms) = (true, 0, None);
         let definition = &self.reading.key.definition;
+        let convert = |total: &Total| distribution(total.populated(), total.sum, definition);
         self.each((from_ms, to_ms), Total::add, |time, total| {
             if has_capacity {
-                let histogram = total.distribution(definition);
+                let histogram = convert(total);
                 has_capacity = charge(histogram.bytes()).is_ok();
                 bytes += histogram.bytes();
                 if bytes <= UNMEASURED_HISTOGRAM_BYTES {
@@ -421,7 +420,7 @@ impl Series for QuerySeries {
         });
         if let Some(first_dropped_ms) = first_dropped_ms.filter(|_| has_capacity) {
             self.each((first_dropped_ms, to_ms), Total::add, |time, total| {
-                out.push((time, Arc::new(total.distribution(definition))));
+                out.push((time, Arc::new(convert(total))));
             });
         }
     }

@@ -5,9 +5,7 @@ mod histograms;
 mod scalars;
 mod stretches;
 
-#[cfg(feature = "promql")]
-pub(crate) use stretches::Column;
-pub(crate) use stretches::{Cell, Stretch, stretches};
+pub(crate) use stretches::{Cell, Column, Stretch, stretches};
 
 use crate::column::Origin;
 use crate::column::chunk::Chunk;
@@ -26,7 +24,6 @@ pub(crate) struct Rows {
     /// The exclusive start of the window. Rows at or before this time only serve as a baseline.
     pub(crate) after: i64,
     /// The time at which all series were zero, if these rows start with the store's very first row.
-    #[cfg_attr(not(feature = "promql"), allow(dead_code, reason = "only queries need it"))]
     pub(crate) start: Option<i64>,
 }
 
@@ -35,7 +32,6 @@ pub(crate) struct Rows {
 pub(crate) struct SeriesData {
     pub(crate) key: Key,
     /// See [`Series::serial`].
-    #[cfg(feature = "promql")]
     pub(crate) serial: u64,
     pub(crate) rows: Rows,
     /// The series' column in each part of `rows`, or `None` where it has no data.
@@ -52,16 +48,17 @@ impl Store {
     pub(crate) fn rows(&self, after: i64, to: i64) -> Rows {
         let after =
             self.trimmed.map_or(after, |trimmed| after.max(self.axis.to_reader_time(trimmed)));
-        self.reader_rows(
-            self.parts(self.axis.to_axis_time(after), self.axis.to_axis_time(to)),
-            after,
-        )
+        let parts = self.parts(self.axis.to_axis_time(after), self.axis.to_axis_time(to));
+        self.reader_rows(parts, after)
     }
 
     /// Builds [`Rows`] from `parts`, converting stored times to the times that readers see.
     fn reader_rows(&self, mut parts: Vec<Part>, after: i64) -> Rows {
-        for part in parts.iter_mut().filter(|_| self.axis.is_shifted()) {
-            part.times = part.times.iter().map(|&time| self.axis.to_reader_time(time)).collect();
+        if self.axis.ahead > 0 {
+            for part in &mut parts {
+                part.times =
+                    part.times.iter().map(|&time| self.axis.to_reader_time(time)).collect();
+            }
         }
         let start = match (self.start_time, parts.first()) {
             (Some(StartTime::At(start)), Some(Part { block: 0, .. })) => Some(start),
@@ -90,19 +87,16 @@ impl Store {
 
     /// Returns the columns of `series`, or `None` if it has no data in `rows`.
     pub(crate) fn read(&self, series: &Series, rows: &Rows) -> Option<SeriesData> {
-        let column = |part: &Part| series.column(part.block, &self.tiers[part.tier]);
+        let column =
+            |part: &Part| self.tiers[part.tier].column(series.id, series.class, part.block);
         let columns: Box<[_]> = rows.parts.iter().map(column).collect();
-        columns.iter().any(Option::is_some).then(|| {
-            let latest = self.latest(series, rows);
-            SeriesData {
-                key: series.key.clone(),
-                #[cfg(feature = "promql")]
-                serial: series.serial,
-                rows: rows.clone(),
-                columns,
-                latest,
-                has_resumed: series.has_resumed,
-            }
+        columns.iter().any(Option::is_some).then(|| SeriesData {
+            key: series.key.clone(),
+            serial: series.serial,
+            rows: rows.clone(),
+            columns,
+            latest: self.latest(series, rows),
+            has_resumed: series.has_resumed,
         })
     }
 
@@ -112,14 +106,12 @@ impl Store {
         let part = rows.parts.last().filter(|part| part.hi == part.times.len())?;
         let tier = &self.tiers[part.tier];
         let newest = tier.newest().map(|time| self.axis.to_reader_time(time));
-        let is_last = newest == part.times.last().copied();
-        is_last.then(|| series.latest(tier)).flatten()
+        if newest == part.times.last().copied() { series.latest(tier) } else { None }
     }
 }
 
 impl SeriesData {
     /// Returns the memory use in bytes, counting shared data in full.
-    #[cfg(feature = "promql")]
     pub(crate) fn heap(&self) -> usize {
         let columns: usize = self.columns.iter().flatten().map(Chunk::heap).sum();
         size_of::<SeriesData>() + self.columns.len() * size_of::<Option<Chunk>>() + columns
@@ -150,13 +142,10 @@ impl SeriesData {
     /// Returns the increase of a cumulative `value` over the rows later than `after`, up to and
     /// including `to`.
     fn cumulative_increase(&self, after: i64, to: i64, value: impl Fn(Cell<&Chunk>) -> f64) -> f64 {
-        self.stretches(after, to).iter().fold(0.0, |increase, stretch| {
-            let baseline = match (stretch.origin, stretch.before) {
-                (Origin::New, _) => 0.0,
-                (Origin::Continues, Some(before)) => value(before),
-                _ => value(stretch.first),
-            };
-            increase + (value(stretch.last) - baseline)
-        })
+        let mut increase = 0.0;
+        for stretch in self.stretches(after, to) {
+            increase += value(stretch.last) - stretch.baseline().map_or(0.0, &value);
+        }
+        increase
     }
 }

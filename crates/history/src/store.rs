@@ -5,7 +5,7 @@
 //! and reappeared, or a counter decreased), the step gets an extra row before the reset, so that
 //! every tier has the series' final value.
 
-mod admission;
+pub(crate) mod admission;
 pub(crate) mod axis;
 pub(crate) mod columns;
 mod constant;
@@ -19,7 +19,6 @@ pub(crate) mod slowest;
 pub(crate) mod staged;
 pub(crate) mod tier;
 pub(crate) mod track;
-#[cfg(feature = "promql")]
 pub(crate) mod view;
 
 use crate::column::Origin;
@@ -65,11 +64,12 @@ pub(crate) struct Counts {
     pub(crate) early_rows: u64,
     /// Chunks dropped because they expired.
     pub(crate) expired: u64,
-    /// Chunks dropped because of the memory limit.
+    /// Chunks dropped because of the memory limit. A growing column counts as one chunk, and so do
+    /// the rows of a constant series in one tier.
+    pub(crate) displaced_chunks: u64,
+    /// Times that the memory limit shortened the retention. Removing ended series that no rule
+    /// reads does not count, because it does not degrade monitoring.
     pub(crate) displaced: u64,
-    /// Ended series that no rule reads, which were removed early to free memory. This does not
-    /// degrade monitoring.
-    pub(crate) ended_evicted: u64,
     /// Series refused because of the memory limit.
     pub(crate) refused: u64,
 }
@@ -115,7 +115,6 @@ pub(crate) struct Store {
     pub(crate) recorded: RecordedSeries,
     /// Whether the store has ever had a [`SCRAPE_TIME`](tachometer_engine::external::SCRAPE_TIME)
     /// series, which holds a source's timestamps.
-    #[cfg(feature = "promql")]
     pub(crate) has_scrapes: bool,
     pub(crate) axis: Axis,
     /// The origin of series that first appear in the next snapshot. It is `Origin::New` for all
@@ -138,9 +137,6 @@ pub(crate) struct Store {
     owned_labels: OwnedLabels,
     /// The size in bytes of the definitions of series that are not in the engine's layout.
     pub(crate) definition_bytes: usize,
-    /// The memory used by columns, in bytes.
-    pub(crate) column_bytes: usize,
-    pub(crate) chunks: usize,
     /// Closed blocks whose columns are not all packed.
     pub(crate) packing: VecDeque<Packing>,
     pub(crate) counts: Counts,
@@ -198,7 +194,8 @@ impl Store {
             changed.extend(relayout.added_scalars());
             self.adopt(&columns.layout, relayout, origin);
         }
-        (self.resumed_origin, self.last_unix) = (Origin::New, snapshot.unix_time());
+        self.resumed_origin = Origin::New;
+        self.last_unix = snapshot.unix_time();
         self.set_current_values(snapshot, &changed);
         self.offer_slowest(snapshot.slowest());
         self.push_row(0, time, &columns.gains);
@@ -223,10 +220,13 @@ impl Store {
     /// Returns the indices of the stored scalars of a snapshot that differ from their current
     /// values.
     fn changed_scalars(&self, ids: &Ids, snapshot: &Snapshot) -> Vec<u32> {
-        let differs =
-            |(id, now): (&u32, &u64)| self.values.get(*id as usize).is_some_and(|last| last != now);
-        let all = ids.scalars.iter().zip(&snapshot.columns().scalars).zip(0..);
-        all.filter(|(pair, _)| differs(*pair)).map(|(_, index)| index).collect()
+        let mut changed = Vec::new();
+        for (index, (&id, now)) in (0..).zip(ids.scalars.iter().zip(&snapshot.columns().scalars)) {
+            if self.values.get(id as usize).is_some_and(|last| last != now) {
+                changed.push(index);
+            }
+        }
+        changed
     }
 
     /// Whether the series is a counter and `value` is below its current value.
@@ -275,17 +275,22 @@ impl Store {
             }
             for &(at, id) in batch {
                 if let Some(series) = &mut self.series[id as usize] {
-                    (series.histogram, series.source) = (Some(histograms[at].clone()), at as u32);
+                    series.histogram = Some(histograms[at].clone());
+                    series.source = at as u32;
                     self.set_value(id, address(at));
                 }
             }
         }
     }
 
+    /// The generation of the last snapshot that all tiers have stored.
+    pub(crate) fn stored_generation(&self) -> u64 {
+        self.tiers.iter().map(|tier| tier.stored_generation).min().unwrap_or_default()
+    }
+
     /// Ends the series whose final value all tiers have stored.
     pub(crate) fn release_ended(&mut self) {
-        let stored_generation =
-            self.tiers.iter().map(|tier| tier.stored_generation).min().unwrap_or_default();
+        let stored_generation = self.stored_generation();
         let mut ending = std::mem::take(&mut self.ending);
         ending.retain(|&id| {
             let Some(series) = self.get(id).filter(|series| !series.live) else { return false };
@@ -297,10 +302,7 @@ impl Store {
             }
             for tier in 0..self.tiers.len() {
                 self.end_in(tier, id);
-                if let Some(columns) = self.tiers[tier].tracks.columns_mut(id) {
-                    let bytes = columns.set_last_histogram(None);
-                    self.column_bytes = self.column_bytes.saturating_add_signed(bytes);
-                }
+                self.tiers[tier].edit_columns(id, |columns, _| columns.last_histogram = None);
             }
             if let Some(series) = &mut self.series[id as usize] {
                 series.histogram = None;
@@ -347,7 +349,6 @@ impl Store {
 
     /// The value of a scalar series in the last snapshot, or `None` if it was absent or is a
     /// histogram.
-    #[cfg(feature = "promql")]
     pub(crate) fn current_value(&self, series: &Series) -> Option<u64> {
         let has_value = series.live && series.class != Class::Histogram;
         has_value.then(|| self.values[series.id as usize])

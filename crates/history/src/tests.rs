@@ -6,6 +6,7 @@ use crate::log::{Directory, LogSettings, LogThread, Queue};
 use crate::owner::StoreOwner;
 use crate::reading::Rows;
 use crate::store::Store;
+use crate::store::admission::Eviction;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::{
@@ -43,7 +44,7 @@ impl Fixture {
         self.clock.advance(Duration::from_secs(1));
         let snapshot = self.engine.refresh();
         store.append(&snapshot, Origin::New);
-        assert_eq!((store.bytes(), store.chunks), store.counted());
+        store.check_counts();
         snapshot
     }
 }
@@ -69,8 +70,8 @@ fn fill_store(max_bytes: usize, snapshot_count: u64, gauge_count: usize) -> Stor
         }
         fixture.append(&mut store);
         assert!(store.bytes() <= max_bytes, "{} of {max_bytes} bytes", store.bytes());
-        chunk_drops += u64::from(store.chunks < previous_chunks);
-        previous_chunks = store.chunks;
+        chunk_drops += u64::from(store.chunks() < previous_chunks);
+        previous_chunks = store.chunks();
     }
     assert!(chunk_drops == 0 || store.counts.expired + store.counts.displaced > 0);
     store
@@ -95,6 +96,24 @@ fn byte_accounting_matches_a_recount_while_rows_are_staged() {
     let store = fill_store(64 << 20, 1_500, 40);
     assert!(store.tiers.iter().any(|tier| tier.staged.slots() > 0), "some rows are staged");
     assert!(store.counts.expired > 0);
+}
+
+#[test]
+fn an_evicted_series_counts_as_its_chunks() {
+    let fixture = Fixture::new();
+    let level = fixture.metric("level", 0).gauge().unwrap();
+    let mut store = Store::new(&[(1_000, 86_400_000)], 64 << 20);
+    // Three closed blocks, and part of a fourth.
+    for step in 0..900 {
+        level.set(step.into());
+        fixture.append(&mut store);
+    }
+    level.unregister();
+    for _ in 0..3 {
+        fixture.append(&mut store);
+    }
+    store.evict(0, Eviction::Ended);
+    assert_eq!((store.counts.displaced_chunks, store.counts.displaced), (4, 0));
 }
 
 #[test]

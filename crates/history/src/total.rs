@@ -8,41 +8,6 @@ use crate::packing::plain::ShortGain;
 use std::ops::Range;
 use tachometer_engine::columns::{Gain, Parts, Sums, bucket_count_of, ends, recorded_bounds};
 use tachometer_engine::{Definition, HistogramSnapshot, Precision};
-#[cfg(feature = "promql")]
-use tachometer_query::{Bucket, Distribution, explicit_distribution};
-
-/// Converts an increase to the distribution that queries see, in the exported unit. `populated`
-/// yields the ordinal and count of each populated bucket.
-#[cfg(feature = "promql")]
-pub(crate) fn distribution(
-    populated: impl Iterator<Item = (usize, u64)>,
-    sum: u128,
-    definition: &Definition,
-) -> Distribution {
-    let (divisor, mut count) = (definition.unit.divisor() as f64, 0_u64);
-    let to_bucket = |(ordinal, bucket_count): (usize, u64)| {
-        count = count.wrapping_add(bucket_count);
-        let [lower, upper] = exported_bounds(definition, ordinal);
-        Bucket { lower, upper, count: bucket_count as f64 }
-    };
-    if let Some(explicit_len) = explicit::buckets(definition) {
-        let Split { counts, detail } = Split::new(populated, explicit_len);
-        let (bounds, detail) =
-            (definition.buckets.bounds(definition.unit), detail.into_iter().map(to_bucket));
-        return explicit_distribution(bounds, &counts, explicit::float(sum), detail.collect());
-    }
-    let buckets: Vec<Bucket> = populated.map(to_bucket).collect();
-    let sum = if count == 0 { 0.0 } else { sum as f64 / divisor };
-    Distribution::new(count as f64, sum, buckets)
-}
-
-/// Returns the lower and upper bound of an HDR bucket, in the exported unit.
-#[cfg(feature = "promql")]
-#[inline]
-pub(crate) fn exported_bounds(definition: &Definition, ordinal: usize) -> [f64; 2] {
-    let (low, high) = ends(definition.precision, ordinal);
-    [low, high].map(|end| end as f64 / definition.unit.divisor() as f64)
-}
 
 /// The sum of several increases of a histogram.
 #[derive(Clone, Debug, Default)]
@@ -109,7 +74,7 @@ impl Total {
     }
 
     /// Returns the ordinal and count of each populated bucket.
-    fn populated(&self) -> impl Iterator<Item = (usize, u64)> {
+    pub(crate) fn populated(&self) -> impl Iterator<Item = (usize, u64)> {
         const GROUP_SIZE: usize = 16;
         // Nearly all buckets are empty, so they are skipped in groups.
         let groups = (self.used.start..)
@@ -121,7 +86,6 @@ impl Total {
     }
 
     /// Converts the total to a sparse [`Gain`], which has only the populated buckets.
-    #[cfg(feature = "promql")]
     pub(crate) fn to_gain(&self) -> Gain {
         let mut buckets = Vec::new();
         // `collect` would advance the nested iterators one item at a time, which is several times
@@ -140,12 +104,6 @@ impl Total {
             }
         }
         gain.sum = std::mem::take(&mut self.sum);
-    }
-
-    /// See [`distribution`].
-    #[cfg(feature = "promql")]
-    pub(crate) fn distribution(&self, definition: &Definition) -> Distribution {
-        distribution(self.populated(), self.sum, definition)
     }
 
     /// Converts the total from the definition `from` to a histogram of the definition `to`. Values

@@ -52,8 +52,8 @@ impl Window {
         // in whole units until it records its first duration. In version 1 of the log format, a
         // counter was in whole units until its first fractional value.
         let finer = definitions().find(|other| other.unit.divisor() > definition.unit.divisor());
-        if let Some(finer) =
-            finer.filter(|_| definition.kind == Kind::Counter || is_histogram(definition.kind))
+        if let Some(finer) = finer
+            && (definition.kind == Kind::Counter || is_histogram(definition.kind))
         {
             Arc::make_mut(&mut definition).unit = finer.unit;
         }
@@ -67,8 +67,8 @@ impl Window {
                 shared.retain(|bound| list.contains(bound));
             }
             let definition = Arc::make_mut(&mut definition);
-            (definition.kind, definition.buckets) =
-                (Kind::FloatHistogram, Buckets::computed(&shared));
+            definition.kind = Kind::FloatHistogram;
+            definition.buckets = Buckets::computed(&shared);
         }
         Window { definition, rows, series }
     }
@@ -230,8 +230,10 @@ impl Window {
             |other: &&SeriesData| divisor(other) > Some(1) && other.key.labels == whole.key.labels;
         let unit_may_have_changed = divisor(whole) == Some(1)
             && (self.definition.unit.divisor() > 1 || self.definition.kind == Kind::FloatCounter);
-        let finer = unit_may_have_changed.then(|| self.series.iter().find(is_finer)).flatten();
-        let Some(finer) = finer else { return 0.0 };
+        if !unit_may_have_changed {
+            return 0.0;
+        }
+        let Some(finer) = self.series.iter().find(is_finer) else { return 0.0 };
         let factor = finer.key.definition.unit.divisor();
         let mut whole_values = Vec::new();
         whole.scalars(|_, value| whole_values.push(value));
@@ -284,13 +286,6 @@ impl Window {
     }
 }
 
-fn wrong_type(name: &str, actual: &str, wanted: &str) -> Error {
-    Error::NoSuchSeries {
-        asked: format!("{name} of type {wanted}"),
-        advice: format!("{name} is of type {actual}"),
-    }
-}
-
 impl<'a> WindowSeries<'a> {
     /// Returns the metric's name, help text, type and unit.
     pub fn definition(&self) -> &'a Definition {
@@ -309,7 +304,11 @@ impl<'a> WindowSeries<'a> {
 
     fn check(&self, wanted: &str, accepts: impl Fn(Kind) -> bool) -> Result<(), Error> {
         let Definition { name, kind, .. } = self.definition();
-        if accepts(*kind) { Ok(()) } else { Err(wrong_type(name, kind.name(), wanted)) }
+        if accepts(*kind) {
+            return Ok(());
+        }
+        let advice = format!("{name} is of type {}", kind.name());
+        Err(Error::NoSuchSeries { asked: format!("{name} of type {wanted}"), advice })
     }
 
     /// Like [`Window::histogram`], but for this series only.
@@ -380,10 +379,8 @@ impl<'a> WindowSeries<'a> {
         let mut was_present = false;
         self.0.scalars(|time, value| {
             if time > self.0.rows.after && (value.is_some() || was_present) {
-                points.push((
-                    duration_from_millis(time),
-                    value.map(|value| self.0.key.number(value)),
-                ));
+                let number = value.map(|bits| self.0.key.number(bits));
+                points.push((duration_from_millis(time), number));
             }
             was_present = value.is_some();
         });

@@ -1,7 +1,7 @@
 //! Columns of closed blocks. Their values are immutable and are shared with readers. The columns
 //! are compressed gradually, a few each time a snapshot is stored.
 
-use crate::column::{ALLOCATION, Base, Origin, Run, Runs, SHARED};
+use crate::column::{ALLOCATION, Base, Origin, Run, Runs, SHARED, allocated};
 use crate::packing::dense::{self, Dense};
 use crate::packing::pieces::{self, Pieces};
 use crate::packing::{numbers, plain};
@@ -47,13 +47,6 @@ pub(crate) struct Gains {
     pub(crate) rows: Vec<u8>,
 }
 
-impl Gains {
-    fn heap(&self) -> usize {
-        let rows = if self.rows.capacity() > 0 { self.rows.capacity() + ALLOCATION } else { 0 };
-        self.base.heap() + rows + size_of::<Gains>() + SHARED
-    }
-}
-
 /// The work of compressing a column of `rows` scalars, which take eight bytes each. `dense` selects
 /// the smallest encoding.
 pub(crate) fn scalars_work(rows: usize, dense: bool) -> usize {
@@ -73,10 +66,13 @@ pub(crate) struct DensePacking {
 }
 
 impl DensePacking {
-    /// Does approximately `work` units of work. Returns the work done, or 0 if it had already
-    /// finished.
-    pub(crate) fn advance(&mut self, work: usize) -> usize {
-        DENSE_WORK * self.packer.advance(&self.gains.rows, work.div_ceil(DENSE_WORK))
+    /// Returns `None` if the column is empty, or has too many values for the dense encoding.
+    fn new(gains: &Arc<Gains>, precision: Precision) -> Option<DensePacking> {
+        if gains.rows.is_empty() {
+            return None;
+        }
+        let packer = dense::Packer::new(precision, gains.base.gain().as_ref(), &gains.rows)?;
+        Some(DensePacking { gains: gains.clone(), packer: Box::new(packer) })
     }
 
     /// The memory held until the conversion finishes, in bytes.
@@ -112,7 +108,6 @@ impl Chunk {
     }
 
     /// The encoded rows, whose format depends on the [`Body`].
-    #[cfg(feature = "promql")]
     pub(crate) fn encoded(&self) -> &[u8] {
         match &self.body {
             Body::Same(_) => &[],
@@ -128,14 +123,14 @@ impl Chunk {
     pub(crate) fn extend(&mut self, next: &Chunk, rows: usize) -> bool {
         let is_unchanged = match (&self.body, &next.body) {
             (Body::Same(current), Body::Same(next)) => current == next,
+            // Require a single run: if the histogram restarted in the first block, that block's
+            // base is not its value in later blocks.
             _ => {
-                let both = self.plain_gains().zip(next.plain_gains());
-                // Require a single run: if the histogram restarted in the first block, that block's
-                // base is not its value in later blocks.
+                let is_idle =
+                    |chunk: &Chunk| chunk.plain_gains().is_some_and(|gains| gains.rows.is_empty());
                 usize::from(self.runs.first.len) == self.runs.len()
-                    && both.is_some_and(|(current, next)| {
-                        current.rows.is_empty() && next.rows.is_empty()
-                    })
+                    && is_idle(self)
+                    && is_idle(next)
             }
         };
         // `is_whole` also implies that the series continues from the last row of the previous
@@ -158,56 +153,56 @@ impl Chunk {
         matches!(self.body, Body::Raw(_) | Body::Gains(_))
     }
 
-    /// The estimated work of compressing the chunk. See [`GAINS_WORK`] for the unit.
-    pub(crate) fn work(&self, dense: bool) -> usize {
-        match &self.body {
-            Body::Raw(values) => scalars_work(values.len(), dense),
-            Body::Gains(gains) => gains_work(gains.rows.len(), self.runs.len(), dense),
-            _ => 0,
-        }
-    }
-
-    /// Starts an incremental conversion to the dense encoding. Returns `None` if the chunk is not
-    /// eligible.
-    pub(crate) fn dense_packing(&self, precision: Precision) -> Option<DensePacking> {
-        let Body::Gains(gains) = &self.body else { return None };
-        let base = (!gains.rows.is_empty()).then(|| gains.base.gain())?;
-        let packer = dense::Packer::new(precision, base.as_ref(), &gains.rows)?;
-        Some(DensePacking { gains: gains.clone(), packer: Box::new(packer) })
-    }
-
-    /// Whether this chunk is the input of `packing`.
-    pub(crate) fn is_source_of(&self, packing: &DensePacking) -> bool {
-        matches!(&self.body, Body::Gains(gains) if Arc::ptr_eq(gains, &packing.gains))
-    }
-
-    /// Replaces the body with the result of `packing`.
-    pub(crate) fn finish_dense(&mut self, packing: DensePacking) {
-        self.body = Body::DenseGains(packing.packer.finish().into());
-        self.runs.compact();
-    }
-
-    /// Compresses the chunk in one step. If `dense` is set, scalars are converted to the smallest
-    /// encoding. In all other cases, this only frees spare capacity. `floats` is whether the
-    /// scalars are the bits of floats.
-    pub(crate) fn pack(&mut self, floats: bool, dense: bool) {
+    /// Compresses the chunk, and returns the work done. See [`GAINS_WORK`] for the unit.
+    ///
+    /// `floats` is whether the scalars are the bits of floats. If `dense` has the precision of the
+    /// series, the smallest encoding is used; otherwise this only frees spare capacity. The dense
+    /// encoding of a histogram pauses after about `max_work`, and resumes from `progress`.
+    pub(crate) fn pack(
+        &mut self,
+        floats: bool,
+        dense: Option<Precision>,
+        progress: &mut Option<DensePacking>,
+        max_work: usize,
+    ) -> usize {
+        let (paused, mut work) = (progress.take(), 0);
         self.body = match &self.body {
-            Body::Raw(values) if !dense => Body::Pieces(values.compacted(floats)),
-            Body::Raw(values) => Body::Packed(numbers::pack(&values.values(), floats).into()),
-            Body::Gains(gains) => {
-                let rows = gains.rows.as_slice().to_vec();
-                Body::CompactGains(Arc::new(Gains { base: gains.base.packed(), rows }))
+            Body::Raw(values) => {
+                work = scalars_work(values.len(), dense.is_some());
+                match dense {
+                    Some(_) => Body::Packed(numbers::pack(&values.values(), floats).into()),
+                    None => Body::Pieces(values.packed[..].into()),
+                }
             }
-            _ => return,
+            Body::Gains(gains) => {
+                let paused = paused.filter(|packing| Arc::ptr_eq(gains, &packing.gains));
+                if let Some(mut packing) = paused.or_else(|| DensePacking::new(gains, dense?)) {
+                    let done = packing.packer.advance(&gains.rows, max_work.div_ceil(DENSE_WORK));
+                    if done > 0 {
+                        *progress = Some(packing);
+                        return DENSE_WORK * done;
+                    }
+                    Body::DenseGains(packing.packer.finish().into())
+                } else {
+                    work = gains_work(gains.rows.len(), self.runs.len(), dense.is_some());
+                    let rows = gains.rows.clone();
+                    Body::CompactGains(Arc::new(Gains { base: gains.base.packed(), rows }))
+                }
+            }
+            _ => return 0,
         };
         self.runs.compact();
+        work
     }
 
     pub(crate) fn heap(&self) -> usize {
         let body = match &self.body {
             Body::Same(_) => 0,
             Body::Raw(values) => values.heap() + size_of::<Pieces>() + SHARED,
-            Body::Gains(gains) | Body::CompactGains(gains) => gains.heap(),
+            Body::Gains(gains) | Body::CompactGains(gains) => {
+                let rows = allocated(gains.rows.capacity());
+                gains.base.heap() + rows + size_of::<Gains>() + SHARED
+            }
             Body::Packed(bytes) => bytes.len() + ALLOCATION,
             Body::Pieces(bytes) | Body::DenseGains(bytes) => bytes.len() + SHARED,
         };
@@ -247,9 +242,7 @@ impl Chunk {
             Body::Same(value) => Some(*value),
             Body::Raw(values) => values.value(index),
             Body::Pieces(bytes) => pieces::value(bytes, index),
-            Body::Packed(bytes) => {
-                numbers::unpack_prefix(bytes, self.runs.len(), index + 1).get(index).copied()
-            }
+            Body::Packed(bytes) => numbers::unpack(bytes, index + 1).pop(),
             _ => None,
         };
         value.unwrap_or_default()

@@ -2,9 +2,10 @@
 //! have not all been finished.
 
 use crate::column::chunk::{Body, Chunk, Gains, gains_work, scalars_work};
-use crate::column::{ALLOCATION, Base, Origin, Run, Runs};
+use crate::column::{Base, Origin, Run, Runs, allocated};
 use crate::packing::pieces::Pieces;
 use crate::packing::plain;
+use crate::store::tier::RowPosition;
 use std::sync::Arc;
 use tachometer_engine::columns::{Gain, prefetch};
 
@@ -15,8 +16,8 @@ pub(crate) struct Head {
     /// The number of the column's block. Valid once the column has a row.
     pub(crate) block: u32,
     /// The last row in which a histogram has an increase, or 0.
-    last_gain_row: u16,
-    runs: Runs,
+    pub(crate) last_gain_row: u16,
+    pub(crate) runs: Runs,
     body: OpenBody,
 }
 
@@ -35,20 +36,7 @@ impl Head {
         self.runs.first.len == 0
     }
 
-    /// Returns the runs of rows in which the series is present.
-    #[cfg(feature = "promql")]
-    pub(crate) fn runs(&self) -> impl Iterator<Item = Run> {
-        self.runs.iter()
-    }
-
-    /// Returns the number of rows in which the series is present.
-    #[cfg(feature = "promql")]
-    pub(crate) fn len(&self) -> usize {
-        self.runs.len()
-    }
-
     /// Returns the value at `index`, counting only the rows in which the series is present.
-    #[cfg(feature = "promql")]
     pub(crate) fn value(&self, index: usize) -> u64 {
         match &self.body {
             OpenBody::Same(value) => *value,
@@ -58,7 +46,6 @@ impl Head {
     }
 
     /// The encoded rows: a histogram's gains, or the packed scalars.
-    #[cfg(feature = "promql")]
     pub(crate) fn encoded(&self) -> &[u8] {
         match &self.body {
             OpenBody::Gains { rows, .. } => rows,
@@ -71,7 +58,7 @@ impl Head {
     /// column's scalars are the bits of floats.
     pub(crate) fn push_scalar(
         &mut self,
-        (block, row): (u32, u16),
+        row: RowPosition,
         value: u64,
         origin: Origin,
         floats: bool,
@@ -79,8 +66,8 @@ impl Head {
         if let Some(pieces) = self.pieces_for(&[value], floats) {
             pieces.extend(&[value], floats);
         }
-        self.block = block;
-        self.runs.push(row, origin);
+        self.block = row.block;
+        self.runs.push(row.index, origin);
     }
 
     /// Adds one or more rows that continue the last one. Set `is_read_only` if the column will only
@@ -119,8 +106,11 @@ impl Head {
     /// Adds a run to a column that has the same value in all of its rows: `scalar`, or an empty
     /// histogram if that is `None`.
     pub(crate) fn push_constant(&mut self, block: u32, run: Run, scalar: Option<u64>) {
-        let empty = || OpenBody::Gains { base: Base::None, rows: Vec::new() };
-        (self.block, self.body) = (block, scalar.map_or_else(empty, OpenBody::Same));
+        self.block = block;
+        self.body = match scalar {
+            Some(value) => OpenBody::Same(value),
+            None => OpenBody::Gains { base: Base::None, rows: Vec::new() },
+        };
         self.runs.push(run.start, run.origin);
         self.runs.last().len += run.len - 1;
     }
@@ -159,13 +149,14 @@ impl Head {
         self.runs.extend(row, rows);
     }
 
-    /// Adds a row of a histogram. `gain` is the increase since the previous row, or the whole value
-    /// of a new series. `before` is the previous cumulative value, or the current one if the origin
-    /// is unknown.
+    /// Adds a row of the histogram `id`. `gain` is the increase since the previous row, or the
+    /// whole value of a new series. `before` is the previous cumulative value, or the current one
+    /// if the origin is unknown.
     pub(crate) fn push_histogram(
         &mut self,
-        (block, row): (u32, u16),
-        (gain, stagger): (&Gain, usize),
+        row: RowPosition,
+        id: u32,
+        gain: &Gain,
         origin: Origin,
         before: impl FnOnce() -> Base,
     ) {
@@ -173,11 +164,11 @@ impl Head {
             let base = if origin == Origin::New { Base::None } else { before() };
             self.body = OpenBody::Gains { base, rows: Vec::new() };
         } else if origin == Origin::Unknown {
-            self.runs.push_base(row, before());
+            self.runs.push_base(row.index, before());
         }
-        self.set_gain(row, gain, stagger);
-        self.block = block;
-        self.runs.push(row, origin);
+        self.set_gain(row.index, gain, id as usize);
+        self.block = row.block;
+        self.runs.push(row.index, origin);
     }
 
     /// Sets a histogram's increase in `row`, which must come after all rows that have one.
@@ -199,11 +190,6 @@ impl Head {
             plain::push(rows, u32::from(row - self.last_gain_row), gain);
             self.last_gain_row = row;
         }
-    }
-
-    /// The last row in which a histogram has an increase, or 0.
-    pub(crate) fn last_gain_row(&self) -> u16 {
-        self.last_gain_row
     }
 
     /// Appends encoded increases that follow [`Head::last_gain_row`] and end with `last_row`.
@@ -228,9 +214,7 @@ impl Head {
         let body = match &self.body {
             OpenBody::Same(_) => 0,
             OpenBody::Values(values) => values.heap(),
-            OpenBody::Gains { base, rows, .. } => {
-                base.heap() + rows.capacity() + if rows.capacity() > 0 { ALLOCATION } else { 0 }
-            }
+            OpenBody::Gains { base, rows } => base.heap() + allocated(rows.capacity()),
         };
         body + self.runs.heap()
     }

@@ -1,7 +1,10 @@
 //! Encodes and decodes the numbers in a row. Decoding never panics: invalid input yields an error
 //! with a reason.
 
+use crate::packing::bits::{unzigzag, zigzag};
 use crate::packing::plain::{ShortGain, varint};
+use tachometer_engine::columns::Gain;
+use tachometer_engine::naming::Labels;
 
 /// Writes a varint: seven bits per byte, lowest first.
 pub(super) fn put(out: &mut Vec<u8>, mut value: u64) {
@@ -14,12 +17,20 @@ pub(super) fn put(out: &mut Vec<u8>, mut value: u64) {
 
 /// Writes a zigzag varint, so that small values of either sign take few bytes.
 pub(super) fn put_signed(out: &mut Vec<u8>, value: i64) {
-    put(out, ((value << 1) ^ (value >> 63)) as u64);
+    put(out, zigzag(value));
 }
 
 pub(super) fn put_text(out: &mut Vec<u8>, text: &str) {
     put(out, text.len() as u64);
     out.extend_from_slice(text.as_bytes());
+}
+
+pub(super) fn put_labels(out: &mut Vec<u8>, labels: &Labels) {
+    put(out, labels.len() as u64);
+    for (name, value) in labels {
+        put_text(out, name);
+        put_text(out, value);
+    }
 }
 
 /// Writes the XOR of a float with the previous one, without its leading and trailing zero bytes.
@@ -35,15 +46,15 @@ pub(super) fn put_float(out: &mut Vec<u8>, bits: u64, last: u64) {
 
 /// Writes a histogram's increase: the number of buckets, then each bucket, then the sum. A bucket
 /// is written as the number of ordinals skipped since the previous bucket, followed by its count.
-pub(super) fn put_gain(out: &mut Vec<u8>, buckets: &[(u32, u64)], sum: u128) {
-    put(out, buckets.len() as u64);
+pub(super) fn put_gain(out: &mut Vec<u8>, gain: &Gain) {
+    put(out, gain.buckets.len() as u64);
     let mut next = 0;
-    for &(ordinal, count) in buckets {
+    for &(ordinal, count) in &gain.buckets {
         put(out, u64::from(ordinal - next));
         put(out, count);
         next = ordinal + 1;
     }
-    varint(out, sum);
+    varint(out, gain.sum);
 }
 
 /// The unread remainder of a row.
@@ -111,7 +122,7 @@ impl<'a> Input<'a> {
 
     #[inline(always)]
     pub(super) fn signed(&mut self) -> Result<i64, &'static str> {
-        self.number().map(|value| (value >> 1) as i64 ^ -((value & 1) as i64))
+        self.number().map(unzigzag)
     }
 
     /// Reads the length of a list whose items take at least one byte each.

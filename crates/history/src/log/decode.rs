@@ -195,7 +195,7 @@ impl Decoder {
         }
         let mut last = -1;
         for _ in 0..input.count()? {
-            let added = self.added((payload, input), &mut last, names, row)?;
+            let added = self.added(payload, input, &mut last, names, row)?;
             row.added.push(added);
         }
         let mut last = -1;
@@ -238,7 +238,8 @@ impl Decoder {
     /// Reads a series that was added or reset. `last` is as for [`Decoder::number`].
     fn added(
         &mut self,
-        (payload, input): (&[u8], &mut Input<'_>),
+        payload: &[u8],
+        input: &mut Input<'_>,
         last: &mut i64,
         names: &mut Names,
         row: &mut Row,
@@ -280,13 +281,8 @@ impl Decoder {
             Content::Scalar(series.bits)
         };
         let is_start_unknown = flag_bits & flags::START_UNKNOWN != 0;
-        Ok(Added {
-            number,
-            origin,
-            start_time: self.time.saturating_sub(age),
-            is_start_unknown,
-            content,
-        })
+        let start_time = self.time.saturating_sub(age);
+        Ok(Added { number, origin, start_time, is_start_unknown, content })
     }
 }
 
@@ -348,8 +344,8 @@ fn bounds(input: &mut Input<'_>) -> Result<Buckets, &'static str> {
     if count > MAX_ADAPTER_BUCKETS {
         return Err("a histogram has too many bounds");
     }
-    let words = input.take(8 * count)?.chunks_exact(8).filter_map(<[u8]>::first_chunk);
-    let bounds: Vec<f64> = words.map(|word| f64::from_le_bytes(*word)).collect();
+    let (words, _) = input.take(8 * count)?.as_chunks();
+    let bounds: Vec<f64> = words.iter().map(|word| f64::from_le_bytes(*word)).collect();
     if !bounds.iter().all(|bound| bound.is_finite()) || !bounds.is_sorted_by(|a, b| a < b) {
         return Err("the bounds of a histogram are not finite and ascending");
     }

@@ -1,41 +1,35 @@
-//! The directory of a log: creates and locks it, and reads the headers of its segments.
+//! The directory of a log: creates and locks it, loads its segments, and hands them to a writer.
 
-use super::Damage;
-use super::format::{self, HEADER, Header, HeaderError};
-use super::writer::Segment;
+use super::format::{self, HeaderError};
+use super::load::{LoadReport, SegmentReader, replay};
+use super::writer::{Segment, TierFiles, Writer};
+use super::{Log, LogSettings};
+use crate::store::Store;
+use std::fmt::Display;
 use std::fs::{DirEntry, File, OpenOptions};
-use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 use tachometer_engine::Error;
-use tachometer_records::{LockedFile, create_private_directory, is_transient, open_or_create};
+use tachometer_records::{
+    LockedFile, Stopped, create_private_directory, is_transient, lock_owner, open_or_create,
+};
 
 /// The lock file. It marks the directory as containing a history, and is locked while a process
 /// uses it.
 const LOCK: &str = "tachometer-history.lock";
 
-/// A segment to be read.
-#[derive(Debug)]
-pub(super) struct SegmentFile {
-    pub(super) header: Header,
-    /// The encoded header.
-    pub(super) bytes: Vec<u8>,
-    /// Positioned after the header.
-    pub(super) file: File,
-    pub(super) segment: Segment,
-}
-
 /// A directory that this process has locked.
 #[derive(Debug)]
 pub(crate) struct Directory {
-    pub(super) path: PathBuf,
-    pub(super) lock: LockedFile,
+    lock: LockedFile,
     /// Sorted by segment number, which is the order of creation.
-    pub(super) segment_files: Vec<SegmentFile>,
+    segments: Vec<SegmentReader>,
     /// Unreadable segments, which still count towards the size limit.
-    pub(super) unreadable: Vec<Segment>,
+    unreadable: Vec<Segment>,
     /// The number that the next new segment will get.
-    pub(super) next_number: u64,
-    pub(super) damage: Vec<Damage>,
+    next_number: u64,
+    report: LoadReport,
 }
 
 fn io_error(path: &Path, attempt: &str, error: &io::Error) -> Error {
@@ -57,7 +51,7 @@ fn io_error(path: &Path, attempt: &str, error: &io::Error) -> Error {
     }
 }
 
-pub(super) fn invalid_directory(path: &Path, reason: &str) -> Error {
+pub(super) fn invalid_directory(path: &Path, reason: impl Display) -> Error {
     Error::InvalidSetting { setting: "directory", reason: format!("{}: {reason}", path.display()) }
 }
 
@@ -65,8 +59,7 @@ impl Directory {
     /// Creates the directory if necessary, locks it, and lists its segments. The inner error is the
     /// reason for a failure that is worth retrying.
     pub(crate) fn open(path: &Path) -> Result<Result<Directory, String>, Error> {
-        let created = create_private_directory(path);
-        if let Err(error) = created
+        if let Err(error) = create_private_directory(path)
             && error.kind() != ErrorKind::AlreadyExists
         {
             let io_error = io_error(path, "create the directory", &error);
@@ -98,14 +91,8 @@ impl Directory {
             .collect();
         numbers.sort();
         let next_number = numbers.last().map_or(1, |last| last.0.saturating_add(1));
-        let mut directory = Directory {
-            path: path.to_owned(),
-            lock,
-            segment_files: Vec::new(),
-            unreadable: Vec::new(),
-            next_number,
-            damage: Vec::new(),
-        };
+        let (segments, unreadable, report) = Default::default();
+        let mut directory = Directory { lock, segments, unreadable, next_number, report };
         for (number, name) in numbers {
             directory.read_header(number, path.join(name))?;
         }
@@ -114,59 +101,79 @@ impl Directory {
 
     /// The ID of the registry that wrote the last segment.
     pub(crate) fn run(&self) -> Option<u64> {
-        self.segment_files.last().map(|last| last.header.run)
+        self.segments.last().map(|last| last.header.run)
     }
 
-    /// Reads the header of a segment, and adds the segment to `segment_files` or reports it in
-    /// `damage`. Deletes a file whose header is truncated.
+    /// Reads the header of a segment, and adds the segment to `segments` or reports it as damaged.
+    /// Deletes a file whose header is truncated.
     fn read_header(&mut self, number: u64, path: PathBuf) -> Result<(), Error> {
-        let read = |path: &Path| {
-            let file = OpenOptions::new().read(true).write(true).open(path);
-            let file = or_read_only(path, file)?;
-            let mut bytes = Vec::with_capacity(HEADER);
-            (&file).take(HEADER as u64).read_to_end(&mut bytes)?;
-            let length = file.metadata()?.len();
-            io::Result::Ok((file, bytes, length))
-        };
-        let (file, bytes, length) =
-            read(&path).map_err(|error| io_error(&path, "read the history segment", &error))?;
-        let reason = match Header::read(&bytes) {
-            Ok(header) if header.number == number => {
-                let segment = Segment { path, bytes: length, last: i64::MIN, span: header.span };
-                self.segment_files.push(SegmentFile { header, bytes, file, segment });
-                return Ok(());
+        let failed = |error| io_error(&path, "read the history segment", &error);
+        let file = OpenOptions::new().read(true).write(true).open(&path);
+        let file = or_read_only(&path, file).map_err(failed)?;
+        let length = file.metadata().map_err(failed)?.len();
+        match SegmentReader::new(&path, file, length).map_err(failed)? {
+            Ok(segment) if segment.header.number == number => self.segments.push(segment),
+            Ok(_) => {
+                let reason = "the file name does not match the segment number";
+                self.report.skip(&path, 0, length, &reason);
             }
-            Ok(_) => "the file name does not match the segment number",
-            Err(HeaderError::Version(version)) => {
-                let supported = format::VERSION;
-                let reason = format!(
-                    "the file has format version {version}, but this program supports up to {supported}: \
-                     upgrade the program, or choose another directory"
-                );
-                return Err(invalid_directory(&path, &reason));
+            Err(error) => {
+                self.report.skip(&path, 0, length, &error);
+                match error {
+                    HeaderError::Version(_) => return Err(invalid_directory(&path, error)),
+                    HeaderError::BadMagic => {}
+                    // The process was killed just after creating the file, so it has no rows.
+                    HeaderError::Torn => drop(std::fs::remove_file(&path)),
+                    HeaderError::Damaged => {
+                        self.unreadable.push(Segment {
+                            path,
+                            bytes: length,
+                            last: i64::MAX,
+                            span: 0,
+                        });
+                    }
+                }
             }
-            Err(HeaderError::BadMagic) => "the file is not a history segment and is left unchanged",
-            Err(HeaderError::Torn) => {
-                // The process was killed just after creating the file, so it has no rows.
-                let _ = std::fs::remove_file(&path);
-                "the header is truncated"
-            }
-            Err(HeaderError::Damaged) => {
-                let path = path.clone();
-                self.unreadable.push(Segment { path, bytes: length, last: i64::MAX, span: 0 });
-                "the header is damaged"
-            }
-        };
-        self.damage.push(Damage::new(path, 0..length, &reason));
+        }
         Ok(())
     }
-}
 
-/// Reads the process ID from a lock file.
-fn holder_pid(lock: &Path) -> Option<u32> {
-    let mut holder = String::new();
-    File::open(lock).ok()?.take(32).read_to_string(&mut holder).ok()?;
-    holder.trim().parse().ok()
+    /// Loads the segments into the empty `store`, and attaches a log that appends to the directory.
+    /// Returns `None` if `is_cancelled` cancels the loading.
+    pub(super) fn load(
+        self,
+        store: &mut Store,
+        settings: LogSettings,
+        is_cancelled: &dyn Fn() -> bool,
+    ) -> Option<(LoadReport, Writer)> {
+        let Directory { lock, mut segments, unreadable, next_number, mut report } = self;
+        let (start, mut log) = (Instant::now(), Log::new(store, &settings));
+        let replay = replay(store, &mut segments, &mut |_| !is_cancelled())?;
+        report.rows = replay.rows;
+        replay.resume(&mut log.encoders);
+        store.log = Some(log);
+        let mut tiers: Vec<_> =
+            store.tiers.iter().map(|tier| TierFiles::new(tier.step, tier.span)).collect();
+        let mut others = TierFiles::new(0, 0);
+        for segment in segments {
+            let mut bytes = segment.length;
+            if let Some(stopped) = &segment.stopped {
+                report.skip(&segment.path, segment.end, segment.length, stopped);
+                // Discard the partial record at the end.
+                if matches!(stopped, Stopped::Torn) && segment.reader.set_len(segment.end).is_ok() {
+                    bytes = segment.end;
+                }
+            }
+            let files = segment.tier(store).map_or(&mut others, |tier| &mut tiers[tier]);
+            let last = store.axis.without_gaps(segment.last.unwrap_or(i64::MAX));
+            let (path, span) = (segment.path, segment.header.span);
+            files.segments.push_back(Segment { path, bytes, last, span });
+        }
+        others.segments.extend(unreadable);
+        tiers.push(others);
+        report.time = start.elapsed();
+        Some((report, Writer { settings, tiers, next_number, _lock: lock }))
+    }
 }
 
 /// Falls back to opening the file read-only if the disk is full or read-only.
@@ -189,15 +196,13 @@ fn lock(path: &Path) -> Result<Result<LockedFile, String>, Error> {
         if error.kind() != ErrorKind::WouldBlock {
             return io_error(&path, "lock", &error);
         }
-        let holder = holder_pid(&path);
-        let holder = holder.map_or("another process".to_owned(), |id| format!("process {id}"));
+        let holder = lock_owner(&path);
         let reason = format!(
             "{holder} keeps its history there: give each process its own directory, or stop the \
              other process first"
         );
-        invalid_directory(path.parent().unwrap_or(&path), &reason)
+        invalid_directory(path.parent().unwrap_or(&path), reason)
     })?;
-    // The process ID is only for another process's error message, so a failure is harmless.
-    let _ = lock.set_len(0).and_then(|()| writeln!(&*lock, "{}", std::process::id()));
+    lock.write_owner();
     Ok(Ok(lock))
 }

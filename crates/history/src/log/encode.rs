@@ -18,7 +18,7 @@
 //!
 //! Series numbers are delta-encoded.
 
-use super::codec::{put, put_float, put_gain, put_signed, put_text};
+use super::codec::{put, put_float, put_gain, put_labels, put_signed, put_text};
 use crate::column::Origin;
 use crate::explicit;
 use crate::store::series::Key;
@@ -111,12 +111,16 @@ struct SeriesList {
 impl SeriesList {
     fn clear(&mut self) {
         self.bytes.clear();
-        (self.count, self.number) = (0, -1);
+        self.count = 0;
+        self.number = -1;
     }
 
-    fn push_number(&mut self, number: u32) {
+    /// Adds the series `number`, and returns the buffer to which its data is appended.
+    fn push(&mut self, number: u32) -> &mut Vec<u8> {
         put_signed(&mut self.bytes, i64::from(number) - self.number - 1);
         self.number = i64::from(number);
+        self.count += 1;
+        &mut self.bytes
     }
 }
 
@@ -139,9 +143,8 @@ pub(crate) struct Encoder {
     /// The size of the segment, and of its first row, in bytes.
     bytes: usize,
     first_row_bytes: usize,
-    /// Whether a segment is open, and whether the current row will be written.
-    open: bool,
-    recording: bool,
+    /// Whether the current row will be written. Otherwise the next one must start a segment.
+    pub(super) is_recording: bool,
     removed: SeriesList,
     added: SeriesList,
     changed: SeriesList,
@@ -153,26 +156,31 @@ impl Encoder {
         // The first row repeats all names, so a segment may grow to four times the size of that row
         // even if that exceeds `max_bytes`.
         let full = self.bytes >= max_bytes.max(4 * self.first_row_bytes);
-        !self.open || full || time.saturating_sub(self.first_time) >= max_duration
+        !self.is_recording || full || time.saturating_sub(self.first_time) >= max_duration
     }
 
     /// Starts a row, and also a segment if `new_segment` is set.
     pub(super) fn begin(&mut self, time: i64, new_segment: bool) {
         if new_segment {
             self.segment += 1;
-            (self.numbers, self.bytes, self.first_row_bytes) = (0, 0, 0);
-            (self.first_time, self.last_time) = (time, 0);
+            self.numbers = 0;
+            self.bytes = 0;
+            self.first_row_bytes = 0;
+            self.first_time = time;
+            self.last_time = 0;
             self.definitions.clear();
             self.removed.clear();
         }
-        (self.time, self.open, self.recording) = (time, true, true);
+        self.time = time;
+        self.is_recording = true;
         self.added.clear();
         self.changed.clear();
     }
 
     /// Starts a row that will not be written. The next written row starts a new segment.
     pub(super) fn skip_row(&mut self, time: i64) {
-        (self.time, self.open, self.recording) = (time, false, false);
+        self.time = time;
+        self.is_recording = false;
     }
 
     /// Whether the series is present in the current segment.
@@ -185,8 +193,7 @@ impl Encoder {
     pub(crate) fn remove(&mut self, id: u32) {
         if self.has(id) {
             self.series[id as usize].is_present = false;
-            self.removed.count += 1;
-            self.removed.push_number(self.series[id as usize].number);
+            self.removed.push(self.series[id as usize].number);
         }
     }
 
@@ -210,9 +217,10 @@ impl Encoder {
         // A series that predates the log gets a new start time too, so that it is not mistaken for
         // the continuation of a series that an earlier process wrote.
         if origin != Origin::Continues || state.start_time == SeriesInLog::NONE.start_time {
-            (state.start_time, state.is_start_unknown) = (self.time, origin != Origin::New);
+            state.start_time = self.time;
+            state.is_start_unknown = origin != Origin::New;
         }
-        if !self.recording {
+        if !self.is_recording {
             return;
         }
         let is_named = state.segment == self.segment;
@@ -224,19 +232,17 @@ impl Encoder {
         if is_present && before == Some(Origin::Continues) {
             match value {
                 Value::Scalar(value, _) if value == state.last => {}
-                Value::Histogram(_, gain) if gain.is_empty() => {}
-                value => {
-                    self.changed.count += 1;
-                    self.changed.push_number(state.number);
-                    let out = &mut self.changed.bytes;
-                    match value {
-                        Value::Histogram(_, gain) => put_gain(out, &gain.buckets, gain.sum),
-                        Value::Scalar(value, true) => put_float(out, value, state.last),
-                        Value::Scalar(value, false) => {
-                            put_signed(out, value.wrapping_sub(state.last) as i64);
-                        }
-                    }
+                Value::Scalar(value, true) => {
+                    put_float(self.changed.push(state.number), value, state.last)
                 }
+                Value::Scalar(value, false) => {
+                    put_signed(
+                        self.changed.push(state.number),
+                        value.wrapping_sub(state.last) as i64,
+                    );
+                }
+                Value::Histogram(_, gain) if gain.is_empty() => {}
+                Value::Histogram(_, gain) => put_gain(self.changed.push(state.number), gain),
             }
         } else {
             let mut flag_bits = match origin {
@@ -245,37 +251,28 @@ impl Encoder {
                 Origin::Unknown => flags::UNKNOWN,
             };
             flag_bits |= if state.is_start_unknown { flags::START_UNKNOWN } else { 0 };
-            flag_bits |= if is_named { 0 } else { flags::NAMED };
-            flag_bits |=
-                if key.is_some_and(|key| key.is_summary_sum) { flags::SUMMARY_SUM } else { 0 };
-            self.added.count += 1;
-            self.added.bytes.push(flag_bits);
             if let Some(key) = key {
-                (state.segment, state.number) = (self.segment, self.numbers);
+                flag_bits |= if key.is_summary_sum { flags::SUMMARY_SUM } else { 0 };
+                state.segment = self.segment;
+                state.number = self.numbers;
                 self.numbers += 1;
+                self.added.count += 1;
+                self.added.bytes.push(flag_bits | flags::NAMED);
                 encode_key(&mut self.added.bytes, &mut self.definitions, key);
             } else {
-                self.added.push_number(state.number);
+                self.added.bytes.push(flag_bits);
+                self.added.push(state.number);
             }
-            put(&mut self.added.bytes, self.time.saturating_sub(state.start_time) as u64);
+            let out = &mut self.added.bytes;
+            put(out, self.time.saturating_sub(state.start_time) as u64);
             match value {
-                Value::Scalar(value, _) => {
-                    self.added.bytes.extend_from_slice(&value.to_le_bytes());
-                }
-                Value::Histogram(now, _) => {
-                    let all = explicit::whole(now);
-                    put_gain(&mut self.added.bytes, &all.buckets, all.sum);
-                }
+                Value::Scalar(value, _) => out.extend_from_slice(&value.to_le_bytes()),
+                Value::Histogram(now, _) => put_gain(out, &explicit::whole(now)),
             }
         }
         if let Value::Scalar(value, _) = value {
             state.last = value;
         }
-    }
-
-    /// Whether the current row will be written.
-    pub(super) fn is_recording(&self) -> bool {
-        self.recording
     }
 
     /// Finishes the row and appends it to `out`. Returns `true` if it is the first of a segment.
@@ -292,12 +289,10 @@ impl Encoder {
         let starts_segment = self.first_row_bytes == 0;
         if starts_segment {
             self.first_row_bytes = self.bytes;
-        }
-        self.removed.clear();
-        if starts_segment {
             // This row named all series, so it is much larger than the next ones.
             self.added = SeriesList::default();
         }
+        self.removed.clear();
         starts_segment
     }
 
@@ -367,9 +362,5 @@ fn encode_key(
             out.extend(bounds.iter().flat_map(|bound| bound.to_le_bytes()));
         }
     }
-    put(out, key.labels.len() as u64);
-    for (label, value) in &key.labels {
-        put_text(out, label);
-        put_text(out, value);
-    }
+    put_labels(out, &key.labels);
 }

@@ -14,13 +14,11 @@
 //! Each record is one row in a [`tachometer_records`] frame. Checksums are chained from the header,
 //! so a row is valid only at the position where it was written. All numbers are little-endian.
 
-use std::io::Read;
-use tachometer_records::{Checksum, FRAME, Scanned, scan, seal};
-use tachometer_support::limits::MAX_HISTORY_RECORD_BYTES;
+use std::fmt;
 
 /// The version that is written. Version 2 adds float counters, float histograms and summaries to
 /// version 1, and version 3 adds the slowest operations, so one decoder reads them all.
-pub(super) const VERSION: u32 = 3;
+const VERSION: u32 = 3;
 const MAGIC: [u8; 8] = *b"tachhist";
 /// The size in bytes of the fields that all versions share.
 const PRELUDE: usize = 16;
@@ -29,20 +27,20 @@ pub(super) const HEADER: usize = PRELUDE + 33 + 4;
 
 /// The header of a segment.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Header {
+pub(crate) struct Header {
     /// The interval between the tier's rows, in milliseconds.
-    pub(super) step: i64,
+    pub(crate) step: i64,
     /// How long the tier keeps its rows, in milliseconds.
-    pub(super) span: i64,
-    pub(super) finest: bool,
-    pub(super) number: u64,
+    pub(crate) span: i64,
+    pub(crate) finest: bool,
+    pub(crate) number: u64,
     /// The random ID of the registry that wrote the segment.
-    pub(super) run: u64,
+    pub(crate) run: u64,
 }
 
 /// Why a file is not a segment of a known version.
 #[derive(Debug)]
-pub(super) enum HeaderError {
+pub(crate) enum HeaderError {
     Version(u32),
     /// The magic bytes are wrong.
     BadMagic,
@@ -51,8 +49,25 @@ pub(super) enum HeaderError {
     Damaged,
 }
 
+impl fmt::Display for HeaderError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            HeaderError::Version(version) => write!(
+                f,
+                "the file has format version {version}, but this program supports up to \
+                 {VERSION}: upgrade the program, or choose another directory"
+            ),
+            HeaderError::BadMagic => {
+                f.write_str("the file is not a history segment and is left unchanged")
+            }
+            HeaderError::Torn => f.write_str("the header is truncated"),
+            HeaderError::Damaged => f.write_str("the header is damaged"),
+        }
+    }
+}
+
 impl Header {
-    pub(super) fn write(&self) -> Vec<u8> {
+    pub(crate) fn write(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HEADER);
         bytes.extend_from_slice(&MAGIC);
         bytes.extend_from_slice(&VERSION.to_le_bytes());
@@ -68,9 +83,7 @@ impl Header {
 
     /// Parses the header at the start of `bytes`.
     pub(super) fn read(bytes: &[u8]) -> Result<Header, HeaderError> {
-        let (Some(prelude), full_header) =
-            (bytes.first_chunk::<PRELUDE>(), bytes.first_chunk::<HEADER>())
-        else {
+        let Some(prelude) = bytes.first_chunk::<PRELUDE>() else {
             let has_magic_prefix = MAGIC.starts_with(bytes.get(..8).unwrap_or(bytes));
             return Err(if has_magic_prefix { HeaderError::Torn } else { HeaderError::BadMagic });
         };
@@ -88,7 +101,7 @@ impl Header {
         if !(1..=VERSION).contains(&version) {
             return Err(HeaderError::Version(version));
         }
-        let body = &full_header.ok_or(HeaderError::Torn)?[PRELUDE..];
+        let body = bytes.get(PRELUDE..HEADER).ok_or(HeaderError::Torn)?;
         let header = Header {
             step: i64::from_le_bytes(word(body)),
             span: i64::from_le_bytes(word(&body[8..])),
@@ -106,42 +119,6 @@ impl Header {
 /// Returns the first `N` bytes. Callers have already checked the length.
 fn word<const N: usize>(bytes: &[u8]) -> [u8; N] {
     bytes.first_chunk().copied().unwrap_or([0; N])
-}
-
-/// Calls `each` with the rows that follow `header` in a segment of `length` bytes. Stops at the
-/// first row that is damaged or that `each` rejects.
-pub(super) fn rows(
-    from: impl Read,
-    header: &[u8],
-    length: u64,
-    each: impl FnMut(&[u8]) -> Result<(), &'static str>,
-) -> Scanned {
-    let checksum = Checksum::chained(header);
-    scan(from, HEADER as u64..length, checksum, MAX_HISTORY_RECORD_BYTES, each)
-}
-
-/// Builds a segment from non-empty rows.
-pub(crate) fn assemble(step: i64, finest: bool, number: u64, rows: &[Vec<u8>]) -> Vec<u8> {
-    let mut bytes = Header { step, span: step, finest, number, run: 0 }.write();
-    let mut checksum = Checksum::chained(&bytes);
-    for row in rows {
-        let start = bytes.len();
-        bytes.extend_from_slice(&[0; FRAME]);
-        bytes.extend_from_slice(row);
-        seal(&mut bytes[start..], &mut checksum);
-    }
-    bytes
-}
-
-/// Returns the rows of a segment, up to the first damaged one.
-pub(crate) fn split_rows(segment: &[u8]) -> Vec<Vec<u8>> {
-    let Some((header, rest)) = segment.split_at_checked(HEADER) else { return Vec::new() };
-    let mut found = Vec::new();
-    rows(rest, header, segment.len() as u64, |row| {
-        found.push(row.to_vec());
-        Ok(())
-    });
-    found
 }
 
 /// The name of a segment's file.

@@ -60,7 +60,7 @@ impl Transcoder {
         counts: &mut Base,
     ) {
         let Transcoder { total, gain, rows } = self;
-        let mut last = head.last_gain_row();
+        let mut last = head.last_gain_row;
         rows.clear();
         for change in changes {
             let mut input = Input(&gains[change.value() as usize..]);

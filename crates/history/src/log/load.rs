@@ -1,24 +1,24 @@
-//! Loads all segments of a directory into a store, and creates the writer for new ones.
+//! Loads segments into a store.
 
-use super::decode::{Decoder, Names, Row};
-use super::directory::{Directory, SegmentFile};
-use super::format::{self, HEADER, Header};
+use super::Damage;
+use super::decode::{Decoder, Row};
+use super::format::{HEADER, Header, HeaderError};
 use super::replay::Replay;
-use super::writer::{TierFiles, Writer};
-use super::{Damage, Log, LogSettings};
-use crate::limits::{HISTORY_SEGMENT_BYTES, HISTORY_SEGMENTS};
 use crate::store::Store;
-use std::io::{BufReader, Read};
-use std::time::{Duration, Instant};
-use tachometer_records::{Scanned, Stopped};
-use tachometer_support::limits::{HISTORY_SPAN_SEGMENTS, MAX_HISTORY_DAMAGE};
+use std::cmp::Reverse;
+use std::fs::File;
+use std::io::{self, BufReader, Read};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tachometer_records::{Checksum, Stopped};
+use tachometer_support::limits::{MAX_HISTORY_DAMAGE, MAX_HISTORY_RECORD_BYTES};
 
 /// The outcome of loading a directory.
 #[derive(Debug, Default)]
 pub(crate) struct LoadReport {
+    /// The first [`MAX_HISTORY_DAMAGE`] damaged segments.
     pub(crate) damage: Vec<Damage>,
-    /// The total number of damaged segments and of skipped bytes, including the entries that were
-    /// dropped from `damage` to limit its length.
+    /// The number of all damaged segments, and of their skipped bytes.
     pub(crate) damaged: usize,
     pub(crate) damaged_bytes: u64,
     pub(crate) rows: u64,
@@ -26,198 +26,115 @@ pub(crate) struct LoadReport {
 }
 
 impl LoadReport {
-    /// Totals the damage, then truncates the list to its limit.
-    pub(super) fn count_damage(&mut self) {
-        self.damaged = self.damage.len();
-        self.damaged_bytes = self.damage.iter().map(|damage| damage.bytes).sum();
-        self.damage.truncate(MAX_HISTORY_DAMAGE);
-    }
-}
-
-/// Loads a directory into the empty `store`, and attaches a log that appends to the same directory.
-/// Returns `None` if `is_cancelled` cancels the loading.
-pub(super) fn load_directory(
-    store: &mut Store,
-    mut directory: Directory,
-    settings: &LogSettings,
-    is_cancelled: &dyn Fn() -> bool,
-) -> Option<(LoadReport, Writer)> {
-    let start = Instant::now();
-    let mut load_report =
-        LoadReport { damage: std::mem::take(&mut directory.damage), ..LoadReport::default() };
-    let tiers: Vec<(i64, i64)> = store.tiers.iter().map(|tier| (tier.step, tier.span)).collect();
-    // The extra last entry collects segments of tiers that this history does not have.
-    let mut files: Vec<TierFiles> =
-        tiers.iter().chain([&(0, 0)]).map(|&(step, span)| TierFiles::new(step, span)).collect();
-    let mut encoders: Vec<_> = tiers.iter().map(|_| super::Encoder::default()).collect();
-    let mut replay = Replay::new(store);
-    // Load coarse tiers first. Segments of unknown tiers come before those, and are read only to
-    // find their last timestamp.
-    for tier in (0..files.len()).rev() {
-        let is_in_tier = |found: &SegmentFile| tier_of(&found.header, &tiers) == tier;
-        for mut found in directory.segment_files.extract_if(.., |found| is_in_tier(found)) {
-            let length = found.segment.bytes;
-            let target = (tier < tiers.len()).then_some((&mut replay, tier));
-            let (last, scanned) =
-                read(BufReader::new(&found.file), &found.bytes, length, target, &mut |_| {
-                    is_cancelled()
-                });
-            if is_cancelled() {
-                return None;
-            }
-            found.segment.last = last.unwrap_or(i64::MAX);
-            if let Some(stopped) = scanned.stopped {
-                let file = found.segment.path.clone();
-                load_report.damage.push(Damage::new(file, scanned.end..length, &stopped));
-                // Discard the partial record at the end.
-                if matches!(stopped, Stopped::Torn) && found.file.set_len(scanned.end).is_ok() {
-                    found.segment.bytes = scanned.end;
-                }
-            }
-            files[tier].segments.push_back(found.segment);
+    /// Records that `file`, which has `length` bytes, was skipped from `offset` on.
+    pub(super) fn skip(&mut self, file: &Path, offset: u64, length: u64, reason: &impl ToString) {
+        let bytes = length.saturating_sub(offset);
+        self.damaged += 1;
+        self.damaged_bytes += bytes;
+        if self.damage.len() < MAX_HISTORY_DAMAGE {
+            let (file, reason) = (file.to_owned(), reason.to_string());
+            self.damage.push(Damage { file, offset, bytes, reason });
         }
     }
-    if let Some(others) = files.last_mut() {
-        others.segments.extend(directory.unreadable.drain(..));
-    }
-    load_report.count_damage();
-    load_report.rows = replay.rows;
-    replay.resume(|tier, id, start_time, is_start_unknown| {
-        encoders[tier].remember(id, start_time, is_start_unknown)
-    });
-    for segment in files.iter_mut().flat_map(|tier| &mut tier.segments) {
-        segment.last = store.axis.without_gaps(segment.last);
-    }
-    load_report.time = start.elapsed();
-    let writer = Writer {
-        queue: settings.queue.clone(),
-        directory: directory.path,
-        tiers: files,
-        next_number: directory.next_number,
-        run: settings.run,
-        disk_bytes: settings.disk_bytes,
-        _lock: directory.lock,
-    };
-    let mut state = settings.queue.lock();
-    writer.report(&mut state.counts);
-    state.last_error = None;
-    drop(state);
-    let (min, max) = HISTORY_SEGMENT_BYTES;
-    store.log = Some(Log {
-        encoders,
-        max_durations: tiers.iter().map(|tier| (tier.1 / HISTORY_SPAN_SEGMENTS).max(1)).collect(),
-        segment_bytes: ((settings.disk_bytes / HISTORY_SEGMENTS) as usize).clamp(min, max),
-        queue: settings.queue.clone(),
-    });
-    Some((load_report, writer))
 }
 
-/// The index of a segment's tier, or `tiers.len()` if no tier matches.
-fn tier_of(header: &Header, tiers: &[(i64, i64)]) -> usize {
-    if header.finest {
-        return 0;
-    }
-    let coarser = tiers.iter().skip(1).position(|tier| tier.0 == header.step);
-    coarser.map_or(tiers.len(), |index| index + 1)
-}
-
-/// Reads a segment's rows into a tier, or discards them if `into` is `None`. Returns the time of
-/// the last row and the outcome of the scan.
-///
-/// `is_cancelled` is called with the size of each row before it is read, and stops the reading by
-/// returning `true`.
-fn read(
-    from: impl Read,
-    header: &[u8],
-    length: u64,
-    mut into: Option<(&mut Replay<'_>, usize)>,
-    is_cancelled: &mut dyn FnMut(usize) -> bool,
-) -> (Option<i64>, Scanned) {
-    let (mut decoder, mut row, mut last) = (Decoder::default(), Row::default(), None);
-    let (mut ids, mut unused_names) = (Vec::new(), Names::default());
-    let scanned = format::rows(from, header, length, |bytes| {
-        if is_cancelled(bytes.len()) {
-            return Err("reading was cancelled");
-        }
-        match &mut into {
-            Some((replay, tier)) => {
-                decoder.read(bytes, &mut replay.resolver.names, &mut row)?;
-                replay.row(*tier, &mut ids, bytes, &mut row)?;
-            }
-            None => {
-                decoder.read(bytes, &mut unused_names, &mut row)?;
-                for named in &row.named {
-                    unused_names.shared_labels(&bytes[named.labels.clone()])?;
-                }
-            }
-        }
-        last = Some(row.time);
-        Ok(())
-    });
-    (last, scanned)
-}
-
-/// A read-only segment: its parsed and encoded header, its total length, and a reader for its rows.
-pub(super) struct SegmentReader<'a> {
+/// A segment whose header has been read.
+#[derive(Debug)]
+pub(crate) struct SegmentReader<R = File> {
+    pub(super) path: PathBuf,
     pub(super) header: Header,
-    pub(super) bytes: Vec<u8>,
     pub(super) length: u64,
-    pub(super) rest: Box<dyn Read + 'a>,
+    /// Positioned after the header.
+    pub(super) reader: R,
+    /// The checksum that the first row continues.
+    checksum: Checksum,
+    /// The time of the last row that was read.
+    pub(super) last: Option<i64>,
+    /// The offset at which the rows that were read end.
+    pub(super) end: u64,
+    /// The reason why reading stopped before the end of the segment, if it did.
+    pub(crate) stopped: Option<Stopped>,
 }
 
-/// Loads segments into the empty `store`, and returns the number of rows. Calls `stopped` with the
-/// index and scan outcome of each damaged segment, and `progress` with the numbers of bytes read so
-/// far and in total.
-pub(super) fn load_segments(
-    store: &mut Store,
-    mut readers: Vec<SegmentReader<'_>>,
-    progress: &mut dyn FnMut(u64, u64),
-    mut stopped: impl FnMut(usize, Scanned),
-) -> u64 {
-    let tiers: Vec<(i64, i64)> = store.tiers.iter().map(|tier| (tier.step, tier.span)).collect();
-    let mut replay = Replay::new(store);
-    let (mut done, total) = (0, readers.iter().map(|reader| reader.length).sum());
-    let mut order: Vec<usize> = (0..readers.len()).collect();
-    order.sort_by_key(|index| readers[*index].header.number);
-    for tier in (0..tiers.len()).rev() {
-        for &index in &order {
-            let SegmentReader { header, bytes, length, rest } = &mut readers[index];
-            if tier_of(header, &tiers) == tier {
-                let end = done + *length;
-                let mut report = |row_bytes: usize| {
-                    done = end.min(done + row_bytes as u64);
-                    progress(done, total);
-                    false
-                };
-                let (_, scanned) =
-                    read(rest, bytes, *length, Some((&mut replay, tier)), &mut report);
-                done = end;
-                if scanned.stopped.is_some() {
-                    stopped(index, scanned);
+impl<R: Read> SegmentReader<R> {
+    /// Reads the header of a segment of `length` bytes.
+    pub(crate) fn new(
+        path: &Path,
+        mut reader: R,
+        length: u64,
+    ) -> io::Result<Result<Self, HeaderError>> {
+        let mut bytes = Vec::with_capacity(HEADER);
+        reader.by_ref().take(HEADER as u64).read_to_end(&mut bytes)?;
+        Ok(Header::read(&bytes).map(|header| SegmentReader {
+            path: path.to_owned(),
+            header,
+            length,
+            reader,
+            checksum: Checksum::chained(&bytes),
+            last: None,
+            end: HEADER as u64,
+            stopped: None,
+        }))
+    }
+
+    /// Calls `each` with the rows. Stops at the first row that is damaged or that `each` rejects.
+    pub(crate) fn scan(&mut self, each: impl FnMut(&[u8]) -> Result<(), &'static str>) {
+        let (reader, rows) = (BufReader::new(&mut self.reader), self.end..self.length);
+        let scanned =
+            tachometer_records::scan(reader, rows, self.checksum, MAX_HISTORY_RECORD_BYTES, each);
+        self.end = scanned.end;
+        self.stopped = scanned.stopped;
+    }
+
+    /// The index of the segment's tier in `store`, or `None` if no tier matches.
+    pub(super) fn tier(&self, store: &Store) -> Option<usize> {
+        if self.header.finest {
+            return Some(0);
+        }
+        (1..store.tiers.len()).find(|&tier| store.tiers[tier].step == self.header.step)
+    }
+}
+
+/// Sorts `segments` and reads them into the empty `store`, coarse tiers first. A segment that
+/// matches no tier is only validated, to find the time of its last row.
+///
+/// `proceed` is called with the number of bytes read so far. If it returns `false`, loading is
+/// cancelled and the result is `None`.
+pub(super) fn replay<'a>(
+    store: &'a mut Store,
+    segments: &mut [SegmentReader<impl Read>],
+    proceed: &mut dyn FnMut(u64) -> bool,
+) -> Option<Replay<'a>> {
+    segments.sort_by_key(|segment| {
+        (Reverse(segment.tier(store).unwrap_or(usize::MAX)), segment.header.number)
+    });
+    let (mut replay, mut done) = (Replay::new(store), 0);
+    for segment in segments {
+        let (tier, end) = (segment.tier(replay.store), done + segment.length);
+        let (mut decoder, mut row, mut ids) = (Decoder::default(), Row::default(), Vec::new());
+        let (mut last, mut is_cancelled) = (None, false);
+        segment.scan(|payload| {
+            done += payload.len() as u64;
+            is_cancelled = !proceed(done);
+            if is_cancelled {
+                return Err("reading was cancelled");
+            }
+            decoder.read(payload, &mut replay.resolver.names, &mut row)?;
+            if let Some(tier) = tier {
+                replay.row(tier, &mut ids, payload, &mut row)?;
+            } else {
+                for named in &row.named {
+                    replay.resolver.names.shared_labels(&payload[named.labels.clone()])?;
                 }
             }
+            last = Some(row.time);
+            Ok(())
+        });
+        if is_cancelled {
+            return None;
         }
+        segment.last = last;
+        done = end;
     }
-    let rows = replay.rows;
-    replay.finish();
-    store.enforce_memory_limit();
-    progress(total, total);
-    rows
-}
-
-/// Loads in-memory segments, and returns the number of damaged ones. For tests and fuzz targets.
-pub(crate) fn load_slices(store: &mut Store, segments: &[&[u8]]) -> usize {
-    let parse = |segment: &&'_ [u8]| {
-        let header = Header::read(&segment[..segment.len().min(HEADER)]).ok()?;
-        let (bytes, length) = (segment[..HEADER].to_vec(), segment.len() as u64);
-        Some((header, bytes, length))
-    };
-    let readers = segments.iter().filter_map(|segment| {
-        let (header, bytes, length) = parse(segment)?;
-        Some(SegmentReader { header, bytes, length, rest: Box::new(&segment[HEADER..]) })
-    });
-    let readers: Vec<SegmentReader<'_>> = readers.collect();
-    let mut damaged = segments.len() - readers.len();
-    load_segments(store, readers, &mut |_, _| {}, |_, _| damaged += 1);
-    damaged
+    Some(replay)
 }

@@ -35,18 +35,20 @@ pub use status::{Damage, Persistence};
 
 pub(super) use directory::Directory;
 pub(super) use encode::Value;
-pub(super) use format::{assemble, split_rows};
-pub(super) use load::{LoadReport, load_slices};
+pub(super) use format::Header;
+pub(super) use load::{LoadReport, SegmentReader};
 pub(super) use queue::{Counts, Queue};
-pub(super) use read_only::load_read_only;
+pub(super) use read_only::{load_read_only, load_segments};
 pub(super) use thread::{LogSettings, LogThread};
 
+use crate::limits::{HISTORY_SEGMENT_BYTES, HISTORY_SEGMENTS};
+use crate::store::Store;
 use encode::Encoder;
 use queue::Job;
 use std::sync::Arc;
 use tachometer_engine::SlowOperation;
 use tachometer_records::FRAME;
-use tachometer_support::limits::MAX_HISTORY_RECORD_BYTES;
+use tachometer_support::limits::{HISTORY_SPAN_SEGMENTS, MAX_HISTORY_RECORD_BYTES};
 
 /// The aggregator's side of a log that is open for writing.
 #[derive(Debug)]
@@ -57,10 +59,21 @@ pub(super) struct Log {
     max_durations: Vec<i64>,
     /// The size from which a segment is considered full.
     segment_bytes: usize,
-    pub(super) queue: Arc<Queue>,
+    queue: Arc<Queue>,
 }
 
 impl Log {
+    fn new(store: &Store, settings: &LogSettings) -> Log {
+        let (min, max) = HISTORY_SEGMENT_BYTES;
+        let durations = store.tiers.iter().map(|tier| (tier.span / HISTORY_SPAN_SEGMENTS).max(1));
+        Log {
+            encoders: store.tiers.iter().map(|_| Encoder::default()).collect(),
+            max_durations: durations.collect(),
+            segment_bytes: ((settings.disk_bytes / HISTORY_SEGMENTS) as usize).clamp(min, max),
+            queue: settings.queue.clone(),
+        }
+    }
+
     /// Starts a row of `tier`. Returns `true` if it is the first of a segment, to which the caller
     /// must add all series.
     pub(super) fn begin(&mut self, tier: usize, time: i64) -> bool {
@@ -78,7 +91,7 @@ impl Log {
     /// Finishes the row and queues it for writing. `time` determines when its segment expires.
     pub(super) fn end(&mut self, tier: usize, time: i64, slowest: &[SlowOperation]) {
         let encoder = &mut self.encoders[tier];
-        if !encoder.is_recording() {
+        if !encoder.is_recording {
             return;
         }
         let mut record = self.queue.buffer();

@@ -65,7 +65,8 @@ impl Bin {
 #[derive(Debug, Default)]
 pub(super) struct Pending {
     bins: Vec<Bin>,
-    bytes: usize,
+    /// The memory that all bins have allocated.
+    pub(super) bytes: usize,
     /// A scratch buffer, kept to reuse its allocation.
     sorted: Vec<Change>,
 }
@@ -74,11 +75,6 @@ impl Pending {
     /// Creates the bins for all series IDs below `series_count`.
     pub(super) fn grow(&mut self, series_count: usize) {
         self.bins.resize_with(series_count.div_ceil(BIN_SERIES), Bin::default);
-    }
-
-    /// The memory that all bins have allocated.
-    pub(super) fn bytes(&self) -> usize {
-        self.bytes
     }
 
     /// Whether a series has changes.
@@ -126,7 +122,10 @@ impl Pending {
             next[usize::from(change.series) % BIN_SERIES] += 1;
         }
         // Replace each series' count with the index at which its changes start.
-        next.iter_mut().fold(0, |start, next| start + std::mem::replace(next, start));
+        let mut start = 0;
+        for count in &mut next {
+            start += std::mem::replace(count, start);
+        }
         self.sorted.resize(self.sorted.len().max(bin.changes.len()), Change::default());
         let sorted = self.sorted.as_mut_slice();
         for change in &bin.changes {
@@ -158,12 +157,12 @@ mod tests {
             for row in 0..100 {
                 pending.push_scalar(id, row, row.into());
                 pending.push_gain(id + 1, row, &[1, 2, 3]);
-                assert_eq!(pending.bytes(), allocated(&pending));
+                assert_eq!(pending.bytes, allocated(&pending));
             }
             let mut drained = Vec::new();
             pending.drain(id, |id, changes, _| drained.push((id, changes.len())));
             assert_eq!(drained, [(id, 100), (id + 1, 100)]);
-            assert_eq!((pending.bytes(), allocated(&pending)), (0, 0));
+            assert_eq!((pending.bytes, allocated(&pending)), (0, 0));
         }
     }
 }

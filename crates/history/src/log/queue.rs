@@ -173,7 +173,8 @@ impl Queue {
         state.counts.written_bytes += bytes;
         state.counts.rows += 1;
         let status = &mut state.tiers[tier];
-        (status.reason, status.retry) = (None, None);
+        status.reason = None;
+        status.retry = None;
     }
 
     /// Records a failed sync or deletion.
@@ -185,10 +186,11 @@ impl Queue {
 
     /// Records that the directory cannot be opened yet, and waits until the next attempt is due.
     /// Returns `false` if the history has stopped.
-    pub(super) fn wait_to_retry(&self, reason: String) -> bool {
+    pub(super) fn wait_to_retry(&self, reason: &str) -> bool {
         let mut state = self.lock();
         state.counts.errors += 1;
-        (state.last_error, state.syncs_completed) = (Some(reason), state.syncs_requested);
+        state.last_error = Some(reason.to_owned());
+        state.syncs_completed = state.syncs_requested;
         self.progress.notify_all();
         let is_idle =
             |state: &mut QueueState| !state.stop && state.syncs_requested == state.syncs_completed;

@@ -15,11 +15,11 @@
 
 use super::codec::Input;
 use super::decode::{Added, Content, Row};
+use super::encode::Encoder;
 use super::gains::{Transcoder, decode, difference};
 use super::pending::Pending;
 use super::resolve::Resolver;
 use crate::column::{Base, Origin};
-use crate::store::columns::SizeChange;
 use crate::store::staged::State;
 use crate::store::tier::RowPosition;
 use crate::store::track::Class;
@@ -50,7 +50,7 @@ struct SeriesState {
 
 #[derive(Debug)]
 pub(super) struct Replay<'a> {
-    store: &'a mut Store,
+    pub(super) store: &'a mut Store,
     pub(super) resolver: Resolver,
     /// The pending changes of the tier that is being read.
     pending: Pending,
@@ -116,7 +116,8 @@ impl<'a> Replay<'a> {
         for &number in &row.removed {
             self.end_series(ids[number]);
         }
-        let position = self.store.begin_row(tier, row.time);
+        self.store.begin_row(tier, row.time);
+        let position = self.store.tiers[tier].last_row();
         for added in &row.added {
             self.add_series(position, ids[added.number], added, payload);
         }
@@ -164,8 +165,9 @@ impl<'a> Replay<'a> {
             (Origin::Continues, _) if !is_present => Origin::Unknown,
             (origin, _) => origin,
         };
-        (state.start_time, state.is_start_unknown, state.segment) =
-            (added.start_time, added.is_start_unknown, self.segment);
+        state.start_time = added.start_time;
+        state.is_start_unknown = added.is_start_unknown;
+        state.segment = self.segment;
         for coarser in tier + 1..self.store.tiers.len() {
             if self.last[coarser].is_none_or(|last| added.start_time > last) {
                 self.store.tiers[coarser].tracks.restart(id, start_origin);
@@ -234,23 +236,20 @@ impl<'a> Replay<'a> {
         pending.drain(id, |id, changes, gains| {
             let class = store.classes[id as usize];
             if class == Class::Histogram {
-                store.create_columns(*tier, id);
+                store.tiers[*tier].create_columns(id, class);
                 store.catch_up(*tier, id);
-            }
-            let counts = &mut states[*tier][id as usize].counts;
-            let size_change = store.tiers[*tier].update_columns(id, class, |columns, tier| {
-                if class == Class::Histogram {
-                    let before = columns.head.heap();
+                let counts = &mut states[*tier][id as usize].counts;
+                store.tiers[*tier].append(id, class, |columns, _| {
                     transcoder.append(changes, gains, &mut columns.head, counts);
-                    SizeChange { bytes: columns.head.heap() as isize - before as isize, chunks: 0 }
-                } else {
-                    let changes = changes.iter().map(|change| (change.row, change.value()));
-                    columns.push_changes(tier, class, changes)
-                }
-            });
+                });
+            } else {
+                let changes = changes.iter().map(|change| (change.row, change.value()));
+                store.tiers[*tier].append(id, class, |columns, tier| {
+                    columns.push_changes(tier, class, changes);
+                });
+            }
             // Restart the count of idle rows, because the series has just changed.
             store.tiers[*tier].staged.set_follows(id, true);
-            store.appended(*tier, size_change);
         });
     }
 
@@ -279,29 +278,28 @@ impl<'a> Replay<'a> {
         store.stop(self.tier, id);
         let (tier, class) = (&mut store.tiers[self.tier], store.classes[id as usize]);
         let state = &mut self.states[self.tier][id as usize];
-        (state.is_present, state.updated_until) = (true, row.number + 1);
+        state.is_present = true;
+        state.updated_until = row.number + 1;
         tier.staged.set_follows(id, true);
         if tier.tracks.end(id) > row.number {
             return;
         }
         let origin = tier.tracks.take_logged_origin(id, origin);
-        let size_change = if class == Class::Histogram {
-            let mut base = before;
-            if origin == Origin::Unknown {
-                gain.clear();
-                base = state.counts.clone();
-            }
-            let is_empty = tier.tracks.columns(id).is_none() && gain.is_empty() && base.is_empty();
-            if is_empty && tier.push_constant(id, row, origin, 0) {
-                return;
-            }
-            tier.update_columns(id, class, |columns, tier| {
-                columns.push_logged_histogram((tier, row), origin, (gain, id as usize), base)
-            })
-        } else {
-            tier.push_scalar(id, class, (row, origin), store.values[id as usize])
-        };
-        store.appended(self.tier, size_change);
+        if class != Class::Histogram {
+            return tier.push_scalar(id, class, origin, store.values[id as usize]);
+        }
+        let mut base = before;
+        if origin == Origin::Unknown {
+            gain.clear();
+            base = state.counts.clone();
+        }
+        let is_empty = tier.tracks.columns(id).is_none() && gain.is_empty() && base.is_empty();
+        if !(is_empty && tier.push_constant(id, origin, 0)) {
+            tier.append(id, class, |columns, tier| {
+                columns.begin_row(tier, row);
+                columns.head.push_histogram(row, id, gain, origin, || base);
+            });
+        }
     }
 
     /// Records the time of a completed row. If a block is full or memory is short, flushes all
@@ -319,7 +317,7 @@ impl<'a> Replay<'a> {
                 *stored_generation += u64::from(last.is_some_and(|last| time <= last));
             }
         }
-        let (pending, max_bytes) = (self.pending.bytes(), store.max_bytes);
+        let (pending, max_bytes) = (self.pending.bytes, store.max_bytes);
         if store.tiers[tier].is_full(max_bytes)
             || pending > max_bytes / PENDING_DIVISOR
             || store.bytes() + pending > max_bytes
@@ -336,7 +334,8 @@ impl<'a> Replay<'a> {
     /// reused. No changes may be pending.
     fn enforce_limit(&mut self, time: i64, ids: &mut [u32]) {
         self.store.settle(time);
-        if !self.store.enforce_limit_while_loading(time) {
+        let series_before = self.store.by_key.len();
+        if !self.store.make_space(time) || self.store.by_key.len() == series_before {
             return;
         }
         let is_evicted = |id: u32| self.store.get(id).is_none();
@@ -383,18 +382,18 @@ impl<'a> Replay<'a> {
         }
         for series in store.series.iter_mut().flatten() {
             let state = self.states[0].get(series.id as usize);
-            (series.live, series.last_seen) = (false, state.map_or(0, |state| state.end));
+            series.live = false;
+            series.last_seen = state.map_or(0, |state| state.end);
         }
         store.remove_expired_series();
     }
 
-    /// Restores the store to its state after the last snapshot, so that more can be appended. Calls
-    /// `restore` with the tier, ID and start time of each series, and whether its value before that
-    /// time is unknown.
-    pub(super) fn resume(mut self, mut restore: impl FnMut(usize, u32, i64, bool)) {
+    /// Restores the store to its state after the last snapshot, so that more can be appended.
+    /// Passes the start time of each series on to the `encoders` of the tiers.
+    pub(super) fn resume(mut self, encoders: &mut [Encoder]) {
         self.finish();
-        let Replay { store, states, stored_generation, .. } = self;
-        let min_stored = stored_generation.iter().copied().min().unwrap_or_default();
+        let Replay { store, states, .. } = self;
+        let min_stored = store.stored_generation();
         for series in store.series.iter_mut().flatten() {
             let (id, definition) = (series.id, &series.key.definition);
             let is_histogram = series.class == Class::Histogram;
@@ -407,14 +406,11 @@ impl<'a> Replay<'a> {
                 let Some(state) = states.get(id as usize).filter(|state| state.end > 0) else {
                     continue;
                 };
-                restore(tier, id, state.start_time, state.is_start_unknown);
-                if tier > 0
-                    && is_histogram
-                    && state.end == store.tiers[tier].rows
-                    && let Some(columns) = store.tiers[tier].tracks.columns_mut(id)
-                {
-                    let added_bytes = columns.set_last_histogram(Some(histogram(state)));
-                    store.column_bytes = store.column_bytes.saturating_add_signed(added_bytes);
+                encoders[tier].remember(id, state.start_time, state.is_start_unknown);
+                if tier > 0 && is_histogram && state.end == store.tiers[tier].rows {
+                    store.tiers[tier].edit_columns(id, |columns, _| {
+                        columns.last_histogram = Some(histogram(state));
+                    });
                 }
             }
             if series.last_seen > min_stored {

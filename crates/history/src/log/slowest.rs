@@ -8,7 +8,7 @@
 //!
 //! The start is in nanoseconds before the time of the row, and the stages are in nanoseconds.
 
-use super::codec::{Input, put, put_signed, put_text};
+use super::codec::{Input, put, put_labels, put_signed, put_text};
 use super::decode::Names;
 use crate::limits::MAX_ROW_OPERATIONS;
 use std::time::Duration;
@@ -38,11 +38,7 @@ pub(super) fn encode(out: &mut Vec<u8>, time: i64, operations: &[SlowOperation])
         }
         put(out, operations.len() as u64);
         for operation in operations {
-            put(out, operation.labels.len() as u64);
-            for (name, value) in operation.labels.iter() {
-                put_text(out, name);
-                put_text(out, value);
-            }
+            put_labels(out, &operation.labels);
             put(out, operation.id);
             put_signed(out, nanos(time).wrapping_sub(operation.start.as_nanos() as u64) as i64);
             for nanos in &operation.nanos[..stages.len()] {

@@ -1,7 +1,6 @@
 //! The status of a log, and the damage found when it was opened.
 
 use std::fmt;
-use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -17,14 +16,6 @@ pub struct Damage {
     pub bytes: u64,
     /// The reason why the part could not be read.
     pub reason: String,
-}
-
-impl Damage {
-    /// Describes the skipped `bytes` of `file`.
-    pub(super) fn new(file: PathBuf, bytes: Range<u64>, reason: &impl ToString) -> Damage {
-        let reason = reason.to_string();
-        Damage { file, offset: bytes.start, bytes: bytes.end - bytes.start, reason }
-    }
 }
 
 impl fmt::Display for Damage {

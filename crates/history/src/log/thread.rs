@@ -2,7 +2,6 @@
 //! rows.
 
 use super::directory::Directory;
-use super::load::load_directory;
 use super::queue::Queue;
 use crate::owner::StoreOwner;
 use crate::store::Store;
@@ -40,7 +39,7 @@ impl LogThread {
             settings.queue.lock().last_error = Some(reason.clone());
         }
         let queue = settings.queue.clone();
-        let run = move |_: &Mailbox| run(owner, &settings, directory);
+        let run = move |_: &Mailbox| run(owner, settings, directory);
         let attempt = "start the history thread";
         let thread = Worker::spawn("tachometer-history", attempt, Mailbox::default(), run)
             .map_err(spawn_error)?;
@@ -58,31 +57,30 @@ impl Drop for LogThread {
     }
 }
 
-fn run(owner: Arc<StoreOwner>, settings: &LogSettings, mut directory: Result<Directory, String>) {
+fn run(owner: Arc<StoreOwner>, settings: LogSettings, mut directory: Result<Directory, String>) {
+    let queue = settings.queue.clone();
     let directory = loop {
         match directory {
             Ok(directory) => break directory,
-            Err(reason) => {
-                if !settings.queue.wait_to_retry(reason) {
-                    return;
-                }
-                let opened = Directory::open(&settings.path);
-                directory = opened.unwrap_or_else(|error| Err(error.to_string()));
-            }
+            Err(reason) if !queue.wait_to_retry(&reason) => return,
+            Err(_) => {}
         }
+        directory = Directory::open(&settings.path).unwrap_or_else(|error| Err(error.to_string()));
     };
     let mut loaded = {
         let store = owner.lock();
         let tiers: Vec<_> = store.tiers.iter().map(|tier| (tier.step, tier.span)).collect();
         Store::new(&tiers, store.max_bytes)
     };
-    let is_cancelled = || settings.queue.lock().stop && owner.is_idle();
-    let Some((load_report, writer)) =
-        load_directory(&mut loaded, directory, settings, &is_cancelled)
-    else {
+    let is_cancelled = || queue.lock().stop && owner.is_idle();
+    let Some((report, writer)) = directory.load(&mut loaded, settings, &is_cancelled) else {
         return;
     };
-    owner.adopt(loaded, load_report);
+    let mut state = queue.lock();
+    writer.report(&mut state.counts);
+    state.last_error = None;
+    drop(state);
+    owner.adopt(loaded, report);
     drop(owner);
     writer.run();
 }

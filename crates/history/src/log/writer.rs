@@ -1,12 +1,12 @@
 //! The writer, which runs on the log's thread. It writes each row with one system call, syncs every
 //! few seconds, and deletes old segments.
 
+use super::LogSettings;
 use super::format::{self, HEADER, Header};
-use super::queue::{Job, Queue};
+use super::queue::{Counts, Job};
 use std::collections::VecDeque;
 use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Instant;
 use tachometer_records::{Checksum, LockedFile, LogFile, seal};
 use tachometer_support::limits::{HISTORY_LOG_SYNC, HISTORY_SPAN_SEGMENTS};
@@ -52,35 +52,31 @@ impl TierFiles {
 
 #[derive(Debug)]
 pub(super) struct Writer {
-    pub(super) queue: Arc<Queue>,
-    pub(super) directory: PathBuf,
+    pub(super) settings: LogSettings,
     /// Finest first. The last entry holds segments of tiers that this history does not have.
     pub(super) tiers: Vec<TierFiles>,
     pub(super) next_number: u64,
-    /// The random ID of the registry, which is written to each header.
-    pub(super) run: u64,
-    /// The limit on the total size of all segments.
-    pub(super) disk_bytes: u64,
     pub(super) _lock: LockedFile,
 }
 
 impl Writer {
     pub(super) fn run(mut self) {
         let mut last_sync = Instant::now();
-        let queue = self.queue.clone();
+        let queue = self.settings.queue.clone();
         let mut state = queue.lock();
         loop {
-            if let Some(job) = state.jobs.pop_front() {
+            if let Some(mut job) = state.jobs.pop_front() {
                 state.queued_bytes -= job.record.len();
-                self.queue.claim.hold(state.queued_bytes);
+                queue.claim.hold(state.queued_bytes);
                 state.busy = true;
                 drop(state);
-                let buffer = self.process(job);
+                self.process(&mut job);
                 state = queue.lock();
                 self.report(&mut state.counts);
                 state.busy = false;
-                if state.spare.len() < MAX_SPARE_BUFFERS && buffer.capacity() <= MAX_SPARE_BYTES {
-                    state.spare.push(buffer);
+                if state.spare.len() < MAX_SPARE_BUFFERS && job.record.capacity() <= MAX_SPARE_BYTES
+                {
+                    state.spare.push(job.record);
                 }
                 queue.progress.notify_all();
             }
@@ -116,7 +112,7 @@ impl Writer {
     }
 
     /// Updates the total size and the number of segments in `counts`.
-    pub(super) fn report(&self, counts: &mut super::queue::Counts) {
+    pub(super) fn report(&self, counts: &mut Counts) {
         counts.bytes = self.bytes();
         counts.segments = self.tiers.iter().map(|tier| tier.segments.len()).sum();
     }
@@ -129,45 +125,33 @@ impl Writer {
         self.tiers.iter().flat_map(|tier| &tier.segments).map(|segment| segment.bytes).sum()
     }
 
-    /// Writes a row if possible, and returns its buffer for reuse.
-    fn process(&mut self, mut job: Job) -> Vec<u8> {
+    /// Writes a row if possible.
+    fn process(&mut self, job: &mut Job) {
         self.delete_expired(job.time);
         if job.starts_segment {
             self.close(job.tier);
         } else if self.tiers[job.tier].open.is_none() {
             // The row is a delta from rows that were not written.
-            self.queue.lock().counts.dropped_failed += 1;
-            job.record.clear();
-            return job.record;
+            return self.settings.queue.count_dropped(0, 1);
         }
-        let needed_bytes =
-            job.record.len() as u64 + if job.starts_segment { HEADER as u64 } else { 0 };
-        if let Err(reason) = self.free_space(needed_bytes) {
+        let bytes = (job.record.len() + if job.starts_segment { HEADER } else { 0 }) as u64;
+        if let Err(reason) = self.free_space(bytes) {
             // Closing the segment makes it eligible for deletion.
             self.close(job.tier);
-            self.queue.fail(job.tier, reason, job.starts_segment);
+            self.settings.queue.fail(job.tier, reason, job.starts_segment);
+        } else if let Err(error) = self.write(job) {
+            // The segment's complete rows are kept.
+            self.close(job.tier);
+            let LogSettings { path, queue, .. } = &self.settings;
+            queue.lock().counts.errors += 1;
+            queue.fail(job.tier, format!("cannot write to {}: {error}", path.display()), true);
         } else {
-            match self.write(&mut job) {
-                Ok(bytes) => self.queue.written(job.tier, bytes),
-                Err(error) => {
-                    // The segment's complete rows are kept.
-                    self.close(job.tier);
-                    self.queue.lock().counts.errors += 1;
-                    let directory = self.directory.display();
-                    self.queue.fail(
-                        job.tier,
-                        format!("cannot write to {directory}: {error}"),
-                        true,
-                    );
-                }
-            }
+            self.settings.queue.written(job.tier, bytes);
         }
-        job.record.clear();
-        job.record
     }
 
-    /// Appends a row to its tier's open segment or to a new one. Returns the bytes written.
-    fn write(&mut self, job: &mut Job) -> io::Result<u64> {
+    /// Appends a row to its tier's open segment or to a new one.
+    fn write(&mut self, job: &mut Job) -> io::Result<()> {
         let tier = &mut self.tiers[job.tier];
         if !job.starts_segment
             && let Some((file, checksum)) = &mut tier.open
@@ -175,34 +159,35 @@ impl Writer {
         {
             seal(&mut job.record, checksum);
             file.append(&job.record)?;
-            (segment.bytes, segment.last) = (file.length(), job.time);
-            return Ok(job.record.len() as u64);
+            segment.bytes = file.length();
+            segment.last = job.time;
+            return Ok(());
         }
         let header = Header {
             step: tier.step,
             span: tier.span,
             finest: job.tier == 0,
             number: self.next_number,
-            run: self.run,
+            run: self.settings.run,
         };
         let mut header_and_row = header.write();
         let mut checksum = Checksum::chained(&header_and_row);
         seal(&mut job.record, &mut checksum);
         header_and_row.extend_from_slice(&job.record);
-        let path = self.directory.join(format::name(tier.step, self.next_number));
+        let path = self.settings.path.join(format::name(tier.step, self.next_number));
         self.next_number += 1;
         let file = LogFile::create(&path, &header_and_row)?;
         let bytes = file.length();
         tier.segments.push_back(Segment { path, bytes, last: job.time, span: tier.span });
         tier.open = Some((file, checksum));
-        Ok(bytes)
+        Ok(())
     }
 
     fn close(&mut self, tier: usize) {
         if let Some((mut file, _)) = self.tiers[tier].open.take()
             && let Err(error) = file.sync()
         {
-            self.queue.record_error(format!("cannot sync: {error}"));
+            self.settings.queue.record_error(format!("cannot sync: {error}"));
         }
     }
 
@@ -224,7 +209,7 @@ impl Writer {
             };
             while self.tiers[index].oldest_closed().is_some_and(is_expired) {
                 self.delete_oldest(index);
-                self.queue.lock().counts.expired_segments += 1;
+                self.settings.queue.lock().counts.expired_segments += 1;
             }
         }
     }
@@ -232,16 +217,16 @@ impl Writer {
     /// Deletes the oldest segments of the coarsest tier, then of finer ones, until `bytes` more fit
     /// within the limit.
     fn free_space(&mut self, bytes: u64) -> Result<(), String> {
-        while self.bytes() + bytes > self.disk_bytes {
+        let limit = self.settings.disk_bytes;
+        while self.bytes() + bytes > limit {
             let Some(index) = self.tiers.iter().rposition(|tier| tier.oldest_closed().is_some())
             else {
                 return Err(format!(
-                    "a row of {bytes} bytes does not fit within disk_bytes ({}); raise disk_bytes",
-                    self.disk_bytes
+                    "a row of {bytes} bytes does not fit within disk_bytes ({limit}); raise disk_bytes"
                 ));
             };
             self.delete_oldest(index);
-            self.queue.lock().counts.displaced_segments += 1;
+            self.settings.queue.lock().counts.displaced_segments += 1;
         }
         Ok(())
     }
@@ -251,7 +236,9 @@ impl Writer {
         if let Err(error) = std::fs::remove_file(&segment.path)
             && error.kind() != io::ErrorKind::NotFound
         {
-            self.queue.record_error(format!("cannot delete {}: {error}", segment.path.display()));
+            self.settings
+                .queue
+                .record_error(format!("cannot delete {}: {error}", segment.path.display()));
         }
     }
 }

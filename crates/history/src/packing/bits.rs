@@ -101,7 +101,8 @@ impl<'a> BitReader<'a> {
         while self.valid_bits < MIN_FILLED_BITS {
             let (byte, rest) = self.rest.split_first().unwrap_or((&0, &[]));
             self.word |= u64::from(*byte) << self.valid_bits;
-            (self.valid_bits, self.rest) = (self.valid_bits + 8, rest);
+            self.valid_bits += 8;
+            self.rest = rest;
         }
     }
 

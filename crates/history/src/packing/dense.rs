@@ -10,6 +10,7 @@
 //! The same code encodes and decodes; see [`Coder`]. It uses only integer arithmetic, so the result
 //! is the same on every machine.
 
+mod cells;
 mod counts;
 mod model;
 mod packer;
@@ -22,8 +23,9 @@ use crate::packing::dense::counts::Counts;
 use crate::packing::dense::range::{Coder, Numbers, Probability, RangeReader};
 use crate::packing::dense::segment::Segment;
 use crate::packing::plain;
+use cells::Cells;
 use model::Model;
-pub(crate) use packer::{Packer, ROW_WORK, pack};
+pub(crate) use packer::{Packer, ROW_WORK};
 use std::ops::Range;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::{Gain, bucket_count_of, ends};
@@ -49,11 +51,6 @@ impl Stretches {
         4 * self.0.capacity()
     }
 
-    /// The ordinal of the first bucket of the stretch at position `index` in this list.
-    pub(crate) fn first_ordinal(&self, index: usize) -> u32 {
-        self.0[index] * STRETCH as u32
-    }
-
     /// Codes the range of the stretches, and then one flag for each stretch in it. A flag is
     /// predicted from the previous flag, and from whether `before` has the stretch.
     fn code(&mut self, coder: &mut impl Coder, precision: Precision, before: &Stretches) {
@@ -71,10 +68,8 @@ impl Stretches {
             while before.next_if(|stretch| **stretch < index).is_some() {}
             let was_present = before.peek() == Some(&&index);
             let present = input.next_if_eq(&index).is_some();
-            last_flag = coder.bit(
-                &mut probabilities[usize::from(was_present) * 2 + usize::from(last_flag)],
-                present,
-            );
+            let context = usize::from(was_present) * 2 + usize::from(last_flag);
+            last_flag = coder.bit(&mut probabilities[context], present);
             if last_flag {
                 self.0.push(index);
             }
@@ -95,19 +90,11 @@ impl Stretches {
         }
     }
 
-    /// Calls `each` with the index and count of each bucket that lies in one of the stretches. The
-    /// index counts only the buckets of these stretches.
-    pub(crate) fn for_each_bucket(&self, buckets: &[(u32, u64)], mut each: impl FnMut(usize, u64)) {
-        let mut index = 0;
-        for &(ordinal, count) in buckets {
-            let stretch = ordinal / STRETCH as u32;
-            while self.0.get(index).is_some_and(|candidate| *candidate < stretch) {
-                index += 1;
-            }
-            if self.0.get(index) == Some(&stretch) {
-                each(index * STRETCH + ordinal as usize % STRETCH, count);
-            }
-        }
+    /// Returns one count for each bucket of the stretches, and ignores the other `buckets`.
+    fn spread(&self, buckets: &[(u32, u64)]) -> Vec<u64> {
+        let mut cells = Cells::new(self);
+        cells.add(self, buckets);
+        cells.counts
     }
 }
 
@@ -184,8 +171,7 @@ fn code_base(coder: &mut impl Coder, precision: Precision, gain: &mut Gain) {
     let mut stretches = Stretches::default();
     stretches.add(&gain.buckets);
     stretches.code(coder, precision, &Stretches::default());
-    let (mut counts, mut cells) = (Counts::new(), vec![0; stretches.0.len() * STRETCH]);
-    stretches.for_each_bucket(&gain.buckets, |index, count| cells[index] = count);
+    let (mut counts, mut cells) = (Counts::new(), stretches.spread(&gain.buckets));
     gain.buckets.clear();
     let (mut recent_counts, mut previous_stretch, mut total) = ([0u64; 3], None, 0u64);
     for (&stretch, cells) in stretches.0.iter().zip(cells.chunks_exact_mut(STRETCH)) {
@@ -229,12 +215,12 @@ impl Share {
 /// The header that precedes the segments: the number of values, rounded down to a power of two, and
 /// the non-empty stretches.
 #[derive(Debug)]
-struct Head {
+struct Header {
     values: u64,
     stretches: Stretches,
 }
 
-impl Head {
+impl Header {
     fn code(&mut self, coder: &mut impl Coder, precision: Precision, base: Option<&Gain>) {
         let exponent = u64::from(self.values.max(1).ilog2());
         let mut numbers = Numbers::NEW;
@@ -296,10 +282,10 @@ impl<'a> Dense<'a> {
         mut each: impl FnMut(u32, &Gain),
     ) {
         let (base, coder) = (self.base.as_ref(), &mut self.reader);
-        let mut head = Head { values: 0, stretches: Stretches::default() };
-        head.code(coder, self.precision, base);
-        let (segment_rows, stretches) = (rows_per_segment(head.values), head.stretches.clone());
-        let (mut model, mut is_full) = (Model::new(self.precision, head, base), FULL_SEGMENT);
+        let mut header = Header { values: 0, stretches: Stretches::default() };
+        header.code(coder, self.precision, base);
+        let (segment_rows, stretches) = (rows_per_segment(header.values), header.stretches.clone());
+        let (mut model, mut is_full) = (Model::new(self.precision, header, base), FULL_SEGMENT);
         let (mut whole, mut gain) = (Gain::default(), Gain::default());
         for first in (0..(HISTORY_BLOCK_ROWS as u32).min(range.end)).step_by(segment_rows as usize)
         {

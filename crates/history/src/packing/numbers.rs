@@ -64,9 +64,11 @@ pub(crate) fn pack(values: &[u64], floats: bool) -> Vec<u8> {
     out.finish()
 }
 
-/// Decodes all `count` values that [`pack`] wrote.
+/// Decodes the first `count` values that [`pack`] wrote.
 pub(crate) fn unpack(bytes: &[u8], count: usize) -> Vec<u64> {
-    unpack_prefix(bytes, count, count)
+    let mut values = vec![0; count];
+    unpack_into(bytes, &mut values);
+    values
 }
 
 /// Like [`pack`], but appends a single frame to `out`, and allocates nothing else. `scratch` is as
@@ -75,7 +77,8 @@ pub(crate) fn unpack(bytes: &[u8], count: usize) -> Vec<u64> {
 /// `out` grows by exactly the required size. The frame is preceded by the result of `header`, which
 /// receives the frame's length.
 pub(crate) fn pack_frame<const N: usize>(
-    (values, floats): (&[u64], bool),
+    values: &[u64],
+    floats: bool,
     scratch: &mut [i64],
     out: &mut Vec<u8>,
     header: impl FnOnce(usize) -> [u8; N],
@@ -96,7 +99,8 @@ pub(crate) fn pack_frame<const N: usize>(
         for index in (1..numbers.len()).rev() {
             numbers[index] = numbers[index].wrapping_sub(numbers[index - 1]);
         }
-        (order, range) = (order + 1, next);
+        order += 1;
+        range = next;
     }
     let (heads, numbers) = (&heads[..order], &scratch[order..]);
     let frame = Frame::within(numbers, range);
@@ -116,20 +120,17 @@ pub(crate) fn pack_frame<const N: usize>(
 /// Returns the value at `index` among those that [`pack_frame`] packed.
 pub(crate) fn unpack_from_frame(bytes: &[u8], index: usize) -> u64 {
     let mut reader = BitReader::new(bytes);
-    let (mode, order, _) = (reader.take(3), reader.take(2) as usize, reader.take(2));
-    let mut heads = [0; 2];
-    for head in heads.iter_mut().take(order) {
-        *head = unzigzag(reader.varint());
-    }
+    let Header { mode, order, heads, .. } = Header::read(&mut reader);
     let (lowest, divisor, width) = (unzigzag(reader.varint()), reader.varint(), reader.take(7));
     // With order 1, each delta up to `index` is added once. With order 2, it is added once for
     // every row from its own up to `index`.
     let count = (index + 1).saturating_sub(order) as u64;
-    let distances = (0..if width == 0 { 0 } else { count }).map(|_| reader.take(width as u32));
-    let (last, once, by_rows) = distances.fold((0, 0u64, 0u64), |(_, once, by_rows), distance| {
-        let once = once.wrapping_add(distance);
-        (distance, once, by_rows.wrapping_add(once))
-    });
+    let (mut last, mut once, mut by_rows) = (0, 0u64, 0u64);
+    for _ in 0..if width == 0 { 0 } else { count } {
+        last = reader.take(width as u32);
+        once = once.wrapping_add(last);
+        by_rows = by_rows.wrapping_add(once);
+    }
     let (lowest_count, distances) = match order {
         0 => (1, last),
         1 => (count, once),
@@ -140,84 +141,74 @@ pub(crate) fn unpack_from_frame(bytes: &[u8], index: usize) -> u64 {
     from_integer(mode, number.wrapping_add(distances.wrapping_mul(divisor) as i64))
 }
 
-/// Fills `values` with all numbers that [`pack_frame`] packed.
-pub(crate) fn unpack_frame(bytes: &[u8], values: &mut [u64]) {
+/// Fills `values` with the first values that [`pack`] or [`pack_frame`] wrote.
+pub(crate) fn unpack_into(bytes: &[u8], values: &mut [u64]) {
     let mut reader = BitReader::new(bytes);
-    let (mode, order, _) = (reader.take(3), reader.take(2) as usize, reader.take(2));
-    let mut heads = [0; 2];
-    for head in heads.iter_mut().take(order) {
-        *head = unzigzag(reader.varint());
+    let Header { mode, order, encoding, heads } = Header::read(&mut reader);
+    let order = order.min(values.len());
+    // 2 is the code of `Encoding::Rice`, and 3 is unused.
+    if encoding >= 2 {
+        let (median, divisor, k) = (unzigzag(reader.varint()), reader.varint(), reader.take(6));
+        for value in &mut values[order..] {
+            let distance = unzigzag(reader.rice(k as u32)).wrapping_mul(divisor as i64);
+            *value = median.wrapping_add(distance) as u64;
+        }
+    } else {
+        let is_short = encoding == Encoding::ShortFrames.number();
+        for frame in values[order..].chunks_mut(if is_short { SHORT_FRAME } else { usize::MAX }) {
+            let (lowest, divisor) = (unzigzag(reader.varint()), reader.varint());
+            let width = reader.take(7).min(64) as u32;
+            for value in frame {
+                *value = reader.take(width).wrapping_mul(divisor).wrapping_add_signed(lowest);
+            }
+        }
     }
-    let (lowest, divisor, width) = (unzigzag(reader.varint()), reader.varint(), reader.take(7));
-    let [mut number, mut difference] = heads;
-    for (index, value) in values.iter_mut().enumerate() {
-        if index >= order {
-            let stored =
-                lowest.wrapping_add(reader.take(width as u32).wrapping_mul(divisor) as i64);
-            difference = if order == 2 { difference.wrapping_add(stored) } else { stored };
+    // Undo each round of delta encoding.
+    for depth in (0..order).rev() {
+        let mut sum = heads[depth] as u64;
+        values[depth] = sum;
+        for value in &mut values[depth + 1..] {
+            sum = sum.wrapping_add(*value);
+            *value = sum;
         }
-        if order == 0 {
-            number = difference;
-        } else if index > 0 {
-            number = number.wrapping_add(difference);
+    }
+    if mode != AS_BITS {
+        for value in values {
+            *value = from_integer(mode, *value as i64);
         }
-        *value = from_integer(mode, number);
     }
 }
 
-/// Like [`unpack`], but decodes only the first `limit` values.
-pub(crate) fn unpack_prefix(bytes: &[u8], count: usize, limit: usize) -> Vec<u64> {
-    let mut reader = BitReader::new(bytes);
-    let mode = reader.take(3);
-    let order = (reader.take(2) as usize).min(count);
-    let encoding = reader.take(2);
-    let size = if encoding == Encoding::ShortFrames.number() { SHORT_FRAME } else { count.max(1) };
-    let heads: Vec<i64> = (0..order).map(|_| unzigzag(reader.varint())).collect();
-    let limit = limit.min(count);
-    let mut numbers = Vec::with_capacity(limit.max(order));
-    numbers.resize(order, 0);
-    // 2 is the code of `Encoding::Rice`, and 3 is unused.
-    if encoding >= 2 {
-        let median = unzigzag(reader.varint());
-        let divisor = reader.varint() as i64;
-        let k = reader.take(6) as u32;
-        let distances = (order..limit).map(|_| unzigzag(reader.rice(k)).wrapping_mul(divisor));
-        numbers.extend(distances.map(|distance| median.wrapping_add(distance)));
-    }
-    while numbers.len() < limit {
-        let length = size.min(limit - numbers.len());
-        let lowest = unzigzag(reader.varint());
-        let divisor = reader.varint();
-        let width = reader.take(7) as u32;
-        numbers.extend((0..length).map(|_| {
-            let distance = reader.take(width.min(64)).wrapping_mul(divisor);
-            lowest.wrapping_add(distance as i64)
-        }));
-    }
-    for (depth, &head) in heads.iter().enumerate().rev() {
-        let mut sum = head;
-        for number in &mut numbers[depth + 1..] {
-            sum = sum.wrapping_add(*number);
-            *number = sum;
+/// The start of the output. See the [module documentation](self).
+struct Header {
+    mode: u64,
+    order: usize,
+    encoding: u64,
+    heads: [i64; 3],
+}
+
+impl Header {
+    #[inline]
+    fn read(reader: &mut BitReader<'_>) -> Header {
+        let (mode, order, encoding) = (reader.take(3), reader.take(2) as usize, reader.take(2));
+        let mut heads = [0; 3];
+        for head in &mut heads[..order] {
+            *head = unzigzag(reader.varint());
         }
-        numbers[depth] = head;
+        Header { mode, order, encoding, heads }
     }
-    numbers.truncate(limit);
-    numbers.into_iter().map(|number| from_integer(mode, number)).collect()
 }
 
 /// Converts `values` to `numbers`, and returns the mode: the number of decimal digits, or
 /// [`AS_BITS`].
 fn to_integers(values: &[u64], floats: bool, numbers: &mut [i64]) -> u64 {
-    floats.then(|| decimals(values, numbers)).flatten().map_or_else(
-        || {
-            for (number, value) in numbers.iter_mut().zip(values) {
-                *number = *value as i64;
-            }
-            AS_BITS
-        },
-        |digits| digits as u64,
-    )
+    if floats && let Some(digits) = decimals(values, numbers) {
+        return digits as u64;
+    }
+    for (number, value) in numbers.iter_mut().zip(values) {
+        *number = *value as i64;
+    }
+    AS_BITS
 }
 
 fn from_integer(mode: u64, number: i64) -> u64 {
@@ -423,7 +414,8 @@ fn common_divisor(a: u64, b: u64) -> u64 {
     let (mut a, mut b) = (a >> a.trailing_zeros(), b >> b.trailing_zeros());
     while a != b {
         let apart = a.abs_diff(b);
-        (a, b) = (a.min(b), apart >> apart.trailing_zeros());
+        a = a.min(b);
+        b = apart >> apart.trailing_zeros();
     }
     a << twos
 }

@@ -3,10 +3,9 @@
 //! A piece is quick to pack, and reading a number decodes only its piece. Pieces take somewhat more
 //! space than packing the block as a whole, which coarser tiers do once the block has closed.
 
-use crate::column::ALLOCATION;
+use crate::column::allocated;
 use crate::limits::HISTORY_STAGED_ROWS;
 use crate::packing::numbers;
-use std::sync::Arc;
 use tachometer_engine::columns::prefetch;
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
@@ -58,7 +57,7 @@ impl Pieces {
         }
         let mut buffer = [0; 2 * FULL_PIECE];
         let joined = &mut buffer[..last_count + values.len()];
-        numbers::unpack_frame(&self.packed[offset + HEADER_BYTES..], &mut joined[..last_count]);
+        numbers::unpack_into(&self.packed[offset + HEADER_BYTES..], &mut joined[..last_count]);
         joined[last_count..].copy_from_slice(values);
         self.packed.truncate(offset);
         self.count -= self.last.1;
@@ -79,18 +78,8 @@ impl Pieces {
         });
         self.last = (self.packed.len() as u16, values.len() as u16);
         let header = |bytes| (values.len() as u32 | (bytes as u32) << 16).to_le_bytes();
-        numbers::pack_frame::<HEADER_BYTES>((values, floats), scratch, &mut self.packed, header);
+        numbers::pack_frame::<HEADER_BYTES>(values, floats, scratch, &mut self.packed, header);
         self.count += values.len() as u16;
-    }
-
-    /// Packs all numbers, for [`values`] and [`value`].
-    pub(crate) fn compacted(&self, floats: bool) -> Arc<[u8]> {
-        if self.tail().is_empty() {
-            return self.packed[..].into();
-        }
-        let mut last = Pieces::default();
-        last.pack(self.tail(), floats);
-        self.packed.iter().chain(&last.packed).copied().collect()
     }
 
     /// Prefetches the last piece.
@@ -116,9 +105,8 @@ impl Pieces {
     }
 
     pub(crate) fn heap(&self) -> usize {
-        let allocation = |bytes: usize| if bytes > 0 { bytes + ALLOCATION } else { 0 };
-        let tail = |tail: &Tail| allocation(size_of::<Tail>()) + allocation(8 * tail.0.capacity());
-        allocation(self.packed.capacity()) + self.tail.as_deref().map_or(0, tail)
+        let tail = |tail: &Tail| allocated(size_of::<Tail>()) + allocated(8 * tail.0.capacity());
+        allocated(self.packed.capacity()) + self.tail.as_deref().map_or(0, tail)
     }
 }
 
@@ -139,7 +127,7 @@ pub(crate) fn values(packed: &[u8], capacity: usize) -> Vec<u64> {
     for (count, piece) in pieces(packed) {
         let start = values.len();
         values.resize(start + count, 0);
-        numbers::unpack_frame(piece, &mut values[start..]);
+        numbers::unpack_into(piece, &mut values[start..]);
     }
     values
 }
@@ -210,7 +198,7 @@ mod tests {
                 rest = more;
             }
             prop_assert_eq!(pieces.values(), &expected[..]);
-            let compacted = pieces.compacted(floats);
+            let compacted = pieces.packed.clone();
             prop_assert_eq!(super::values(&compacted, 0), &expected[..]);
             for index in 0..=expected.len() {
                 prop_assert_eq!(value(&compacted, index), expected.get(index).copied());

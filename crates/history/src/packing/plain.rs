@@ -182,12 +182,15 @@ fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
             let (bytes, length) = two_bytes(gap << BITS | more as u32);
             // The modulo never changes the index, but it eliminates the bounds check.
             buffer[used % BUFFER_BYTES..][..2].copy_from_slice(&bytes);
-            (used, done, next) = (used + length, done + 1, ordinal + 1);
+            used += length;
+            done += 1;
+            next = ordinal + 1;
         }
         out.extend_from_slice(&buffer[..used]);
         if let Some(&(ordinal, count)) = rest.get(done).filter(|_| done < BUFFER_BYTES / 2) {
             put_bucket::<BITS>(out, ordinal - next, count);
-            (done, next) = (done + 1, ordinal + 1);
+            done += 1;
+            next = ordinal + 1;
         }
         rest = &rest[done..];
     }

@@ -31,6 +31,8 @@ enum Part {
 /// A selector that names a derived series, such as `x_bucket`.
 pub(super) struct PartSelector {
     part: Part,
+    /// The name of the derived series.
+    name: String,
     /// The matchers for the underlying histogram. The last one matches its name.
     pub(super) matchers: Vec<Matcher>,
 }
@@ -39,10 +41,10 @@ impl PartSelector {
     /// Returns `None` if `matchers` do not name a part, or if the query also selects the histogram
     /// itself.
     pub(super) fn of(matchers: &[Matcher]) -> Option<PartSelector> {
-        let name = matchers.iter().find_map(Matcher::metric)?;
+        let derived = matchers.iter().find_map(Matcher::metric)?;
         let parts = [("_bucket", Part::Bucket(0)), ("_sum", Part::Sum), ("_count", Part::Count)];
         let (name, part) =
-            parts.iter().find_map(|(suffix, part)| Some((name.strip_suffix(suffix)?, *part)))?;
+            parts.iter().find_map(|(suffix, part)| Some((derived.strip_suffix(suffix)?, *part)))?;
         if selects(name) {
             return None;
         }
@@ -51,7 +53,8 @@ impl PartSelector {
             .filter(|matcher| ![METRIC_NAME, BOUND].contains(&matcher.name()))
             .cloned();
         let name = Matcher::new(METRIC_NAME, MatchOp::Equal, name).ok()?;
-        Some(PartSelector { part, matchers: label_matchers.chain([name]).collect() })
+        let matchers = label_matchers.chain([name]).collect();
+        Some(PartSelector { part, name: derived.to_owned(), matchers })
     }
 
     /// The matcher for the histogram's name.
@@ -62,44 +65,25 @@ impl PartSelector {
     /// Returns the derived series that satisfy `matchers`. `definition` provides the bounds.
     pub(super) fn series(
         &self,
-        (histogram, definition): (QuerySeries, &Definition),
+        histogram: QuerySeries,
+        definition: &Definition,
         matchers: &[Matcher],
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         let bounds = definition.buckets.bounds(definition.unit);
-        let parts: Vec<(Part, Option<String>)> = match self.part {
-            Part::Bucket(_) => bounds
-                .iter()
-                .chain([&f64::INFINITY])
-                .enumerate()
-                .map(|(at, bound)| (Part::Bucket(at), Some(canonical_bound(*bound))))
-                .collect(),
-            part => vec![(part, None)],
-        };
-        let base_name = definition.name.as_str();
-        let recorded = match self.part {
-            Part::Bucket(_) => recorded_bounds(definition),
-            _ => Box::default(),
-        };
+        let has_bounds = matches!(self.part, Part::Bucket(_));
+        let recorded = if has_bounds { recorded_bounds(definition) } else { Box::default() };
         let negative_bounds = bounds.partition_point(|bound| *bound < 0.0).min(recorded.len());
-        let parent = Arc::new(Histogram {
-            histogram,
-            bounds: recorded,
-            negative_bounds,
-            cached_rows: Mutex::default(),
-        });
+        let cached_rows = Mutex::default();
+        let parent =
+            Arc::new(Histogram { histogram, bounds: recorded, negative_bounds, cached_rows });
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
-        for (part, bound) in parts {
-            let suffix = match part {
-                Part::Sum => "_sum",
-                Part::Count => "_count",
-                Part::Bucket(_) => "_bucket",
-            };
-            let name = format!("{base_name}{suffix}");
-            let other_labels =
-                parent.histogram.labels.iter().filter(|(key, _)| *key != METRIC_NAME);
+        for index in 0..if has_bounds { bounds.len() + 1 } else { 1 } {
+            let part = if has_bounds { Part::Bucket(index) } else { self.part };
+            let upper = bounds.get(index).copied().unwrap_or(f64::INFINITY);
+            let bound = has_bounds.then(|| canonical_bound(upper));
             let bound_label = bound.as_deref().map(|bound| (BOUND, bound));
-            let labels =
-                Labels::new(other_labels.chain([(METRIC_NAME, &*name)]).chain(bound_label));
+            let others = parent.histogram.labels.iter().filter(|(key, _)| *key != METRIC_NAME);
+            let labels = Labels::new(others.chain([(METRIC_NAME, &*self.name)]).chain(bound_label));
             if matchers.iter().all(|matcher| matcher.matches(&labels)) {
                 charge(labels.bytes())?;
                 found.push(Arc::new(PartSeries { labels, part, parent: parent.clone() }));
@@ -182,8 +166,8 @@ impl Histogram {
 
     fn rows(&self, from_ms: i64, to_ms: i64) -> Arc<[Row]> {
         let mut cached_rows = self.cached_rows.lock();
-        if let Some((_, rows)) =
-            cached_rows.as_ref().filter(|(range, _)| *range == (from_ms, to_ms))
+        if let Some((range, rows)) = &*cached_rows
+            && *range == (from_ms, to_ms)
         {
             return rows.clone();
         }

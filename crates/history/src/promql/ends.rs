@@ -116,9 +116,9 @@ impl Extent {
         let has_rows = |(part, rows): &&(&Part, Range<usize>)| part.tier == 0 && !rows.is_empty();
         let (first, start) = parts.iter().find(has_rows).map(|(part, rows)| (part, rows.start))?;
         let (last, end) = parts.iter().rfind(has_rows).map(|(part, rows)| (part, rows.end))?;
-        let number =
-            |part: &Part, index| Some(store.tiers[0].first_row_of(part.block)? + index as u64);
-        let rows = number(first, start)?..number(last, end)?;
+        let first_row =
+            |part: &Part| Some(store.tiers[0].span_in(part.block, 0..u64::MAX)?.rows.start);
+        let rows = first_row(first)? + start as u64..first_row(last)? + end as u64;
         let (first_ms, last_ms) = (first.times[start], last.times[end - 1]);
         Some(Extent { rows, first_block: first.block, first_ms, last_ms })
     }

@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use tachometer_engine::Definition;
 use tachometer_engine::columns::is_histogram;
+use tachometer_engine::external::SCRAPE_TIME;
 use tachometer_engine::naming::Labels;
 use tachometer_query::{METRIC_NAME, Matcher};
 
@@ -50,28 +51,32 @@ impl Interest {
     }
 
     fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
-        let value = |name: &str| match name {
-            METRIC_NAME => definition.name.as_str(),
-            name => labels.iter().find(|label| label.0 == name).map_or("", |label| &label.1),
-        };
         let named = self.by_name.get(&definition.name).into_iter().flatten();
         let selecting = named.chain(&self.unnamed).filter(|selector| {
             (!selector.is_part || is_histogram(definition.kind))
-                && selector
-                    .matchers
-                    .iter()
-                    .all(|matcher| matcher.matches_value(value(matcher.name())))
+                && is_selected(definition, labels, &selector.matchers)
         });
         selecting.map(|selector| selector.reach).max().unwrap_or(0)
     }
 }
 
+/// Returns `true` if the series with this definition and these labels satisfies all `matchers`.
+pub(super) fn is_selected<'a>(
+    definition: &Definition,
+    labels: &Labels,
+    matchers: impl IntoIterator<Item = &'a Matcher>,
+) -> bool {
+    matchers.into_iter().all(|matcher| match matcher.name() {
+        METRIC_NAME => matcher.matches_value(&definition.name),
+        name => matcher.matches_value(labels.get(name).unwrap_or_default()),
+    })
+}
+
 /// The interests of all rule managers that read a history.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Interests {
-    all: Vec<Arc<Interest>>,
-    /// For each interest, a weak reference to the [`Priority`] that keeps it in effect.
-    owners: Vec<Weak<()>>,
+    /// Each interest, with a weak reference to the [`Priority`] that keeps it in effect.
+    all: Vec<(Arc<Interest>, Weak<()>)>,
     has_changed: bool,
 }
 
@@ -79,8 +84,7 @@ impl Interests {
     /// Adds an interest, which stays in effect until the returned [`Priority`] is dropped.
     pub(crate) fn add(&mut self, interest: Interest) -> Priority {
         let owner = Arc::new(());
-        self.all.push(Arc::new(interest));
-        self.owners.push(Arc::downgrade(&owner));
+        self.all.push((Arc::new(interest), Arc::downgrade(&owner)));
         self.has_changed = true;
         Priority { _owner: owner }
     }
@@ -91,19 +95,23 @@ impl Interests {
 
     /// Returns the longest lookback, in milliseconds, of the selectors that match a series, or 0.
     pub(crate) fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
-        self.all.iter().map(|interest| interest.reach(definition, labels)).max().unwrap_or(0)
+        if definition.name == SCRAPE_TIME {
+            // Any series that a rule reads may take its timestamps from this one.
+            return self.longest(i64::MAX).map_or(1, |longest| longest.max(1) as u32);
+        }
+        self.all.iter().map(|(interest, _)| interest.reach(definition, labels)).max().unwrap_or(0)
     }
 
     /// The longest reach that is at most `span`, or `None` if there are no rules.
     pub(crate) fn longest(&self, span: i64) -> Option<i64> {
-        let all = self.all.iter().flat_map(|interest| interest.selectors());
+        let all = self.all.iter().flat_map(|(interest, _)| interest.selectors());
         let within = all.map(|selector| i64::from(selector.reach)).filter(|reach| *reach <= span);
         (!self.is_empty()).then(|| within.max().unwrap_or(0))
     }
 
     /// Whether a rule selects the metric by its name.
     pub(crate) fn names(&self, name: &str) -> bool {
-        self.all.iter().any(|interest| interest.by_name.contains_key(name))
+        self.all.iter().any(|(interest, _)| interest.by_name.contains_key(name))
     }
 
     /// Returns a copy that is marked as changed, so that a new store applies it to its series.
@@ -124,12 +132,9 @@ impl Store {
     /// case.
     pub(crate) fn apply_rule_changes(&mut self) -> bool {
         let interests = &mut self.admission.interests;
-        while let Some(at) = interests.owners.iter().position(|owner| owner.strong_count() == 0) {
-            interests.owners.remove(at);
-            interests.all.remove(at);
-            interests.has_changed = true;
-        }
-        if !std::mem::take(&mut interests.has_changed) {
+        let before = interests.all.len();
+        interests.all.retain(|(_, owner)| owner.strong_count() > 0);
+        if !std::mem::take(&mut interests.has_changed) && interests.all.len() == before {
             return false;
         }
         for id in 0..self.series.len() {

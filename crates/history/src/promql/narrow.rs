@@ -54,9 +54,8 @@ fn search<'a, T: AsRef<Labels>>(
         Some(None) => {
             for _ in 0..MAX_RUNS {
                 let Some(first) = all.first() else { return };
-                let (run, rest) = all.split_at(
-                    all.partition_point(|item| value(item, depth) == value(first, depth)),
-                );
+                let len = all.partition_point(|item| value(item, depth) == value(first, depth));
+                let (run, rest) = all.split_at(len);
                 search(run, values, depth + 1, parts);
                 all = rest;
             }

@@ -25,7 +25,7 @@ pub(crate) struct RecordedSeries {
     /// The memory that the stored series use, excluding their rows.
     bytes: usize,
     /// Whether the next call of `Store::record_all` tries to admit refused series again.
-    retry: bool,
+    pub(crate) retry: bool,
     /// The definition of each metric name.
     definitions: BTreeMap<String, Arc<Definition>>,
 }
@@ -52,11 +52,6 @@ impl RecordedSeries {
             entry.id = REFUSED;
             self.refused += 1;
         }
-    }
-
-    /// Schedules another attempt to admit the refused series, for when they are next recorded.
-    pub(crate) fn retry_refused(&mut self) {
-        self.retry = true;
     }
 
     /// Returns the memory used for the stored series. Refused series are excluded, because their
@@ -112,21 +107,21 @@ impl Store {
 
     fn record(&mut self, labels: &Labels, value: f64) {
         let (last_seen, snapshot_ms) = (self.counts.generations, self.axis.last());
-        let existing_id = self.recorded.entries.find(labels).map(|position| {
+        let id = if let Some(position) = self.recorded.entries.find(labels) {
             let entry = &mut self.recorded.entries[position];
-            (entry.last_seen, entry.snapshot_ms) = (last_seen, snapshot_ms);
+            entry.last_seen = last_seen;
+            entry.snapshot_ms = snapshot_ms;
             entry.id
-        });
-        let id = existing_id.unwrap_or_else(|| {
+        } else {
             let admitted = self.admit_recorded(labels);
             let id = admitted.unwrap_or(REFUSED);
-            let bytes = admitted
-                .map(|id| self.get(id).map_or(0, |series| self.max_cost(&series.key)) as u32);
-            self.recorded.bytes += bytes.unwrap_or(0) as usize;
+            let cost = self.get(id).map_or(0, |series| self.max_cost(&series.key));
+            let bytes = admitted.map(|_| cost as u32);
+            self.recorded.bytes += cost;
             self.recorded.refused += usize::from(admitted.is_none());
             self.recorded.entries.push(labels.clone(), Entry { id, bytes, last_seen, snapshot_ms });
             id
-        });
+        };
         let series = self.series.get_mut(id as usize).and_then(Option::as_mut);
         // If the application has a series with the same key, that series takes precedence.
         if let Some(series) = series.filter(|series| !series.in_layout) {
@@ -162,7 +157,8 @@ impl Store {
         let series = self.series.get_mut(entry.id as usize).and_then(Option::as_mut);
         if let Some(series) = series.filter(|series| !series.in_layout) {
             // Even a short-lived series must still be written to the coarser tiers.
-            (series.live, series.last_seen) = (false, entry.last_seen);
+            series.live = false;
+            series.last_seen = entry.last_seen;
             self.ending.push(entry.id);
             self.log_change(entry.id);
         }

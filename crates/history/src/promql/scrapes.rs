@@ -35,12 +35,12 @@ impl Clock {
 
 impl Store {
     /// Links the series of `layout`, whose IDs are `ids`, to their scrape times.
-    pub(crate) fn link_scrapes(series: &mut [Option<Series>], layout: &Layout, ids: &[u32]) {
+    pub(crate) fn link_scrapes(&mut self, layout: &Layout, ids: &[u32]) {
         let all = || layout.series().map(|(_, entry)| entry).zip(ids);
         let times = all().filter(|(entry, _)| entry.is_scrape_time());
         let clocks: HashMap<_, _> = times.map(|(entry, id)| (entry.scraped_page(), *id)).collect();
         for (entry, id) in all() {
-            if let Some(Some(series)) = series.get_mut(*id as usize) {
+            if let Some(Some(series)) = self.series.get_mut(*id as usize) {
                 let clock = entry.scraped_page().and_then(|page| clocks.get(&Some(page)));
                 // If the store refused the clock series, its ID equals `Clock::NONE`.
                 series.clock = clock.map_or(Clock::NONE, |id| Clock(*id));

@@ -5,7 +5,7 @@ use super::QuerySeries;
 use super::changes::{Changes, Version};
 use super::ends::Window;
 use super::entries::Entry;
-use super::series_cache::is_selected;
+use super::interest::is_selected;
 use super::sliding::SlidingWindow;
 use crate::History;
 use crate::store::series::Series;
@@ -50,7 +50,9 @@ impl SelectedSeries {
         let added = match store.changes_since(self.version).filter(|_| !self.shape.is_sparse()) {
             Some(changes) => {
                 self.refresh(&changes);
-                let added = changes.added().filter(|series| is_selected(series, &*self.matchers));
+                let added = changes.added().filter(|series| {
+                    is_selected(&series.key.definition, &series.key.labels, &*self.matchers)
+                });
                 cache.with_labels(store, added)
             }
             None => {
@@ -71,7 +73,10 @@ impl SelectedSeries {
         for entry in self.entries.iter_mut().filter(|entry| changes.contains(entry.id)) {
             match changes.retained(entry.id) {
                 Some(series) => *entry = Entry::new(series, entry.index),
-                None => (entry.id, has_removed) = (REFUSED, true),
+                None => {
+                    entry.id = REFUSED;
+                    has_removed = true;
+                }
             }
         }
         if !has_removed {
@@ -99,10 +104,8 @@ impl SelectedSeries {
                 entries[..position].last().into_iter().chain(new.last().map(|new| &new.1));
             let existing_index =
                 previous.map(|entry| entry.index).find(|index| shape[*index] == labels);
-            new.push((
-                position,
-                Entry::new(series, existing_index.unwrap_or_else(|| shape.insert(labels))),
-            ));
+            let index = existing_index.unwrap_or_else(|| shape.insert(labels));
+            new.push((position, Entry::new(series, index)));
         }
         if !windows.is_empty() {
             let empty = new.iter().map(|(position, _)| (*position, SlidingWindow::default()));
@@ -148,13 +151,13 @@ impl SelectedSeries {
             let is_current =
                 window.stretches.last().is_some_and(|stretch| stretch.last.time == extent.last_ms);
             has_data |= is_current;
-            if is_current && sliding.advance(&store, (series, &rows), &window) {
+            if is_current && sliding.advance(&store, series, &rows, &window) {
                 sliding.read(series, |counts| each(entry.index, Gained::Counts(counts)));
             } else {
                 sliding.clear();
                 let Some(reading) = store.read(series, &rows) else { continue };
                 let labels = self.shape[entry.index].clone();
-                let queried = QuerySeries::new((series, labels), (reading, None), &cache);
+                let queried = QuerySeries::new(series, labels, reading, None, &cache);
                 each(entry.index, Gained::Series(&queried));
             }
             // Fall back if the window contains a series under both its old and its new definition.

@@ -5,8 +5,10 @@
 //! of rebuilt.
 
 use super::changes::{Changes, Version};
+use super::interest::is_selected;
 use super::narrow::{is_uniform, narrow};
 use super::windows::WindowCache;
+use crate::column::SHARED;
 use crate::store::Store;
 use crate::store::series::{Key, Series};
 use std::collections::HashMap;
@@ -42,8 +44,13 @@ struct Entry {
 
 impl Entry {
     fn bytes(&self) -> usize {
-        size_of::<Entry>() + 32 + self.labels.len() * size_of::<SharedLabel>()
+        entry_bytes(self.labels.len())
     }
+}
+
+/// The size of an entry with this many labels, including the metric name.
+fn entry_bytes(labels: usize) -> usize {
+    size_of::<Entry>() + SHARED + labels * size_of::<SharedLabel>()
 }
 
 impl AsRef<Labels> for Entry {
@@ -151,10 +158,8 @@ impl SeriesCache {
             let labels = self.interner.entry(series).labels;
             // If the cache has an equal label set, share its memory.
             let metric = self.names.get(series.key.definition.name.as_str());
-            found.push((
-                series,
-                metric.and_then(|metric| metric.find(&labels)).cloned().unwrap_or(labels),
-            ));
+            let shared = metric.and_then(|metric| metric.find(&labels)).cloned();
+            found.push((series, shared.unwrap_or(labels)));
         }
         found.sort_by(|a, b| a.1.cmp(&b.1));
         found
@@ -200,9 +205,7 @@ impl SeriesCache {
     fn cache(&mut self, store: &Store, name: &str) {
         let part = if store.admission.interests.names(name) { Part::Rules } else { Part::Others };
         let all: Vec<&Series> = store.series_named(|other| other == name).collect();
-        let estimate = |series: &&Series| {
-            size_of::<Entry>() + 32 + (series.key.labels.len() + 1) * size_of::<SharedLabel>()
-        };
+        let estimate = |series: &&Series| entry_bytes(series.key.labels.len() + 1);
         let bytes = OVERHEAD + name.len() + all.iter().map(estimate).sum::<usize>();
         let max_bytes = self.limit(store, bytes, part);
         if bytes > max_bytes {
@@ -260,26 +263,15 @@ impl SeriesCache {
     }
 }
 
-/// Returns `true` if `series` satisfies all `matchers`.
-pub(super) fn is_selected<'a>(
-    series: &Series,
-    matchers: impl IntoIterator<Item = &'a Matcher>,
-) -> bool {
-    matchers.into_iter().all(|matcher| {
-        matcher.matches_value(match matcher.name() {
-            METRIC_NAME => &series.key.definition.name,
-            name => series.key.label(name).unwrap_or_default(),
-        })
-    })
-}
-
 /// Returns the series that satisfy `matchers`, by scanning the whole store.
 fn scan<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<Item = &'a Series> {
     let (name_matchers, others): (Vec<_>, Vec<_>) =
         matchers.iter().partition(|matcher| matcher.name() == METRIC_NAME);
     let all = store
         .series_named(move |name| name_matchers.iter().all(|matcher| matcher.matches_value(name)));
-    all.filter(move |series| is_selected(series, others.iter().copied()))
+    all.filter(move |series| {
+        is_selected(&series.key.definition, &series.key.labels, others.iter().copied())
+    })
 }
 
 /// Interns labels, so that series share them and can compare them by address.

@@ -3,6 +3,7 @@
 //! The counts are kept between evaluations, so only the rows that enter and leave the window are
 //! read.
 
+use super::distribution::exported_bounds;
 use super::ends::Window;
 use crate::column::ALLOCATION;
 use crate::packing::plain::{self, Cursor};
@@ -10,7 +11,6 @@ use crate::reading::Rows;
 use crate::store::Store;
 use crate::store::series::Series;
 use crate::store::view::View;
-use crate::total::exported_bounds;
 use std::ops::Range;
 use tachometer_engine::Kind;
 use tachometer_engine::columns::{Gain, prefetch};
@@ -52,7 +52,8 @@ impl SlidingWindow {
     pub(super) fn advance(
         &mut self,
         store: &Store,
-        (series, rows): (&Series, &Rows),
+        series: &Series,
+        rows: &Rows,
         window: &Window<'_>,
     ) -> bool {
         let ([stretch], Some(extent)) = (&window.stretches[..], &window.extent) else {
@@ -66,7 +67,8 @@ impl SlidingWindow {
         let zero = zeros.and_then(|rows| rows.zero_before(stretch));
         self.times = (stretch.first.time, stretch.last.time);
         let has_slid = self.slide(store, series, &row_numbers, zero).is_some();
-        (self.rows, self.zero) = (row_numbers, zero);
+        self.rows = row_numbers;
+        self.zero = zero;
         has_slid || self.fill(store, series, rows).is_some()
     }
 
@@ -237,7 +239,8 @@ impl Buckets {
         if len > self.counts.len() {
             let mut counts = vec![0; len];
             counts[self.lowest - start..old_end - start].copy_from_slice(&self.counts);
-            (self.lowest, self.counts) = (start, counts);
+            self.lowest = start;
+            self.counts = counts;
         }
         Some(())
     }
@@ -250,7 +253,8 @@ impl Buckets {
         let rest = &self.counts[start..];
         let len = rest.len() - GRANULE * rest.rchunks(GRANULE).take_while(is_empty).count();
         if 2 * len < self.counts.len() {
-            (self.lowest, self.counts) = (self.lowest + start, rest[..len].to_vec());
+            self.lowest += start;
+            self.counts = rest[..len].to_vec();
         }
     }
 }

@@ -5,13 +5,13 @@
 //! of overlapping windows. Nearly all rows of such a window were already summed for the previous
 //! one. The total is therefore cached, and only the rows that left or entered the window are read.
 
+use super::distribution::distribution;
 use crate::column::ALLOCATION;
 use crate::column::chunk::Chunk;
 use crate::explicit;
 use crate::packing::plain::Cursor;
 use crate::reading::SeriesData;
 use crate::store::tier::Part;
-use crate::total::distribution;
 use std::collections::HashMap;
 use std::ops::Range;
 use tachometer_engine::Kind;
@@ -69,19 +69,15 @@ impl WindowCache {
         max_bytes: usize,
     ) -> Distribution {
         let id = (data.serial, span);
-        let cached = self.with(|cache| {
-            let cached = cache.windows.remove(&id)?;
-            cache.bytes -= cached.bytes();
-            Some(cached)
-        });
+        let cached = self.0.lock().remove(id);
         let mut rows = data.counted_rows(after, to);
-        let mut advanced = cached.and_then(|cached| data.advance(cached, &mut rows));
-        if let Some(advanced) =
-            advanced.as_mut().filter(|_| data.key.definition.kind == Kind::FloatHistogram)
-        {
-            advanced.sum = explicit::bits(data.float_sum(after, to));
-        }
-        let gained = advanced.unwrap_or_else(|| data.gained(after, to).to_gain());
+        let gained = match cached.and_then(|cached| data.advance(cached, &mut rows)) {
+            Some(gained) if data.key.definition.kind == Kind::FloatHistogram => {
+                Gain { sum: explicit::bits(data.float_sum(after, to)), ..gained }
+            }
+            Some(gained) => gained,
+            None => data.gained(after, to).to_gain(),
+        };
         // Leaves out the empty buckets without a branch, which would often be mispredicted.
         let (mut filled, mut len) = (vec![(0, 0); gained.buckets.len()], 0);
         for &(ordinal, count) in &gained.buckets {
@@ -90,20 +86,22 @@ impl WindowCache {
         }
         let buckets = filled[..len].iter().copied();
         let distribution = distribution(buckets, gained.sum, &data.key.definition);
-        self.with(|cache| cache.insert(id, Window { rows, gained, to }, max_bytes));
+        self.0.lock().insert(id, Window { rows, gained, to }, max_bytes);
         distribution
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        self.with(|cache| cache.bytes)
-    }
-
-    fn with<T>(&self, action: impl FnOnce(&mut Cache) -> T) -> T {
-        action(&mut self.0.lock())
+        self.0.lock().bytes
     }
 }
 
 impl Cache {
+    fn remove(&mut self, id: (u64, i64)) -> Option<Window> {
+        let window = self.windows.remove(&id)?;
+        self.bytes -= window.bytes();
+        Some(window)
+    }
+
     fn insert(&mut self, id: (u64, i64), window: Window, max_bytes: usize) {
         let window_bytes = window.bytes();
         if self.bytes + window_bytes > max_bytes && self.full_at != Some(window.to) {
@@ -213,9 +211,8 @@ impl SeriesData {
                 kept.1 = if is_same { kept.1.wrapping_add(later.1) } else { kept.1 };
                 is_same
             });
-            if gained.buckets.iter().filter(|bucket| bucket.1 == 0).count()
-                > gained.buckets.len() / 4
-            {
+            let empty = gained.buckets.iter().filter(|bucket| bucket.1 == 0).count();
+            if empty > gained.buckets.len() / 4 {
                 gained.buckets.retain(|bucket| bucket.1 > 0);
             }
         }

@@ -6,7 +6,6 @@ use crate::column::{Origin, Run};
 use crate::explicit;
 use crate::store::tier::Part;
 use crate::total::Total;
-#[cfg(feature = "promql")]
 use tachometer_engine::columns::Gain;
 use tachometer_engine::{Definition, HistogramSnapshot, Kind};
 
@@ -26,15 +25,17 @@ impl SeriesData {
             });
             Some(total.converted(definition, target))
         };
-        let gained = self.gaps(after).filter_map(|(last, first)| {
-            let (last, first) = (cumulative_at(last)?, cumulative_at(first)?);
-            // After a reset, `since` returns all of `first`, which the filter rejects.
-            first
-                .since(&last)
-                .ok()
-                .filter(|increase| increase.count().saturating_add(last.count()) == first.count())
-        });
-        gained.collect()
+        let mut gained = Vec::new();
+        for (last, first) in self.gaps(after) {
+            if let (Some(last), Some(first)) = (cumulative_at(last), cumulative_at(first))
+                && let Ok(increase) = first.since(&last)
+                // After a reset, `since` returns all of `first`.
+                && increase.count().saturating_add(last.count()) == first.count()
+            {
+                gained.push(increase);
+            }
+        }
+        gained
     }
 
     /// The sum of the values that a float histogram gained in the rows later than `after`, up to
@@ -70,7 +71,6 @@ impl SeriesData {
 
     /// Returns a histogram's cumulative count at `time`. The series must be present at that time.
     /// May stop early and return a partial count once that is nonzero and at least `enough`.
-    #[cfg(feature = "promql")]
     pub(crate) fn count_at(&self, time: i64, enough: u64) -> u64 {
         let Some((part, chunk, run, row)) = self.locate(time) else { return 0 };
         let count = |gain: &Gain| explicit::count(gain, &self.key.definition);
@@ -80,7 +80,8 @@ impl SeriesData {
         let mut batch_rows = 4;
         while next <= row && (total == 0 || total < enough) {
             let rows = next..row.min(next + batch_rows) + 1;
-            (next, batch_rows) = (rows.end, 4 * batch_rows);
+            next = rows.end;
+            batch_rows *= 4;
             let add = |_, gain: &Gain| total = total.wrapping_add(count(gain));
             chunk.gained(part.block, precision, (rows, true), add);
         }
@@ -88,7 +89,6 @@ impl SeriesData {
     }
 
     /// Returns a histogram's cumulative count in each row in which it is present.
-    #[cfg(feature = "promql")]
     pub(crate) fn counts(&self) -> Vec<(i64, u64)> {
         let mut counts = Vec::new();
         let count = |gain: &Gain| explicit::count(gain, &self.key.definition);
@@ -184,7 +184,6 @@ impl SeriesData {
 
     /// Calls `each` with the time and the cumulative value of every row that contains the
     /// histogram, starting at part `first`. `add` accumulates the value.
-    #[cfg(feature = "promql")]
     pub(crate) fn cumulative<T: Default>(
         &self,
         first: usize,

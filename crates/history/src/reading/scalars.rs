@@ -1,6 +1,6 @@
 //! Reads the values and increases of counters and gauges.
 
-use super::{SeriesData, Stretch};
+use super::{Cell, SeriesData, Stretch};
 use crate::column::Origin;
 use tachometer_engine::Kind;
 
@@ -31,16 +31,15 @@ impl SeriesData {
 
     /// Returns the increase of a counter over the rows later than `after`.
     pub(crate) fn increase(&self, after: i64) -> u64 {
-        let gaps = self.gaps(after).map(|(last, first)| first.value().saturating_sub(last.value()));
-        let in_gaps = gaps.fold(0, u64::wrapping_add);
-        self.stretches(after, i64::MAX).iter().fold(in_gaps, |increase: u64, stretch| {
-            let baseline = match (stretch.origin, stretch.before) {
-                (Origin::New, _) => 0,
-                (Origin::Continues, Some(before)) => before.value(),
-                _ => stretch.first.value(),
-            };
-            increase.wrapping_add(stretch.last.value()).wrapping_sub(baseline)
-        })
+        let mut increase = 0_u64;
+        for (last, first) in self.gaps(after) {
+            increase = increase.wrapping_add(first.value().saturating_sub(last.value()));
+        }
+        for stretch in self.stretches(after, i64::MAX) {
+            let baseline = stretch.baseline().map_or(0, Cell::value);
+            increase = increase.wrapping_add(stretch.last.value()).wrapping_sub(baseline);
+        }
+        increase
     }
 
     /// Returns the increase of a float counter over the rows later than `after`. A value below the
@@ -57,13 +56,15 @@ impl SeriesData {
             let mut before = None;
             self.scalars(|time, value| {
                 let value = value.map(exported);
-                let pair = std::mem::replace(&mut before, value).zip(value);
-                let decrease =
-                    pair.filter(|(baseline, current)| time > after && current < baseline);
                 let continues = |stretch: &Stretch<_>| stretch.origin == Origin::Continues;
-                let decrease =
-                    decrease.filter(|_| self.stretches(time - 1, time).iter().all(continues));
-                increase += decrease.map_or(0.0, |(baseline, _)| baseline);
+                if let (Some(baseline), Some(current)) = (before, value)
+                    && time > after
+                    && current < baseline
+                    && self.stretches(time - 1, time).iter().all(continues)
+                {
+                    increase += baseline;
+                }
+                before = value;
             });
         }
         increase

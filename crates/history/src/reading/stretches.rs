@@ -36,6 +36,17 @@ pub(crate) struct Stretch<C> {
     pub(crate) rows: usize,
 }
 
+impl<C: Column> Stretch<C> {
+    /// The row from which a cumulative value increases, or `None` if it starts from zero.
+    pub(super) fn baseline(&self) -> Option<Cell<C>> {
+        match self.origin {
+            Origin::New => None,
+            Origin::Continues => Some(self.before.unwrap_or(self.first)),
+            Origin::Unknown => Some(self.first),
+        }
+    }
+}
+
 /// A series in one row. Its value is decoded on demand.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Cell<C> {
@@ -70,7 +81,8 @@ pub(crate) fn stretches<'a, C: Column>(
             let rows = usize::from(run.start).max(part.lo)..run.end().min(within.end);
             let first = rows.start.max(within.start);
             if first < rows.end {
-                let origin = origin(run, first);
+                let starts_run = first == usize::from(run.start);
+                let origin = if starts_run { run.origin } else { Origin::Continues };
                 if found.is_empty() || origin != Origin::Continues {
                     let before = if first > rows.start { Some(cell(first - 1)) } else { last };
                     let first = cell(first);
@@ -87,9 +99,4 @@ pub(crate) fn stretches<'a, C: Column>(
             values_before += usize::from(run.len);
         });
     }
-}
-
-/// Returns how `row` of `run` relates to the series' earlier values.
-fn origin(run: Run, row: usize) -> Origin {
-    if row == usize::from(run.start) { run.origin } else { Origin::Continues }
 }

@@ -13,10 +13,11 @@ use crate::store::labels::unshared_bytes;
 use crate::store::series::{Key, Series};
 use crate::store::track::{Class, Track};
 use crate::store::{REFUSED, Store};
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 use std::sync::Arc;
 use tachometer_engine::Definition;
 use tachometer_engine::columns::Identity;
-#[cfg(feature = "promql")]
 use tachometer_engine::external::SCRAPE_TIME;
 use tachometer_engine::naming::Labels;
 
@@ -79,13 +80,13 @@ impl Store {
         accepts: impl Fn(&str) -> bool,
     ) -> impl Iterator<Item = &Series> {
         // The series of one metric share its definition, and most of them are adjacent.
-        let mut last: Option<(*const Definition, bool)> = None;
+        let (mut last, mut is_accepted) = (std::ptr::null(), false);
         self.series.iter().flatten().filter(move |series| {
             let definition = &series.key.definition;
-            let cached = last.filter(|(address, _)| *address == Arc::as_ptr(definition));
-            let is_accepted =
-                cached.map_or_else(|| accepts(&definition.name), |(_, result)| result);
-            last = Some((Arc::as_ptr(definition), is_accepted));
+            if last != Arc::as_ptr(definition) {
+                last = Arc::as_ptr(definition);
+                is_accepted = accepts(&definition.name);
+            }
             is_accepted
         })
     }
@@ -93,22 +94,12 @@ impl Store {
     /// Returns how far back rules read a series, in milliseconds, or 0 if it has no priority.
     /// Self-monitoring metrics and alerts also have priority, because they explain missing data and
     /// incidents.
+    #[cfg_attr(not(feature = "promql"), allow(unused_variables, clippy::let_and_return))]
     pub(crate) fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
-        let min_reach =
-            u32::from(definition.name.starts_with("tachometer_") || is_alert(definition));
+        let reach = u32::from(definition.name.starts_with("tachometer_") || is_alert(definition));
         #[cfg(feature = "promql")]
-        if definition.name == SCRAPE_TIME {
-            // Any series that a rule reads may take its timestamps from this one.
-            let longest = self.admission.interests.longest(i64::MAX).unwrap_or(0);
-            return u32::try_from(longest).unwrap_or(u32::MAX).max(1);
-        }
-        #[cfg(feature = "promql")]
-        return self.admission.interests.reach(definition, labels).max(min_reach);
-        #[cfg(not(feature = "promql"))]
-        {
-            let _ = labels;
-            min_reach
-        }
+        let reach = reach.max(self.admission.interests.reach(definition, labels));
+        reach
     }
 
     /// The longest range in milliseconds that rules read from the finest tier, or `None` if there
@@ -207,7 +198,7 @@ impl Store {
             is_due && self.fixed_bytes() + self.max_bytes / 64 < self.series_limit(false);
         #[cfg(feature = "promql")]
         if has_changed || has_capacity {
-            self.recorded.retry_refused();
+            self.recorded.retry = true;
         }
         (has_changed || has_capacity) && self.admission.refused > 0
     }
@@ -230,17 +221,13 @@ impl Store {
             self.counts.refused += 1;
             return REFUSED;
         }
-        self.insert(key, Identity::NONE, origin, true)
+        let id = self.insert(key, Identity::NONE, origin);
+        self.set_owns_labels(id, true);
+        id
     }
 
     /// Adds a series and returns its ID.
-    pub(crate) fn insert(
-        &mut self,
-        key: Key,
-        identity: Identity,
-        origin: Origin,
-        owns_labels: bool,
-    ) -> u32 {
+    pub(crate) fn insert(&mut self, key: Key, identity: Identity, origin: Origin) -> u32 {
         let id = self.free.pop().unwrap_or_else(|| {
             if self.series.len() == self.series.capacity() {
                 self.series.reserve_exact(1 + self.series.len() / GROWTH_DIVISOR);
@@ -249,21 +236,33 @@ impl Store {
             self.series.push(None);
             (self.series.len() - 1) as u32
         });
-        #[cfg(feature = "promql")]
-        {
-            self.has_scrapes |= key.definition.name == SCRAPE_TIME;
-        }
+        self.has_scrapes |= key.definition.name == SCRAPE_TIME;
         self.admission.inserted += 1;
-        let mut series = Series::new(id, key, identity);
-        series.reach = self.reach(&series.key.definition, &series.key.labels);
-        series.serial = self.admission.inserted;
+        let series = Series {
+            id,
+            serial: self.admission.inserted,
+            reach: self.reach(&key.definition, &key.labels),
+            class: Class::of(key.definition.kind),
+            key,
+            identity,
+            owns_labels: false,
+            starts_at_zero: true,
+            has_resumed: false,
+            #[cfg(feature = "promql")]
+            clock: crate::promql::scrapes::Clock::UNKNOWN,
+            in_layout: false,
+            live: false,
+            last_seen: 0,
+            histogram: None,
+            source: 0,
+        };
         self.by_key.insert(&series, &self.series);
         for tier in &mut self.tiers {
             tier.tracks.restart(id, origin);
         }
-        (self.values[id as usize], self.classes[id as usize]) = (0, series.class);
+        self.values[id as usize] = 0;
+        self.classes[id as usize] = series.class;
         self.series[id as usize] = Some(series);
-        self.set_owns_labels(id, owns_labels);
         self.log_change(id);
         id
     }
@@ -309,16 +308,16 @@ impl Store {
         self.admission.newly_ended_bytes = self.admission.newly_ended_bytes.saturating_add(bytes);
     }
 
-    /// Removes a series with all of its rows.
-    pub(crate) fn remove(&mut self, id: u32) {
+    /// Removes a series with all of its rows, and returns the number of its chunks.
+    pub(crate) fn remove(&mut self, id: u32) -> u64 {
         self.set_owns_labels(id, false);
-        let Some(series) = self.series[id as usize].take() else { return };
+        let Some(series) = self.series[id as usize].take() else { return 0 };
+        let mut chunks = 0;
         for index in 0..self.tiers.len() {
             let tier = &mut self.tiers[index];
             tier.staged.release(id);
             tier.staged.set_follows(id, false);
-            let size_change = tier.tracks.remove(id);
-            self.apply_size_change(size_change);
+            chunks += tier.tracks.remove(id);
             self.end_in(index, id);
         }
         self.by_key.remove(&series);
@@ -327,14 +326,13 @@ impl Store {
         if let Some(log) = &mut self.log {
             log.forget(id);
         }
+        chunks
     }
 
-    /// Removes series until they take at most `target` bytes, and returns how many of the removed
-    /// series were live.
-    ///
-    /// If live series were removed, [`Store::count_refused`] must be called afterwards.
-    pub(crate) fn evict(&mut self, target: usize, max_eviction: Eviction) -> u64 {
-        self.evict_if(target, max_eviction, |_, _| true)
+    /// Removes series until they take at most `target` bytes. If live series were removed,
+    /// [`Store::count_refused`] must be called afterwards.
+    pub(crate) fn evict(&mut self, target: usize, max_eviction: Eviction) {
+        self.evict_if(target, max_eviction, |_, _| true);
     }
 
     /// Like [`Store::evict`], but considers only the series that satisfy `is_candidate`.
@@ -343,9 +341,9 @@ impl Store {
         target: usize,
         max_eviction: Eviction,
         is_candidate: impl Fn(&Store, &Series) -> bool,
-    ) -> u64 {
+    ) {
         if self.fixed_bytes() <= target {
-            return 0;
+            return;
         }
         let (now, step) = (self.counts.generations, self.tiers[0].step as u64);
         // Series with lower ranks are evicted first.
@@ -363,21 +361,19 @@ impl Store {
         };
         let candidates = self.series.iter().flatten().filter(|series| is_candidate(self, series));
         let ranked = candidates.map(|series| (rank(series), series.id));
-        let mut victims: Vec<_> = ranked.filter(|(rank, _)| rank.0 <= max_eviction).collect();
-        victims.sort_unstable();
+        // Usually only a few series are evicted, so a heap is faster than sorting all of them.
+        let mut victims: BinaryHeap<_> =
+            ranked.filter(|(rank, _)| rank.0 <= max_eviction).map(Reverse).collect();
         let mut live = 0;
-        for ((class, ..), id) in victims {
-            if self.fixed_bytes() <= target {
-                break;
-            }
+        while self.fixed_bytes() > target
+            && let Some(Reverse(((class, ..), id))) = victims.pop()
+        {
             if self.get(id).is_some_and(|series| series.live) {
                 live += 1;
-            } else if class == Eviction::Ended {
-                self.counts.ended_evicted += 1;
-            } else {
+            } else if class != Eviction::Ended {
                 self.counts.displaced += 1;
             }
-            self.remove(id);
+            self.counts.displaced_chunks += self.remove(id);
         }
         self.counts.refused += live;
         let is_removed = |id: u32| self.series.get(id as usize).is_none_or(Option::is_none);
@@ -390,7 +386,6 @@ impl Store {
             #[cfg(feature = "promql")]
             self.recorded.refuse(is_removed);
         }
-        live
     }
 
     /// Evicts ended series that no rule reads. If there are none, evicts other series as far as

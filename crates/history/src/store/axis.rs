@@ -27,7 +27,7 @@ pub(crate) struct Axis {
     /// The number of times that the engine's time fell behind the last snapshot.
     pub(crate) steps_back: u64,
     /// How far the last snapshot's axis time is ahead of the engine's time.
-    ahead: i64,
+    pub(crate) ahead: i64,
     /// Sorted by time.
     gaps: Vec<Gap>,
     /// The step of the coarsest tier, in milliseconds.
@@ -68,7 +68,8 @@ impl Axis {
         let ahead = time - now;
         let ahead = if ahead > TOLERANCE { ahead } else { 0 };
         self.steps_back += u64::from(self.ahead == 0 && ahead > 0);
-        (self.ahead, self.last) = (ahead, Some((moment, time)));
+        self.ahead = ahead;
+        self.last = Some((moment, time));
         time
     }
 
@@ -86,7 +87,10 @@ impl Axis {
         }
         let index = self.gaps.partition_point(|gap| gap.to <= from);
         match self.gaps.get_mut(index).filter(|gap| gap.from < to) {
-            Some(gap) => (gap.from, gap.to) = (gap.from.max(from), gap.to.min(to)),
+            Some(gap) => {
+                gap.from = gap.from.max(from);
+                gap.to = gap.to.min(to);
+            }
             None => self.gaps.insert(index, Gap { from, to, excluded: 0 }),
         }
         let mut excluded = index.checked_sub(1).map_or(0, |before| self.gaps[before].excluded);
@@ -133,11 +137,6 @@ impl Axis {
             shift_ms = (shift_ms - (gap.to - gap.from - 1)).max(0);
         }
         shift_ms
-    }
-
-    /// Whether the times that readers see differ from axis times.
-    pub(crate) fn is_shifted(&self) -> bool {
-        self.ahead > 0
     }
 
     /// The time of the last snapshot, as readers see it.

@@ -51,7 +51,9 @@ impl OwnedLabels {
                 let bytes = u32::try_from(own_bytes(labels)).unwrap_or(u32::MAX);
                 entry.insert(Set { users: 1, bytes });
                 self.bytes += bytes as usize;
-                labels.parts().into_iter().flatten().for_each(|part| self.add(part));
+                for part in labels.parts().into_iter().flatten() {
+                    self.add(part);
+                }
             }
         }
     }
@@ -61,7 +63,9 @@ impl OwnedLabels {
         set.get_mut().users -= 1;
         if set.get().users == 0 {
             self.bytes -= set.remove().bytes as usize;
-            labels.parts().into_iter().flatten().for_each(|part| self.remove(part));
+            for part in labels.parts().into_iter().flatten() {
+                self.remove(part);
+            }
             if self.sets.len() < self.sets.capacity() / 4 {
                 self.sets.shrink_to_fit();
             }

@@ -175,11 +175,13 @@ impl Store {
         let Relayout { ids, added, mut removed } = relayout;
         for &id in &removed {
             if let Some(series) = &mut self.series[id as usize] {
-                (series.live, series.in_layout) = (false, false);
+                series.live = false;
+                series.in_layout = false;
                 series.last_seen = self.counts.generations - 1;
             }
         }
-        (self.ids, self.layout) = (ids, layout.clone());
+        self.ids = ids;
+        self.layout = layout.clone();
         let mut restarted = Vec::new();
         for &(entry, id) in &added {
             match id.filter(|id| *id != REFUSED) {
@@ -199,11 +201,10 @@ impl Store {
         }
         // A series that has returned is no longer ending. All tiers already have its earlier
         // values.
-        let has_ended = |series: &[Option<Series>], id: u32| {
-            series[id as usize].as_ref().is_some_and(|series| !series.live)
-        };
-        self.ending.retain(|&id| has_ended(&self.series, id));
-        removed.retain(|&id| has_ended(&self.series, id));
+        let has_ended =
+            |id: &u32| self.series[*id as usize].as_ref().is_some_and(|series| !series.live);
+        self.ending.retain(has_ended);
+        removed.retain(has_ended);
         for &id in &removed {
             self.set_owns_labels(id, true);
             self.note_ended(id);
@@ -231,7 +232,7 @@ impl Store {
         #[cfg(feature = "promql")]
         if self.has_scrapes {
             let ids: Vec<u32> = entries(layout).map(|entry| self.ids.get(entry)).collect();
-            Store::link_scrapes(&mut self.series, layout, &ids);
+            self.link_scrapes(layout, &ids);
         }
     }
 
@@ -287,7 +288,8 @@ impl Store {
     /// Marks a series as part of the current layout.
     fn mark_in_layout(&mut self, id: u32, layout_series: &SeriesLayout) {
         if let Some(series) = &mut self.series[id as usize] {
-            (series.live, series.in_layout) = (true, true);
+            series.live = true;
+            series.in_layout = true;
             series.starts_at_zero = layout_series.starts_at_zero();
             series.key.is_summary_sum = layout_series.is_summary_sum();
             self.include(id);
@@ -320,18 +322,12 @@ impl Store {
                     break;
                 }
                 let key = key(entry);
-                let id = match self.find(&key) {
+                let id = if let Some(id) = self.find(&key) {
                     // A rule has recorded a series with the same key.
-                    Some(id) => {
-                        self.log_change(id);
-                        id
-                    }
-                    None => self.insert(
-                        key,
-                        layout_series.identity(),
-                        origin_of(layout_series, found),
-                        false,
-                    ),
+                    self.log_change(id);
+                    id
+                } else {
+                    self.insert(key, layout_series.identity(), origin_of(layout_series, found))
                 };
                 self.ids.set(entry, id);
                 self.mark_in_layout(id, layout_series);

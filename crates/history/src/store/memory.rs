@@ -12,13 +12,12 @@
 //!    snapshot.
 //! 4. Evict series.
 
-use crate::column::chunk::DensePacking;
+use crate::column::chunk::{Chunk, DensePacking};
 use crate::limits::{HISTORY_AGING_GENERATIONS, HISTORY_PACKING_GENERATIONS, HISTORY_PACKING_WORK};
 use crate::log::Log;
 use crate::store::admission::Eviction;
-use crate::store::columns::SizeChange;
-use crate::store::series::{Key, Series};
-use crate::store::tier::{ExpirySweep, Tier};
+use crate::store::series::Series;
+use crate::store::tier::Tier;
 use crate::store::{SHORTEST_RETENTION, Store};
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -33,14 +32,13 @@ impl Store {
         let other_bytes = self.gain.heap() + self.axis.heap();
         #[cfg(feature = "promql")]
         let other_bytes = other_bytes + self.recorded.heap();
-        self.fixed_bytes()
-            + self.vacant_bytes()
-            + self.definition_bytes
-            + self.column_bytes
-            + tier_bytes
-            + packing
-            + log
-            + other_bytes
+        let series_bytes = self.fixed_bytes() + self.vacant_bytes() + self.definition_bytes;
+        series_bytes + tier_bytes + packing + log + other_bytes
+    }
+
+    /// The number of chunks in all tiers.
+    pub(crate) fn chunks(&self) -> usize {
+        self.tiers.iter().map(|tier| tier.tracks.chunks).sum()
     }
 
     /// Drops the blocks that are too old at `now`.
@@ -49,8 +47,7 @@ impl Store {
             let cutoff = self.axis.without_gaps(now).saturating_sub(self.tiers[tier].span);
             let is_expired = |last| self.axis.without_gaps(last) < cutoff;
             while self.tiers[tier].first_closed().is_some_and(is_expired) {
-                self.tiers[tier].drop_oldest();
-                self.tiers[tier].expiry.remaining = self.series.len();
+                self.tiers[tier].drop_oldest(self.series.len());
             }
             let limit = self.series.len().div_ceil(HISTORY_AGING_GENERATIONS);
             self.counts.expired += self.drop_expired_chunks(tier, limit);
@@ -75,16 +72,12 @@ impl Store {
     /// Drops rows and series until the store is within its memory limit. Call it after anything
     /// that takes memory.
     pub(crate) fn enforce_memory_limit(&mut self) {
-        if self.fits() {
+        let now = self.axis.last().max(self.replayed).unwrap_or_default();
+        if !self.make_space(now) || self.bytes() <= self.max_bytes {
             return;
         }
-        while self.eviction_target().is_some_and(|target| self.shed(target, Eviction::All)) {}
-        let now = self.axis.last().max(self.replayed).unwrap_or_default();
-        self.drop_rows(now);
-        if self.bytes() > self.max_bytes {
-            self.axis.forget(now);
-            self.release_buffers();
-        }
+        self.axis.forget(now);
+        self.release_buffers();
         // Step 4. Evicting series cannot help if the rest of the store alone exceeds the limit.
         let overhead = |store: &Store| store.bytes() - store.fixed_bytes() - store.definition_bytes;
         while self.bytes() > self.max_bytes
@@ -95,16 +88,16 @@ impl Store {
         }
     }
 
-    /// Like [`Store::enforce_memory_limit`], for a store that is being loaded. Returns `true` if
-    /// series were evicted, in which case the caller must forget their IDs.
-    pub(crate) fn enforce_limit_while_loading(&mut self, now: i64) -> bool {
+    /// If the store exceeds its memory limit, evicts the series that leave too little space for
+    /// rows, and then drops rows. A store that is being loaded takes no further steps. Returns
+    /// `false` if the store was already within its limit.
+    pub(crate) fn make_space(&mut self, now: i64) -> bool {
         if self.fits() {
             return false;
         }
-        let series_before = self.by_key.len();
         while self.eviction_target().is_some_and(|target| self.shed(target, Eviction::All)) {}
         self.drop_rows(now);
-        self.by_key.len() < series_before
+        true
     }
 
     /// Whether the store is within its memory limit, if necessary after freeing the memory that can
@@ -167,7 +160,12 @@ impl Store {
                 for tier in 1..self.tiers.len() {
                     self.log_pending(tier, now);
                 }
-                self.clear();
+                for tier in 0..self.tiers.len() {
+                    self.clear_tier(tier);
+                }
+                // No tier is waiting to store the final values of ended series any more.
+                self.release_ended();
+                self.remove_expired_series();
                 break;
             }
         }
@@ -191,10 +189,9 @@ impl Store {
                 self.push_row(coarser, now, &Gains::default());
             }
         }
-        self.tiers[tier].drop_oldest();
-        self.tiers[tier].expiry.remaining = self.series.len();
-        // Count at least one chunk, because constant series lose rows too but have no chunks.
-        self.counts.displaced += self.drop_expired_chunks(tier, usize::MAX).max(1);
+        self.tiers[tier].drop_oldest(self.series.len());
+        self.counts.displaced += 1;
+        self.counts.displaced_chunks += self.drop_expired_chunks(tier, usize::MAX);
     }
 
     /// If there is a log, adds a row with the values that a tier has not stored yet. Otherwise the
@@ -209,56 +206,48 @@ impl Store {
     /// Returns `true` if there were any.
     fn trim(&mut self, now: i64) -> bool {
         let tier = &mut self.tiers[0];
-        let mut size_change = SizeChange::default();
+        let mut dropped = 0;
         for series in self.series.iter().flatten() {
             let (block, _) = tier.block_from(now - SHORTEST_RETENTION.max(series.reach.into()));
-            if let Some(columns) = tier.tracks.columns_mut(series.id) {
-                size_change.add(columns.drop_before(block, None));
-            }
+            tier.edit_columns(series.id, |columns, _| dropped += columns.drop_before(block));
         }
-        if size_change.chunks < 0 {
+        if dropped > 0 {
             self.trimmed = tier.block_from(now - SHORTEST_RETENTION).1.or(Some(now));
-            self.counts.displaced += size_change.chunks.unsigned_abs() as u64;
+            self.counts.displaced += 1;
+            self.counts.displaced_chunks += dropped;
         }
-        self.apply_size_change(size_change);
-        size_change.chunks < 0
+        dropped > 0
     }
 
     /// Visits up to `max_series` series and drops their chunks before the tier's oldest block.
     /// Returns the number of chunks dropped.
     fn drop_expired_chunks(&mut self, tier: usize, max_series: usize) -> u64 {
-        let ExpirySweep { mut next, remaining } = self.tiers[tier].expiry;
-        if remaining == 0 {
-            return 0;
-        }
-        let (mut size_change, mut dropped) = (SizeChange::default(), 0);
+        let remaining = self.tiers[tier].expiry.remaining;
+        let mut dropped = 0;
         for _ in 0..max_series.min(remaining) {
-            next %= self.series.len();
-            let (id, class) = (next as u32, self.classes[next]);
-            next += 1;
+            let sweep = &mut self.tiers[tier].expiry;
+            let id = (sweep.next % self.series.len()) as u32;
+            sweep.next = id as usize + 1;
+            sweep.remaining -= 1;
             if self.tiers[tier].tracks.columns(id).is_none() {
                 continue;
             }
             // No row of a dropped block may be added later.
             self.catch_up(tier, id);
-            size_change.add(self.tiers[tier].update_columns(id, class, |columns, tier| {
-                let mut size_change = columns.close_before(tier.open_block(), tier);
-                let freed =
-                    columns.drop_before(tier.first_block, Some(tier.rows_of(tier.first_block)));
-                dropped -= freed.chunks;
-                size_change.add(freed);
-                size_change
-            }));
-            size_change.add(self.tiers[tier].drop_unneeded_columns(id, class));
+            self.tiers[tier].edit_columns(id, |columns, tier| {
+                let first = tier.first_block;
+                columns.close_before(tier.open_block(), tier);
+                dropped += columns.drop_before(first);
+                if !columns.chunks.is_empty() {
+                    columns.edit_chunk(0, |chunk| chunk.advance(first, tier.rows_of(first)));
+                }
+            });
+            self.tiers[tier].drop_unneeded_columns(id, self.classes[id as usize]);
         }
-        self.tiers[tier].expiry =
-            ExpirySweep { next, remaining: remaining.saturating_sub(max_series) };
-        let is_done = max_series >= remaining;
-        self.apply_size_change(size_change);
-        if is_done {
+        if (1..=max_series).contains(&remaining) {
             self.remove_expired_series();
         }
-        dropped as u64
+        dropped
     }
 
     /// Does one snapshot's share of the pending compression.
@@ -276,53 +265,26 @@ impl Store {
     /// work done.
     fn pack_next(&mut self, index: usize, max_work: usize) -> usize {
         let Packing { tier, block, next, .. } = self.packing[index];
-        let (id, class) = (next as u32, self.classes[next]);
-        let mut size_change = SizeChange::default();
+        let (id, floats) = (next as u32, self.classes[next].is_float());
+        let mut work = None;
         if self.tiers[tier].tracks.columns(id).is_some() {
             self.catch_up(tier, id);
-            size_change = self.tiers[tier]
-                .update_columns(id, class, |columns, tier| columns.close_before(block + 1, tier));
+            let progress = &mut self.packing[index].dense;
+            self.tiers[tier].edit_columns(id, |columns, tier| {
+                columns.close_before(block + 1, tier);
+                columns.head.compact();
+                let Some(at) = columns.chunks.iter().position(Chunk::needs_packing) else { return };
+                let series = if tier.dense { self.series[next].as_ref() } else { None };
+                let dense = series.map(|series| series.key.definition.precision);
+                let pack = |chunk: &mut Chunk| chunk.pack(floats, dense, progress, max_work);
+                work = Some(columns.edit_chunk(at, pack));
+            });
         }
-        let Store { tiers, series, packing, .. } = self;
-        let Packing { next, dense, .. } = &mut packing[index];
-        let is_dense = tiers[tier].dense;
-        let Some(columns) = tiers[tier].tracks.columns_mut(id) else {
-            (*next, *dense) = (*next + 1, None);
-            return Packing::VISIT;
-        };
-        let precision = || Some(series[id as usize].as_ref()?.key.definition.precision);
-        let before = columns.head.heap();
-        columns.head.compact();
-        size_change.bytes += columns.head.heap() as isize - before as isize;
-        let mut work = Packing::VISIT;
-        match columns.chunks.iter_mut().find(|chunk| chunk.needs_packing()) {
-            None => (*next, *dense) = (*next + 1, None),
-            Some(chunk) => {
-                let before = chunk.heap();
-                *dense = dense
-                    .take()
-                    .filter(|packing| chunk.is_source_of(packing))
-                    .or_else(|| is_dense.then(|| chunk.dense_packing(precision()?)).flatten());
-                match dense.take() {
-                    Some(mut packing) => {
-                        let done = packing.advance(max_work);
-                        work += done;
-                        if done == 0 {
-                            chunk.finish_dense(packing);
-                        } else {
-                            *dense = Some(packing);
-                        }
-                    }
-                    None => {
-                        work += chunk.work(is_dense);
-                        chunk.pack(class.is_float(), is_dense);
-                    }
-                }
-                size_change.bytes += chunk.heap() as isize - before as isize;
-            }
+        if work.is_none() {
+            self.packing[index].next += 1;
+            self.packing[index].dense = None;
         }
-        self.apply_size_change(size_change);
-        work
+        Packing::VISIT + work.unwrap_or(0)
     }
 
     /// Drops all rows of a tier.
@@ -330,32 +292,19 @@ impl Store {
         for series in self.series.iter().flatten().filter(|series| series.live) {
             self.tiers[tier].changed.insert(series.id);
         }
-        let size_change = self.tiers[tier].tracks.clear();
-        self.counts.displaced += (self.by_key.len() + size_change.chunks.unsigned_abs()) as u64;
-        self.apply_size_change(size_change);
+        self.counts.displaced += u64::from(self.by_key.len() > 0);
+        self.counts.displaced_chunks += self.tiers[tier].tracks.clear();
         self.tiers[tier].clear();
         // The last snapshot was dropped too, so it must not become a row later.
         self.tiers[tier].stored_generation = self.counts.generations;
         self.packing.retain(|packing| packing.tier != tier);
     }
 
-    /// Drops all rows of all tiers.
-    fn clear(&mut self) {
-        for tier in 0..self.tiers.len() {
-            self.clear_tier(tier);
-        }
-        // No tier is waiting to store the final values of ended series any more.
-        self.release_ended();
-        (self.column_bytes, self.chunks) = (0, 0);
-        self.remove_expired_series();
-    }
-
     /// Removes series that have no rows and will get no more.
     pub(crate) fn remove_expired_series(&mut self) {
-        let stored_generation =
-            self.tiers.iter().map(|tier| tier.stored_generation).min().unwrap_or_default();
+        let stored_generation = self.stored_generation();
         for id in 0..self.series.len() as u32 {
-            let has_ended = |series: &Series| !series.live && series.last_seen <= stored_generation;
+            let has_ended = |series: &Series| series.has_ended_by(stored_generation);
             if self.get(id).is_some_and(has_ended)
                 && !self.tiers.iter().any(|tier| tier.contains(id))
             {
@@ -369,19 +318,17 @@ impl Store {
     /// Updates [`Store::definition_bytes`] after series have ended or were removed.
     fn count_definitions(&mut self) {
         let mut counted = HashSet::<_, foldhash::fast::RandomState>::default();
-        let keys = self
-            .series
-            .iter()
-            .flatten()
-            .filter(|series| series.owns_labels)
-            .map(|series| &series.key);
-        let distinct = keys.filter(|key| counted.insert(Arc::as_ptr(&key.definition)));
-        self.definition_bytes = distinct.map(Key::definition_bytes).sum();
+        self.definition_bytes = 0;
+        for series in self.series.iter().flatten() {
+            if series.owns_labels && counted.insert(Arc::as_ptr(&series.key.definition)) {
+                self.definition_bytes += series.key.definition_bytes();
+            }
+        }
     }
 
-    /// Recomputes [`Store::bytes`] and the number of chunks from all columns and series.
+    /// Checks the running totals of labels, series, bytes and chunks against a recount.
     #[cfg(test)]
-    pub(crate) fn counted(&self) -> (usize, usize) {
+    pub(crate) fn check_counts(&self) {
         let series = || self.series.iter().flatten();
         let mut labels = super::labels::OwnedLabels::default();
         for series in series().filter(|series| series.owns_labels) {
@@ -389,14 +336,9 @@ impl Store {
         }
         assert_eq!(labels.len(), self.owned_labels.len());
         assert_eq!(series().count(), self.by_key.len());
-        let (mut bytes, mut chunks) = (self.bytes() - self.column_bytes, 0);
         for tier in &self.tiers {
             tier.tracks.check_counts();
-            for columns in series().filter_map(|series| tier.tracks.columns(series.id)) {
-                (bytes, chunks) = (bytes + columns.bytes(), chunks + columns.chunks.len());
-            }
         }
-        (bytes, chunks)
     }
 }
 
@@ -418,7 +360,7 @@ impl Packing {
 
     /// Schedules `work` for a block that took `generations` snapshots to fill, so that it finishes
     /// before the next block does.
-    pub(crate) fn new((tier, block): (usize, u32), work: usize, generations: u64) -> Self {
+    pub(crate) fn new(tier: usize, block: u32, work: usize, generations: u64) -> Self {
         let (min, max) = HISTORY_PACKING_GENERATIONS;
         let spread_over = (generations * 5 / 6).clamp(min, max);
         let quota = (work / spread_over as usize).max(HISTORY_PACKING_WORK);

@@ -6,10 +6,11 @@ use crate::column::chunk::scalars_work;
 use crate::explicit;
 use crate::limits::{HISTORY_HELD_GENERATIONS, HISTORY_STAGED_ROWS};
 use crate::log::Value;
-use crate::store::columns::SizeChange;
+use crate::store::columns::staged_end;
 use crate::store::memory::Packing;
+use crate::store::series::Series;
 use crate::store::staged::State;
-use crate::store::tier::{RowPosition, Tier};
+use crate::store::tier::Tier;
 use crate::store::track::Class;
 use crate::store::{BATCH, Store};
 use tachometer_engine::columns::{Gains, HistogramExt as _, prefetch};
@@ -36,14 +37,11 @@ impl Store {
         let stored_generation = self.tiers[tier].stored_generation;
         for index in 0..self.ending.len() {
             let id = self.ending[index];
-            if self
-                .get(id)
-                .is_some_and(|series| !series.live && series.last_seen <= stored_generation)
-            {
+            if self.get(id).is_some_and(|series| series.has_ended_by(stored_generation)) {
                 self.end_in(tier, id);
             }
         }
-        let row = self.begin_row(tier, time);
+        self.begin_row(tier, time);
         let pace = self.counts.generations.saturating_sub(stored_generation).max(1);
         // Logging a row and closing a block both need the row to be complete.
         let closes = self.tiers[tier].is_full(self.max_bytes);
@@ -69,20 +67,20 @@ impl Store {
         for ids in unstaged_ids.chunks(BATCH) {
             self.prefetch(tier, ids.iter().copied(), precomputed.is_empty());
             for &id in ids {
-                self.push_series(tier, row, id, precomputed);
+                self.push_series(tier, id, precomputed);
             }
         }
         if begins_segment {
             self.log_unchanged(tier);
         }
-        let slowest = self.tiers[tier].slowest.take_pending();
+        let slowest = std::mem::take(&mut self.tiers[tier].slowest.pending);
         if let Some(log) = &mut self.log {
             log.end(tier, self.axis.without_gaps(time), &slowest);
         }
         self.keep_slowest(tier, time, slowest);
         self.end_row(tier);
-        (self.tiers[tier].pace, self.tiers[tier].stored_generation) =
-            (pace, self.counts.generations);
+        self.tiers[tier].pace = pace;
+        self.tiers[tier].stored_generation = self.counts.generations;
         if closes {
             self.close(tier);
         }
@@ -90,9 +88,9 @@ impl Store {
     }
 
     /// Starts a row, which has all series that [follow](super::staged) the tier.
-    pub(crate) fn begin_row(&mut self, tier: usize, time: i64) -> RowPosition {
+    pub(crate) fn begin_row(&mut self, tier: usize, time: i64) {
         self.add_held(tier, usize::MAX);
-        self.tiers[tier].push(time)
+        self.tiers[tier].push(time);
     }
 
     /// Sets the value of a scalar in the row that was started. Returns `false` if the series does
@@ -103,7 +101,7 @@ impl Store {
             State::Slot(slot) => slot,
             State::Stopped => return false,
             State::Idle => {
-                self.create_columns(tier, id);
+                self.tiers[tier].create_columns(id, self.classes[id as usize]);
                 self.catch_up(tier, id);
                 self.tiers[tier].staged.activate(id)
             }
@@ -116,55 +114,45 @@ impl Store {
     /// that has columns and follows the tier.
     fn hold(&mut self, tier: usize, id: u32) -> bool {
         let Tier { staged, tracks, .. } = &mut self.tiers[tier];
-        let now = self.series[id as usize].as_ref().and_then(|series| series.histogram.as_ref());
-        let now = now.filter(|_| staged.state(id) == State::Idle && tracks.columns(id).is_some());
-        now.map(|now| staged.hold(id, now.clone())).is_some()
+        let Some(Series { histogram: Some(now), .. }) = &self.series[id as usize] else {
+            return false;
+        };
+        let can_hold = staged.state(id) == State::Idle && tracks.columns(id).is_some();
+        if can_hold {
+            staged.hold(id, now.clone());
+        }
+        can_hold
     }
 
     /// Adds the current value of a series directly to its column and to the log. The series follows
     /// the tier from then on.
-    fn push_series(&mut self, tier_index: usize, row: RowPosition, id: u32, precomputed: &Gains) {
+    fn push_series(&mut self, tier_index: usize, id: u32, precomputed: &Gains) {
         self.catch_up(tier_index, id);
         let Store { series, tiers, gain, log, .. } = self;
         let Some(series) = &series[id as usize] else { return };
         let (tier, class) = (&mut tiers[tier_index], series.class);
-        let (mut origin, is_logged) = tier.tracks.take_origin(id, row);
-        let mut size_change = SizeChange::default();
-        let value = match &series.histogram {
-            Some(now) => {
-                let is_empty = tier.tracks.columns(id).is_none() && explicit::is_zero(now);
-                if is_empty && tier.push_constant(id, row, origin, 0) {
-                    gain.clear();
-                } else {
-                    size_change = tier.update_columns(id, class, |columns, tier| {
-                        let precomputed = Some((precomputed, series.source as usize));
-                        origin = columns.gained(origin, now, gain, precomputed);
-                        columns.push_histogram(
-                            (tier, row),
-                            origin,
-                            (now.clone(), gain),
-                            id as usize,
-                        )
-                    });
-                }
-                Value::Histogram(now, gain)
+        let (mut origin, is_logged) = tier.tracks.take_origin(id, tier.rows - 1);
+        let value = if let Some(now) = &series.histogram {
+            let is_empty = tier.tracks.columns(id).is_none() && explicit::is_zero(now);
+            if is_empty && tier.push_constant(id, origin, 0) {
+                gain.clear();
+            } else {
+                tier.append(id, class, |columns, tier| {
+                    let precomputed = Some((precomputed, series.source as usize));
+                    origin = columns.gained(origin, now, gain, precomputed);
+                    columns.push_histogram(tier, id, origin, now.clone(), gain);
+                });
             }
-            None => {
-                let value = self.values[id as usize];
-                size_change = tier.push_scalar(id, class, (row, origin), value);
-                Value::Scalar(value, class.is_float())
-            }
+            Value::Histogram(now, gain)
+        } else {
+            tier.push_scalar(id, class, origin, self.values[id as usize]);
+            Value::Scalar(self.values[id as usize], class.is_float())
         };
         if let Some(log) = log {
-            log.encoders[tier_index].add_series(
-                id,
-                || Some(&series.key),
-                value,
-                is_logged.then_some(origin),
-            );
+            let before = is_logged.then_some(origin);
+            log.encoders[tier_index].add_series(id, || Some(&series.key), value, before);
         }
-        tiers[tier_index].staged.set_follows(id, true);
-        self.appended(tier_index, size_change);
+        tier.staged.set_follows(id, true);
     }
 
     /// Logs the series that did not change. The first row of a log segment must list them too.
@@ -281,22 +269,12 @@ impl Store {
 
     /// Adds up to `max_count` held histograms to their columns.
     pub(super) fn add_held(&mut self, tier: usize, max_count: usize) {
-        for ids in Vec::from_iter(self.tiers[tier].staged.held_ids().take(max_count)).chunks(BATCH)
-        {
+        let held: Vec<u32> = self.tiers[tier].staged.held_ids().take(max_count).collect();
+        for ids in held.chunks(BATCH) {
             self.prefetch(tier, ids.iter().copied(), true);
             for &id in ids {
                 self.catch_up(tier, id);
             }
-        }
-    }
-
-    /// Gives a series columns, unless it has them already.
-    pub(crate) fn create_columns(&mut self, tier: usize, id: u32) {
-        if self.tiers[tier].tracks.columns(id).is_none() {
-            let class = self.classes[id as usize];
-            let size_change =
-                self.tiers[tier].update_columns(id, class, |_, _| SizeChange::default());
-            self.appended(tier, size_change);
         }
     }
 
@@ -311,16 +289,13 @@ impl Store {
         }
         let (class, state) = (classes[id as usize], tier.staged.state(id));
         let held = tier.staged.take_held(id);
-        let size_change = tier.update_columns(id, class, |columns, tier| {
-            let mut size_change = columns.catch_up(tier, class, state);
+        tier.append(id, class, |columns, tier| {
+            columns.catch_up(staged_end(tier, class, state), tier, class, state);
             if let Some(now) = held {
                 let origin = columns.gained(Origin::Continues, &now, gain, None);
-                let row = (tier, tier.last_row());
-                size_change.add(columns.push_histogram(row, origin, (now, gain), id as usize));
+                columns.push_histogram(tier, id, origin, now, gain);
             }
-            size_change
         });
-        self.appended(tier_index, size_change);
     }
 
     /// Brings the columns of a series up to date, and stops it from following the tier.
@@ -367,38 +342,25 @@ impl Store {
         }
     }
 
-    /// Accounts for new rows in the columns of a tier.
-    pub(crate) fn appended(&mut self, tier: usize, size_change: SizeChange) {
-        self.tiers[tier].open_bytes += size_change.bytes;
-        self.apply_size_change(size_change);
-    }
-
-    /// Accounts for a change in the size of columns.
-    pub(crate) fn apply_size_change(&mut self, size_change: SizeChange) {
-        self.column_bytes = self.column_bytes.saturating_add_signed(size_change.bytes);
-        self.chunks = self.chunks.saturating_add_signed(size_change.chunks);
-    }
-
     /// Closes the open block of a tier. Its columns are closed when they get their next row, or
     /// when they are packed.
     pub(crate) fn close(&mut self, tier_index: usize) {
         let tier = &mut self.tiers[tier_index];
         let block = tier.close();
         let scalar_work = scalars_work(tier.rows_of(block), tier.dense);
-        let work = self.classes.iter().zip(0..).filter_map(|(&class, id)| {
-            let columns = tier.tracks.columns(id)?;
-            Some(if class == Class::Histogram {
-                columns.head.work(tier.dense)
-            } else {
-                scalar_work
-            })
-        });
-        let work = work.sum::<usize>() + Packing::VISIT * self.series.len();
+        let mut work = Packing::VISIT * self.series.len();
+        for (id, &class) in (0..).zip(&self.classes) {
+            work += match tier.tracks.columns(id) {
+                Some(columns) if class == Class::Histogram => columns.head.work(tier.dense),
+                Some(_) => scalar_work,
+                None => 0,
+            };
+        }
         let generations = self.counts.generations - tier.closed_at;
         tier.closed_at = self.counts.generations;
         for packing in self.packing.iter_mut().filter(|packing| packing.tier == tier_index) {
             packing.raise_quota();
         }
-        self.packing.push_back(Packing::new((tier_index, block), work, generations));
+        self.packing.push_back(Packing::new(tier_index, block, work, generations));
     }
 }

@@ -1,6 +1,5 @@
 //! One series: its name and labels, and its state. Each tier stores its [rows](super::track).
 
-use crate::column::chunk::Chunk;
 use crate::column::{ALLOCATION, SHARED};
 use crate::explicit;
 use crate::store::staged::State;
@@ -96,7 +95,6 @@ pub(crate) struct Series {
     /// series.
     pub(crate) owns_labels: bool,
     /// Whether the series is known to start at zero. A scraped series is not.
-    #[cfg_attr(not(feature = "promql"), allow(dead_code, reason = "only queries need it"))]
     pub(crate) starts_at_zero: bool,
     /// Whether the series has resumed with its cumulative total after an interruption, so that the
     /// increase during the gap is known.
@@ -120,30 +118,9 @@ pub(crate) struct Series {
 }
 
 impl Series {
-    pub(crate) fn new(id: u32, key: Key, identity: Identity) -> Self {
-        Series {
-            class: Class::of(key.definition.kind),
-            key,
-            id,
-            serial: 0,
-            reach: 0,
-            owns_labels: false,
-            starts_at_zero: true,
-            has_resumed: false,
-            #[cfg(feature = "promql")]
-            clock: crate::promql::scrapes::Clock::UNKNOWN,
-            in_layout: false,
-            identity,
-            live: false,
-            last_seen: 0,
-            histogram: None,
-            source: 0,
-        }
-    }
-
-    /// The column of a block in `tier`.
-    pub(crate) fn column(&self, block: u32, tier: &Tier) -> Option<Chunk> {
-        tier.column(self.id, self.class, block)
+    /// Whether the series has ended, and is in no snapshot after `generation`.
+    pub(super) fn has_ended_by(&self, generation: u64) -> bool {
+        !self.live && self.last_seen <= generation
     }
 
     /// The value of a histogram in the last row of `tier`, if the store still has that value as a

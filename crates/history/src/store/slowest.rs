@@ -17,11 +17,11 @@ use tachometer_engine::limits::SLOWEST_OPERATIONS;
 #[derive(Debug, Default)]
 pub(crate) struct Slowest {
     /// The operations for the next row, sorted by metric and then slowest first.
-    pending: Vec<SlowOperation>,
+    pub(super) pending: Vec<SlowOperation>,
     /// The operations of earlier rows, oldest first, with the time of the row.
     kept: VecDeque<(i64, SlowOperation)>,
     /// The estimated size of `kept`, in bytes.
-    bytes: usize,
+    pub(super) bytes: usize,
 }
 
 /// Estimates the size of a kept operation in bytes, assuming that its labels are not shared and
@@ -54,10 +54,6 @@ impl Slowest {
             by_metric.flat_map(|slowest| slowest.iter().take(max_count).cloned()).collect();
     }
 
-    pub(crate) fn take_pending(&mut self) -> Vec<SlowOperation> {
-        std::mem::take(&mut self.pending)
-    }
-
     /// Drops the oldest operations while `should_drop` returns `true` for their row's time and the
     /// bytes in use.
     pub(crate) fn drop_while(&mut self, should_drop: impl Fn(i64, usize) -> bool) {
@@ -71,23 +67,18 @@ impl Slowest {
             self.kept.shrink_to(self.kept.len() * 3 / 2);
         }
     }
-
-    pub(crate) fn heap(&self) -> usize {
-        self.bytes
-    }
 }
 
 impl Store {
     /// Adds the operations of a snapshot to the next row of each tier.
     pub(crate) fn offer_slowest(&mut self, operations: &[SlowOperation]) {
-        let axis_ahead_ms =
-            self.axis.last().zip(self.axis.now()).map_or(0, |(last, now)| last - now);
-        for (index, tier) in self.tiers.iter_mut().enumerate().filter(|_| !operations.is_empty()) {
+        if operations.is_empty() {
+            return;
+        }
+        for (index, tier) in self.tiers.iter_mut().enumerate() {
             let max_count = if index == 0 { SLOWEST_OPERATIONS } else { COARSE_SLOWEST_OPERATIONS };
-            tier.slowest.offer(
-                operations.iter().map(|operation| shifted(operation, axis_ahead_ms)),
-                max_count,
-            );
+            let on_axis = operations.iter().map(|operation| shifted(operation, self.axis.ahead));
+            tier.slowest.offer(on_axis, max_count);
         }
     }
 

@@ -114,7 +114,8 @@ impl Staged {
             self.next.push(0);
             self.owners.len() as u32 - 1
         });
-        (self.states[id as usize], self.owners[slot as usize]) = (slot, id);
+        self.states[id as usize] = slot;
+        self.owners[slot as usize] = id;
         slot as usize
     }
 
@@ -122,7 +123,8 @@ impl Staged {
     pub(crate) fn release(&mut self, id: u32) {
         let State::Slot(slot) = self.state(id) else { return };
         if self.take_held(id).is_none() {
-            (self.states[id as usize], self.owners[slot]) = (self.idle(), FREE);
+            self.states[id as usize] = self.idle();
+            self.owners[slot] = FREE;
             self.free.push(slot as u32);
         }
     }

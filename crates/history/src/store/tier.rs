@@ -30,8 +30,6 @@ pub(crate) struct Tier {
     /// Whether the columns of closed blocks are fully compressed. Those of the finest tier expire
     /// soon and are read most often, so they are barely compressed, unless it is the only tier.
     pub(crate) dense: bool,
-    /// Whether there is a finer tier.
-    pub(crate) is_coarse: bool,
     /// The rows of each series.
     pub(crate) tracks: Tracks,
     /// Closed blocks.
@@ -83,17 +81,8 @@ struct ClosedBlock {
 }
 
 impl ClosedBlock {
-    fn new(start: u64, times: &[i64]) -> Self {
-        let bits: Vec<u64> = times.iter().map(|&time| time as u64).collect();
-        let ends = times.first().copied().zip(times.last().copied());
-        let (first, last) = ends.unwrap_or_default();
-        ClosedBlock {
-            first,
-            last,
-            start,
-            rows: times.len(),
-            times: numbers::pack(&bits, false).into(),
-        }
+    fn bytes(&self) -> usize {
+        size_of::<ClosedBlock>() + ALLOCATION + self.times.len()
     }
 
     fn times(&self) -> Arc<[i64]> {
@@ -149,18 +138,19 @@ impl Part {
 
 impl Tier {
     pub(crate) fn new(step: i64, span: i64, is_coarse: bool, dense: bool) -> Self {
-        Tier { step, span, is_coarse, dense, pace: 1, ..Tier::default() }
+        let mut tier = Tier { step, span, dense, pace: 1, ..Tier::default() };
+        tier.tracks.is_coarse = is_coarse;
+        tier
     }
 
     pub(crate) fn open_block(&self) -> u32 {
         self.first_block + self.blocks.len() as u32
     }
 
-    /// Adds a row to the open block, and returns its position.
-    pub(crate) fn push(&mut self, time: i64) -> RowPosition {
+    /// Adds a row to the open block.
+    pub(crate) fn push(&mut self, time: i64) {
         self.open.push(time);
         self.rows += 1;
-        self.last_row()
     }
 
     /// The position of the last row, which must be in the open block.
@@ -184,12 +174,6 @@ impl Tier {
         };
         let rows = rows.start.max(all.start)..rows.end.min(all.end);
         (!rows.is_empty()).then(|| Span { block, index: (rows.start - all.start) as u16, rows })
-    }
-
-    /// The number of the first row of `block`.
-    #[cfg(feature = "promql")]
-    pub(crate) fn first_row_of(&self, block: u32) -> Option<u64> {
-        Some(self.span_in(block, 0..self.rows)?.rows.start)
     }
 
     /// Finds the oldest retained block that overlaps `rows`, and returns the overlap.
@@ -225,14 +209,20 @@ impl Tier {
         (self.first_block + index as u32, first)
     }
 
-    /// Closes the open block, and returns its number.
+    /// Closes the open block, which must have rows, and returns its number.
     pub(crate) fn close(&mut self) -> u32 {
-        let number = self.open_block();
-        let start = self.rows - self.open.len() as u64;
+        let (number, times) = (self.open_block(), std::mem::take(&mut self.open));
+        let bits: Vec<u64> = times.iter().map(|&time| time as u64).collect();
+        let closed = ClosedBlock {
+            first: times[0],
+            last: times[times.len() - 1],
+            start: self.rows - times.len() as u64,
+            rows: times.len(),
+            times: numbers::pack(&bits, false).into(),
+        };
         self.open_bytes = 0;
-        self.closed_bytes += size_of::<ClosedBlock>() + ALLOCATION;
-        self.blocks.push_back(ClosedBlock::new(start, &std::mem::take(&mut self.open)));
-        self.closed_bytes += self.blocks.back().map_or(0, |closed| closed.times.len());
+        self.closed_bytes += closed.bytes();
+        self.blocks.push_back(closed);
         number
     }
 
@@ -241,33 +231,37 @@ impl Tier {
         self.blocks.front().map(|closed| closed.last)
     }
 
-    pub(crate) fn drop_oldest(&mut self) {
+    /// Drops the oldest closed block, and schedules a sweep over `series` IDs to drop its chunks.
+    pub(crate) fn drop_oldest(&mut self, series: usize) {
         if let Some(closed) = self.blocks.pop_front() {
-            self.closed_bytes -= size_of::<ClosedBlock>() + ALLOCATION + closed.times.len();
+            self.closed_bytes -= closed.bytes();
             self.first_block += 1;
+            self.expiry.remaining = series;
         }
     }
 
     pub(crate) fn clear(&mut self) {
         self.first_block = self.open_block() + 1;
         self.blocks.clear();
-        (self.closed_bytes, self.open_bytes) = (0, 0);
+        self.closed_bytes = 0;
+        self.open_bytes = 0;
         self.open = Vec::new();
         self.staged.clear();
         self.slowest.drop_while(|_, _| true);
         self.expiry = ExpirySweep::default();
     }
 
-    /// Returns the size in bytes of the times, the staged rows, the presences of constant series
-    /// and the slowest operations.
+    /// Returns the size in bytes of the times, the columns, the staged rows, the presences of
+    /// constant series and the slowest operations.
     pub(crate) fn heap(&self) -> usize {
         let spare_bytes = (self.blocks.capacity() - self.blocks.len()) * size_of::<ClosedBlock>();
         self.closed_bytes
             + 8 * self.open.capacity()
             + spare_bytes
             + self.staged.heap()
+            + self.tracks.bytes
             + self.tracks.presences.heap()
-            + self.slowest.heap()
+            + self.slowest.bytes
     }
 
     /// Returns the number of the step that contains `time`.

@@ -7,10 +7,10 @@
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
 use crate::column::{Base, Origin};
-use crate::store::columns::{Columns, SizeChange, staged_end};
+use crate::store::columns::{Columns, staged_end};
 use crate::store::constant::{ABSENT, Presences, TierRun};
 use crate::store::staged::State;
-use crate::store::tier::{RowPosition, Tier};
+use crate::store::tier::Tier;
 use tachometer_engine::Kind;
 use tachometer_engine::columns::{Gain, is_gauge, prefetch};
 
@@ -49,7 +49,7 @@ impl Class {
 
 /// How the next row of a series relates to its last one.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct NextOrigin {
+pub(super) struct NextOrigin {
     /// The origin of the next row, if it does not continue the last one.
     origin: Option<Origin>,
     /// Whether `origin` is set only because all rows were dropped from memory. The log still has
@@ -71,7 +71,10 @@ pub(super) enum Track {
         presence: u32,
         next: NextOrigin,
     },
-    Columns(Box<Columns>),
+    Columns {
+        columns: Box<Columns>,
+        next: NextOrigin,
+    },
 }
 
 impl Track {
@@ -84,9 +87,17 @@ impl Track {
     }
 
     fn next(&mut self) -> &mut NextOrigin {
+        let (Track::Constant { next, .. } | Track::Columns { next, .. }) = self;
+        next
+    }
+
+    /// The number of chunks. A growing column counts as one, and so do the rows of a constant.
+    fn chunks(&self) -> u64 {
         match self {
-            Track::Constant { next, .. } => next,
-            Track::Columns(columns) => &mut columns.next,
+            Track::Constant { presence, .. } => u64::from(*presence != ABSENT),
+            Track::Columns { columns, .. } => {
+                columns.chunks.len() as u64 + u64::from(!columns.head.is_empty())
+            }
         }
     }
 }
@@ -99,6 +110,12 @@ pub(crate) struct Tracks {
     pub(super) presences: Presences,
     /// The number of series that have columns.
     pub(super) with_columns: usize,
+    /// The sum of [`Columns::bytes`].
+    pub(super) bytes: usize,
+    /// The number of chunks in all columns.
+    pub(super) chunks: usize,
+    /// Whether there is a finer tier.
+    pub(super) is_coarse: bool,
 }
 
 impl Tracks {
@@ -118,15 +135,7 @@ impl Tracks {
     pub(crate) fn columns(&self, id: u32) -> Option<&Columns> {
         match self.get(id) {
             Track::Constant { .. } => None,
-            Track::Columns(columns) => Some(columns),
-        }
-    }
-
-    /// Like [`Tracks::columns`], but mutable.
-    pub(crate) fn columns_mut(&mut self, id: u32) -> Option<&mut Columns> {
-        match &mut self.all[id as usize] {
-            Track::Constant { .. } => None,
-            Track::Columns(columns) => Some(columns),
+            Track::Columns { columns, .. } => Some(columns),
         }
     }
 
@@ -139,7 +148,7 @@ impl Tracks {
     pub(crate) fn end(&self, id: u32) -> u64 {
         match self.get(id) {
             Track::Constant { presence, .. } => self.presences.get(*presence).end(),
-            Track::Columns(columns) => columns.end,
+            Track::Columns { columns, .. } => columns.end,
         }
     }
 
@@ -148,10 +157,10 @@ impl Tracks {
         *self.all[id as usize].next() = NextOrigin::restart(origin);
     }
 
-    /// Returns the origin of `row`, which must be the series' next row, and whether the log should
-    /// record that origin.
-    pub(super) fn take_origin(&mut self, id: u32, row: RowPosition) -> (Origin, bool) {
-        let is_adjacent = row.number > 0 && self.end(id) == row.number;
+    /// Returns the origin of row `number`, which must be the series' next row, and whether the log
+    /// should record that origin.
+    pub(super) fn take_origin(&mut self, id: u32, number: u64) -> (Origin, bool) {
+        let is_adjacent = number > 0 && self.end(id) == number;
         let default_origin = if is_adjacent { Origin::Continues } else { Origin::New };
         let next = self.all[id as usize].next();
         (next.origin.take().unwrap_or(default_origin), !std::mem::take(&mut next.cleared))
@@ -164,100 +173,122 @@ impl Tracks {
         next.origin.take().filter(|_| origin == Origin::Continues).unwrap_or(origin)
     }
 
-    /// Replaces the track of a series by a constant, and returns the change in size.
-    fn replace(&mut self, id: u32, constant: Track) -> SizeChange {
-        match std::mem::replace(&mut self.all[id as usize], constant) {
-            Track::Constant { presence, .. } => {
-                self.presences.release(presence);
-                SizeChange::default()
-            }
-            Track::Columns(columns) => {
-                self.with_columns -= 1;
-                let (bytes, chunks) = (columns.bytes() as isize, columns.chunks.len() as isize);
-                SizeChange { bytes: -bytes, chunks: -chunks }
-            }
+    /// Replaces the track of a series, and removes the old one from the totals.
+    fn replace(&mut self, id: u32, track: Track) -> Track {
+        let old = std::mem::replace(&mut self.all[id as usize], track);
+        match &old {
+            Track::Constant { presence, .. } => self.presences.release(*presence),
+            Track::Columns { columns, .. } => self.subtract(columns),
         }
+        old
     }
 
-    /// Drops the rows of a series, so that its ID can be reused.
-    pub(super) fn remove(&mut self, id: u32) -> SizeChange {
-        self.replace(id, Track::unused())
+    /// Includes `columns` in the totals.
+    #[inline]
+    fn add(&mut self, columns: &Columns) {
+        self.with_columns += 1;
+        self.bytes += columns.bytes(self.is_coarse);
+        self.chunks += columns.chunks.len();
     }
 
-    /// Drops the rows of all series. Their next rows have an unknown origin.
-    pub(super) fn clear(&mut self) -> SizeChange {
-        let mut size_change = SizeChange::default();
+    /// Undoes [`Tracks::add`].
+    #[inline]
+    fn subtract(&mut self, columns: &Columns) {
+        self.with_columns -= 1;
+        self.bytes -= columns.bytes(self.is_coarse);
+        self.chunks -= columns.chunks.len();
+    }
+
+    /// Drops the rows of a series, so that its ID can be reused. Returns the number of chunks.
+    pub(super) fn remove(&mut self, id: u32) -> u64 {
+        self.replace(id, Track::unused()).chunks()
+    }
+
+    /// Drops the rows of all series, and returns the number of chunks. The next rows have an
+    /// unknown origin.
+    pub(super) fn clear(&mut self) -> u64 {
+        let mut chunks = 0;
         for id in 0..self.all.len() as u32 {
             let NextOrigin { origin, cleared } = *self.all[id as usize].next();
             let cleared = cleared || origin.is_none();
             let next = NextOrigin { origin: origin.or(Some(Origin::Unknown)), cleared };
-            size_change.add(self.replace(id, Track::without_rows(next)));
+            chunks += self.replace(id, Track::without_rows(next)).chunks();
         }
         self.presences = Presences::default();
-        size_change
+        chunks
     }
 
-    /// Checks `with_columns` and the reference counts of the presences against the tracks.
+    /// Checks the totals and the reference counts of the presences against the tracks.
     #[cfg(test)]
     pub(super) fn check_counts(&self) {
-        let has_columns = |track: &&Track| matches!(track, Track::Columns(_));
-        assert_eq!(self.all.iter().filter(has_columns).count(), self.with_columns);
-        let has_presence = |track: &&Track| matches!(track, Track::Constant { presence, .. } if *presence != ABSENT);
-        assert_eq!(self.all.iter().filter(has_presence).count(), self.presences.users());
+        let (mut recount, mut users) =
+            (Tracks { is_coarse: self.is_coarse, ..Tracks::default() }, 0);
+        for track in &self.all {
+            match track {
+                Track::Constant { presence, .. } => users += usize::from(*presence != ABSENT),
+                Track::Columns { columns, .. } => {
+                    assert_eq!(
+                        columns.chunk_bytes,
+                        columns.chunks.iter().map(Chunk::heap).sum::<usize>()
+                    );
+                    recount.add(columns);
+                }
+            }
+        }
+        assert_eq!(self.with_columns, recount.with_columns);
+        assert_eq!((self.bytes, self.chunks), (recount.bytes, recount.chunks));
+        assert_eq!(self.presences.users(), users);
     }
 }
 
 impl Tier {
-    /// Calls `update` with the columns of a series. A constant series gets columns first.
+    /// Calls `edit` with the columns of a series, unless it is constant, and accounts for their new
+    /// size.
     #[inline]
-    pub(crate) fn update_columns(
-        &mut self,
-        id: u32,
-        class: Class,
-        update: impl FnOnce(&mut Columns, &Tier) -> SizeChange,
-    ) -> SizeChange {
-        let track = std::mem::replace(&mut self.tracks.all[id as usize], Track::unused());
-        let (mut columns, mut size_change) = match track {
-            Track::Columns(columns) => (columns, SizeChange::default()),
-            Track::Constant { value, presence, next } => {
-                let rows = (value, self.tracks.presences.get(presence));
-                let (columns, size_change) = Columns::of_constant(self, class, rows, next);
-                self.tracks.presences.release(presence);
-                self.tracks.with_columns += 1;
-                (Box::new(columns), size_change)
-            }
-        };
-        size_change.add(update(&mut columns, self));
-        self.tracks.all[id as usize] = Track::Columns(columns);
-        size_change
-    }
-
-    /// Adds `row` to a constant series, which must have no staged rows. `value` is 0 for an empty
-    /// histogram. Returns `false`, and adds nothing, if the series needs columns for this row.
-    pub(crate) fn push_constant(
-        &mut self,
-        id: u32,
-        row: RowPosition,
-        origin: Origin,
-        value: u64,
-    ) -> bool {
-        self.append_constant(id, TierRun { start: row.number, end: row.number + 1, origin }, value)
-    }
-
-    /// Adds `row` to a scalar series, which must have no staged rows.
-    pub(crate) fn push_scalar(
-        &mut self,
-        id: u32,
-        class: Class,
-        (row, origin): (RowPosition, Origin),
-        value: u64,
-    ) -> SizeChange {
-        if self.push_constant(id, row, origin, value) {
-            return SizeChange::default();
+    pub(crate) fn edit_columns(&mut self, id: u32, edit: impl FnOnce(&mut Columns, &Tier)) {
+        // The track is taken out of the tier, so that `edit` can borrow both.
+        let mut track = std::mem::replace(&mut self.tracks.all[id as usize], Track::unused());
+        if let Track::Columns { columns, .. } = &mut track {
+            self.tracks.subtract(columns);
+            edit(columns, self);
+            self.tracks.add(columns);
         }
-        self.update_columns(id, class, |columns, tier| {
-            columns.push_scalar((tier, row), origin, value, class)
-        })
+        self.tracks.all[id as usize] = track;
+    }
+
+    /// Like [`Tier::edit_columns`], for adding rows. A constant series gets columns first.
+    #[inline]
+    pub(crate) fn append(&mut self, id: u32, class: Class, add: impl FnOnce(&mut Columns, &Tier)) {
+        self.create_columns(id, class);
+        let before = self.tracks.bytes;
+        self.edit_columns(id, add);
+        self.open_bytes += self.tracks.bytes as isize - before as isize;
+    }
+
+    /// Gives a series columns, unless it has them already.
+    pub(crate) fn create_columns(&mut self, id: u32, class: Class) {
+        let Track::Constant { value, presence, next } = *self.tracks.get(id) else { return };
+        let columns = Columns::of_constant(self, class, value, self.tracks.presences.get(presence));
+        self.open_bytes += columns.bytes(self.tracks.is_coarse) as isize;
+        self.tracks.add(&columns);
+        self.tracks.replace(id, Track::Columns { columns: Box::new(columns), next });
+    }
+
+    /// Adds the last row to a constant series, which must have no staged rows. `value` is 0 for an
+    /// empty histogram. Returns `false`, and adds nothing, if the series needs columns for the row.
+    pub(crate) fn push_constant(&mut self, id: u32, origin: Origin, value: u64) -> bool {
+        self.append_constant(id, TierRun { start: self.rows - 1, end: self.rows, origin }, value)
+    }
+
+    /// Adds the last row to a scalar series, which must have no staged rows.
+    pub(crate) fn push_scalar(&mut self, id: u32, class: Class, origin: Origin, value: u64) {
+        if !self.push_constant(id, origin, value) {
+            self.append(id, class, |columns, tier| {
+                columns.begin_row(tier, tier.last_row());
+                columns.head.push_scalar(tier.last_row(), value, origin, class.is_float());
+                columns.value = value;
+            });
+        }
     }
 
     /// Adds the staged rows of a constant series to its *presence*: the set of rows that contain
@@ -284,31 +315,30 @@ impl Tier {
             return false;
         }
         let Some(appended) = presences.append(*presence, run, first_row) else { return false };
-        (*value, *presence) = (new_value, appended);
+        *value = new_value;
+        *presence = appended;
         true
     }
 
     /// Replaces the columns of a series by a constant, if it is a scalar that has been idle in all
     /// retained rows, or if it has ended and has no rows left. The columns must be up to date.
-    pub(super) fn drop_unneeded_columns(&mut self, id: u32, class: Class) -> SizeChange {
-        let first_row = self.first_row();
-        let Some(columns) = self.tracks.columns(id) else { return SizeChange::default() };
-        let (value, next) = (columns.value, columns.next);
-        let constant = if self.staged.state(id) == State::Stopped {
+    pub(super) fn drop_unneeded_columns(&mut self, id: u32, class: Class) {
+        let start = self.first_row();
+        let &Track::Columns { ref columns, next } = self.tracks.get(id) else { return };
+        if self.staged.state(id) == State::Stopped {
             // A series that is in the last row can still continue.
-            let has_ended = columns.end < self.rows && columns.last_histogram.is_none();
-            (has_ended && columns.is_empty()).then(|| Track::without_rows(next))
-        } else {
-            let is_constant = class != Class::Histogram
-                && first_row < self.staged.end
-                && self.staged.is_idle_before(id, first_row);
-            is_constant.then(|| {
-                let run =
-                    TierRun { start: first_row, end: first_row + 1, origin: Origin::Continues };
-                Track::Constant { value, presence: self.tracks.presences.acquire(&[run]), next }
-            })
-        };
-        constant.map_or_else(SizeChange::default, |constant| self.tracks.replace(id, constant))
+            if columns.end < self.rows && columns.last_histogram.is_none() && columns.is_empty() {
+                self.tracks.replace(id, Track::without_rows(next));
+            }
+        } else if class != Class::Histogram
+            && start < self.staged.end
+            && self.staged.is_idle_before(id, start)
+        {
+            let value = columns.value;
+            let run = TierRun { start, end: start + 1, origin: Origin::Continues };
+            let presence = self.tracks.presences.acquire(&[run]);
+            self.tracks.replace(id, Track::Constant { value, presence, next });
+        }
     }
 
     /// Returns `true` if a retained row may contain the series.
@@ -321,10 +351,10 @@ impl Tier {
     }
 
     /// The column of a series in a block.
-    pub(super) fn column(&self, id: u32, class: Class, block: u32) -> Option<Chunk> {
+    pub(crate) fn column(&self, id: u32, class: Class, block: u32) -> Option<Chunk> {
         let (mut head, state) = (Head::EMPTY, self.staged.state(id));
         let columns = match self.tracks.get(id) {
-            Track::Columns(columns) => columns,
+            Track::Columns { columns, .. } => columns,
             Track::Constant { value, presence, .. } => {
                 let presence = self.tracks.presences.get(*presence);
                 for run in presence.in_block(self, block, state == State::Idle) {
@@ -345,9 +375,8 @@ impl Tier {
         if let Some(now) = self.staged.held(id).filter(|_| block == self.open_block()) {
             let mut gain = Gain::default();
             let origin = columns.gained(Origin::Continues, now, &mut gain, None);
-            let (row, base) =
-                ((block, self.last_row().index), || Base::of(columns.last_histogram.clone()));
-            head.push_histogram(row, (&gain, id as usize), origin, base);
+            let base = || Base::of(columns.last_histogram.clone());
+            head.push_histogram(self.last_row(), id, &gain, origin, base);
         }
         head.finish()
     }

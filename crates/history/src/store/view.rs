@@ -33,7 +33,7 @@ pub(crate) struct PendingRows<'a> {
     values: Values<'a>,
     /// The index of the first row in the block.
     start: u16,
-    pub(crate) rows: usize,
+    rows: u16,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -47,29 +47,12 @@ enum Values<'a> {
     },
 }
 
-impl PendingRows<'_> {
-    /// The rows, if there are any.
-    pub(crate) fn run(self) -> Option<Run> {
-        let (start, len) = (self.start, self.rows as u16);
-        (len > 0).then_some(Run { start, len, origin: Origin::Continues })
-    }
-
-    pub(crate) fn value(self, index: usize) -> u64 {
-        match self.values {
-            Values::Same(value) => value,
-            Values::Staged { staged, slot, first_row } => {
-                staged.value(slot, first_row + index as u64)
-            }
-        }
-    }
-}
-
 impl Series {
     /// The column of a block in `tier`. The view excludes the row of a held histogram.
     pub(crate) fn view<'a>(&self, block: u32, tier: &'a Tier) -> Option<View<'a>> {
         let (staged, state) = (&tier.staged, tier.staged.state(self.id));
         let columns = match *tier.tracks.get(self.id) {
-            Track::Columns(ref columns) => columns,
+            Track::Columns { ref columns, .. } => columns,
             Track::Constant { value, presence, .. } => {
                 let (presence, follows) =
                     (tier.tracks.presences.get(presence), state == State::Idle);
@@ -87,7 +70,7 @@ impl Series {
             }
             _ => Values::Same(columns.value),
         };
-        let (start, rows) = span.map_or((0, 0), |span| (span.index, span.len().into()));
+        let (start, rows) = span.map_or((0, 0), |span| (span.index, span.len()));
         let head = columns.open(block);
         (head.is_some() || rows > 0)
             .then_some(View::Open(head, PendingRows { values, start, rows }))
@@ -102,9 +85,15 @@ impl Column for View<'_> {
                 presence.in_block(tier, block, follows).for_each(each);
             }
             View::Open(head, pending) => {
-                head.into_iter().flat_map(Head::runs).for_each(&mut each);
-                if let Some(run) = pending.run() {
+                for run in head.iter().flat_map(|head| head.runs.iter()) {
                     each(run);
+                }
+                if pending.rows > 0 {
+                    each(Run {
+                        start: pending.start,
+                        len: pending.rows,
+                        origin: Origin::Continues,
+                    });
                 }
             }
         }
@@ -114,9 +103,13 @@ impl Column for View<'_> {
         match self {
             View::Closed(chunk) => chunk.value(index),
             View::Constant { value, .. } => value,
-            View::Open(head, pending) => match head.filter(|head| index < head.len()) {
-                Some(head) => head.value(index),
-                None => pending.value(index - head.map_or(0, Head::len)),
+            View::Open(Some(head), _) if index < head.runs.len() => head.value(index),
+            View::Open(head, pending) => match pending.values {
+                Values::Same(value) => value,
+                Values::Staged { staged, slot, first_row } => {
+                    let written = head.map_or(0, |head| head.runs.len());
+                    staged.value(slot, first_row + (index - written) as u64)
+                }
             },
         }
     }

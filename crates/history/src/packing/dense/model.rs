@@ -5,7 +5,7 @@ use crate::packing::dense::counts::{
 };
 use crate::packing::dense::range::{Coder, Probability};
 use crate::packing::dense::{
-    Head, MAX_BLOCK_VALUES, STRETCH, Share, Stretches, Sums, rows_per_segment,
+    Cells, Header, MAX_BLOCK_VALUES, STRETCH, Share, Stretches, Sums, rows_per_segment,
 };
 use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
@@ -32,9 +32,8 @@ pub(super) struct Model {
     weights: Vec<u32>,
     stretch_weights: Vec<u32>,
     weight: u64,
-    /// The segment's count per bucket, and its non-empty stretches. Cleared between segments.
-    cells: Vec<u64>,
-    filled: Vec<bool>,
+    /// The segment's counts. Empty between segments.
+    cells: Cells,
     /// Codes the number of values in a segment.
     totals: Counts,
     /// The expected number of values in the next segment, in units of 2⁻¹⁶. It starts as an
@@ -50,14 +49,11 @@ pub(super) struct Model {
 }
 
 impl Model {
-    pub(super) fn new(precision: Precision, head: Head, base: Option<&Gain>) -> Model {
-        let Head { values, stretches } = head;
+    pub(super) fn new(precision: Precision, header: Header, base: Option<&Gain>) -> Model {
+        let Header { values, stretches } = header;
         let expected_total =
             (values << 16) / u64::from(HISTORY_BLOCK_ROWS as u32 / rows_per_segment(values));
-        let mut observed = vec![0; stretches.0.len() * STRETCH];
-        stretches.for_each_bucket(base.map_or(&[], |base| &base.buckets), |bucket, count| {
-            observed[bucket] = count
-        });
+        let mut observed = stretches.spread(base.map_or(&[], |base| &base.buckets));
         let before: u64 = observed.iter().sum();
         let most = MAX_BASE_WEIGHT.saturating_mul(values).clamp(1, 1 << 38);
         // The factor that limits the weight of the base, in units of 2⁻²⁰.
@@ -71,8 +67,7 @@ impl Model {
             precision,
             weights: vec![0; observed.len()],
             stretch_weights: vec![0; stretches.0.len()],
-            cells: vec![0; observed.len()],
-            filled: vec![false; stretches.0.len()],
+            cells: Cells::new(&stretches),
             stretches,
             observed,
             weight: 0,
@@ -91,34 +86,32 @@ impl Model {
     pub(super) fn heap(&self) -> usize {
         let weights = self.weights.capacity() + self.stretch_weights.capacity();
         self.stretches.heap()
-            + 8 * (self.cells.capacity() + self.observed.capacity())
+            + 8 * (self.cells.counts.capacity() + self.observed.capacity())
             + 4 * weights
-            + self.filled.capacity()
+            + self.cells.filled.capacity()
     }
 
     /// Recomputes each bucket's predicted weight from its own and its neighbours' observations.
     fn update_weights(&mut self) {
         let observed = &self.observed;
         let mut window_sum: u64 = observed.iter().take(NEIGHBOUR_RADIUS).sum();
-        let (mut total, bucket_count) = (0u64, observed.len());
-        let estimates = (0..bucket_count).map(|bucket| {
+        let (mut total, mut estimates) = (0u64, Vec::with_capacity(observed.len()));
+        for (bucket, &own) in observed.iter().enumerate() {
             window_sum += observed.get(bucket + NEIGHBOUR_RADIUS).copied().unwrap_or(0);
             window_sum -=
                 bucket.checked_sub(NEIGHBOUR_RADIUS + 1).map_or(0, |outside| observed[outside]);
-            let neighbour_mean = window_sum / (2 * NEIGHBOUR_RADIUS as u64 + 1) + 1;
-            let own = observed[bucket];
+            let mean = window_sum / (2 * NEIGHBOUR_RADIUS as u64 + 1) + 1;
+            // A bucket with few observations is predicted mostly from the mean of its neighbours.
             let strength = NEIGHBOUR_WEIGHT * VALUE_WEIGHT;
-            // A bucket with few observations is predicted mostly from its neighbours.
-            if neighbour_mean.max(own) < 1 << 28 {
-                return neighbour_mean * (strength + own) * 64 / (strength + neighbour_mean) + 1;
-            }
-            let (neighbour_mean, own) = (u128::from(neighbour_mean), u128::from(own));
-            (neighbour_mean * (u128::from(strength) + own) * 64
-                / (u128::from(strength) + neighbour_mean)) as u64
-                + 1
-        });
-        let estimates: Vec<u64> =
-            estimates.inspect(|estimate| total = total.saturating_add(*estimate)).collect();
+            let estimate = if mean.max(own) < 1 << 28 {
+                mean * (strength + own) * 64 / (strength + mean) + 1
+            } else {
+                let [mean, own, strength] = [mean, own, strength].map(u128::from);
+                (mean * (strength + own) * 64 / (strength + mean)) as u64 + 1
+            };
+            total = total.saturating_add(estimate);
+            estimates.push(estimate);
+        }
         // Normalize the weights to a total of about 2²⁴.
         let scale = (1u128 << 64) / u128::from(total.max(1));
         for (weight, estimate) in self.weights.iter_mut().zip(estimates) {
@@ -132,38 +125,16 @@ impl Model {
 
     /// Codes the counts and the sum of a segment's gain.
     pub(super) fn code(&mut self, coder: &mut impl Coder, gain: &mut Gain) {
-        let mut total = 0;
-        self.stretches.for_each_bucket(&gain.buckets, |bucket, count| {
-            (self.cells[bucket], self.filled[bucket / STRETCH]) = (count, true);
-            total += count;
-        });
-        let most = if self.cells.is_empty() { 0 } else { MAX_BLOCK_VALUES };
+        let total = self.cells.add(&self.stretches, &gain.buckets);
+        let most = if self.observed.is_empty() { 0 } else { MAX_BLOCK_VALUES };
         let total = self.totals.code(coder, 0, self.expected_total, (0, most), total);
         self.expected_total = total << 16;
         self.code_cells(coder, total);
-        self.gather(&mut gain.buckets);
+        self.cells.drain(&self.stretches, &mut gain.buckets, |index, count| {
+            self.observed[index] = self.observed[index].saturating_add(count * VALUE_WEIGHT);
+        });
         self.sums.code(coder, self.precision, total, gain);
         self.update_weights();
-    }
-
-    /// Moves the segment's counts to `buckets`, and adds them to the observations.
-    fn gather(&mut self, buckets: &mut Vec<(u32, u64)>) {
-        buckets.clear();
-        for (stretch, filled) in self.filled.iter_mut().enumerate() {
-            if !std::mem::take(filled) {
-                continue;
-            }
-            let (cells, observed) =
-                (&mut self.cells[stretch * STRETCH..], &mut self.observed[stretch * STRETCH..]);
-            let first = self.stretches.first_ordinal(stretch);
-            for (index, ordinal) in (0..STRETCH).zip(first..) {
-                let count = std::mem::take(&mut cells[index]);
-                if count > 0 {
-                    observed[index] = observed[index].saturating_add(count * VALUE_WEIGHT);
-                    buckets.push((ordinal, count));
-                }
-            }
-        }
     }
 
     /// Codes the distribution of a segment's `total` values over the buckets. `left` counts the
@@ -171,7 +142,8 @@ impl Model {
     fn code_cells(&mut self, coder: &mut impl Coder, total: u64) {
         let (mut left, mut rest) = (total, self.weight);
         let last = self.stretches.0.len().saturating_sub(1);
-        let cells = self.cells.chunks_exact_mut(STRETCH).zip(self.weights.chunks_exact(STRETCH));
+        let cells =
+            self.cells.counts.chunks_exact_mut(STRETCH).zip(self.weights.chunks_exact(STRETCH));
         for (stretch, (cells, weights)) in cells.enumerate() {
             if left == 0 {
                 break;
@@ -181,11 +153,11 @@ impl Model {
             let expected = share.of(own);
             let mut is_empty_so_far = expected < MIN_UNFLAGGED_COUNT;
             let has_flag = is_empty_so_far && stretch < last;
-            if has_flag && !coder.bit(&mut self.any[class(expected)], self.filled[stretch]) {
+            if has_flag && !coder.bit(&mut self.any[class(expected)], self.cells.filled[stretch]) {
                 rest -= own;
                 continue;
             }
-            self.filled[stretch] = true;
+            self.cells.filled[stretch] = true;
             let (mut weight_left, density_class) = (own, class(expected) / 12);
             let observed = &self.observed[stretch * STRETCH..][..STRETCH];
             for (index, (cell, &weight)) in cells.iter_mut().zip(weights).enumerate() {

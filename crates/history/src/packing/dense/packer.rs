@@ -3,28 +3,13 @@
 use crate::packing::dense::range::{Coder, Probability, RangeWriter};
 use crate::packing::dense::segment::Segment;
 use crate::packing::dense::{
-    FULL_SEGMENT, Head, MAX_BASE_VALUES, MAX_BLOCK_VALUES, Model, STRETCH, Stretches, code_base,
+    Cells, FULL_SEGMENT, Header, MAX_BASE_VALUES, MAX_BLOCK_VALUES, Model, Stretches, code_base,
     code_row_count, rows_per_segment,
 };
 use crate::packing::plain;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
-
-/// The total gain of `rows`.
-fn whole(stretches: &Stretches, rows: &[(u32, Gain)]) -> Gain {
-    let (mut cells, mut gain) = (vec![0; stretches.0.len() * STRETCH], Gain::default());
-    for (_, row) in rows {
-        stretches.for_each_bucket(&row.buckets, |index, count| cells[index] += count);
-        gain.sum = gain.sum.wrapping_add(row.sum);
-    }
-    for (index, cells) in cells.chunks_exact(STRETCH).enumerate() {
-        let counted = cells.iter().zip(stretches.first_ordinal(index)..);
-        let counted = counted.filter(|(count, _)| **count > 0);
-        gain.buckets.extend(counted.map(|(&count, ordinal)| (ordinal, count)));
-    }
-    gain
-}
 
 /// The fixed work of compressing a row, as an equivalent number of bytes.
 pub(crate) const ROW_WORK: usize = 100;
@@ -68,16 +53,16 @@ impl Packer {
             values = values.zip(sum(gain)).and_then(|(values, more)| values.checked_add(more));
             stretches.add(&gain.buckets);
         });
-        let mut head =
-            Head { values: values.filter(|values| *values <= MAX_BLOCK_VALUES)?, stretches };
+        let mut header =
+            Header { values: values.filter(|values| *values <= MAX_BLOCK_VALUES)?, stretches };
         let mut coder = RangeWriter::new();
         coder.one_of(2, base.is_some().into());
         if let Some(base) = base {
             code_base(&mut coder, precision, &mut base.clone());
         }
-        head.code(&mut coder, precision, base);
-        let (segment_rows, stretches) = (rows_per_segment(head.values), head.stretches.clone());
-        let model = Model::new(precision, head, base);
+        header.code(&mut coder, precision, base);
+        let (segment_rows, stretches) = (rows_per_segment(header.values), header.stretches.clone());
+        let model = Model::new(precision, header, base);
         Some(Packer {
             precision,
             coder,
@@ -118,20 +103,22 @@ impl Packer {
             if row >= end {
                 break;
             }
-            (self.row, self.done) = (row, plain_rows.len() - rest.len());
+            self.row = row;
+            self.done = plain_rows.len() - rest.len();
             rows.push((row, gain));
         }
-        let row_count = code_row_count(
-            &mut self.coder,
-            &mut self.is_full,
-            self.segment_rows,
-            rows.len() as u64,
-        );
+        let row_count = rows.len() as u64;
+        code_row_count(&mut self.coder, &mut self.is_full, self.segment_rows, row_count);
         let work = self.done - from + ROW_WORK * rows.len();
         if row_count == 0 {
             return work;
         }
-        let mut whole = whole(&self.stretches, &rows);
+        let (mut cells, mut whole) = (Cells::new(&self.stretches), Gain::default());
+        for (_, gain) in &rows {
+            cells.add(&self.stretches, &gain.buckets);
+            whole.sum = whole.sum.wrapping_add(gain.sum);
+        }
+        cells.drain(&self.stretches, &mut whole.buckets, |_, _| {});
         let mut segment = Segment::new(self.precision, &self.stretches, row_count, &whole);
         self.model.code(&mut self.coder, &mut whole);
         let mut coder = RangeWriter::new();
@@ -164,15 +151,4 @@ impl Packer {
             + pieces
             + self.coder.heap()
     }
-}
-
-/// Runs a [`Packer`] to completion. For tests and fuzzing.
-pub(crate) fn pack(
-    precision: Precision,
-    base: Option<&Gain>,
-    plain_rows: &[u8],
-) -> Option<Vec<u8>> {
-    let mut packer = Packer::new(precision, base, plain_rows)?;
-    packer.advance(plain_rows, usize::MAX);
-    Some(packer.finish())
 }

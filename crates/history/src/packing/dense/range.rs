@@ -145,7 +145,8 @@ impl RangeWriter {
             MAX_PENDING => self.out.extend_from_slice(&bytes[..MAX_PENDING as usize]),
             pending => self.out.extend_from_slice(&bytes[..pending as usize]),
         }
-        (self.low, self.pending) = (self.low & 0xffff_ffff, 0);
+        self.low &= 0xffff_ffff;
+        self.pending = 0;
     }
 
     /// Returns the output. Trailing zeros are omitted, because a reader supplies them.

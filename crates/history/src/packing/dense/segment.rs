@@ -9,7 +9,7 @@ use crate::packing::dense::counts::{
     Counts, FIRST_NON_EMPTY, MIN_UNFLAGGED_COUNT, NON_EMPTY, PHASES, RATIOS, class, phase,
 };
 use crate::packing::dense::range::{Coder, Numbers, Probability};
-use crate::packing::dense::{STRETCH, Share, Stretches, Sums};
+use crate::packing::dense::{Cells, STRETCH, Share, Stretches, Sums};
 use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
 
@@ -25,9 +25,8 @@ pub(crate) struct Segment<'a> {
     left: Vec<u64>,
     stretch_left: Vec<u64>,
     all_left: u64,
-    /// The row's count per bucket, and its non-empty stretches. Cleared between rows.
-    cells: Vec<u64>,
-    filled: Vec<bool>,
+    /// The row's counts. Empty between rows.
+    cells: Cells,
     /// Codes the number of empty rows before a row.
     gaps: Numbers,
     /// Codes the number of values in a row.
@@ -50,9 +49,7 @@ impl<'a> Segment<'a> {
         rows: u64,
         whole: &Gain,
     ) -> Segment<'a> {
-        let stretch_count = stretches.0.len();
-        let mut left = vec![0; stretch_count * STRETCH];
-        stretches.for_each_bucket(&whole.buckets, |index, count| left[index] = count);
+        let left = stretches.spread(&whole.buckets);
         let stretch_left: Vec<u64> =
             left.chunks_exact(STRETCH).map(|cells| cells.iter().sum()).collect();
         Segment {
@@ -61,10 +58,9 @@ impl<'a> Segment<'a> {
             rows,
             sum: whole.sum,
             all_left: stretch_left.iter().sum(),
-            cells: vec![0; left.len()],
+            cells: Cells::new(stretches),
             left,
             stretch_left,
-            filled: vec![false; stretch_count],
             gaps: Numbers::NEW,
             totals: Counts::new(),
             counts: Counts::new(),
@@ -93,11 +89,7 @@ impl<'a> Segment<'a> {
         if *row >= until {
             return false;
         }
-        let mut total = 0;
-        self.stretches.for_each_bucket(&gain.buckets, |index, count| {
-            (self.cells[index], self.filled[index / STRETCH]) = (count, true);
-            total += count;
-        });
+        let mut total = self.cells.add(self.stretches, &gain.buckets);
         let is_last_row = self.rows == 1;
         if is_last_row {
             total = self.all_left;
@@ -106,7 +98,11 @@ impl<'a> Segment<'a> {
             total = self.totals.code(coder, 0, predicted as u64, (0, self.all_left), total);
         }
         self.code_cells(coder, total);
-        self.gather(&mut gain.buckets);
+        self.cells.drain(self.stretches, &mut gain.buckets, |index, count| {
+            self.left[index] -= count;
+            self.stretch_left[index / STRETCH] -= count;
+            self.all_left -= count;
+        });
         if is_last_row {
             gain.sum = self.sum;
         } else {
@@ -115,28 +111,6 @@ impl<'a> Segment<'a> {
         self.sum = self.sum.wrapping_sub(gain.sum);
         self.rows -= 1;
         true
-    }
-
-    /// Moves the row's counts to `buckets`, and subtracts them from the remainder.
-    fn gather(&mut self, buckets: &mut Vec<(u32, u64)>) {
-        buckets.clear();
-        for (index, filled) in self.filled.iter_mut().enumerate() {
-            if !std::mem::take(filled) {
-                continue;
-            }
-            let first = self.stretches.first_ordinal(index);
-            let cells = &mut self.cells[index * STRETCH..][..STRETCH];
-            let left = &mut self.left[index * STRETCH..][..STRETCH];
-            for ((cell, left), ordinal) in cells.iter_mut().zip(left).zip(first..) {
-                let count = std::mem::take(cell);
-                if count > 0 {
-                    *left -= count;
-                    self.stretch_left[index] -= count;
-                    self.all_left -= count;
-                    buckets.push((ordinal, count));
-                }
-            }
-        }
     }
 
     /// Codes the distribution of a row's values over the buckets. A bucket takes at most its
@@ -156,15 +130,15 @@ impl<'a> Segment<'a> {
             let share = Share::new(wanted, rest);
             let (expected, phase) = (share.of(own), phase(wanted, rest));
             let has_flag = expected < MIN_UNFLAGGED_COUNT && wanted <= rest - own;
-            if has_flag && !coder.bit(&mut self.any[phase][class(expected)], self.filled[index]) {
-                self.filled[index] = false;
+            let filled = &mut self.cells.filled[index];
+            *filled = !has_flag || coder.bit(&mut self.any[phase][class(expected)], *filled);
+            if !*filled {
                 rest -= own;
                 continue;
             }
-            self.filled[index] = true;
             let density_class = (class(expected) / 12).min(3);
             let (mut left_in_stretch, mut is_empty_so_far, mut share) = (own, has_flag, share);
-            let cells = self.cells[index * STRETCH..][..STRETCH].iter_mut();
+            let cells = self.cells.counts[index * STRETCH..][..STRETCH].iter_mut();
             for (cell, &left) in cells.zip(&self.left[index * STRETCH..][..STRETCH]) {
                 if left == 0 {
                     continue;

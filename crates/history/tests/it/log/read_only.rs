@@ -69,6 +69,19 @@ fn a_record_truncated_by_a_kill_is_not_reported_as_damage() {
 }
 
 #[test]
+fn an_unrelated_file_is_not_reported_as_a_damaged_segment() {
+    let (dir, mut run) = (TempDir::new(), Run::begin(0));
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
+    run.steps(3);
+    drop(history);
+    std::fs::write(dir.log().join("000000000999-1000ms.history"), "#!/bin/sh\n").unwrap();
+    let reader = open(&dir.log());
+    let [damage] = reader.damage() else { panic!("{:?}", reader.damage()) };
+    assert!(damage.reason.contains("not a history segment"), "{damage}");
+    assert_eq!((damage.offset, damage.bytes, work_increase(&reader)), (0, 10, 6));
+}
+
+#[test]
 fn a_directory_without_a_history_is_refused() {
     let dir = TempDir::new();
     let open_error = |path: &Path| match History::builder().directory(path).open() {
