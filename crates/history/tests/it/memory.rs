@@ -1,13 +1,15 @@
 //! Compares the history's reported size and memory limit with the allocator's counts.
 
 use std::alloc::{GlobalAlloc, Layout, System};
-use std::sync::atomic::{AtomicIsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicIsize, Ordering};
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry, Unit};
-use test_support::own_process;
 
-/// The number of bytes currently allocated.
+/// Whether allocations are counted. The other tests of this binary would contend for the counts.
+static IS_COUNTING: AtomicBool = AtomicBool::new(false);
+
+/// The number of bytes allocated, minus those freed, since counting began.
 static LIVE: AtomicIsize = AtomicIsize::new(0);
 
 /// The highest value of [`LIVE`].
@@ -20,13 +22,17 @@ struct CountingAllocator;
 unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let size = layout.size() as isize;
-        PEAK.fetch_max(LIVE.fetch_add(size, Ordering::Relaxed) + size, Ordering::Relaxed);
+        if IS_COUNTING.load(Ordering::Relaxed) {
+            PEAK.fetch_max(LIVE.fetch_add(size, Ordering::Relaxed) + size, Ordering::Relaxed);
+        }
         // SAFETY: the caller upholds the same contract.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        LIVE.fetch_sub(layout.size() as isize, Ordering::Relaxed);
+        if IS_COUNTING.load(Ordering::Relaxed) {
+            LIVE.fetch_sub(layout.size() as isize, Ordering::Relaxed);
+        }
         // SAFETY: as above.
         unsafe { System.dealloc(pointer, layout) }
     }
@@ -34,6 +40,14 @@ unsafe impl GlobalAlloc for CountingAllocator {
 
 #[global_allocator]
 static ALLOCATOR: CountingAllocator = CountingAllocator;
+
+/// Runs `body` in its own process, and counts its allocations.
+fn count_allocations(body: impl FnOnce()) {
+    test_support::own_process(|| {
+        IS_COUNTING.store(true, Ordering::Relaxed);
+        body();
+    });
+}
 
 /// Fills a history. Returns its reported size, and the bytes that dropping it frees.
 fn measure(max_bytes: usize, generations: u64) -> (usize, usize) {
@@ -118,7 +132,7 @@ impl Random {
 
 #[test]
 fn a_day_of_history_stays_within_the_size_per_series() {
-    own_process(|| {
+    count_allocations(|| {
         let counter = bytes_per_series_after_a_day(
             20,
             |metric| metric.counter().unwrap(),
@@ -152,7 +166,7 @@ fn a_day_of_history_stays_within_the_size_per_series() {
 
 #[test]
 fn the_reported_size_matches_the_allocator() {
-    own_process(|| {
+    count_allocations(|| {
         for (max_bytes, generations) in [(256 << 20, 3_000), (400 << 10, 3_000)] {
             let (reported, freed) = measure(max_bytes, generations);
             // The freed bytes exclude the allocator's overhead and memory shared with the registry
@@ -204,7 +218,7 @@ fn bytes_per_constant_series(seconds: u64, ends: bool) -> usize {
 
 #[test]
 fn constant_series_take_little_memory_however_long_they_live() {
-    own_process(|| {
+    count_allocations(|| {
         for seconds in [30, 4_000] {
             let bytes = bytes_per_constant_series(seconds, false);
             assert!(bytes <= 160, "{bytes} bytes per series after {seconds} s");
@@ -216,7 +230,7 @@ fn constant_series_take_little_memory_however_long_they_live() {
 
 #[test]
 fn a_refused_query_allocates_little() {
-    own_process(|| {
+    count_allocations(|| {
         let registry = Registry::new();
         let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
         let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
@@ -242,7 +256,7 @@ fn a_refused_query_allocates_little() {
 #[test]
 fn the_heap_stays_within_the_limit_after_many_constant_series_change_or_end() {
     const LIMIT: usize = 2 << 20;
-    own_process(|| {
+    count_allocations(|| {
         for series_end in [false, true] {
             let registry = Registry::new();
             let clock = ManualClock::at(Duration::from_secs(1_700_000_000));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer::history::HistoryBuilder;
 use tachometer::query::{Answer, Query, Settings};
-use tachometer::{Counter, Family, Gauge, Histogram, History, ManualClock, Registry};
+use tachometer::{Counter, Family, Gauge, Histogram, History, ManualClock, Registry, Value};
 use test_support::loopback::PATIENCE;
 use test_support::manual_engine_with_clock;
 use test_support::random::Random;
@@ -126,18 +126,15 @@ impl Model {
             }
             now.set(second as f64);
             clock.advance(seconds(1));
-            let snapshot = engine.refresh();
-            for (key, values) in self.values.iter_mut().enumerate() {
-                let key = key.to_string();
-                let labels = [("key", key.as_str())];
-                let published = [
-                    snapshot.gauge_with("level", &labels),
-                    snapshot.counter_with("work_total", &labels).map(|count| count as f64),
-                    snapshot.histogram_with("size", &labels).map(|all| all.count() as f64),
-                ];
-                for (values, value) in values.iter_mut().zip(published) {
-                    values.extend(value.map(|value| (second, value)));
-                }
+            for series in engine.refresh().series() {
+                let Some((_, key)) = series.labels.first() else { continue };
+                let (metric, value) = match series.value {
+                    Value::Gauge(level) => (0, level),
+                    Value::Counter(count) => (1, count as f64),
+                    Value::Histogram(all) => (2, all.count() as f64),
+                    other => panic!("{other:?}"),
+                };
+                self.values[key.parse::<usize>().unwrap()][metric].insert(second, value);
             }
             if second % 59 == 0 || second == last {
                 flush(&history);

@@ -1,6 +1,8 @@
 //! The history's behaviour while its directory is loading or cannot be opened.
 
 use crate::log::fixture::{Run, START, TempDir, builder, points, seconds, segments};
+use std::path::PathBuf;
+use std::sync::LazyLock;
 use std::time::Duration;
 use tachometer::limits::MAX_HISTORY_QUEUE_ROWS;
 use tachometer::query::{Labels, METRIC_NAME, Matcher, Sample, Source as _};
@@ -9,7 +11,17 @@ use test_support::disks::with_disks;
 use test_support::loopback::{PATIENCE, wait_until};
 
 /// Writes a log that is large enough for the first snapshots to arrive while it loads.
-fn write_large_log(dir: &TempDir) -> usize {
+fn write_large_log(dir: &TempDir) {
+    // Recording takes far longer than copying, so all tests share one recording.
+    static SEGMENTS: LazyLock<Vec<(PathBuf, Vec<u8>)>> = LazyLock::new(record_large_log);
+    std::fs::create_dir(dir.log()).unwrap();
+    for (path, bytes) in &*SEGMENTS {
+        std::fs::write(dir.log().join(path.file_name().unwrap()), bytes).unwrap();
+    }
+}
+
+fn record_large_log() -> Vec<(PathBuf, Vec<u8>)> {
+    let dir = TempDir::new();
     let run = Run::begin(0);
     let metric =
         |at: usize| run.engine.registry().metric("many_total", "M.").label("at", at.to_string());
@@ -23,7 +35,9 @@ fn write_large_log(dir: &TempDir) -> usize {
         run.engine.refresh();
     }
     history.sync(PATIENCE).unwrap();
-    segments(&dir.log()).len()
+    // Dropping the history first keeps the engine's final snapshot out of the log.
+    drop(history);
+    segments(&dir.log())
 }
 
 /// Starts a process whose history is loading a large log.

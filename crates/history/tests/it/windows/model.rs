@@ -1,8 +1,9 @@
 //! Compares windows with a naive store that keeps every snapshot's updates. The random workloads
 //! have series that expire and reappear, clock steps and pauses.
 
+mod regressions;
+
 use proptest::prelude::*;
-use std::collections::HashMap;
 use std::time::Duration;
 use tachometer::history::{HistoryBuilder, Window};
 use tachometer::limits::CLOCK_SLEW;
@@ -62,10 +63,11 @@ fn phase(restarts: u32) -> impl Strategy<Value = Phase> {
 #[derive(Debug, Default)]
 struct SnapshotUpdates {
     time: u64,
-    /// The counter increments by key. The empty key stands for the metric without labels.
-    counts: HashMap<&'static str, u64>,
-    /// The histogram values by key, with the same convention.
-    values: HashMap<&'static str, Vec<u64>>,
+    /// The counter increments, each with its key. The empty key stands for the metric without
+    /// labels.
+    counts: Vec<(&'static str, u64)>,
+    /// The histogram values, with the same convention.
+    values: Vec<(&'static str, u64)>,
     level: f64,
 }
 
@@ -85,6 +87,7 @@ struct Fixture {
     clock: ManualClock,
     settings: HistoryBuilder,
     process: Option<Process>,
+    /// In ascending order of time.
     all: Vec<SnapshotUpdates>,
 }
 
@@ -156,19 +159,19 @@ impl Fixture {
                 match random.below(4) {
                     0 => {
                         process.plain.add(value);
-                        *now.counts.entry("").or_default() += value;
+                        now.counts.push(("", value));
                     }
                     1 => {
                         process.keyed.at([key]).add(value);
-                        *now.counts.entry(key).or_default() += value;
+                        now.counts.push((key, value));
                     }
                     2 => {
                         process.size.record(value);
-                        now.values.entry("").or_default().push(value);
+                        now.values.push(("", value));
                     }
                     _ => {
                         process.keyed_size.at([key]).record(value);
-                        now.values.entry(key).or_default().push(value);
+                        now.values.push((key, value));
                     }
                 }
             }
@@ -187,21 +190,24 @@ impl Fixture {
         }
     }
 
+    /// The snapshots at or before `time`.
+    fn until(&self, time: u64) -> &[SnapshotUpdates] {
+        &self.all[..self.all.partition_point(|row| row.time <= time)]
+    }
+
     fn between(&self, from: u64, to: u64) -> impl Iterator<Item = &SnapshotUpdates> {
-        self.all.iter().filter(move |row| from < row.time && row.time <= to)
+        self.until(to).iter().skip(self.until(from).len())
     }
 
     fn increase_of(&self, key: &str, from: u64, to: u64) -> u64 {
-        self.between(from, to).filter_map(|row| row.counts.get(key)).sum()
+        let counts = self.between(from, to).flat_map(|row| &row.counts);
+        counts.filter(|count| count.0 == key).map(|count| count.1).sum()
     }
 
     fn values(&self, key: &str, from: u64, to: u64) -> Vec<u64> {
-        let mut all: Vec<u64> = self
-            .between(from, to)
-            .filter_map(|row| row.values.get(key))
-            .flatten()
-            .copied()
-            .collect();
+        let values = self.between(from, to).flat_map(|row| &row.values);
+        let mut all: Vec<u64> =
+            values.filter(|value| value.0 == key).map(|value| value.1).collect();
         all.sort_unstable();
         all
     }
@@ -227,11 +233,8 @@ impl Fixture {
         let evaluate = |name: &str, labels: &[(&str, &str)]| {
             history.between(name, labels, millis(from), millis(to)).ok()
         };
-        let rows = self.all.iter().map(|row| row.time);
-        let row_bounds = (
-            rows.clone().filter(|time| *time <= from).max(),
-            rows.filter(|time| *time <= to).max(),
-        );
+        let last_row = |time| self.until(time).last().map(|row| row.time);
+        let row_bounds = (last_row(from), last_row(to));
         for key in ["", "a", "b", "c"] {
             let labels = [("key", key)];
             let labels: &[_] = if key.is_empty() { &[] } else { &labels };
@@ -307,7 +310,7 @@ impl Fixture {
         if let Some(window) = evaluate("level", &[]) {
             let level = |time: Duration| {
                 let time = time.as_millis() as u64;
-                self.all.iter().find(|row| row.time == time).map(|row| row.level)
+                self.until(time).last().filter(|row| row.time == time).map(|row| row.level)
             };
             let points = window.series().next().unwrap().points();
             prop_assert!(points.is_sorted_by_key(|point| point.0));
@@ -324,29 +327,47 @@ impl Fixture {
     }
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
+fn phases(restarts: u32) -> impl Strategy<Value = Vec<Phase>> {
+    proptest::collection::vec(phase(restarts), 1..12)
+}
 
-    #[test]
-    fn windows_match_the_model(
-        phases in proptest::collection::vec(phase(0), 1..12),
-        seed in any::<u64>(),
-        max_bytes in prop_oneof![Just(64usize << 10), Just(96 << 10), Just(256 << 20)],
-        ranges in proptest::collection::vec((0.0f64..1.1, 0.0f64..1.0), 40),
-    ) {
-        run(settings(max_bytes), phases, seed, max_bytes, &ranges)?;
-    }
+/// Generates the `ranges` of [`run`].
+fn ranges() -> impl Strategy<Value = Vec<(f64, f64)>> {
+    proptest::collection::vec((0.0f64..1.1, 0.0f64..1.0), 40)
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 8, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
+    fn windows_match_the_model(phases in phases(0), seed in any::<u64>(), ranges in ranges()) {
+        run(settings(256 << 20), phases, seed, 256 << 20, &ranges)?;
+    }
+
+    #[test]
+    fn windows_match_the_model_in_64_kib(
+        phases in phases(0),
+        seed in any::<u64>(),
+        ranges in ranges(),
+    ) {
+        run(settings(64 << 10), phases, seed, 64 << 10, &ranges)?;
+    }
+
+    #[test]
+    fn windows_match_the_model_in_96_kib(
+        phases in phases(0),
+        seed in any::<u64>(),
+        ranges in ranges(),
+    ) {
+        run(settings(96 << 10), phases, seed, 96 << 10, &ranges)?;
+    }
+
+    #[test]
     fn windows_match_the_model_across_restarts(
-        phases in proptest::collection::vec(phase(6), 1..12),
+        phases in phases(6),
         seed in any::<u64>(),
         max_bytes in prop_oneof![Just(96 << 10), Just(256 << 20)],
-        ranges in proptest::collection::vec((0.0f64..1.1, 0.0f64..1.0), 40),
+        ranges in ranges(),
     ) {
         let name = format!("tachometer-history-model-{}", std::process::id());
         let path = std::env::temp_dir().join(name);
@@ -397,126 +418,4 @@ fn run(
         }
     }
     Ok(())
-}
-
-/// The finest tier's segments on disk must reach back to the start of its span.
-#[test]
-fn a_window_as_long_as_the_finest_tier_is_exact_after_a_restart() {
-    let phases = vec![
-        Phase { generations: 284, interval_ms: 1000, records: 0, event: Event::None },
-        Phase { generations: 165, interval_ms: 7000, records: 0, event: Event::Wall(-7000) },
-        Phase { generations: 1, interval_ms: 1000, records: 0, event: Event::Restart },
-    ];
-    let path = format!("tachometer-history-span-{}", std::process::id());
-    let path = std::env::temp_dir().join(path);
-    let ranges: Vec<_> = (0..40).map(|i| (f64::from(i) / 450.0, 0.0)).collect();
-    let result = run(settings(256 << 20).directory(&path), phases, 0, 256 << 20, &ranges);
-    let _ = std::fs::remove_dir_all(&path);
-    result.unwrap();
-}
-
-/// The block in which a series is reset is dropped before coarser tiers have a row. The numbers are
-/// a fixed input in the form that `windows_match_the_model` generates.
-#[test]
-fn windows_match_the_model_at_the_memory_limit() {
-    let phases = vec![
-        Phase { generations: 225, interval_ms: 1000, records: 1, event: Event::None },
-        Phase { generations: 136, interval_ms: 0, records: 0, event: Event::None },
-    ];
-    let ranges = [
-        (0.9745633937895078, 0.8430314581570579),
-        (0.5849899299537642, 0.7360051198757956),
-        (1.088188900051421, 0.32225471647586995),
-        (0.32800342999452387, 0.7120830777447419),
-        (0.15653971889267634, 0.8258749333243354),
-        (0.09864134336268858, 0.862858029127812),
-        (1.028782133849319, 0.29139133474697876),
-        (0.3110863978974501, 0.9838366437262198),
-        (0.24694709643413487, 0.1053369990506818),
-        (0.9849621315270357, 0.8273913614541755),
-        (0.4493128820913405, 0.8799422854700207),
-        (0.6703715734724057, 0.5949665300681295),
-        (0.41582645133984575, 0.2577654255541343),
-        (0.7392124627735183, 0.47286691596724323),
-        (0.06877429299548211, 0.5360934377505083),
-        (0.6379544125893837, 0.7764819422797089),
-        (0.14498149965816656, 0.21381273557715613),
-        (0.7610146183622193, 0.11910893546743383),
-        (1.0019233314017209, 0.7873912168992409),
-        (0.7227276710443252, 0.47468389330132793),
-        (0.02120348987317813, 0.4795228776617737),
-        (1.042771097930153, 0.0994245935638529),
-        (0.712555427583726, 0.8975105580409249),
-        (0.8792373689852773, 0.380690835677541),
-        (0.18976544732584055, 0.5559636235783673),
-        (0.05822757815718528, 0.9179540281743277),
-        (0.6923950254523366, 0.212997451478103),
-        (0.27559212522943854, 0.9328573136148012),
-        (0.5788527797984732, 0.002929979671989703),
-        (0.2578480442216697, 0.6332647587139426),
-        (0.14487590817887763, 0.964046985514503),
-        (0.27325457701274186, 0.7015936281537972),
-        (0.047906819168841784, 0.838378343744304),
-        (0.4244812129688806, 0.763767840439563),
-        (0.886779660542684, 0.4982130339462947),
-        (0.35435625818076605, 0.6948683018892979),
-        (1.042610410557074, 0.1816300418531663),
-        (0.1298434181473934, 0.3869181214521893),
-        (0.16541478341011764, 0.039697349144360496),
-        (0.38136939195026404, 0.17098117088455594),
-    ];
-    run(settings(98_304), phases, 16_354_953_994_112_794_588, 98_304, &ranges).unwrap();
-}
-
-/// All rows are dropped just before a coarser tier's step ends. The numbers are a fixed input in
-/// the form that `windows_match_the_model` generates.
-#[test]
-fn windows_match_the_model_after_all_rows_are_dropped() {
-    let phases = vec![
-        Phase { generations: 302, interval_ms: 1000, records: 1, event: Event::Wall(-7999) },
-        Phase { generations: 3, interval_ms: 333, records: 3, event: Event::None },
-    ];
-    let ranges = [
-        (1.0598352308822876, 0.292521996781845),
-        (0.25424136033178013, 0.2738020142061014),
-        (0.7461268562312336, 0.23659784964136937),
-        (0.6319428433770278, 0.0579999262657988),
-        (0.08505435758232505, 0.5769308507348484),
-        (0.9613099758732693, 0.712513827287651),
-        (0.7774684440851523, 0.2252860162811159),
-        (0.7076599959466754, 0.20911927988138515),
-        (0.7152463367561942, 0.5305066329909869),
-        (0.7494119113011762, 0.451809755432566),
-        (0.30558477824205643, 0.7084066393165641),
-        (0.43070724610698014, 0.3620112558470819),
-        (0.5820943852127415, 0.8324921558762002),
-        (0.6282714088845782, 0.07396316468768381),
-        (0.1039014201118441, 0.9642081514369228),
-        (0.53907943110871, 0.3585193967126125),
-        (0.1630698543093354, 0.650575272902521),
-        (0.5574996082110694, 0.13297082028374166),
-        (0.47422402010560233, 0.6393174108458637),
-        (0.8021438372029673, 0.44305601277869416),
-        (0.07491980525142361, 0.9291309967815108),
-        (0.7026170785909248, 0.0644179285942059),
-        (0.16975453134086513, 0.7594181918777293),
-        (0.5253698049069292, 0.6170209477399756),
-        (0.3926350359630174, 0.7150693898170504),
-        (1.0040260084597745, 0.13876080231087182),
-        (0.45403321336832214, 0.14719654557498235),
-        (0.6465580067225892, 0.7147043515726582),
-        (0.0722239750380135, 0.09079940864693735),
-        (1.0034412391979453, 0.6241762291597713),
-        (0.9051665005580963, 0.8971779416966024),
-        (0.6417185946552627, 0.43173657685745165),
-        (0.661911718424003, 0.05663339529474082),
-        (0.2271862310236005, 0.9451093970401107),
-        (0.21211483943041884, 0.41779241071930484),
-        (0.603596531029665, 0.34162338941632026),
-        (1.027190645379671, 0.10240476495623722),
-        (0.2072731582204705, 0.2558063653824009),
-        (0.6525188401429859, 0.7357177662426859),
-        (0.06842566115904446, 0.9365906956031038),
-    ];
-    run(settings(98304), phases, 1410835911302054553, 98304, &ranges).unwrap();
 }
