@@ -9,12 +9,11 @@
 //! been absent for a while, and that time doubles each time it returns, so neither the log nor the
 //! health status follows every oscillation.
 
-use crate::LabelEnum as _;
-use crate::Registry;
 use crate::limits::{DEFAULT_INTERVAL, DEGRADATION_QUIET, DEGRADATION_RELAPSE};
 use crate::logging::{Level, log_message};
 use crate::registry::attached::attached;
 use crate::time::engine_clock::{Clock as _, EngineClock, Moment};
+use crate::{LabelEnum as _, Registry};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;

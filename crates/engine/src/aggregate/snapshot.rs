@@ -20,12 +20,10 @@ use tachometer_kernel::cut::{Cut, Cutter};
 use tachometer_kernel::{locks, statistic};
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::layout::{Labels, Layout, ValueSource};
-use tachometer_model::page::PageReader;
-use tachometer_model::page::Place;
-use tachometer_model::snapshot::Header;
-use tachometer_model::snapshot::SnapshotExt as _;
+use tachometer_model::page::{PageReader, Place};
 use tachometer_model::snapshot::columns::{Columns, Demand};
 use tachometer_model::snapshot::straggler::stragglers_of;
+use tachometer_model::snapshot::{Header, SnapshotExt as _};
 
 /// Builds the successive snapshots of a registry.
 #[derive(Debug)]

@@ -5,8 +5,7 @@ use super::{ExternalValue, LabelPairs, Origin, Refusal, SeriesKey, Table, Update
 use crate::limits::MAX_HELP_BYTES;
 use crate::{Definition, HistogramSnapshot, Kind, Registry, Unit};
 use std::sync::Arc;
-use tachometer_model::definition::DefinitionExt as _;
-use tachometer_model::definition::explicit_definition;
+use tachometer_model::definition::{DefinitionExt as _, explicit_definition};
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
 /// The current values of one metric.

@@ -7,8 +7,7 @@ use super::table::{Entry, Interrupted, Origin, Table};
 use crate::registry::external::{Cause, ExternalHandle, NewSeries, Refusal};
 use crate::{Definition, Error, ExplicitBuckets, HistogramSnapshot, Kind, Unit};
 use std::sync::Arc;
-use tachometer_model::definition::DefinitionExt as _;
-use tachometer_model::definition::{canonical_bound, is_counter, is_histogram};
+use tachometer_model::definition::{DefinitionExt as _, canonical_bound, is_counter, is_histogram};
 use tachometer_model::page::{Baseline, ExternalSeries, Place, Role, Values, Versioned};
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 

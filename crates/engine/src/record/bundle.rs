@@ -4,13 +4,14 @@
 //! fields of that table.
 
 use super::builder::MetricBuilder;
+use super::family::Metric;
 use super::family::enums::{EnumLabels, LabelEnum};
-use super::family::{Metric, dynamic::Family, enums::EnumFamily};
 use super::state_set::StateSet;
 use crate::declaration::{Bundle, Label};
 use crate::registry::declare_bundle;
 use crate::{
-    Counter, Error, Gauge, Histogram, Kind, Registry, TypedFamily, TypedLabels, UpDownCounter,
+    Counter, EnumFamily, Error, Family, Gauge, Histogram, Kind, Registry, TypedFamily, TypedLabels,
+    UpDownCounter,
 };
 use std::any::Any;
 use std::cell::LazyCell;

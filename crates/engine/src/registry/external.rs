@@ -16,8 +16,7 @@ use crate::Error;
 use crate::sketch::FinalQuantile;
 use std::sync::Arc;
 use tachometer_kernel::locks;
-use tachometer_model::definition::DefinitionExt as _;
-use tachometer_model::definition::is_counter;
+use tachometer_model::definition::{DefinitionExt as _, is_counter};
 use tachometer_model::layout::{Labels, ValueSource};
 use tachometer_model::page::ExternalSeries;
 

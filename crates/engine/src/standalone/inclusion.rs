@@ -20,8 +20,7 @@ use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Slots;
 use tachometer_kernel::sync::held::lock;
-use tachometer_model::definition::DefinitionExt as _;
-use tachometer_model::definition::explicit_definition;
+use tachometer_model::definition::{DefinitionExt as _, explicit_definition};
 
 /// How a metric appears in a registry.
 #[derive(Clone, Debug)]

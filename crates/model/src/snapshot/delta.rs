@@ -1,7 +1,6 @@
 //! The difference between two snapshots.
 
-use super::SnapshotExt as _;
-use super::{HistogramSnapshot, Snapshot, Value};
+use super::{HistogramSnapshot, Snapshot, SnapshotExt as _, Value};
 use crate::layout::SeriesLayout;
 use crate::{Definition, Error, Kind};
 use std::time::Duration;

@@ -6,13 +6,11 @@
 //! by each count as a variable-length integer, with a run of zeros as one negative number. The
 //! result is compressed with zlib.
 
-use crate::Error;
 use crate::limits::MAX_JSON_COUNT;
 use crate::snapshot::HistogramSnapshot;
 use crate::snapshot::histogram::HistogramExt as _;
-use crate::snapshot::histogram::parts::bucket_count_of;
-use crate::snapshot::histogram::parts::{Parts, Sums, ends};
-use crate::{Precision, Unit};
+use crate::snapshot::histogram::parts::{Parts, Sums, bucket_count_of, ends};
+use crate::{Error, Precision, Unit};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress, Status};

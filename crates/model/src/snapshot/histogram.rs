@@ -7,11 +7,10 @@ mod scale;
 
 pub use explicit::ExplicitBuckets;
 
-use crate::Error;
 use crate::bounds::ReceivedBounds;
 use crate::definition::DefinitionExt as _;
 use crate::durations::DurationScale;
-use crate::{Definition, Kind, Precision, Unit};
+use crate::{Definition, Error, Kind, Precision, Unit};
 use parts::HistogramCells;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;

@@ -25,11 +25,10 @@ pub use series::{SeriesView, Value};
 pub use slow::SlowOperation;
 pub use straggler::Straggler;
 
-use crate::Kind;
 use crate::definition::is_histogram;
 use crate::layout::SeriesLayout;
 use crate::moment::Moment;
-use crate::{Definition, Error};
+use crate::{Definition, Error, Kind};
 use std::ops::Add as _;
 use std::sync::Arc;
 use std::time::Duration;

@@ -12,8 +12,7 @@ use super::columns::HistogramRow;
 use super::cursor::{Cursor, Matching};
 use super::gain::Gains;
 use super::{Columns, Snapshot, SnapshotExt as _};
-use crate::definition::DefinitionExt as _;
-use crate::definition::{is_cumulative, is_summary};
+use crate::definition::{DefinitionExt as _, is_cumulative, is_summary};
 use crate::layout::{
     FamilyLayout, Labels, Layout, Position, SeriesLayout, ValueSource, with_constants,
 };

@@ -7,9 +7,8 @@
 //! of external tables and expiry cannot overlap a build, because all three hold
 //! [`locks::cutter`](tachometer_kernel::locks::cutter).
 
-use super::Constants;
 use super::update::apply_edits;
-use super::{Labels, Layout, SeriesLayout, SeriesList};
+use super::{Constants, Labels, Layout, SeriesLayout, SeriesList};
 use crate::registry::scan::{Cursor, Progress, after};
 use crate::registry::series_labels::{Labelled as _, SeriesLabels};
 use crate::registry::{Definition, Inner};

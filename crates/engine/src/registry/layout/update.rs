@@ -3,8 +3,7 @@
 //! Only the series that were added or removed are searched for and sorted, and the registry is not
 //! read. The other series keep their indices in a snapshot's columns, and both layouts share them.
 
-use super::{Changes, Constants, Position};
-use super::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
+use super::{Changes, Constants, FamilyLayout, Labels, Layout, Position, SeriesLayout, SeriesList};
 use crate::registry::edits::Edit;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -16,8 +16,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use tachometer_kernel::locks::{self, reclaim};
 use tachometer_kernel::table::Table;
-use tachometer_model::definition::DefinitionExt as _;
-use tachometer_model::definition::explicit_definition;
+use tachometer_model::definition::{DefinitionExt as _, explicit_definition};
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::Labels;
 

@@ -4,14 +4,9 @@
 //! If the later layout was derived from the earlier one, the list of changes that it carries is
 //! used. Otherwise both layouts are walked in order.
 
-use crate::definition::is_counter;
-use crate::definition::is_histogram;
+use crate::definition::{is_counter, is_histogram};
 use crate::labels::Labels;
-use crate::layout::FamilyLayout;
-use crate::layout::Identity;
-use crate::layout::Layout;
-use crate::layout::Position;
-use crate::layout::SeriesLayout;
+use crate::layout::{FamilyLayout, Identity, Layout, Position, SeriesLayout};
 use crate::{Definition, HistogramSnapshot};
 use std::collections::HashMap;
 use std::sync::Arc;
