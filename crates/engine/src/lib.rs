@@ -17,22 +17,8 @@
 //! | [`runtime`] | Attaches components to a running engine. |
 //! | [`standalone`] | Records in metrics that exist outside any registry. |
 
-// The modules form layers, and each imports only from earlier layers:
-//
-// 1. `limits`, `setters`, `options`, `time`, `recent`, `sketch`, `process`
-// 2. `declaration`
-// 3. `registry`
-// 4. `record`, `worst`
-// 5. `budget`, `degraded`
-// 6. `external`
-// 7. `peaks`, `standalone`, `summary`
-// 8. `aggregate`
-// 9. `sums`
-// 10. The public modules that only re-export, such as `adapter` and `declare`
-//
-// The one exception is that `registry` imports from `standalone`, because each holds references to
-// the other: a registry keeps the standalone series that it includes alive, and a standalone metric
-// adds each new series to the registries that include it.
+// The private modules form layers, and none imports from a later layer. `docs/architecture.md`
+// lists them.
 
 #![deny(unsafe_code)]
 #![warn(missing_docs)]

@@ -1,12 +1,11 @@
 //! The registry's side of [standalone](crate::standalone) series. These series own their slots, and
 //! the registry only borrows them.
 
+use super::borrowed_slots::BorrowedSlots;
 use super::held::Flag;
 use super::resume::note_discontinuity;
 use super::{Definition, Family, Kind, Registration, Registry};
-use crate::standalone::BorrowedSlots;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Slots;
 
@@ -55,16 +54,13 @@ impl Registry {
             return false;
         }
         if let Some(live) = family.live((&labels).into()) {
-            let same_slots =
-                live.registration.borrowed().filter(|_| live.source().slot() == Some(slot));
-            // Relaxed: the count is accessed only under the registry's lock.
-            return same_slots
-                .map(|slots| slots.extra_inclusions.fetch_add(1, Ordering::Relaxed))
-                .is_some();
+            let Some(borrowed) = live.borrowed_at(slot) else { return false };
+            borrowed.state().extra_inclusions += 1;
+            return true;
         }
         let borrowed = lend(&mut slots);
         if is_widened {
-            borrowed.widen();
+            borrowed.state().is_widened = true;
         }
         let registration = Registration::borrowing(family.definition.clone(), borrowed, labels);
         tables.had_external = true;
@@ -95,7 +91,7 @@ impl Registry {
             let widened = Definition { kind: Kind::FloatCounter, ..(*family.definition).clone() };
             family.definition = Arc::new(widened);
             for borrowed in family.all().filter_map(|series| series.registration.borrowed()) {
-                borrowed.widen();
+                borrowed.state().is_widened = true;
             }
             tables.edits.stop();
             note_discontinuity(&cutter);
@@ -116,19 +112,16 @@ impl Registry {
         let Ok(own) = self.own_labels(labels, definition) else { return };
         self.inner.unregister(|tables, _| {
             let labels = self.scope.union(&tables.labels.intern_pairs(&own));
-            let series = tables
-                .families
-                .get(&definition.name)
-                .and_then(|family| family.live((&labels).into()));
-            let Some(series) = series.filter(|series| series.source().slot() == Some(slot)) else {
-                return;
-            };
-            let registration = series.registration.clone();
-            let extra = registration.borrowed().map(|slots| &slots.extra_inclusions);
-            if let Some(extra) = extra.filter(|count| count.load(Ordering::Relaxed) > 0) {
-                extra.fetch_sub(1, Ordering::Relaxed);
+            let Some(family) = tables.families.get(&definition.name) else { return };
+            let Some(series) = family.live((&labels).into()) else { return };
+            let Some(borrowed) = series.borrowed_at(slot) else { return };
+            if let Some(mut state) = borrowed.existing_state()
+                && state.extra_inclusions > 0
+            {
+                state.extra_inclusions -= 1;
                 return;
             }
+            let registration = series.registration.clone();
             match ending {
                 Ending::Removed => {}
                 Ending::Cleared => registration.set(Flag::Cleared),

@@ -9,14 +9,13 @@
 //! that is registered later. The slots are reused once the series is removed and the last handle is
 //! dropped.
 
+use super::borrowed_slots::BorrowedSlots;
 use super::contents::Contents;
 use super::held::{Flag, NO_DETAIL, width_of};
 use super::scan::CHUNK;
 use super::{HeldSlot, Hook, Inner, Kind, Registration, Registry, Tables, checked_labels};
 use crate::logging::{Level, log_message};
-use crate::standalone::{BorrowedSlots, Type};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::locks;
 use tachometer_model::layout::ValueSource;
@@ -186,7 +185,7 @@ impl Inner {
                     let Some(exported) = exported else { continue };
                     if registration.needs_own_snapshot(&exported.registration) {
                         if let Some(slots) = registration.borrowed() {
-                            slots.is_deferred.store(true, Relaxed);
+                            slots.state().is_deferred = true;
                         }
                     } else if registration.definition.kind == Kind::Summary
                         && labels.get("quantile").is_some()
@@ -324,7 +323,8 @@ impl Tables {
             self.ended.shrink_to(CHUNK);
         }
         for registration in &registrations {
-            if registration.borrowed().is_some_and(|slots| slots.is_deferred.swap(false, Relaxed)) {
+            let state = registration.borrowed().and_then(BorrowedSlots::existing_state);
+            if state.is_some_and(|mut state| std::mem::take(&mut state.is_deferred)) {
                 self.ended.push_back(registration.clone());
                 continue;
             }
@@ -343,7 +343,7 @@ impl Registration {
     /// be added to that of `exported`.
     fn needs_own_snapshot(&self, exported: &Registration) -> bool {
         // Merging would change the totals of a standalone series, which its handles can still read.
-        let is_float = |slots: &BorrowedSlots| *slots.series().value_type() == Type::FloatCounter;
+        let is_float = |slots: &BorrowedSlots| slots.series().is_float_counter();
         self.is_resumable()
             || exported.borrowed().is_some_and(|exported| {
                 exported.is_shared()

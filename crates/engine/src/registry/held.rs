@@ -4,10 +4,10 @@
 //! keeps it alive through a [`HeldSlot`]. The *detail* of a float histogram is a further slot that
 //! holds its HDR buckets. The *sink* is a slot that all handles without a slot of their own share.
 
+use super::borrowed_slots::BorrowedSlots;
 use super::scope::Scope;
 use super::series_labels::SeriesLabels;
 use super::{Definition, Kind, Precision};
-use crate::standalone::BorrowedSlots;
 use std::mem::ManuallyDrop;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
@@ -227,7 +227,8 @@ impl Registration {
     pub(super) fn id(&self) -> u64 {
         let mut bytes = [0; 8];
         bytes[..self.id.len()].copy_from_slice(&self.id);
-        self.borrowed().and_then(BorrowedSlots::restarted_id).unwrap_or(u64::from_le_bytes(bytes))
+        let state = self.borrowed().and_then(BorrowedSlots::existing_state);
+        state.and_then(|state| state.restarted_id).unwrap_or(u64::from_le_bytes(bytes))
     }
 
     #[inline]
@@ -310,7 +311,7 @@ impl Drop for Registration {
             retire_detail(detail, self.definition.precision);
         }
         if let Some(borrowed) = self.borrowed().filter(|_| !self.is(Flag::Ended)) {
-            borrowed.evicted();
+            borrowed.mark_evicted();
         }
     }
 }

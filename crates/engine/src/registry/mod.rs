@@ -16,6 +16,7 @@
 pub(crate) mod attached;
 mod bind;
 pub(crate) mod borrowed;
+pub(crate) mod borrowed_slots;
 pub(crate) mod collectors;
 pub(crate) mod configure;
 mod contents;

@@ -13,12 +13,12 @@
 //! - A series that is unregistered and registered again remains the same series. Readers that saw
 //!   it end use its final value as the baseline.
 
+use super::borrowed_slots::BorrowedSlots;
 use super::edits::Edit;
 use super::held::{Flag, next_registration_id};
 use super::resumption::{is_below, was_reset};
 use super::scan::CHUNK;
 use super::{Inner, Kind, Registration, Tables};
-use crate::standalone::BorrowedSlots;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -124,7 +124,7 @@ impl Inner {
             if has_decreased(series) {
                 tables.restart(&registration);
             } else if let Some(borrowed) = registration.borrowed() {
-                borrowed.continue_from(final_state(kind, series, last));
+                borrowed.state().predecessor = Some(final_state(kind, series, last));
             }
         }
     }
@@ -178,8 +178,9 @@ impl Tables {
     fn restart_if_below_baseline(&mut self, registration: &Arc<Registration>, cutter: &Cutter) {
         let source = registration.source(0);
         if let Some(borrowed) = registration.borrowed()
-            && let Some((slot, predecessor)) = source.slot().zip(source.predecessor())
-            && is_below(borrowed.series(), cutter.scalar(slot), predecessor)
+            && let Some(slot) = source.slot()
+            && let Some(predecessor) = source.predecessor()
+            && is_below(borrowed, cutter.scalar(slot), predecessor)
         {
             self.restart(registration);
         }
@@ -212,13 +213,13 @@ impl Tables {
             .nth(1);
         let Some(new) = next.and_then(|series| series.registration.borrowed()) else { return };
         if Arc::ptr_eq(old.series(), new.series())
-            || ended.is(Flag::Cleared) && new.series().continues(old.series(), cutter)
+            || ended.is(Flag::Cleared) && new.series().continues(&**old.series(), cutter)
         {
             // `Duration::MAX` is a placeholder, because the layout carries over the real creation
             // time.
             let series =
                 SeriesLayout::new(labels.to_labels(), ended.source(0), ended.id(), Duration::MAX);
-            new.continue_from(series.to_predecessor());
+            new.state().predecessor = Some(series.to_predecessor());
             ended.set(Flag::Superseded);
             self.remove(ended, labels);
         }

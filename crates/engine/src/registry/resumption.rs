@@ -1,8 +1,8 @@
 //! Remembers the standalone series that were unregistered, so that they can
 //! [continue](super::resume) when they are registered again.
 
+use super::borrowed_slots::{BorrowedSlots, StandaloneSeries};
 use super::held::Registration;
-use crate::standalone::{BorrowedSlots, Series};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use tachometer_model::layout::{Labels, Predecessor};
@@ -15,7 +15,7 @@ pub(super) struct Resumption {
     /// the last snapshot.
     pub(super) discontinuities: u64,
     /// The series that were unregistered and still exist, each with its final state.
-    absent: BTreeMap<AbsentKey, (Weak<Series>, Predecessor)>,
+    absent: BTreeMap<AbsentKey, (Weak<dyn StandaloneSeries>, Predecessor)>,
     /// When `absent` reaches this size, the entries of dropped series are removed.
     prune_at: usize,
     /// The registrations that were given a baseline since the last cut.
@@ -31,10 +31,13 @@ fn absent_key(registration: &Registration, borrowed: &BorrowedSlots) -> AbsentKe
 }
 
 /// Whether a counter whose slot holds `bits` is below the baseline of `predecessor`.
-pub(super) fn is_below(series: &Series, bits: u64, predecessor: &Predecessor) -> bool {
+pub(super) fn is_below(counter: &BorrowedSlots, bits: u64, predecessor: &Predecessor) -> bool {
     match predecessor.baseline {
         Some(Baseline::Integer(count)) => bits < count,
-        Some(Baseline::Count(count)) => was_reset(series.value_type().number(bits), count),
+        Some(Baseline::Count(count)) if counter.series().is_float_counter() => {
+            was_reset(f64::from_bits(bits), count)
+        }
+        Some(Baseline::Count(count)) => was_reset(bits as f64, count),
         _ => false,
     }
 }
@@ -53,9 +56,9 @@ impl Resumption {
             return;
         };
         if let Some((_, predecessor)) = self.absent.remove(&absent_key(registration, borrowed))
-            && !is_below(borrowed.series(), borrowed.series().bits(), &predecessor)
+            && !is_below(borrowed, borrowed.series().bits(), &predecessor)
         {
-            borrowed.continue_from(predecessor);
+            borrowed.state().predecessor = Some(predecessor);
             self.resumed.push(Arc::downgrade(registration));
         }
     }

@@ -1,5 +1,6 @@
 //! A series in the tables of a registry.
 
+use super::borrowed_slots::BorrowedSlots;
 use super::held::{HeldSlot, Registration};
 use super::series_labels::{Labelled, SeriesLabels};
 use super::sorted_list::Keyed;
@@ -53,6 +54,11 @@ impl Series {
 
     pub(super) fn source(&self) -> ValueSource {
         self.registration.source(self.index())
+    }
+
+    /// Returns the slots of a standalone series, if they begin at `slot`.
+    pub(super) fn borrowed_at(&self, slot: usize) -> Option<&BorrowedSlots> {
+        self.registration.borrowed().filter(|_| self.source().slot() == Some(slot))
     }
 
     /// Whether it is an [external](super::external) series.

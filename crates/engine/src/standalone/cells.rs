@@ -14,6 +14,7 @@ use crate::logging::{Level, log_message};
 use crate::record::float::bounds::Bounds;
 use crate::record::float::cells::{BucketCells, accumulate};
 use crate::record::gauge;
+use crate::registry::borrowed_slots::StandaloneSeries;
 use crate::registry::held::{NO_DETAIL, retire_detail};
 use crate::registry::members::key::{Field, Packed, bytes_of, hash_of, key_of, values_of};
 use crate::registry::resume::note_discontinuity;
@@ -28,6 +29,7 @@ use tachometer_kernel::slots::{self, Class};
 use tachometer_kernel::sync::held::{Held, lock};
 use tachometer_kernel::table::Hashed;
 use tachometer_kernel::{locks, retire};
+use tachometer_model::layout::ValueSource;
 
 /// A series whose slot is below this number uses shards from the start. These slots take at most
 /// 256 KiB per thread.
@@ -273,24 +275,6 @@ impl Series {
         note_discontinuity(&cutter);
     }
 
-    /// Whether this series belongs to the same map as `old`, and each of its counts in the last cut
-    /// is at least that of `old`.
-    pub(crate) fn continues(&self, old: &Series, cutter: &Cutter) -> bool {
-        let pairs = self.slots().zip(old.slots());
-        let mut pairs = pairs.map(|(new, old)| (cutter.scalar(new), cutter.scalar(old)));
-        Arc::ptr_eq(&self.common, &old.common)
-            && match self.value_type() {
-                Type::FloatCounter => {
-                    pairs.all(|(new, old)| f64::from_bits(new) >= f64::from_bits(old))
-                }
-                // Skip the sum, which can decrease.
-                Type::Histogram(_) => {
-                    pairs.skip(1).all(|(new, old)| new >= old) && self.detail_covers(old, cutter)
-                }
-                _ => pairs.all(|(new, old)| new >= old),
-            }
-    }
-
     /// Whether each HDR bucket has at least as many values as the same bucket of `old`.
     fn detail_covers(&self, old: &Series, cutter: &Cutter) -> bool {
         let detail = |series: &Series| {
@@ -299,6 +283,48 @@ impl Series {
             slot.and_then(|slot| cutter.counts(slot as usize)).map(|counts| counts.to_counts())
         };
         detail(old).is_none_or(|old| detail(self).is_some_and(|new| new.since(&old).is_some()))
+    }
+}
+
+impl StandaloneSeries for Series {
+    fn source(&self) -> ValueSource {
+        let slot = self.slot as usize;
+        match self.value_type() {
+            // Relaxed: `detail` was set under the registry's lock, before registration.
+            Type::Histogram(_) => {
+                ValueSource::Buckets { slot, detail: self.detail.load(Ordering::Relaxed) }
+            }
+            Type::SignedGauge => ValueSource::Integer { slot, is_signed: true },
+            Type::UnsignedGauge => ValueSource::Integer { slot, is_signed: false },
+            Type::Counter | Type::FloatCounter | Type::Gauge => ValueSource::Cells(slot),
+        }
+    }
+
+    fn is_float_counter(&self) -> bool {
+        *self.value_type() == Type::FloatCounter
+    }
+
+    fn bits(&self) -> u64 {
+        Series::bits(self)
+    }
+
+    fn continues(&self, old: &dyn StandaloneSeries, cutter: &Cutter) -> bool {
+        let Some(old) = (old as &dyn Any).downcast_ref::<Series>() else { return false };
+        if !Arc::ptr_eq(&self.common, &old.common) {
+            return false;
+        }
+        let pairs = self.slots().zip(old.slots());
+        let mut pairs = pairs.map(|(new, old)| (cutter.scalar(new), cutter.scalar(old)));
+        match self.value_type() {
+            Type::FloatCounter => {
+                pairs.all(|(new, old)| f64::from_bits(new) >= f64::from_bits(old))
+            }
+            // Skip the sum, which can decrease.
+            Type::Histogram(_) => {
+                pairs.skip(1).all(|(new, old)| new >= old) && self.detail_covers(old, cutter)
+            }
+            _ => pairs.all(|(new, old)| new >= old),
+        }
     }
 }
 

@@ -6,20 +6,19 @@
 //! each snapshot. The publisher exports what it can, such as a histogram whose bounds differ from
 //! those of its family, and reports the rest.
 
-use super::borrowed::BorrowedSlots;
 use super::cells::{DETAIL_PRECISION, Series};
 use super::metric::{Metric, Type};
 use crate::external::{CollectedFamily, CollectedValue, Publisher};
 use crate::limits::MAX_HELP_BYTES;
 use crate::registry::borrowed::Ending;
+use crate::registry::borrowed_slots::{BorrowedSlots, RefusedSeries, StandaloneSeries as _};
 use crate::registry::collectors::add_named_collector;
 use crate::registry::held::{NO_DETAIL, allot_detail};
 use crate::{Collector, Definition, Kind, Registry, Unit, WeakRegistry};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Slots;
-use tachometer_kernel::sync::held::lock;
 use tachometer_model::definition::{DefinitionExt as _, explicit_definition};
 
 /// How a metric appears in a registry.
@@ -63,22 +62,18 @@ impl Inclusion {
         };
         let view = Arc::new(View {
             registry: registry.downgrade(),
-            only: if let Metric::One(series) = &metric {
-                Some(Arc::downgrade(series))
-            } else {
-                None
+            only: match &metric {
+                Metric::One(series) => Some(Arc::downgrade(series)),
+                Metric::Many(_) => None,
             },
             is_valid: definition.check().is_ok(),
             definition,
             description,
-            refused: Mutex::default(),
-            has_refused: AtomicBool::new(false),
+            refused: Arc::default(),
         });
         let (publisher, collector_view) = (Publisher::new(registry), view.clone());
         let fallback = add_named_collector(registry, &view.definition.name, move || {
-            // Relaxed: if this load misses a refusal, the series is published for the next
-            // snapshot.
-            if collector_view.has_refused.load(Ordering::Relaxed) {
+            if !collector_view.refused.is_empty() {
                 publisher.publish(&[collector_view.read_refused()]);
             }
         });
@@ -115,10 +110,7 @@ pub(super) struct View {
     /// Whether `definition` passed validation. If not, every series is refused.
     is_valid: bool,
     description: Description,
-    /// The series that the registry refused or evicted. Locked only under [`locks::setup`] or
-    /// [`locks::cutter`], which `fork` waits for.
-    refused: Mutex<Vec<Weak<Series>>>,
-    has_refused: AtomicBool,
+    refused: Arc<RefusedSeries>,
 }
 
 impl View {
@@ -135,7 +127,7 @@ impl View {
         self.registry.upgrade().filter(|_| is_included)
     }
 
-    pub(super) fn add(self: &Arc<Self>, series: &Arc<Series>) {
+    pub(super) fn add(&self, series: &Arc<Series>) {
         let Some(registry) = self.registry_of(series) else { return };
         let lend_slots = |slots: &mut Slots| {
             let is_histogram = matches!(series.value_type(), Type::Histogram(_));
@@ -143,19 +135,18 @@ impl View {
                 // Release: pairs with the acquire load through which an update reads the slot.
                 series.detail.store(allot_detail(slots, &self.definition), Ordering::Release);
             }
-            BorrowedSlots::new(series.clone(), Arc::downgrade(self))
+            BorrowedSlots::new(series.clone(), &self.refused)
         };
         let slot = series.slot as usize;
         let add = || registry.add_borrowed(&self.definition, self.labels(series), slot, lend_slots);
-        let widen = || {
-            *series.value_type() == Type::FloatCounter
-                && registry.widen_counter(&self.definition.name)
-        };
         // If a float counter cannot be added, turn the integer counter of that name into a float
         // counter and try again.
-        if !(self.is_valid && !series.slots().is_empty() && (add() || widen() && add())) {
+        let widen = || series.is_float_counter() && registry.widen_counter(&self.definition.name);
+        let can_add = self.is_valid && !series.slots().is_empty();
+        let is_added = can_add && (add() || widen() && add());
+        if !is_added {
             let _setup = locks::setup();
-            self.refuse(series);
+            self.refused.push(Arc::<Series>::downgrade(series));
         }
     }
 
@@ -171,19 +162,10 @@ impl View {
         }
     }
 
-    pub(super) fn refuse(&self, series: &Arc<Series>) {
-        lock(&self.refused).push(Arc::downgrade(series));
-        self.has_refused.store(true, Ordering::Relaxed);
-    }
-
     fn read_refused(&self) -> CollectedFamily {
-        let setup = locks::setup();
-        let mut refused = lock(&self.refused);
-        let mut all: Vec<_> = refused.iter().filter_map(Weak::upgrade).collect();
-        all.retain(|series| self.only.is_some() || !series.is_removed.load(Ordering::Relaxed));
-        *refused = all.iter().map(Arc::downgrade).collect();
-        self.has_refused.store(!all.is_empty(), Ordering::Relaxed);
-        drop((refused, setup));
+        let is_included =
+            |series: &Series| self.only.is_some() || !series.is_removed.load(Ordering::Relaxed);
+        let all = self.refused.retain(is_included);
         let read = |series: &Arc<Series>| {
             let labels = self.labels(series).map(|(name, value)| (name.into(), value.into()));
             (labels.collect(), collect(series))

@@ -9,7 +9,6 @@
 //! Locks are taken in this order: a metric's list of inclusions (`views`), the cutter, the slots, a
 //! registry. No application code runs under any of them, or during a lookup.
 
-mod borrowed;
 mod cells;
 mod detail;
 mod handle;
@@ -18,7 +17,6 @@ mod metric;
 mod totals;
 
 pub use crate::record::float::bounds::Bounds;
-pub(crate) use borrowed::BorrowedSlots;
 pub use cells::{HistogramValue, Series};
 pub use detail::LocalDetail;
 pub use handle::{Handle, HistogramHandle};
