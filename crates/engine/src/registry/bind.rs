@@ -1,7 +1,8 @@
 //! Binds a metric to its series and their slots, by finding or creating them. A series' *own*
 //! labels are those that it has in addition to the labels of its scope.
 
-use super::held::{Allocation, Flag, class_of};
+use super::allocation::{Allocation, class_of};
+use super::held::Flag;
 use super::labels::check_and_sort;
 use super::series_labels::{SeriesLabels, borrowed};
 use super::{Definition, HeldSlot, Kind, REJECTED_RECORDS, Registration, Registry, Rejected, Unit};

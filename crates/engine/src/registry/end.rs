@@ -9,9 +9,10 @@
 //! that is registered later. The slots are reused once the series is removed and the last handle is
 //! dropped.
 
+use super::allocation::{NO_DETAIL, width_of};
 use super::borrowed_slots::BorrowedSlots;
 use super::contents::Contents;
-use super::held::{Flag, NO_DETAIL, width_of};
+use super::held::Flag;
 use super::scan::CHUNK;
 use super::{HeldSlot, Hook, Inner, Kind, Registration, Registry, Tables, checked_labels};
 use crate::logging::{Level, log_message};

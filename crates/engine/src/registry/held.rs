@@ -1,100 +1,25 @@
 //! Ownership of slots, shared between a registry's series and their handles.
 //!
 //! A [`Registration`] owns the slots of the series that were registered together, and each handle
-//! keeps it alive through a [`HeldSlot`]. The *detail* of a float histogram is a further slot that
-//! holds its HDR buckets. The *sink* is a slot that all handles without a slot of their own share.
+//! keeps it alive through a [`HeldSlot`]. The *sink* is a slot that all handles without a slot of
+//! their own share.
 
+use super::allocation::{
+    Allocation, NO_DETAIL, class_of, is_float, retire_detail, slot_to_u32, width_of,
+};
 use super::borrowed_slots::BorrowedSlots;
 use super::scope::Scope;
 use super::series_labels::SeriesLabels;
-use super::{Definition, Kind, Precision};
+use super::{Definition, Kind};
 use std::mem::ManuallyDrop;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use tachometer_kernel::binding::Route;
 use tachometer_kernel::retire;
-use tachometer_kernel::slots::{Class, Full, Range, SINK, Slots};
-use tachometer_model::definition::DefinitionExt as _;
+use tachometer_kernel::slots::{Range, SINK};
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::{Labels, ValueSource};
-
-/// The detail slot of a float histogram for which no histogram slot was available.
-pub(crate) const NO_DETAIL: u32 = u32::MAX;
-
-/// The class of slots that a metric needs.
-pub(super) fn class_of(definition: &Definition) -> Class {
-    match definition.kind {
-        Kind::Histogram => Class::Histogram(definition.precision.figures()),
-        _ => Class::Scalar,
-    }
-}
-
-/// The number of neighbouring slots that one series of a metric takes.
-pub(super) fn width_of(definition: &Definition) -> usize {
-    match definition.kind {
-        // The sum, a bucket for each bound, and the `+Inf` bucket.
-        Kind::FloatHistogram => definition.bounds().len() + 2,
-        _ => DurationScale::of(definition).width(),
-    }
-}
-
-/// Whether the first slot of a series of `kind` holds the bits of an `f64`.
-pub(super) fn is_float(kind: Kind) -> bool {
-    matches!(kind, Kind::FloatCounter | Kind::FloatHistogram)
-}
-
-/// Slots that were just allocated, and that a [`HeldSlot`] is about to own.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Allocation {
-    range: Range,
-    detail: u32,
-}
-
-impl Allocation {
-    /// Allocates the slots of `series_count` series. Float metrics are registered one series at a
-    /// time.
-    pub(super) fn new(
-        slots: &mut Slots,
-        definition: &Definition,
-        series_count: usize,
-    ) -> Result<Self, Full> {
-        let len =
-            if definition.kind == Kind::StateSet { 1 } else { series_count * width_of(definition) };
-        let range = if is_float(definition.kind) {
-            slots.allot_float(len)
-        } else {
-            slots.allot(class_of(definition), len)
-        }?;
-        let detail = if definition.kind == Kind::FloatHistogram {
-            allot_detail(slots, definition)
-        } else {
-            NO_DETAIL
-        };
-        if detail != NO_DETAIL {
-            slots.prepare_for(range);
-        }
-        Ok(Allocation { range, detail })
-    }
-}
-
-/// Allocates the detail slot of a float histogram, which holds its HDR buckets. Without that slot,
-/// the histogram still counts exactly at its bounds.
-pub(crate) fn allot_detail(slots: &mut Slots, definition: &Definition) -> u32 {
-    let range = slots.allot_unprepared(Class::Histogram(definition.precision.figures()), 1);
-    range.map_or(NO_DETAIL, |range| slot_to_u32(range.slot))
-}
-
-/// Releases a slot from [`allot_detail`].
-pub(crate) fn retire_detail(detail: u32, precision: Precision) {
-    if detail != NO_DETAIL {
-        retire(Range {
-            class: Class::Histogram(precision.figures()),
-            slot: detail as usize,
-            len: 1,
-        });
-    }
-}
 
 /// The state that the series of one registration share. Retires their slots when the last series
 /// and the last handle are dropped.
@@ -171,10 +96,6 @@ impl Content {
     fn other(slot: usize, other: Other) -> Content {
         Content::Other(slot_to_u32(slot), Box::new(other))
     }
-}
-
-fn slot_to_u32(slot: usize) -> u32 {
-    u32::try_from(slot).expect("slots fit 32 bits")
 }
 
 /// Returns a new [ID](Registration::id).
@@ -483,6 +404,7 @@ impl HeldSlot {
 mod tests {
     use super::*;
     use crate::{Registry, Unit};
+    use tachometer_model::definition::DefinitionExt as _;
 
     #[test]
     #[cfg(target_pointer_width = "64")]

@@ -1,6 +1,7 @@
 //! Tracks how long a series has been idle, and decides when it [expires](super::expiry).
 
-use super::held::{HeldSlot, width_of};
+use super::allocation::width_of;
+use super::held::HeldSlot;
 use std::fmt;
 use std::time::Duration;
 use tachometer_kernel::histogram::Extremes;

@@ -13,6 +13,7 @@
 //! 3. The operations on the tables, such as [`bind`], [`end`], [`expiry`] and [`layout`], and the
 //!    submodules of [`members`] that change a family.
 
+pub(crate) mod allocation;
 pub(crate) mod attached;
 mod bind;
 pub(crate) mod borrowed;

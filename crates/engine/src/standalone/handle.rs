@@ -8,7 +8,7 @@ use super::detail::LocalDetail;
 use super::metric::Common;
 use crate::record::float::cells::BucketCells;
 use crate::record::gauge;
-use crate::registry::held::NO_DETAIL;
+use crate::registry::allocation::NO_DETAIL;
 use std::cell::Cell;
 use std::fmt;
 use std::ops::Deref;

@@ -5,7 +5,7 @@
 //! values in the same update, so a complete cut has each value in both or in neither.
 
 use super::bounds::Bounds;
-use crate::registry::held::NO_DETAIL;
+use crate::registry::allocation::NO_DETAIL;
 use tachometer_kernel::record::{Update, try_observe, try_observe_in_detail};
 
 /// Where a float histogram records.

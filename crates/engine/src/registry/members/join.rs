@@ -3,7 +3,8 @@
 use super::key::{Packed, is_key};
 use super::{Member, MemberState, Members, Position, hash_of};
 use crate::registry::HeldSlot;
-use crate::registry::held::{Allocation, Flag};
+use crate::registry::allocation::Allocation;
+use crate::registry::held::Flag;
 use crate::registry::idle::Idle;
 use crate::registry::scope::Scope;
 use crate::registry::series_labels::SeriesLabels;

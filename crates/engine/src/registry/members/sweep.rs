@@ -9,7 +9,7 @@
 //! forgotten.
 
 use super::{MUST_SWEEP, Member, MemberList, MemberState, Members, NO_REMOVALS};
-use crate::registry::held::is_float;
+use crate::registry::allocation::is_float;
 use crate::registry::idle::{Generation, Step};
 use crate::registry::scan::CHUNK;
 use crate::registry::{Kind, Tables};

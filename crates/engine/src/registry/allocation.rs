@@ -1,0 +1,89 @@
+//! Allocates the slots of a series. The *detail* of a float histogram is a further slot that holds
+//! its HDR buckets.
+
+use tachometer_kernel::retire;
+use tachometer_kernel::slots::{Class, Full, Range, Slots};
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::durations::DurationScale;
+use tachometer_model::{Definition, Kind, Precision};
+
+/// The detail slot of a float histogram for which no histogram slot was available.
+pub(crate) const NO_DETAIL: u32 = u32::MAX;
+
+/// The class of slots that a metric needs.
+pub(super) fn class_of(definition: &Definition) -> Class {
+    match definition.kind {
+        Kind::Histogram => Class::Histogram(definition.precision.figures()),
+        _ => Class::Scalar,
+    }
+}
+
+/// The number of neighbouring slots that one series of a metric takes.
+pub(super) fn width_of(definition: &Definition) -> usize {
+    match definition.kind {
+        // The sum, a bucket for each bound, and the `+Inf` bucket.
+        Kind::FloatHistogram => definition.bounds().len() + 2,
+        _ => DurationScale::of(definition).width(),
+    }
+}
+
+/// Whether the first slot of a series of `kind` holds the bits of an `f64`.
+pub(super) fn is_float(kind: Kind) -> bool {
+    matches!(kind, Kind::FloatCounter | Kind::FloatHistogram)
+}
+
+/// Slots that were just allocated, and that a [`HeldSlot`](super::HeldSlot) is about to own.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Allocation {
+    pub(super) range: Range,
+    pub(super) detail: u32,
+}
+
+impl Allocation {
+    /// Allocates the slots of `series_count` series. Float metrics are registered one series at a
+    /// time.
+    pub(super) fn new(
+        slots: &mut Slots,
+        definition: &Definition,
+        series_count: usize,
+    ) -> Result<Self, Full> {
+        let len =
+            if definition.kind == Kind::StateSet { 1 } else { series_count * width_of(definition) };
+        let range = if is_float(definition.kind) {
+            slots.allot_float(len)
+        } else {
+            slots.allot(class_of(definition), len)
+        }?;
+        let detail = if definition.kind == Kind::FloatHistogram {
+            allot_detail(slots, definition)
+        } else {
+            NO_DETAIL
+        };
+        if detail != NO_DETAIL {
+            slots.prepare_for(range);
+        }
+        Ok(Allocation { range, detail })
+    }
+}
+
+/// Allocates the detail slot of a float histogram, which holds its HDR buckets. Without that slot,
+/// the histogram still counts exactly at its bounds.
+pub(crate) fn allot_detail(slots: &mut Slots, definition: &Definition) -> u32 {
+    let range = slots.allot_unprepared(Class::Histogram(definition.precision.figures()), 1);
+    range.map_or(NO_DETAIL, |range| slot_to_u32(range.slot))
+}
+
+/// Releases a slot from [`allot_detail`].
+pub(crate) fn retire_detail(detail: u32, precision: Precision) {
+    if detail != NO_DETAIL {
+        retire(Range {
+            class: Class::Histogram(precision.figures()),
+            slot: detail as usize,
+            len: 1,
+        });
+    }
+}
+
+pub(super) fn slot_to_u32(slot: usize) -> u32 {
+    u32::try_from(slot).expect("slots fit 32 bits")
+}
