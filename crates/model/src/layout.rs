@@ -213,6 +213,14 @@ pub struct FamilyLayout {
     pub series: SeriesList,
 }
 
+impl FamilyLayout {
+    /// Returns the series that has exactly `labels`.
+    pub fn find(&self, labels: &Labels) -> Option<&SeriesLayout> {
+        let found = self.series.binary_search_by(|series| series.labels.cmp(labels));
+        Some(&self.series[found.ok()?])
+    }
+}
+
 /// One series.
 #[derive(Clone, Debug)]
 pub struct SeriesLayout {
@@ -368,6 +376,13 @@ impl Layout {
             families
         });
         self.families.get(families[at] as usize).map_or(&[], |family| &family.bounds)
+    }
+
+    /// Returns the family of the metric `name`.
+    pub fn family(&self, name: &str) -> Option<&FamilyLayout> {
+        let found =
+            self.families.binary_search_by(|family| family.definition.name.as_str().cmp(name));
+        Some(&self.families[found.ok()?])
     }
 
     /// Returns the number of series.

@@ -9,7 +9,6 @@ use crate::degraded::{Condition, Part, registry_condition};
 use crate::external::{CollectedFamily, CollectedValue, Publisher};
 use crate::logging::{Level, log_message};
 use crate::recent::RecentMax;
-use crate::registry::layout::find_family;
 use crate::registry::settings::matches_pattern;
 use crate::{HistogramSnapshot, Registry};
 use std::collections::BTreeMap;
@@ -149,7 +148,7 @@ impl HistogramPeaks {
             }
             let (gauge, help) = name_and_help(name);
             // The help text distinguishes this module's gauge from another metric of that name.
-            if find_family(layout, &gauge).is_some_and(|other| other.definition.help != help) {
+            if layout.family(&gauge).is_some_and(|other| other.definition.help != help) {
                 conflicting_name = Some(gauge);
                 continue;
             }
@@ -171,7 +170,7 @@ impl HistogramPeaks {
         }
         self.tracked.retain(|histogram, by_labels| {
             let (name, help) = name_and_help(histogram);
-            let gauges = find_family(layout, &name).filter(|gauges| gauges.definition.help == help);
+            let gauges = layout.family(&name).filter(|gauges| gauges.definition.help == help);
             for series in gauges.into_iter().flat_map(|gauges| &gauges.series) {
                 if let Some(tracked) = by_labels.get_mut(&series.labels) {
                     tracked.gauge = Some(series.value);

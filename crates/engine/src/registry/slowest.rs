@@ -127,10 +127,8 @@ impl DrainedOperations {
         let DrainedOperations(taken, Some(now)) = self else { return Vec::new() };
         let mut found = Vec::new();
         for (metric, records) in taken {
-            let families = &layout.families;
-            let index =
-                families.binary_search_by(|family| family.definition.name.cmp(&metric.name));
-            for series in index.iter().flat_map(|index| &families[*index].series) {
+            let Some(family) = layout.family(&metric.name) else { continue };
+            for series in &family.series {
                 let slot = series.source.slot().map(|slot| slot as u64);
                 for [_, id, start, nanos @ ..] in
                     records.iter().filter(|record| Some(record[0]) == slot)

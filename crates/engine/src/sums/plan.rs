@@ -3,7 +3,6 @@
 use super::amount::{Amount, merge};
 use super::rules::Rules;
 use super::tracker::{Ended, SumState};
-use crate::registry::layout::find_family;
 use crate::{Exemplar, HistogramSnapshot};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,7 +32,7 @@ impl Plan {
         let mut layout = Layout::unique();
         // A metric whose series have all ended is missing from the layout, but its sums are still
         // exported.
-        let only_ended = state.ended.iter().filter(|(name, _)| find_family(all, name).is_none());
+        let only_ended = state.ended.iter().filter(|(name, _)| all.family(name).is_none());
         let only_ended: Vec<_> = only_ended
             .map(|(_, Ended { definition, bounds, .. })| FamilyLayout {
                 definition: definition.clone(),

@@ -19,7 +19,6 @@ use crate::declaration::Bundle;
 use crate::degraded::{Condition, Part};
 use crate::logging::{Level, log_message};
 use crate::recent::RecentMax;
-use crate::registry::layout::find_family;
 use crate::worst::{Urgency, Worst};
 use crate::{Snapshot, Value};
 use std::cmp::Ordering;
@@ -120,7 +119,7 @@ impl Ranking {
     fn score(&mut self, worst: &Worst, bundles: &[Arc<Bundle>], snapshot: &Snapshot) {
         let label = &worst.label;
         let labelled = |name: &str| {
-            find_family(&snapshot.columns().layout, name).filter(|family| {
+            snapshot.columns().layout.family(name).filter(|family| {
                 family.series.iter().any(|series| series.labels.get(label).is_some())
             })
         };

@@ -1,6 +1,5 @@
 //! Decides which series are combined, and which labels their sum has.
 
-use crate::registry::layout::find_family;
 use crate::registry::settings::matches_pattern;
 use crate::worst::{OTHER, REMAINDER, Worst};
 use crate::{Definition, Kind};
@@ -141,9 +140,8 @@ fn is_part_of_distribution(layout: &Layout, counter: &FamilyLayout) -> bool {
     let Some(stem) = name.strip_suffix("_count").or(name.strip_suffix("_bucket")) else {
         return false;
     };
-    let sibling = |suffix| {
-        find_family(layout, &format!("{stem}{suffix}")).filter(|family| is_external(family))
-    };
+    let sibling =
+        |suffix| layout.family(&format!("{stem}{suffix}")).filter(|family| is_external(family));
     let has_buckets = sibling("_bucket").is_some_and(|family| has_any(family, &["le"]));
     let is_summary = sibling("").is_some_and(|family| family.definition.kind == Kind::Summary)
         || sibling("_sum")

@@ -7,7 +7,6 @@ use super::ranking::Ranking;
 use super::rules::{Rule, Rules};
 use crate::aggregate::handle::EngineHandle;
 use crate::declaration::{Bundle, Combine};
-use crate::registry::layout::find_family;
 use crate::worst::{REMAINDER, Worst};
 use crate::{Definition, Exemplar, Kind, Snapshot};
 use std::collections::{BTreeMap, HashMap};
@@ -87,7 +86,7 @@ impl Split {
         let (mut families, mut key) = (Vec::new(), (summed.id, Vec::new()));
         for sums in &summed.families {
             let FamilyLayout { definition, bounds, series } = sums;
-            let recorded = find_family(all, &definition.name);
+            let recorded = all.family(&definition.name);
             let rule = rules.of_family(all, recorded.unwrap_or(sums));
             if !series.iter().any(|entry| rule.is_remainder(&entry.labels)) {
                 families.push(sums.clone());
@@ -128,7 +127,7 @@ impl Split {
         let (definition, values) = (metric.definition, &metric.snapshot.columns().scalars);
         // If this gauge is the `_min` or `_max` of another gauge, `stem` is that gauge.
         let stem = definition.name.strip_suffix("_min").or(definition.name.strip_suffix("_max"));
-        let stem = stem.and_then(|name| find_family(&metric.snapshot.columns().layout, name));
+        let stem = stem.and_then(|name| metric.snapshot.columns().layout.family(name));
         let stem = stem
             .map(|family| &*family.definition)
             .filter(|definition| definition.kind == Kind::Gauge);

@@ -10,7 +10,6 @@ use crate::aggregate::subscribe::Subscriber;
 use crate::degraded::{Condition, Part};
 use crate::limits::MAX_ENDED_SUMS;
 use crate::logging::Level;
-use crate::registry::layout::find_family;
 use crate::{Definition, Kind};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -157,7 +156,7 @@ impl SumTracker {
             if !state.ended.contains_key(&definition.name) && !rule.affects(old) {
                 continue;
             }
-            let live = find_family(&state.latest.columns().layout, &definition.name);
+            let live = state.latest.columns().layout.family(&definition.name);
             let mut removed = missing(&old.series, live.into_iter().flat_map(|live| &live.series));
             removed.retain(|series| rule.keeps_final_value(&series.labels));
             if removed.is_empty() {
@@ -185,7 +184,7 @@ impl SumTracker {
             if state.ended_of(definition).is_none() {
                 continue;
             }
-            let old = find_family(&before.layout, &definition.name).into_iter();
+            let old = before.layout.family(&definition.name).into_iter();
             let started = missing(&new.series, old.flat_map(|old| &old.series));
             for series in started.into_iter().filter(|series| series.baseline().is_some()) {
                 if let Some(ended) = Arc::make_mut(&mut state.ended).get_mut(&definition.name) {
@@ -206,7 +205,7 @@ impl SumTracker {
         }
         Arc::make_mut(&mut state.ended).retain(|name, ended| {
             let rule = self.rules.of(&ended.definition);
-            let live = find_family(&state.latest.columns().layout, name).into_iter();
+            let live = state.latest.columns().layout.family(name).into_iter();
             let live = live.flat_map(|family| &family.series);
             let live: HashSet<_> = live.map(|series| rule.sum_labels(&series.labels)).collect();
             ended.sums.retain(|labels, _| live.contains(&labels.iter().collect::<Vec<_>>()));

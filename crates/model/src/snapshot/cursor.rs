@@ -207,8 +207,8 @@ impl Cursor {
     /// Returns the bits of the committed scalar with this name and these labels, regardless of its
     /// identity.
     pub(super) fn committed_scalar(&self, name: &str, labels: &Labels) -> Option<u64> {
-        let (family, series) = matching::find(&self.committed.layout, name, labels)?;
-        let value = self.committed.scalars.get(series.value).copied();
+        let family = self.committed.layout.family(name)?;
+        let value = self.committed.scalars.get(family.find(labels)?.value).copied();
         value.filter(|_| !is_histogram(family.definition.kind))
     }
 }

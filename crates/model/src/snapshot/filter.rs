@@ -57,11 +57,10 @@ impl Snapshot {
         let rejected = keep(super::REJECTED_RECORDS, &[]).then(|| self.rejected.clone());
         let is_kept = |operation: &&SlowOperation| {
             let labels = &SlowOperationParts::of(operation).labels;
-            let mut families = subset.layout.families.iter();
-            let family = families.find(|family| family.definition.name == operation.metric());
-            family.is_some_and(|family| {
-                family.series.binary_search_by(|candidate| candidate.labels.cmp(labels)).is_ok()
-            })
+            subset
+                .layout
+                .family(operation.metric())
+                .is_some_and(|family| family.find(labels).is_some())
         };
         Snapshot {
             slowest: self.slowest.iter().filter(is_kept).cloned().collect(),

@@ -161,15 +161,12 @@ impl Snapshot {
         name: &'a str,
         labels: &'a [(&'a str, &'a str)],
     ) -> impl Iterator<Item = (&'a Definition, &'a SeriesLayout)> {
-        let families = &self.columns.layout.families;
-        let found = families.binary_search_by(|f| f.definition.name.as_str().cmp(name)).ok();
-        found.into_iter().flat_map(move |at| {
-            let family = &families[at];
-            family
+        self.columns.layout.family(name).into_iter().flat_map(move |family| {
+            let matching = family
                 .series
                 .iter()
-                .filter(move |series| series::has_labels(&series.labels, labels))
-                .map(move |series| (&*family.definition, series))
+                .filter(move |series| series::has_labels(&series.labels, labels));
+            matching.map(move |series| (&*family.definition, series))
         })
     }
 
@@ -454,10 +451,7 @@ impl SnapshotExt for Snapshot {
     }
 
     fn same(&self, series: &SeriesView<'_>) -> Option<Value<'_>> {
-        let families = &self.columns.layout.families;
-        let name = series.definition.name.as_str();
-        let at = families.binary_search_by(|f| f.definition.name.as_str().cmp(name)).ok()?;
-        let family = &families[at];
+        let family = self.columns.layout.family(&series.definition.name)?;
         let found = family.series.binary_search_by(|s| s.labels.iter().cmp(series.labels)).ok()?;
         let same = &family.series[found];
         (same.identity() == series.identity).then(|| self.value(&family.definition, same))

@@ -8,13 +8,13 @@
 //! [`locks::cutter`](tachometer_kernel::locks::cutter).
 
 use super::update::apply_edits;
-use super::{Constants, Labels, Layout, SeriesLayout, SeriesList};
 use crate::registry::scan::{Cursor, Progress, after};
 use crate::registry::series_labels::{Labelled as _, SeriesLabels};
 use crate::registry::{Definition, Inner};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_model::layout::{Constants, Labels, Layout, SeriesLayout, SeriesList};
 
 /// Returns the current layout of `registry`, which is `last` if nothing has changed. The caller
 /// holds the cutter's lock.
@@ -122,11 +122,8 @@ impl<'a> Reader<'a> {
         for (definition, series) in self.families.into_iter().filter(|family| !family.1.is_empty())
         {
             let mut series = with_all_labels(series, &mut constants);
-            let previous = &previous.families;
-            if let Ok(index) =
-                previous.binary_search_by(|family| family.definition.name.cmp(&definition.name))
-            {
-                carry_over(&mut series, &previous[index].series);
+            if let Some(previous) = previous.family(&definition.name) {
+                carry_over(&mut series, &previous.series);
             }
             for entry in series.iter_mut() {
                 entry.value = layout.take_index(definition.kind);

@@ -3,11 +3,13 @@
 //! Only the series that were added or removed are searched for and sorted, and the registry is not
 //! read. The other series keep their indices in a snapshot's columns, and both layouts share them.
 
-use super::{Changes, Constants, FamilyLayout, Labels, Layout, Position, SeriesLayout, SeriesList};
 use crate::registry::edits::Edit;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_model::layout::{
+    Changes, Constants, FamilyLayout, Labels, Layout, Position, SeriesLayout, SeriesList,
+};
 
 /// The number of unused column indices that a layout may have, in addition to a quarter of its
 /// series. A layout with more unused indices is built from scratch, which closes the gaps.

@@ -5,7 +5,6 @@
 //! used. Otherwise both layouts are walked in order.
 
 use crate::definition::{is_counter, is_histogram};
-use crate::labels::Labels;
 use crate::layout::{FamilyLayout, Identity, Layout, Position, SeriesLayout};
 use crate::{Definition, HistogramSnapshot};
 use std::collections::HashMap;
@@ -183,9 +182,10 @@ impl Matching {
         is_renamed: bool,
     ) {
         let FamilyLayout { definition, series, .. } = &earlier.families[position.family];
-        let successor = find(later, &definition.name, &series[position.at].labels);
-        let is_replaced =
-            successor.is_some_and(|entry| is_same_type(&entry.0.definition, definition));
+        let is_replaced = later.family(&definition.name).is_some_and(|family| {
+            is_same_type(&family.definition, definition)
+                && family.find(&series[position.at].labels).is_some()
+        });
         self.ended.push(Ended { position, is_replaced, is_renamed });
     }
 
@@ -236,20 +236,9 @@ fn find_same<'a>(
     definition: &Definition,
     series: &SeriesLayout,
 ) -> Option<&'a SeriesLayout> {
-    let (family, found) = find(layout, &definition.name, &series.labels)?;
-    (found.identity() == series.identity() && is_same_type(&family.definition, definition))
-        .then_some(found)
-}
-
-/// The series with this name and exactly these labels.
-pub(super) fn find<'a>(
-    layout: &'a Layout,
-    name: &str,
-    labels: &Labels,
-) -> Option<(&'a FamilyLayout, &'a SeriesLayout)> {
-    let at =
-        layout.families.binary_search_by(|entry| entry.definition.name.as_str().cmp(name)).ok()?;
-    let family = &layout.families[at];
-    let at = family.series.binary_search_by(|candidate| candidate.labels.cmp(labels)).ok()?;
-    Some((family, &family.series[at]))
+    let family = layout.family(&definition.name)?;
+    let found = family.find(&series.labels)?;
+    let is_same =
+        found.identity() == series.identity() && is_same_type(&family.definition, definition);
+    is_same.then_some(found)
 }
