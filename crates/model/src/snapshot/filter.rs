@@ -1,7 +1,7 @@
 //! Filters the series of a snapshot.
 
 use super::slow::SlowOperationParts;
-use super::{Columns, SlowOperation, Snapshot};
+use super::{Columns, Snapshot};
 use crate::definition::is_histogram;
 use crate::layout::{FamilyLayout, Layout, SeriesLayout};
 use std::sync::Arc;
@@ -32,43 +32,38 @@ impl Snapshot {
         let mut layout = Layout::unique();
         let (mut subset, mut buffer) = (Columns::default(), Vec::new());
         for FamilyLayout { definition, bounds, series } in &all.layout.families {
-            let selected = series.iter().filter(|candidate| {
-                keep(&definition.name, candidate.labels.in_buffer(&mut buffer))
-            });
-            let series: Vec<SeriesLayout> = selected
-                .map(|candidate| {
-                    let value = if is_histogram(definition.kind) {
-                        subset.push(all.histogram(candidate.value));
-                        subset.histograms.len() - 1
-                    } else {
-                        subset.scalars.push(all.scalars[candidate.value]);
-                        subset.scalars.len() - 1
-                    };
-                    SeriesLayout { value, ..candidate.clone() }
-                })
-                .collect();
-            if !series.is_empty() {
+            let mut selected = Vec::new();
+            for candidate in series {
+                if !keep(&definition.name, candidate.labels.in_buffer(&mut buffer)) {
+                    continue;
+                }
+                let value = if is_histogram(definition.kind) {
+                    subset.push(all.histogram(candidate.value));
+                    subset.histograms.len() - 1
+                } else {
+                    subset.scalars.push(all.scalars[candidate.value]);
+                    subset.scalars.len() - 1
+                };
+                selected.push(SeriesLayout { value, ..candidate.clone() });
+            }
+            if !selected.is_empty() {
                 let (definition, bounds) = (definition.clone(), bounds.clone());
-                layout.families.push(FamilyLayout { definition, bounds, series: series.into() });
+                layout.families.push(FamilyLayout { definition, bounds, series: selected.into() });
             }
         }
         (layout.scalars, layout.histograms) = (subset.scalars.len(), subset.histograms.len());
         subset.layout = Arc::new(layout);
-        let rejected = keep(super::REJECTED_RECORDS, &[]).then(|| self.rejected.clone());
-        let is_kept = |operation: &&SlowOperation| {
+        let mut header = self.header.clone();
+        if !keep(super::REJECTED_RECORDS, &[]) {
+            header.rejected.clear();
+        }
+        header.slowest.retain(|operation| {
             let labels = &SlowOperationParts::of(operation).labels;
             subset
                 .layout
                 .family(operation.metric())
                 .is_some_and(|family| family.find(labels).is_some())
-        };
-        Snapshot {
-            slowest: self.slowest.iter().filter(is_kept).cloned().collect(),
-            columns: subset,
-            rejected: rejected.unwrap_or_default(),
-            reasons: self.reasons.clone(),
-            stragglers: self.stragglers.clone(),
-            ..*self
-        }
+        });
+        Snapshot { header, columns: subset }
     }
 }

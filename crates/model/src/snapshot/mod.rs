@@ -45,35 +45,25 @@ pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
 /// earlier one. That includes gauges, except those that are read from a callback.
 #[derive(Debug)]
 pub struct Snapshot {
-    pub(crate) generation: u64,
-    pub(crate) moment: Moment,
-    /// The number of shards that were read while a thread was inside an update.
-    pub(crate) moving: usize,
-    /// See [`Snapshot::deferred_groups`].
-    pub(crate) deferred: usize,
-    pub(crate) stragglers: Vec<Straggler>,
-    pub(crate) slowest: Vec<SlowOperation>,
-    pub(crate) columns: Columns,
-    pub(crate) rejected: Vec<(String, u64)>,
-    /// The registration error of each entry in `rejected`.
-    pub(crate) reasons: Vec<Error>,
+    header: Header,
+    columns: Columns,
 }
 
 impl Snapshot {
     /// Returns the sequence number of this snapshot. An engine's first snapshot is 1, and the empty
     /// snapshot before it is 0.
     pub fn generation(&self) -> u64 {
-        self.generation
+        self.header.generation
     }
 
     /// Returns the wall-clock time of the snapshot, since the Unix epoch.
     pub fn unix_time(&self) -> Duration {
-        self.moment.unix
+        self.header.moment.unix
     }
 
     /// Returns the time of the snapshot on the engine's monotonic clock.
     pub fn elapsed(&self) -> Duration {
-        self.moment.elapsed
+        self.header.moment.elapsed
     }
 
     /// Whether this is a consistent cut. If not, some threads were stuck inside an update or a
@@ -81,7 +71,7 @@ impl Snapshot {
     /// [`Snapshot::stragglers`] names them. The snapshot still has every finished update, but it
     /// may have part of an unfinished one, so values may disagree.
     pub fn is_complete(&self) -> bool {
-        self.moving == 0
+        self.header.moving == 0
     }
 
     /// Returns the number of threads whose open `Group` was deferred to the next snapshot. It is
@@ -95,20 +85,20 @@ impl Snapshot {
     /// moment until the cut timeout, and may not find one if some thread is nearly always inside a
     /// group. To avoid depending on this, send messages after closing the group.
     pub fn deferred_groups(&self) -> usize {
-        self.deferred
+        self.header.deferred
     }
 
     /// Returns the number of shards that were read while a thread was in the middle of an update. A
     /// *shard* is the storage in which one thread records its updates.
     pub fn moving_shards(&self) -> usize {
-        self.moving
+        self.header.moving
     }
 
     /// Returns the slowest operations that were timed with `Stages` since the engine's previous
     /// snapshot, slowest first. Each operation is in one snapshot only; a history collects them
     /// all.
     pub fn slowest(&self) -> &[SlowOperation] {
-        &self.slowest
+        &self.header.slowest
     }
 
     /// Returns all series, ordered by name and labels.
@@ -302,21 +292,19 @@ impl Snapshot {
     fn no_such_series(&self, name: &str, labels: &[(&str, &str)], kind: Kind) -> Error {
         let pairs: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
         let asked = format!("{name}{{{}}} of type {}", pairs.join(","), kind.name());
-        let refused = self
-            .rejected
-            .iter()
-            .zip(&self.reasons)
-            .find(|((rejected_name, _), _)| rejected_name == name);
-        let advice = match self.select(name, &[]).next() {
-            _ if refused.is_some() => {
-                refused.map(|(_, reason)| format!("the metric is refused: {reason}")).unwrap_or_default()
-            }
-            Some(series) if !is_read_as(series.definition.kind, kind) => {
+        let Header { rejected, reasons, .. } = &self.header;
+        let refusal = rejected.iter().position(|(rejected_name, _)| rejected_name == name);
+        let advice = match (refusal, self.select(name, &[]).next()) {
+            (Some(index), _) => format!("the metric is refused: {}", reasons[index]),
+            (None, Some(series)) if !is_read_as(series.definition.kind, kind) => {
                 format!("{name} is of type {}", series.definition.kind.name())
             }
-            Some(_) => "the metric exists, but none of its series has these labels".to_owned(),
-            None => {
-                "check the name; a static handle appears only after its first use or a call to register()"
+            (None, Some(_)) => {
+                "the metric exists, but none of its series has these labels".to_owned()
+            }
+            (None, None) => {
+                "check the name; a static handle appears only after its first use or a \
+                             call to register()"
                     .to_owned()
             }
         };
@@ -326,7 +314,7 @@ impl Snapshot {
     /// Returns the name of each `static` handle that could not be registered, with the count that
     /// was recorded through it. Gauges and up-down counters have no count.
     pub fn rejected_records(&self) -> &[(String, u64)] {
-        &self.rejected
+        &self.header.rejected
     }
 
     /// Returns the change between `earlier` and this snapshot.
@@ -396,25 +384,11 @@ pub trait SnapshotExt {
 
 impl SnapshotExt for Snapshot {
     fn new(header: Header, columns: Columns) -> Snapshot {
-        let Header { generation, moment, moving, deferred, stragglers, slowest, rejected, reasons } =
-            header;
-        Snapshot {
-            generation,
-            moment,
-            moving,
-            deferred,
-            stragglers,
-            slowest,
-            columns,
-            rejected,
-            reasons,
-        }
+        Snapshot { header, columns }
     }
 
     fn with_columns(&self, columns: Columns) -> Snapshot {
-        let (rejected, reasons) = (self.rejected.clone(), self.reasons.clone());
-        let (stragglers, slowest) = (self.stragglers.clone(), self.slowest.clone());
-        Snapshot { columns, rejected, reasons, stragglers, slowest, ..*self }
+        Snapshot { header: self.header.clone(), columns }
     }
 
     fn columns_mut(&mut self) -> &mut Columns {
@@ -447,7 +421,7 @@ impl SnapshotExt for Snapshot {
     }
 
     fn moment(&self) -> Moment {
-        self.moment
+        self.header.moment
     }
 
     fn same(&self, series: &SeriesView<'_>) -> Option<Value<'_>> {

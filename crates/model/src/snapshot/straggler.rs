@@ -58,16 +58,16 @@ impl Snapshot {
     /// Returns the threads for which this snapshot timed out, longest delay first. The list has at
     /// most `tachometer::limits::MAX_STRAGGLERS` of the [`Snapshot::moving_shards`] threads.
     pub fn stragglers(&self) -> &[Straggler] {
-        &self.stragglers
+        &self.header.stragglers
     }
 }
 
 /// Returns a message that names the threads that have delayed snapshots for at least `min_delay`,
 /// or `None` if there are none.
 pub fn delay_message(snapshot: &Snapshot, min_delay: Duration) -> Option<String> {
-    let delay = |straggler: &Straggler| snapshot.moment.elapsed.saturating_sub(straggler.since);
+    let delay = |straggler: &Straggler| snapshot.elapsed().saturating_sub(straggler.since);
     let all: Vec<_> =
-        snapshot.stragglers.iter().filter(|straggler| delay(straggler) >= min_delay).collect();
+        snapshot.stragglers().iter().filter(|straggler| delay(straggler) >= min_delay).collect();
     let names: Vec<_> = all.iter().map(|straggler| straggler.to_string()).collect();
     let explanation = "snapshots are incomplete because these threads have not finished an update or closed a group";
     (!names.is_empty()).then(|| format!("{explanation}: {}", names.join(", ")))
