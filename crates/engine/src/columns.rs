@@ -15,8 +15,8 @@ pub use crate::sums::{LabelSums, SumOver, SumState, SumTracker};
 pub use tachometer_kernel::histogram::{Cells, Extremes};
 pub use tachometer_kernel::prefetch;
 pub use tachometer_model::definition::{
-    add_scalars, explicit_definition, is_counter, is_cumulative, is_gauge, is_histogram,
-    is_summary, precision_of, shape_of,
+    is_counter, is_cumulative, is_gauge, is_histogram, is_summary, precision_of, recorded_bounds,
+    shape_of,
 };
 pub use tachometer_model::layout::{
     Changes, FamilyLayout, Identity, Layout, Position, SeriesIter, SeriesLayout, SeriesList,
@@ -34,6 +34,6 @@ pub use tachometer_model::snapshot::histogram::parts::octaves_of;
 pub use tachometer_model::snapshot::histogram::parts::{
     HistogramCells, Parts, Sums, bucket_count_of, ends,
 };
-pub use tachometer_model::snapshot::histogram::{HistogramExt, bucket_bounds, recorded_bounds};
+pub use tachometer_model::snapshot::histogram::{HistogramExt, bucket_bounds};
 pub use tachometer_model::snapshot::outgoing::{Outgoing, RemovedSeries};
 pub use tachometer_model::snapshot::slow::{SlowOperationParts, StagedMetric};

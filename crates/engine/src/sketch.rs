@@ -31,12 +31,13 @@ pub(crate) struct Sketch {
 }
 
 /// Maps a float to an integer, preserving the sort order.
-fn ordered_bits(value: f64) -> u64 {
+#[inline]
+pub(crate) fn ordered_bits(value: f64) -> u64 {
     if value.is_sign_negative() { !value.to_bits() } else { value.to_bits() | 1 << 63 }
 }
 
 /// The inverse of [`ordered_bits`].
-fn value_of(ordered: u64) -> f64 {
+pub(crate) fn from_ordered_bits(ordered: u64) -> f64 {
     f64::from_bits(if ordered >> 63 == 0 { !ordered } else { ordered ^ 1 << 63 })
 }
 
@@ -189,7 +190,7 @@ impl Window {
         let value = |q: &f64| {
             let position = ((q * (count - 1) as f64) as u64).min(count - 1);
             let bucket = buckets[buckets.partition_point(|bucket| bucket.1 <= position)].0;
-            let value = value_of(match position {
+            let value = from_ordered_bits(match position {
                 0 => min,
                 _ if position == count - 1 => max,
                 _ => middle(bucket).max(min).min(max),

@@ -1,6 +1,7 @@
 //! Bucket bounds that are computed at run time.
 
 use super::{Buckets, Unit};
+use crate::definition::check_bounds;
 use crate::limits::MAX_RECEIVED_BUCKET_LISTS;
 use crate::logging::{Level, log_message};
 use std::collections::BTreeMap;
@@ -19,7 +20,7 @@ impl ReceivedBounds {
     /// Stores `bounds` permanently. Returns `None` if they are invalid, or if too many lists are
     /// stored.
     pub(crate) fn new(bounds: &[f64]) -> Option<ReceivedBounds> {
-        Buckets::check_bounds(bounds, "").ok()?;
+        check_bounds(bounds, "").ok()?;
         let mut lists = RECEIVED.lock();
         let at = lists.iter().position(|stored| *stored == bounds).unwrap_or(lists.len());
         if at == MAX_RECEIVED_BUCKET_LISTS {

@@ -226,45 +226,6 @@ impl Buckets {
             (Buckets::Auto, _) => Self::COUNT,
         }
     }
-
-    pub(crate) fn check(self, name: &str) -> Result<(), Error> {
-        let Buckets::Fixed(bounds) = self else { return Ok(()) };
-        Buckets::check_bounds(bounds, name)
-    }
-
-    pub(super) fn check_bounds(bounds: &[f64], name: &str) -> Result<(), Error> {
-        if let Some(bound) = bounds.iter().find(|bound| **bound < 0.0) {
-            let reason = format!(
-                "{name} has the bound {bound}; bounds must be finite and not negative, except in \
-                 a float histogram"
-            );
-            return Err(Error::InvalidSetting { setting: "buckets", reason });
-        }
-        Buckets::check_float_bounds(bounds, name, MAX_BUCKETS)
-    }
-
-    fn check_float_bounds(bounds: &[f64], name: &str, limit: usize) -> Result<(), Error> {
-        let invalid = |reason: String| Error::InvalidSetting { setting: "buckets", reason };
-        if bounds.len() > limit {
-            return Err(invalid(format!(
-                "{name} has {} bounds, but the limit is {limit}; use fewer bounds, which \
-                 does not reduce the histogram's internal precision",
-                bounds.len()
-            )));
-        }
-        if let Some(bound) = bounds.iter().find(|bound| !bound.is_finite()) {
-            return Err(invalid(format!(
-                "{name} has the bound {bound}; bounds must be finite (+Inf is added automatically)"
-            )));
-        }
-        match bounds.windows(2).find(|pair| pair[0] >= pair[1]) {
-            Some(pair) => Err(invalid(format!(
-                "{name} has {} before {}; bounds must be in strictly ascending order",
-                pair[0], pair[1]
-            ))),
-            None => Ok(()),
-        }
-    }
 }
 
 /// The precision of a histogram in significant decimal figures, as in HdrHistogram.
@@ -291,15 +252,6 @@ impl Precision {
         }
     }
 
-    /// The inverse of [`Precision::figures`].
-    pub(crate) const fn from_figures(figures: u8) -> Precision {
-        match figures {
-            1 => Precision::One,
-            2 => Precision::Two,
-            _ => Precision::Three,
-        }
-    }
-
     #[inline]
     pub(crate) const fn shape(self) -> Shape {
         Shape::new(self.figures())
@@ -308,7 +260,11 @@ impl Precision {
 
 /// The inverse of [`Precision::figures`].
 pub const fn precision_of(figures: u8) -> Precision {
-    Precision::from_figures(figures)
+    match figures {
+        1 => Precision::One,
+        2 => Precision::Two,
+        _ => Precision::Three,
+    }
 }
 
 /// Returns the bucket layout of a precision.
@@ -373,9 +329,6 @@ pub trait DefinitionExt {
     /// Returns the bounds that a histogram exports, in the exported unit.
     fn bounds(&self) -> &'static [f64];
 
-    /// Returns the bounds that a histogram exports, in the recorded unit.
-    fn recorded_bounds(&self) -> Box<[u64]>;
-
     /// Returns the names that the metric claims: those of the samples that it exports, which no
     /// other metric may use.
     fn claims(&self) -> impl Iterator<Item = String> + '_;
@@ -422,19 +375,14 @@ impl DefinitionExt for Definition {
         }
         match self.kind {
             Kind::FloatHistogram => {
-                Buckets::check_float_bounds(self.bounds(), &self.name, MAX_ADAPTER_BUCKETS)
+                check_float_bounds(self.bounds(), &self.name, MAX_ADAPTER_BUCKETS)
             }
-            _ => self.buckets.check(&self.name),
+            _ => check_buckets(self.buckets, &self.name),
         }
     }
 
     fn bounds(&self) -> &'static [f64] {
         self.buckets.bounds(self.unit)
-    }
-
-    fn recorded_bounds(&self) -> Box<[u64]> {
-        let bounds = if is_histogram(self.kind) { self.bounds() } else { &[] };
-        bounds.iter().map(|&bound| to_recorded_unit(bound, self.unit)).collect()
     }
 
     fn claims(&self) -> impl Iterator<Item = String> + '_ {
@@ -469,6 +417,12 @@ pub fn canonical_bound(bound: f64) -> String {
     }
 }
 
+/// Returns the bucket bounds that a histogram exports, in the recorded unit.
+pub fn recorded_bounds(definition: &Definition) -> Box<[u64]> {
+    let bounds = if is_histogram(definition.kind) { definition.bounds() } else { &[] };
+    bounds.iter().map(|&bound| to_recorded_unit(bound, definition.unit)).collect()
+}
+
 /// Returns the largest recorded value that is at or below `bound`, which is in the exported unit.
 pub(crate) fn to_recorded_unit(bound: f64, unit: Unit) -> u64 {
     let exact = bound * unit.divisor() as f64;
@@ -481,12 +435,46 @@ pub(crate) fn to_recorded_unit(bound: f64, unit: Unit) -> u64 {
 
 const HISTOGRAM_SUFFIXES: [&str; 3] = ["_bucket", "_count", "_sum"];
 
-/// Checks the bounds of the float histogram `name`. Negative bounds are allowed.
-pub fn check_float_bounds(bounds: &[f64], name: &str) -> Result<(), Error> {
-    Buckets::check_float_bounds(bounds, name, MAX_BUCKETS)
+/// Checks that the bounds of the histogram `name` are finite and ascending, and that there are at
+/// most `limit`. Negative bounds are allowed.
+pub fn check_float_bounds(bounds: &[f64], name: &str, limit: usize) -> Result<(), Error> {
+    let invalid = |reason: String| Error::InvalidSetting { setting: "buckets", reason };
+    if bounds.len() > limit {
+        return Err(invalid(format!(
+            "{name} has {} bounds, but the limit is {limit}; use fewer bounds, which \
+             does not reduce the histogram's internal precision",
+            bounds.len()
+        )));
+    }
+    if let Some(bound) = bounds.iter().find(|bound| !bound.is_finite()) {
+        return Err(invalid(format!(
+            "{name} has the bound {bound}; bounds must be finite (+Inf is added automatically)"
+        )));
+    }
+    match bounds.windows(2).find(|pair| pair[0] >= pair[1]) {
+        Some(pair) => Err(invalid(format!(
+            "{name} has {} before {}; bounds must be in strictly ascending order",
+            pair[0], pair[1]
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// Checks the bounds of the histogram `name`.
 pub fn check_buckets(buckets: Buckets, name: &str) -> Result<(), Error> {
-    buckets.check(name)
+    match buckets {
+        Buckets::Auto => Ok(()),
+        Buckets::Fixed(bounds) => check_bounds(bounds, name),
+    }
+}
+
+pub(crate) fn check_bounds(bounds: &[f64], name: &str) -> Result<(), Error> {
+    if let Some(bound) = bounds.iter().find(|bound| **bound < 0.0) {
+        let reason = format!(
+            "{name} has the bound {bound}; bounds must be finite and not negative, except in \
+             a float histogram"
+        );
+        return Err(Error::InvalidSetting { setting: "buckets", reason });
+    }
+    check_float_bounds(bounds, name, MAX_BUCKETS)
 }

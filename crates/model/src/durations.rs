@@ -9,11 +9,10 @@
 //! series of the metric. From then on they contain the sum of both slots in billionths, for as long
 //! as the metric is registered.
 
-use crate::logging::{Level, log_message};
+use crate::logging::warn_once;
 use crate::{Definition, Kind, Unit};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
-use tachometer_kernel::sync::held::Busy;
 
 const NANOS_PER_SECOND: u128 = 1_000_000_000;
 
@@ -141,15 +140,4 @@ pub fn saturate(billionths: u128) -> u64 {
         warn_once(&SATURATION_LOGGED, message);
         u64::MAX
     })
-}
-
-fn warn_once(logged: &AtomicBool, message: &str) {
-    // Both accesses are `Relaxed`, because the flag publishes no other data. `Busy` prevents
-    // reentry, because logging allocates and the allocator may record metrics.
-    if !logged.load(Ordering::Relaxed)
-        && let Some(_busy) = Busy::begin()
-        && !logged.swap(true, Ordering::Relaxed)
-    {
-        log_message(Level::Warn, message);
-    }
 }

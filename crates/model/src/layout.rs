@@ -10,10 +10,9 @@ pub use crate::labels::Labels;
 pub use constants::{Constants, with_constants};
 pub use list::{SeriesIter, SeriesList};
 
-use super::definition::is_histogram;
 use super::{Definition, Kind};
 use crate::HistogramSnapshot;
-use crate::definition::DefinitionExt as _;
+use crate::definition::{DefinitionExt as _, is_histogram, recorded_bounds};
 use crate::page::{Baseline, ExternalSeries, Role};
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -22,7 +21,7 @@ use std::time::Duration;
 use tachometer_kernel::Statistic;
 
 /// Where a series' value comes from.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub enum ValueSource {
     /// A counter or a gauge, given by its slot and read from the cut.
     Cells(usize),
@@ -52,9 +51,8 @@ pub enum ValueSource {
     State(usize, u32),
     /// Always 1.
     One,
-    /// A callback of the application, called after the cut. Unlike the inner `Arc`, the outer one
-    /// is a thin pointer, which keeps this type at two words.
-    Callback(Arc<Arc<dyn Fn() -> f64 + Send + Sync>>),
+    /// A callback of the application, called after the cut.
+    Callback(Arc<GaugeCallback>),
     /// An external series, whose value is stored in a [`Page`](crate::page::Page).
     External(Arc<ExternalSeries>),
     /// A series that continues an earlier registration. Its value comes from the inner source,
@@ -72,21 +70,12 @@ pub struct Predecessor {
     pub baseline: Option<Baseline>,
 }
 
-impl fmt::Debug for ValueSource {
+/// The function that computes the value of a gauge.
+pub struct GaugeCallback(pub Box<dyn Fn() -> f64 + Send + Sync>);
+
+impl fmt::Debug for GaugeCallback {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ValueSource::Cells(slot) => write!(f, "Cells({slot})"),
-            ValueSource::Histogram(slot) => write!(f, "Histogram({slot})"),
-            ValueSource::Pair(slot) => write!(f, "Pair({slot})"),
-            ValueSource::State(slot, index) => write!(f, "State({slot}, {index})"),
-            ValueSource::Buckets { slot, detail } => write!(f, "Buckets({slot}, {detail})"),
-            ValueSource::Integer { slot, .. } => write!(f, "Integer({slot})"),
-            ValueSource::One => write!(f, "One"),
-            ValueSource::Process(statistic) => write!(f, "Process({statistic:?})"),
-            ValueSource::Callback(_) => write!(f, "Callback"),
-            ValueSource::External(external) => write!(f, "External({:?})", external.place),
-            ValueSource::Resumed(resumed) => write!(f, "Resumed({:?})", resumed.0),
-        }
+        f.write_str("GaugeCallback")
     }
 }
 
@@ -96,22 +85,14 @@ impl std::panic::RefUnwindSafe for ValueSource {}
 impl std::panic::UnwindSafe for ValueSource {}
 
 impl ValueSource {
-    /// The source of a series of `kind` in `slot`.
-    pub fn of(kind: Kind, slot: usize) -> ValueSource {
-        match kind {
-            Kind::Histogram => ValueSource::Histogram(slot),
-            Kind::Info => ValueSource::One,
-            Kind::StateSet => ValueSource::State(slot, 0),
-            _ => ValueSource::Cells(slot),
-        }
-    }
-
-    /// Like [`ValueSource::of`], for the series at `index` in a batch whose slots start at `slot`.
+    /// The source of the series at `index` in a batch of `kind` whose slots start at `slot`.
     pub fn nth(kind: Kind, slot: usize, index: usize) -> ValueSource {
         match kind {
+            Kind::Histogram => ValueSource::Histogram(slot + index),
+            Kind::Info => ValueSource::One,
             // All states share one cell.
             Kind::StateSet => ValueSource::State(slot, index as u32),
-            kind => ValueSource::of(kind, slot + index),
+            _ => ValueSource::Cells(slot + index),
         }
     }
 
@@ -397,7 +378,7 @@ impl Layout {
 
     /// Appends a family.
     pub fn push_family(&mut self, definition: Arc<Definition>, series: SeriesList) {
-        let bounds = definition.recorded_bounds();
+        let bounds = recorded_bounds(&definition);
         self.families.push(FamilyLayout { definition, bounds, series });
     }
 

@@ -6,6 +6,8 @@ mod forward;
 
 use std::fmt::Display;
 use std::io::Write as _;
+use std::sync::atomic::{AtomicBool, Ordering};
+use tachometer_kernel::sync::held::Busy;
 
 /// The severity of a log message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +33,18 @@ pub fn log_message(level: Level, message: impl Display) {
     #[cfg(not(any(feature = "log", feature = "tracing")))]
     let _ = level;
     write_to_stderr(&line);
+}
+
+/// Logs a warning unless `logged` is set, and sets it. An update may call this.
+pub fn warn_once(logged: &AtomicBool, message: impl Display) {
+    // Both accesses are `Relaxed`, because the flag publishes no other data. `Busy` prevents
+    // reentry, because logging allocates and the allocator may record metrics.
+    if !logged.load(Ordering::Relaxed)
+        && let Some(_busy) = Busy::begin()
+        && !logged.swap(true, Ordering::Relaxed)
+    {
+        log_message(Level::Warn, message);
+    }
 }
 
 /// Writes to standard error, ignoring errors.

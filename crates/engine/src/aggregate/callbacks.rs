@@ -21,6 +21,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::time::Instant;
+use tachometer_model::layout::GaugeCallback;
 use tachometer_support::worker::{Mailbox, Worker};
 
 /// The timeout is split into this many short waits. A pause of the whole process then uses up only
@@ -50,7 +51,7 @@ pub(super) fn is_helper_of(heartbeat: &Arc<Heartbeat>) -> bool {
 /// A callback of the application.
 #[derive(Clone)]
 pub(super) enum Callback {
-    Gauge(Arc<Definition>, Arc<dyn Fn() -> f64 + Send + Sync>),
+    Gauge(Arc<Definition>, Arc<GaugeCallback>),
     Collector(Option<Arc<str>>, Arc<dyn Fn() + Send + Sync>),
 }
 
@@ -65,7 +66,7 @@ impl Callback {
     /// zero.
     fn call(&self) -> Option<f64> {
         let call = || match self {
-            Callback::Gauge(_, read) => read(),
+            Callback::Gauge(_, read) => (read.0)(),
             Callback::Collector(_, collect) => {
                 collect();
                 0.0

@@ -179,8 +179,7 @@ impl SnapshotBuilder {
                 }
                 ValueSource::One => 1f64.to_bits(),
                 ValueSource::Callback(read) => {
-                    callbacks
-                        .push((*index, Callback::Gauge(definition.clone(), Arc::clone(&**read))));
+                    callbacks.push((*index, Callback::Gauge(definition.clone(), read.clone())));
                     0
                 }
                 ValueSource::External(external) => match external.place {

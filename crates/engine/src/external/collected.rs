@@ -2,11 +2,12 @@
 //! registry, with their types and buckets.
 
 use super::{ExternalValue, LabelPairs, Origin, Refusal, SeriesKey, Table, Update};
-use crate::limits::MAX_HELP_BYTES;
+use crate::limits::{MAX_BUCKETS, MAX_HELP_BYTES};
 use crate::{Definition, HistogramSnapshot, Kind, Registry, Unit};
 use std::sync::Arc;
-use tachometer_model::definition::{DefinitionExt as _, explicit_definition};
+use tachometer_model::definition::{DefinitionExt as _, check_float_bounds, explicit_definition};
 use tachometer_model::snapshot::histogram::HistogramExt as _;
+use tachometer_support::input::text::truncate;
 
 /// The current values of one metric.
 #[derive(Clone, Debug)]
@@ -75,16 +76,6 @@ impl Collected {
             }
         })
     }
-
-    /// Removes all series at once.
-    pub(crate) fn discard(&mut self) {
-        self.table.discard();
-    }
-
-    /// Ends all series. The next snapshot is the last to include them.
-    pub(crate) fn end(&mut self) {
-        self.table.end();
-    }
 }
 
 impl CollectedFamily {
@@ -149,7 +140,7 @@ impl CollectedFamily {
             return None;
         };
         let bounds: Vec<f64> = buckets.iter().map(|bucket| bucket.0).collect();
-        tachometer_model::definition::check_float_bounds(&bounds, &self.name).ok()?;
+        check_float_bounds(&bounds, &self.name, MAX_BUCKETS).ok()?;
         let is_compatible = |(_, value): &(_, CollectedValue)| match value {
             CollectedValue::Histogram { buckets, count, .. } => {
                 buckets.iter().map(|bucket| &bucket.0).eq(&bounds)
@@ -169,8 +160,7 @@ impl CollectedFamily {
 
     /// The help text, truncated to the limit.
     fn help(&self) -> &str {
-        let is_boundary = |end: &usize| self.help.is_char_boundary(*end);
-        &self.help[..(0..=self.help.len().min(MAX_HELP_BYTES)).rev().find(is_boundary).unwrap_or(0)]
+        truncate(&self.help, MAX_HELP_BYTES)
     }
 }
 

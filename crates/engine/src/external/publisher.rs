@@ -81,7 +81,7 @@ impl Publisher {
     /// Ends all series. Later calls have no effect.
     pub fn close(&self) {
         self.change(|_, state| {
-            state.collected.end();
+            state.collected.table.end();
             state.is_closed = true;
         });
     }

@@ -5,7 +5,7 @@
 //! bucket's upper bound.
 
 use crate::{Definition, HistogramSnapshot, Kind};
-use tachometer_model::definition::{DefinitionExt as _, shape_of};
+use tachometer_model::definition::{DefinitionExt as _, recorded_bounds, shape_of};
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::histogram::parts::{Parts, Sums};
 
@@ -26,7 +26,7 @@ pub(super) fn reshape(
             target.bounds().iter().map(count_up_to).collect()
         }
         (None, Kind::FloatHistogram) if has_same_scale => {
-            histogram.cumulative(&target.recorded_bounds())
+            histogram.cumulative(&recorded_bounds(target))
         }
         (Some(_), _) if has_same_scale => return Some(to_hdr(histogram, target, last)),
         _ => return None,

@@ -175,7 +175,7 @@ impl Table {
 
     /// Ends all series. The next snapshot is the last to include them, and the table must not be
     /// updated again.
-    pub(super) fn end(&mut self) {
+    pub(crate) fn end(&mut self) {
         let all: Vec<_> = self.series.drain().filter_map(|(_, entry)| entry.handle).collect();
         if let Some(registry) = self.registry() {
             registry.end_external(&all);
@@ -183,7 +183,7 @@ impl Table {
     }
 
     /// Removes all series at once, even if no snapshot has included their values.
-    pub(super) fn discard(&mut self) {
+    pub(crate) fn discard(&mut self) {
         let mut all = Vec::new();
         for entry in std::mem::take(&mut self.series).into_values() {
             self.free(entry.place);

@@ -5,11 +5,11 @@ use super::LabelPairs;
 use super::reshape::reshape;
 use super::table::{Entry, Interrupted, Origin, Table};
 use crate::registry::external::{Cause, ExternalHandle, NewSeries, Refusal};
-use crate::{Definition, Error, ExplicitBuckets, HistogramSnapshot, Kind, Unit};
+use crate::{Definition, Error, HistogramSnapshot, Kind, Unit};
 use std::sync::Arc;
 use tachometer_model::definition::{DefinitionExt as _, canonical_bound, is_counter, is_histogram};
 use tachometer_model::page::{Baseline, ExternalSeries, Place, Role, Values, Versioned};
-use tachometer_model::snapshot::histogram::HistogramExt as _;
+use tachometer_model::snapshot::histogram::has_grown;
 
 /// Identifies a series within its table, from one update to the next.
 #[derive(Clone, Copy, Debug)]
@@ -402,33 +402,6 @@ impl Entry {
 fn continues(current: Option<f64>, previous: Option<f64>) -> bool {
     let has_decreased = current < previous;
     current.is_some() == previous.is_some() && !has_decreased
-}
-
-/// Whether `current` can be the result of adding values to `previous`.
-fn has_grown(current: &HistogramSnapshot, previous: &HistogramSnapshot) -> bool {
-    let has_same_shape =
-        (current.precision(), current.unit()) == (previous.precision(), previous.unit());
-    has_same_shape
-        && match (current.explicit(), previous.explicit()) {
-            (Some(current), Some(previous)) => {
-                current.bounds() == previous.bounds() && no_bucket_decreased(current, previous)
-            }
-            (None, None) => {
-                current.count() >= previous.count()
-                    && current.exported_bounds() == previous.exported_bounds()
-            }
-            _ => false,
-        }
-}
-
-/// Whether each bucket has at least as many values as before. The counts are cumulative, so the
-/// increase at the first bound must not be negative, and the increase at each later bound must be
-/// at least that at the bound before it.
-fn no_bucket_decreased(current: &ExplicitBuckets, previous: &ExplicitBuckets) -> bool {
-    let pairs = current.cumulative().iter().copied().zip(previous.cumulative().iter().copied());
-    let gains = pairs.chain([(current.count(), previous.count())]);
-    let gains = gains.map(|(current, previous)| i128::from(current) - i128::from(previous));
-    std::iter::once(0).chain(gains).is_sorted()
 }
 
 fn duplicate(definition: Definition) -> Refusal {

@@ -8,6 +8,7 @@ use crate::recent::RecentMax;
 use crate::record::builder::register_slot;
 use crate::registry::expiry::add_sweeper;
 use crate::registry::idle::{Generation, Sweep};
+use crate::sketch::{from_ordered_bits, ordered_bits};
 use crate::{Error, Histogram, Kind, MetricBuilder, Precision, Registry, Unit};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -74,19 +75,6 @@ struct Window {
     max: RecentMax<f64>,
 }
 
-const SIGN: u64 = 1 << 63;
-
-/// Maps floats to integers in the same order.
-#[inline]
-fn to_ordered(value: f64) -> u64 {
-    let bits = value.to_bits();
-    if bits & SIGN == 0 { bits | SIGN } else { !bits }
-}
-
-fn from_ordered(ordered: u64) -> f64 {
-    f64::from_bits(if ordered & SIGN == 0 { !ordered } else { ordered & !SIGN })
-}
-
 impl PeakGauge {
     /// Sets the value. The minimum and maximum ignore NaN.
     #[inline]
@@ -112,7 +100,7 @@ impl PeakGauge {
     #[inline]
     fn observe(&self, value: f64) {
         if !value.is_nan() {
-            self.0.values.record(to_ordered(value));
+            self.0.values.record(ordered_bits(value));
         }
     }
 }
@@ -124,8 +112,10 @@ impl Sweep for Tracker {
         let extremes =
             Some((generation.take_extremes)(self.slot)).filter(|range| !range.is_empty());
         // `not_min` is the bitwise complement of the minimum.
-        let recorded =
-            extremes.into_iter().flat_map(|range| [!range.not_min, range.max]).map(from_ordered);
+        let recorded = extremes
+            .into_iter()
+            .flat_map(|range| [!range.not_min, range.max])
+            .map(from_ordered_bits);
         let values =
             recorded.chain([std::mem::replace(last, value), value]).filter(|value| !value.is_nan());
         negated_min.advance(

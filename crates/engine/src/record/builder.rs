@@ -14,7 +14,7 @@ use crate::{Counter, Error, Gauge, Histogram, UpDownCounter};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::Statistic;
-use tachometer_model::layout::ValueSource;
+use tachometer_model::layout::{GaugeCallback, ValueSource};
 
 /// A builder for registering a metric. Create one with [`Registry::metric`], and finish with the
 /// method named after the metric type.
@@ -223,7 +223,8 @@ impl MetricBuilder<'_> {
         read: impl Fn() -> f64 + Send + Sync + 'static,
     ) -> Result<(), Error> {
         let definition = self.take_definition(Kind::Gauge);
-        self.registry.bind_callback(&definition, self.labels, Arc::new(read))
+        let source = ValueSource::Callback(Arc::new(GaugeCallback(Box::new(read))));
+        self.registry.bind_without_slot(&definition, self.labels, source)
     }
 
     /// Registers an info metric, which has the builder's labels and the value 1.

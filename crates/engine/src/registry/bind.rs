@@ -14,7 +14,7 @@ use tachometer_kernel::locks::{self, reclaim};
 use tachometer_kernel::slots::Class;
 use tachometer_model::Error;
 use tachometer_model::definition::DefinitionExt as _;
-use tachometer_model::layout::{Labels, ValueSource};
+use tachometer_model::layout::ValueSource;
 
 impl Registry {
     /// Registers one series for each set of own labels in `combinations`, in neighbouring slots, or
@@ -24,12 +24,7 @@ impl Registry {
         definition: &Definition,
         combinations: &[Vec<(String, String)>],
     ) -> Result<HeldSlot, Error> {
-        match self.try_bind(definition, combinations) {
-            Err(Error::TooMany { .. }) if reclaim(DEFAULT_CUT_TIMEOUT) => {
-                self.try_bind(definition, combinations)
-            }
-            result => result,
-        }
+        retry_after_reclaim(|| self.try_bind(definition, combinations))
     }
 
     fn try_bind(
@@ -84,45 +79,13 @@ impl Registry {
         Ok(own)
     }
 
-    /// Registers a gauge that is read by calling `read` after each cut.
-    pub(crate) fn bind_callback(
-        &self,
-        definition: &Definition,
-        own: Vec<(String, String)>,
-        read: Arc<dyn Fn() -> f64 + Send + Sync>,
-    ) -> Result<(), Error> {
-        self.bind_one(definition, own, ValueSource::Callback(Arc::new(read)), |_, labels| {
-            let existing = format!("{definition} with labels {labels:?}");
-            let refused = format!("a callback for the same series ({definition})");
-            Err(Error::Conflict { existing, refused })
-        })
-    }
-
-    /// Registers a series whose value comes from `source` instead of a slot, or finds it if it is
-    /// already registered.
+    /// Registers a series whose value comes from `source` instead of a slot. Only an info metric or
+    /// a statistic of the process can be registered again.
     pub(crate) fn bind_without_slot(
         &self,
         definition: &Definition,
         own: Vec<(String, String)>,
         source: ValueSource,
-    ) -> Result<(), Error> {
-        self.bind_one(definition, own, source, |existing_source, _| match existing_source {
-            ValueSource::Process(_) | ValueSource::One => Ok(()),
-            _ => {
-                let existing = format!("{definition}, registered by the application");
-                Err(Error::Conflict { existing, refused: definition.to_string() })
-            }
-        })
-    }
-
-    /// Registers one series without a slot. If the series is already registered, `on_existing`
-    /// determines the result.
-    fn bind_one(
-        &self,
-        definition: &Definition,
-        own: Vec<(String, String)>,
-        source: ValueSource,
-        on_existing: impl FnOnce(&ValueSource, &Labels) -> Result<(), Error>,
     ) -> Result<(), Error> {
         definition.check()?;
         let own = self.own_labels(own.iter().map(borrowed), definition)?;
@@ -134,7 +97,17 @@ impl Registry {
         tables.evict(&definition.name, labels);
         let family = tables.family(definition)?;
         if let Some(series) = family.live(labels) {
-            return on_existing(&series.source(), &labels.to_labels());
+            return match (&source, series.source()) {
+                (ValueSource::Callback(_), _) => Err(Error::Conflict {
+                    existing: format!("{definition} with labels {:?}", labels.to_labels()),
+                    refused: format!("a callback for the same series ({definition})"),
+                }),
+                (_, ValueSource::Process(_) | ValueSource::One) => Ok(()),
+                _ => Err(Error::Conflict {
+                    existing: format!("{definition}, registered by the application"),
+                    refused: definition.to_string(),
+                }),
+            };
         }
         let registered = family.definition.clone();
         let contents = self.contents(&mut tables.scopes);
@@ -226,6 +199,14 @@ impl Registry {
             tables.edits.stop();
         }
         (held, is_new)
+    }
+}
+
+/// Calls `register`. If it reaches a limit, reclaims unused slots and calls it again.
+pub(super) fn retry_after_reclaim<T>(register: impl Fn() -> Result<T, Error>) -> Result<T, Error> {
+    match register() {
+        Err(Error::TooMany { .. }) if reclaim(DEFAULT_CUT_TIMEOUT) => register(),
+        result => result,
     }
 }
 

@@ -1,6 +1,6 @@
 //! Applies [settings](super::settings) to a registry, and reads them.
 
-use super::settings::{RegistrySettings, narrowest};
+use super::settings::{RegistrySettings, check_settings, narrowest};
 use super::{Buckets, Kind, Precision, Registry};
 use crate::Error;
 use tachometer_kernel::locks;
@@ -16,7 +16,7 @@ impl Registry {
     /// Returns an error if a histogram or family is already registered, a pattern is invalid, or
     /// the series limit is out of range.
     pub fn configure(&self, settings: RegistrySettings) -> Result<(), Error> {
-        settings.check()?;
+        check_settings(&settings)?;
         let _setup = locks::setup();
         let mut tables = self.inner.lock();
         if tables.settings.configured == settings {

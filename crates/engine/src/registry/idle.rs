@@ -99,11 +99,6 @@ impl Idle {
         self.active_ns = 0;
     }
 
-    /// Returns `true` if the series has started to expire and has not been used since.
-    pub fn is_leaving(&self) -> bool {
-        self.is_expiring
-    }
-
     /// Advances the expiry state after a snapshot. `used` is whether the series was used since
     /// the previous snapshot. `is_due` receives the idle time and returns whether the series should
     /// expire.

@@ -7,6 +7,7 @@
 
 use crate::Error;
 use crate::limits::{DEFAULT_FAMILY_LIMIT, MAX_FAMILY_LIMIT};
+use tachometer_model::definition::check_buckets;
 use tachometer_model::names::check_metric_name;
 use tachometer_model::{Buckets, Precision};
 
@@ -88,24 +89,6 @@ impl RegistrySettings {
         self
     }
 
-    /// Validates the settings.
-    ///
-    /// # Errors
-    /// Returns an error if a pattern is invalid or the series limit is out of range.
-    pub(crate) fn check(&self) -> Result<(), Error> {
-        self.precisions.iter().try_for_each(|(pattern, _)| check_pattern(pattern))?;
-        for (pattern, buckets) in &self.buckets {
-            check_pattern(pattern).map_err(in_setting("buckets_of"))?;
-            tachometer_model::definition::check_buckets(*buckets, pattern)?;
-        }
-        let max = MAX_FAMILY_LIMIT;
-        if (1..=max).contains(&self.family_limit) {
-            return Ok(());
-        }
-        let reason = format!("{} is not between 1 and {max}", self.family_limit);
-        Err(Error::InvalidSetting { setting: "family_limit", reason })
-    }
-
     pub(super) fn precision_for(&self, name: &str, explicit: Option<Precision>) -> Precision {
         narrowest(&self.precisions, name).or(explicit).unwrap_or(self.precision)
     }
@@ -122,8 +105,23 @@ pub(super) fn narrowest<T: Copy>(by_pattern: &[(String, T)], name: &str) -> Opti
 }
 
 /// Checks settings without applying them.
+///
+/// # Errors
+/// Returns an error if a pattern is invalid or the series limit is out of range.
 pub fn check_settings(settings: &RegistrySettings) -> Result<(), Error> {
-    settings.check()
+    let RegistrySettings { precisions, buckets, family_limit, .. } = settings;
+    for (pattern, _) in precisions {
+        check_pattern(pattern)?;
+    }
+    for (pattern, buckets) in buckets {
+        check_pattern(pattern).map_err(in_setting("buckets_of"))?;
+        check_buckets(*buckets, pattern)?;
+    }
+    if !(1..=MAX_FAMILY_LIMIT).contains(family_limit) {
+        let reason = format!("{family_limit} is not between 1 and {MAX_FAMILY_LIMIT}");
+        return Err(Error::InvalidSetting { setting: "family_limit", reason });
+    }
+    Ok(())
 }
 
 /// Checks a pattern of [`RegistrySettings::precision_of`].
@@ -196,7 +194,7 @@ mod tests {
 
     #[test]
     fn an_invalid_pattern_is_reported_for_its_own_setting() {
-        let error = RegistrySettings::new().buckets_of("a*b", &[1.0]).check().unwrap_err();
+        let error = check_settings(&RegistrySettings::new().buckets_of("a*b", &[1.0])).unwrap_err();
         assert!(matches!(error, Error::InvalidSetting { setting: "buckets_of", .. }), "{error}");
     }
 

@@ -10,7 +10,7 @@ use super::metric::{Common, Type};
 use super::totals::next_creation_number;
 use crate::Precision;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_SCALARS};
-use crate::logging::{Level, log_message};
+use crate::logging::warn_once;
 use crate::record::float::bounds::Bounds;
 use crate::record::float::cells::{BucketCells, accumulate};
 use crate::record::gauge;
@@ -341,10 +341,8 @@ impl Drop for Series {
 #[cold]
 fn warn_storage_full() {
     static WARNED: AtomicBool = AtomicBool::new(false);
-    // Relaxed: the flag publishes nothing.
-    if !WARNED.swap(true, Ordering::Relaxed) {
-        let message = "the storage for counters and buckets is full, so further series take a lock for each \
-                       update and are not part of the consistent cut; remove series that are no longer needed";
-        log_message(Level::Warn, message);
-    }
+    let message = "the storage for counters and buckets is full, so further series take a lock for \
+                   each update and are not part of the consistent cut; remove series that are no \
+                   longer needed";
+    warn_once(&WARNED, message);
 }

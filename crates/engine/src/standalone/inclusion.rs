@@ -20,6 +20,7 @@ use std::sync::{Arc, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Slots;
 use tachometer_model::definition::{DefinitionExt as _, explicit_definition};
+use tachometer_support::input::text::truncate;
 
 /// How a metric appears in a registry.
 #[derive(Clone, Debug)]
@@ -48,9 +49,7 @@ impl Inclusion {
     /// Includes `metric` in `registry`. The inclusion does not keep the registry alive.
     pub fn new(registry: &Registry, metric: Metric, description: Description) -> Inclusion {
         let Description { name, help, .. } = &description;
-        let help = &help[..(0..=MAX_HELP_BYTES.min(help.len()))
-            .rfind(|end| help.is_char_boundary(*end))
-            .unwrap_or(0)];
+        let help = truncate(help, MAX_HELP_BYTES);
         let definition = match &metric.common().value_type {
             Type::Counter => Definition::new(name, help, Kind::Counter, Unit::None),
             Type::FloatCounter => Definition::new(name, help, Kind::FloatCounter, Unit::None),

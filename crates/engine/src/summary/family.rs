@@ -209,7 +209,7 @@ impl Summaries {
             && let Some(error) = self.publish(state)
         {
             state.series.remove(&labels);
-            state.collected.discard();
+            state.collected.table.discard();
             return Err(error);
         }
         Ok(Some((Summary(recorded), true)))
@@ -308,7 +308,7 @@ impl Drop for Summaries {
                 collected.table.keep_quantile(key, FinalQuantile { window, bits, quantile });
             }
         }
-        collected.end();
+        collected.table.end();
     }
 }
 

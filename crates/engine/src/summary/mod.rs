@@ -92,30 +92,21 @@ impl SummarySettings {
         /// length and the full length, plus one engine interval.
         window(window: Duration) => window;
     }
-
-    /// Returns an error if a setting is out of range.
-    pub(crate) fn check(&self) -> Result<(), Error> {
-        let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
-        let all = &self.quantiles;
-        let is_valid =
-            |(index, q): (usize, &f64)| (0.0..=1.0).contains(q) && !all[..index].contains(q);
-        if all.is_empty() || !all.iter().enumerate().all(is_valid) {
-            let reason = format!("{all:?} is not a list of distinct numbers from 0 to 1");
-            return invalid("quantiles", reason);
-        }
-        if self.window.is_zero() {
-            return invalid(
-                "window",
-                "the value must not be zero; use several engine intervals".to_owned(),
-            );
-        }
-        Ok(())
-    }
 }
 
 /// Checks the settings of a summary without registering one.
 pub fn check_summary(settings: &SummarySettings) -> Result<(), Error> {
-    settings.check()
+    let all = &settings.quantiles;
+    let is_valid = |(index, q): (usize, &f64)| (0.0..=1.0).contains(q) && !all[..index].contains(q);
+    if all.is_empty() || !all.iter().enumerate().all(is_valid) {
+        let reason = format!("{all:?} is not a list of distinct numbers from 0 to 1");
+        return Err(Error::InvalidSetting { setting: "quantiles", reason });
+    }
+    if settings.window.is_zero() {
+        let reason = "the value must not be zero; use several engine intervals".to_owned();
+        return Err(Error::InvalidSetting { setting: "window", reason });
+    }
+    Ok(())
 }
 
 impl Registry {
@@ -131,7 +122,7 @@ impl Registry {
         help: &str,
         settings: SummarySettings,
     ) -> Result<Summary, Error> {
-        settings.check()?;
+        check_summary(&settings)?;
         let family = Summaries::register(self, name, help, settings, false, None)?;
         let (summary, _) = family.series(Vec::new(), usize::MAX)?.expect("there is no limit");
         Ok(summary)

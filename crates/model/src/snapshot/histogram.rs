@@ -8,7 +8,7 @@ mod scale;
 pub use explicit::ExplicitBuckets;
 
 use crate::bounds::ReceivedBounds;
-use crate::definition::DefinitionExt as _;
+use crate::definition::{DefinitionExt as _, precision_of};
 use crate::durations::DurationScale;
 use crate::{Definition, Error, Kind, Precision, Unit};
 use parts::HistogramCells;
@@ -209,7 +209,7 @@ impl HistogramSnapshot {
     /// Returns an error if the precision is not 1 to 3 significant figures.
     pub fn from_hdr(hdr: &hdrhistogram::Histogram<u64>, unit: Unit) -> Result<Self, Error> {
         let precision = match hdr.sigfig() {
-            figures @ 1..=3 => Precision::from_figures(figures),
+            figures @ 1..=3 => precision_of(figures),
             figures => {
                 return Err(Error::InvalidSetting {
                     setting: "hdrhistogram",
@@ -411,9 +411,19 @@ impl HistogramExt for HistogramSnapshot {
     }
 }
 
-/// Returns the bucket bounds that a histogram exports, in the recorded unit.
-pub fn recorded_bounds(definition: &Definition) -> Box<[u64]> {
-    definition.recorded_bounds()
+/// Whether `current` can be the result of adding values to `previous`.
+pub fn has_grown(current: &HistogramSnapshot, previous: &HistogramSnapshot) -> bool {
+    if current.precision != previous.precision || current.unit != previous.unit {
+        return false;
+    }
+    match (current.explicit(), previous.explicit()) {
+        (Some(current), Some(previous)) => current.continues(previous),
+        (None, None) => {
+            current.count() >= previous.count()
+                && current.exported_bounds() == previous.exported_bounds()
+        }
+        _ => false,
+    }
 }
 
 /// Returns the smallest and largest value of bucket `index` in the power-of-two range `octave`.

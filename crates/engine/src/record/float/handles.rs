@@ -2,15 +2,14 @@
 
 use super::bounds::Bounds;
 use super::cells::{BucketCells, accumulate};
-use crate::logging::{Level, log_message};
+use crate::logging::warn_once;
 use crate::record::read::{latest, with_cut};
 use crate::registry::HeldSlot;
 use crate::{Kind, Stamp};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tachometer_kernel::cut::{self, Banks};
 use tachometer_kernel::record::{Access, Update, apply, try_add_float};
-use tachometer_kernel::sync::held::Busy;
 
 /// A total that only increases and can have a fraction, such as an amount of money or of CPU time.
 ///
@@ -64,14 +63,8 @@ impl FloatCounter {
 #[cold]
 fn warn_invalid(value: f64) {
     static WARNED: AtomicBool = AtomicBool::new(false);
-    // Relaxed: the flag publishes nothing. Logging allocates, and the allocator may record a
-    // metric, so `Busy` guards against reentry.
-    if let Some(_busy) = Busy::begin()
-        && !WARNED.swap(true, Ordering::Relaxed)
-    {
-        let advice = "use a gauge for a value that can decrease";
-        log_message(Level::Warn, format_args!("a float counter ignored {value}; {advice}"));
-    }
+    let advice = "use a gauge for a value that can decrease";
+    warn_once(&WARNED, format_args!("a float counter ignored {value}; {advice}"));
 }
 
 /// A distribution of `f64` values, which may be negative, with exact counts at the bounds that it

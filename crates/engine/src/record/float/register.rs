@@ -4,10 +4,11 @@ use super::bounds::Bounds;
 use super::family::{FloatFamily, FloatMetric};
 use super::handles::{FloatCounter, FloatHistogram};
 use crate::declaration::Label;
+use crate::limits::MAX_BUCKETS;
 use crate::record::builder::register_slot;
 use crate::time::clock;
 use crate::{Buckets, BundleField, Error, Kind, MetricBuilder, Unit};
-use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::definition::{DefinitionExt as _, check_float_bounds};
 
 impl MetricBuilder<'_> {
     /// Registers a counter of `f64` values.
@@ -75,7 +76,7 @@ impl MetricBuilder<'_> {
             return Err(Error::InvalidSetting { setting, reason });
         }
         crate::Definition::new(&self.name, "", Kind::FloatCounter, options.unit).check()?;
-        tachometer_model::definition::check_float_bounds(bounds, &self.name)?;
+        check_float_bounds(bounds, &self.name, MAX_BUCKETS)?;
         Ok(self)
     }
 

@@ -3,10 +3,11 @@
 use super::join::new_series;
 use super::{Config, Members, NO_REMOVALS};
 use crate::Error;
-use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
+use crate::limits::DEFAULT_FAMILY_LIMIT;
 use crate::logging::{Level, log_message};
 use crate::options::{Encoding, Options};
 use crate::registry::allocation::Allocation;
+use crate::registry::bind::retry_after_reclaim;
 use crate::registry::configure::configured_buckets;
 use crate::registry::family::Dynamic;
 use crate::registry::held::Flag;
@@ -15,7 +16,7 @@ use crate::registry::{Definition, HeldSlot, Kind, Registry, Tables};
 use once_cell::race::OnceBox;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use tachometer_kernel::locks::{self, reclaim};
+use tachometer_kernel::locks;
 use tachometer_kernel::table::Table;
 use tachometer_model::definition::{DefinitionExt as _, explicit_definition};
 use tachometer_model::durations::DurationScale;
@@ -62,12 +63,7 @@ impl Members {
     ) -> Result<Arc<Members>, Error> {
         let labelled =
             if constant.is_empty() { home_scope.clone() } else { home_scope.scope(constant)? };
-        match Self::try_register(home_scope, &labelled, definition, keys, options) {
-            Err(Error::TooMany { .. }) if reclaim(DEFAULT_CUT_TIMEOUT) => {
-                Self::try_register(home_scope, &labelled, definition, keys, options)
-            }
-            result => result,
-        }
+        retry_after_reclaim(|| Self::try_register(home_scope, &labelled, definition, keys, options))
     }
 
     /// `registry` is the view of `home_scope` that also has the constant labels.
@@ -82,7 +78,9 @@ impl Members {
         // Validate the label names and their number once for all members, including the family's
         // own "overflow" label.
         registry.own_labels(keys.iter().chain([&"overflow"]).map(|key| (*key, "")), definition)?;
-        keys.iter().zip(options.encodings).try_for_each(|(key, encoding)| encoding.check(key))?;
+        for (key, encoding) in keys.iter().zip(options.encodings) {
+            encoding.check(key)?;
+        }
         let mut slots = locks::setup();
         let mut tables = registry.inner.lock();
         tables.evict_conflicting(definition);
@@ -174,13 +172,13 @@ impl Members {
         config: Arc<Config>,
         overflow: HeldSlot,
     ) -> Members {
-        let definition = overflow.definition().clone();
+        let definition = overflow.definition();
         Members {
             table: Table::new(),
             definition: definition.clone(),
             config,
             scope,
-            scale: DurationScale::of(&definition),
+            scale: DurationScale::of(definition),
             home_scope,
             removals: Default::default(),
             is_full: AtomicBool::new(false),
