@@ -8,7 +8,7 @@ use crate::budget::processor::{Processor, WORK_KINDS, Work};
 use crate::declaration::{Bundle, Label};
 use crate::degraded::{Degradation, Part};
 use crate::limits::{STRAGGLER_SERIES, STRAGGLER_SERIES_IDLE};
-use crate::registry::{Registry, Unit};
+use crate::registry::{Registry, Unit, is_registered};
 use crate::time::clock;
 use crate::{
     BundleField, Counter, EnumFamily, Error, Family, Gauge, Histogram, Kind, LabelEnum as _,
@@ -140,11 +140,7 @@ pub fn register_own_metrics<B>(
     registry: &Registry,
     register: impl FnOnce(&Registry) -> Result<B, Error>,
 ) -> Result<Option<B>, Error> {
-    let is_enabled = {
-        let _setup = tachometer_kernel::locks::setup();
-        registry.inner.lock().families.contains_key(GENERATIONS)
-    };
-    is_enabled.then(|| register(registry)).transpose()
+    is_registered(registry, GENERATIONS).then(|| register(registry)).transpose()
 }
 
 impl OwnMetrics {

@@ -2,9 +2,9 @@
 //! finds the state from its first registration.
 
 use super::Registry;
+use super::contents::Attached;
 use std::any::{Any, TypeId};
 use std::sync::Arc;
-use tachometer_kernel::locks;
 
 impl Registry {
     /// Returns a view of the same registry without this view's labels.
@@ -25,17 +25,24 @@ pub fn attached<T: Any + Send + Sync>(
     make: impl FnOnce() -> T,
 ) -> Arc<T> {
     let key = (TypeId::of::<T>(), key.to_owned());
-    let find_or_insert = |new_value: Option<&Arc<T>>| {
-        let _setup = locks::setup();
-        let mut tables = registry.inner.lock();
-        let attached = &mut registry.contents(&mut tables.scopes).attached;
-        let position = attached.binary_search_by(|(existing, _)| existing.cmp(&key));
-        if let Err(index) = position {
-            attached.insert(index, (key.clone(), new_value?.clone()));
-        }
-        Some(attached[position.unwrap_or_else(|index| index)].1.clone())
-    };
-    let value = find_or_insert(None).or_else(|| find_or_insert(Some(&Arc::new(make()))));
-    let value = value.expect("attached above");
+    let search =
+        |attached: &Attached| attached.binary_search_by(|(existing, _)| existing.cmp(&key));
+    let existing = registry.inner.with_tables(|tables| {
+        let attached = &registry.contents(&mut tables.scopes).attached;
+        search(attached).ok().map(|index| attached[index].1.clone())
+    });
+    let value = existing.unwrap_or_else(|| {
+        let new = Arc::new(make());
+        registry.inner.with_tables(|tables| {
+            let attached = &mut registry.contents(&mut tables.scopes).attached;
+            match search(attached) {
+                Ok(index) => attached[index].1.clone(),
+                Err(index) => {
+                    attached.insert(index, (key.clone(), new.clone()));
+                    new.clone()
+                }
+            }
+        })
+    });
     value.downcast().expect("the key includes the type")
 }

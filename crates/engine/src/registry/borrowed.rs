@@ -79,11 +79,9 @@ impl Registry {
         };
         // Check before taking the cutter's lock, which waits for a snapshot in progress. The check
         // is repeated under that lock.
-        let setup = locks::setup();
-        if !self.inner.lock().families.get(name).is_some_and(can_widen) {
+        if !self.inner.with_tables(|tables| tables.families.get(name).is_some_and(can_widen)) {
             return false;
         }
-        drop(setup);
         let cutter = locks::cutter();
         let _setup = locks::setup();
         let mut tables = self.inner.lock();

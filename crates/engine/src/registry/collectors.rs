@@ -123,10 +123,7 @@ pub fn when_running(registry: &Registry, start: impl FnOnce() + Send + 'static) 
 impl Inner {
     /// Runs the deferred callbacks. Called when an engine has claimed the registry.
     pub(crate) fn run_deferred(&self) {
-        let setup = locks::setup();
-        let deferred = std::mem::take(&mut self.lock().deferred);
-        drop(setup);
-        for Deferred(start) in deferred {
+        for Deferred(start) in self.with_tables(|tables| std::mem::take(&mut tables.deferred)) {
             start();
         }
     }

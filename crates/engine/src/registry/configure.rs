@@ -57,12 +57,10 @@ impl Registry {
 /// Returns the configured [family limit](RegistrySettings::family_limit). Reading it does not make
 /// the settings final.
 pub fn configured_family_limit(registry: &Registry) -> usize {
-    let _setup = locks::setup();
-    registry.inner.lock().settings.configured.family_limit
+    registry.inner.with_tables(|tables| tables.settings.configured.family_limit)
 }
 
 /// Returns the bounds that are configured for the histogram `name`, if any.
 pub fn configured_buckets(registry: &Registry, name: &str) -> Option<Buckets> {
-    let _setup = locks::setup();
-    narrowest(&registry.inner.lock().settings.configured.buckets, name)
+    registry.inner.with_tables(|tables| narrowest(&tables.settings.configured.buckets, name))
 }

@@ -13,7 +13,7 @@ use std::sync::{Arc, Weak};
 use tachometer_model::layout::Labels;
 
 /// The values that are attached to one scope, with their types and keys.
-type Attached = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
+pub(super) type Attached = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
 
 /// The current registrations of a scope.
 #[derive(Debug)]
@@ -100,15 +100,13 @@ impl Scopes {
         remove(contents);
         let Contents { registrations, families, collectors, .. } = contents;
         let is_empty = registrations.is_empty() && families.is_empty() && collectors.is_empty();
-        (is_empty && !labels.is_empty()).then(|| self.remove(labels))?
+        if is_empty && !labels.is_empty() { self.remove(labels) } else { None }
     }
 
     /// Removes an expired series from its scope. The scope is kept even if it becomes empty.
     pub(super) fn remove_expired(&mut self, registration: &Arc<Registration>) {
-        if let Some(contents) = registration
-            .scope
-            .as_ref()
-            .and_then(|scope| self.by_labels.get_mut(&key_of(&scope.labels)))
+        if let Some(scope) = &registration.scope
+            && let Some(contents) = self.by_labels.get_mut(&key_of(&scope.labels))
         {
             contents.remove(registration);
         }

@@ -48,11 +48,8 @@ impl Inner {
         let unit = if is_seconds { Unit::Nanoseconds } else { Unit::Billionths };
         let paired_definition = Arc::new(Definition { unit, ..(**definition).clone() });
         let mut tables = self.lock();
-        if !tables
-            .families
-            .get(name)
-            .is_some_and(|family| Arc::ptr_eq(&family.definition, definition))
-        {
+        let family = tables.families.get(name);
+        if !family.is_some_and(|family| Arc::ptr_eq(&family.definition, definition)) {
             return;
         }
         tables.paired.insert(name.clone(), Some(paired_definition));

@@ -16,7 +16,7 @@ use super::held::Flag;
 use super::scan::CHUNK;
 use super::{HeldSlot, Hook, Inner, Kind, Registration, Registry, Tables, checked_labels};
 use crate::logging::{Level, log_message};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::locks;
 use tachometer_model::layout::ValueSource;
@@ -25,8 +25,7 @@ use tachometer_model::layout::ValueSource;
 /// may use the registry.
 #[derive(Debug, Default)]
 #[must_use]
-pub(crate) struct Removed {
-    registrations: Vec<Arc<Registration>>,
+pub(super) struct Removed {
     hooks: Vec<Hook>,
     pub(super) scopes: Vec<Contents>,
 }
@@ -75,9 +74,7 @@ impl Registry {
                 for members in &contents.families {
                     members.end(tables, removed);
                 }
-                for registration in
-                    contents.registrations.iter().filter_map(|registration| registration.upgrade())
-                {
+                for registration in contents.registrations.iter().filter_map(Weak::upgrade) {
                     tables.end(&registration, removed);
                 }
                 let hooks =
@@ -113,10 +110,9 @@ impl Registry {
         let all = self.scope.iter().cloned().chain(own).collect();
         let Ok(labels) = checked_labels(all, Kind::Gauge) else { return false };
         self.inner.unregister(|tables, removed| {
-            let series = tables.families.get(name).and_then(|family| family.live((&labels).into()));
-            series
-                .map(|series| series.registration.clone())
-                .is_some_and(|registration| tables.end(&registration, removed))
+            let Some(family) = tables.families.get(name) else { return false };
+            let Some(series) = family.live((&labels).into()) else { return false };
+            tables.end(&series.registration.clone(), removed)
         })
     }
 }
@@ -141,11 +137,9 @@ impl Inner {
         let mut tables = self.lock();
         let result = end(&mut tables, &mut removed);
         let has_engine = tables.engine_fork_generation == Some(locks::forks());
-        if !has_engine {
-            removed.registrations = tables.remove_ended(usize::MAX).registrations;
-        }
+        let registrations = if has_engine { Vec::new() } else { tables.remove_ended(usize::MAX) };
         drop((tables, setup));
-        drop(removed);
+        drop((registrations, removed));
         if !has_engine {
             locks::reclaim_if_due();
         }
@@ -202,50 +196,46 @@ impl Inner {
                 tables.merge_quantile(from, to);
             }
             drop(tables);
-            for merge in merges {
-                match merge {
-                    (ValueSource::Cells(from), ValueSource::Cells(to), _)
-                    | (
-                        ValueSource::Integer { slot: from, .. },
-                        ValueSource::Integer { slot: to, .. },
-                        _,
-                    ) => {
-                        cutter.merge_scalar(from, to);
-                    }
-                    (
-                        ValueSource::Buckets { slot: from, detail: from_detail },
-                        ValueSource::Buckets { slot: to, detail: to_detail },
-                        width,
-                    ) => {
-                        for offset in 0..width {
-                            cutter.merge_scalar(from + offset, to + offset);
-                        }
-                        if to_detail != NO_DETAIL {
-                            cutter.merge(from_detail as usize, to_detail as usize);
-                        }
-                    }
-                    (ValueSource::Histogram(from), ValueSource::Histogram(to), width) => {
-                        for offset in 0..width {
-                            cutter.merge(from + offset, to + offset);
-                        }
-                    }
-                    (ValueSource::External(from), ValueSource::External(to), _) => to.add(&from),
-                    _ => {}
-                }
+            for (from, to, width) in merges {
+                merge_value(cutter, &from, &to, width);
             }
         }
     }
 
     /// Removes the oldest `ended_count` registrations that have ended. Their final values must be
-    /// in a snapshot. The caller holds the cutter's lock.
-    pub(crate) fn remove_ended(&self, ended_count: usize) -> Removed {
-        let mut removed = Removed::default();
+    /// in a snapshot. The caller holds the cutter's lock, and must drop the result outside it.
+    #[must_use]
+    pub(crate) fn remove_ended(&self, ended_count: usize) -> Vec<Arc<Registration>> {
+        let mut removed = Vec::new();
         for start in (0..ended_count).step_by(CHUNK) {
-            removed.registrations.append(
-                &mut self.lock().remove_ended(CHUNK.min(ended_count - start)).registrations,
-            );
+            removed.append(&mut self.lock().remove_ended(CHUNK.min(ended_count - start)));
         }
         removed
+    }
+}
+
+/// Adds the value of the series `from` to that of `to`. Each has `width` neighbouring slots.
+fn merge_value(cutter: &mut Cutter, from: &ValueSource, to: &ValueSource, width: usize) {
+    use ValueSource::{Buckets, Cells, External, Histogram, Integer};
+    match (from, to) {
+        (&Cells(from), &Cells(to)) | (&Integer { slot: from, .. }, &Integer { slot: to, .. }) => {
+            cutter.merge_scalar(from, to);
+        }
+        (&Buckets { slot: from, detail: from_detail }, &Buckets { slot: to, detail }) => {
+            for offset in 0..width {
+                cutter.merge_scalar(from + offset, to + offset);
+            }
+            if detail != NO_DETAIL {
+                cutter.merge(from_detail as usize, detail as usize);
+            }
+        }
+        (&Histogram(from), &Histogram(to)) => {
+            for offset in 0..width {
+                cutter.merge(from + offset, to + offset);
+            }
+        }
+        (External(from), External(to)) => to.add(from),
+        _ => {}
     }
 }
 
@@ -297,17 +287,12 @@ impl Tables {
             return;
         };
         let later_values = self.final_quantiles.remove(&from.id());
-        match self.final_quantiles.get_mut(&to.id()).zip(later_values) {
-            Some((all, later_values)) => {
-                if let Some(value) = all.merge(&later_values) {
-                    exported.set_number(value);
-                }
-            }
-            None => {
-                if let Some(value) = later.number() {
-                    exported.set_number(value);
-                }
-            }
+        let value = match (self.final_quantiles.get_mut(&to.id()), later_values) {
+            (Some(all), Some(later_values)) => all.merge(&later_values),
+            _ => later.number(),
+        };
+        if let Some(value) = value {
+            exported.set_number(value);
         }
     }
 
@@ -317,8 +302,10 @@ impl Tables {
         self.ended.push_back(registration.clone());
     }
 
-    /// Removes the oldest registrations that have ended, at most `limit`.
-    pub(super) fn remove_ended(&mut self, limit: usize) -> Removed {
+    /// Removes the oldest registrations that have ended, at most `limit`. The result must be
+    /// dropped outside the locks.
+    #[must_use]
+    pub(super) fn remove_ended(&mut self, limit: usize) -> Vec<Arc<Registration>> {
         let registrations: Vec<_> = self.ended.drain(..limit.min(self.ended.len())).collect();
         if self.ended.is_empty() {
             self.ended.shrink_to(CHUNK);
@@ -335,7 +322,7 @@ impl Tables {
             }
             self.remove_family_if_unused(&registration.definition.name);
         }
-        Removed { registrations, ..Removed::default() }
+        registrations
     }
 }
 

@@ -39,12 +39,13 @@ impl Inner {
             let tables = self.lock();
             let chunk =
                 tables.scopes.by_labels.range::<(u64, Labels), _>((start, Unbounded)).take(CHUNK);
-            let last = chunk.fold(None, |_, (key, contents)| {
+            let mut last = None;
+            for (key, contents) in chunk {
                 if contents.scope.take_request() {
                     due.extend_from_slice(&contents.families);
                 }
-                Some(key)
-            });
+                last = Some(key);
+            }
             let Some(last) = last else { return };
             start = Excluded(last.clone());
             drop(tables);
@@ -57,8 +58,7 @@ impl Inner {
 
 /// Registers `sweeper` to be called after each cut, until it is dropped.
 pub fn add_sweeper(registry: &Registry, sweeper: Weak<dyn Sweep>) {
-    let _setup = locks::setup();
-    registry.inner.lock().sweepers.push(sweeper);
+    registry.inner.with_tables(|tables| tables.sweepers.push(sweeper));
 }
 
 /// Removes the series of `held` immediately, unless another handle shares it. That can happen when

@@ -16,6 +16,7 @@ use crate::Error;
 use crate::sketch::FinalQuantile;
 use std::sync::Arc;
 use tachometer_kernel::locks;
+use tachometer_model::bounds;
 use tachometer_model::definition::{DefinitionExt as _, is_counter};
 use tachometer_model::layout::{Labels, ValueSource};
 use tachometer_model::page::ExternalSeries;
@@ -116,15 +117,15 @@ impl Registry {
 
     /// Returns the definition of the metric `name`.
     pub(crate) fn definition_of(&self, name: &str) -> Option<Arc<Definition>> {
-        let _setup = locks::setup();
-        self.inner.lock().families.get(name).map(|family| family.definition.clone())
+        self.inner
+            .with_tables(|tables| tables.families.get(name).map(|family| family.definition.clone()))
     }
 
     /// Keeps the `values` that a quantile was computed from until its series is removed. The caller
     /// must end the series.
     pub(crate) fn keep_quantile(&self, handle: &ExternalHandle, values: FinalQuantile) {
-        let _setup = locks::setup();
-        self.inner.lock().final_quantiles.insert(handle.registration.id(), values);
+        self.inner
+            .with_tables(|tables| tables.final_quantiles.insert(handle.registration.id(), values));
     }
 
     /// [Ends](super::end) the given series. Their page must hold their final values, and must not
@@ -141,14 +142,12 @@ impl Registry {
 /// Records that a history stores this registry's series, so that sources publish the time of each
 /// scrape.
 pub fn request_scrape_times(registry: &Registry) {
-    let _setup = locks::setup();
-    registry.inner.lock().has_history = true;
+    registry.inner.with_tables(|tables| tables.has_history = true);
 }
 
 /// Returns `true` if [`request_scrape_times`] was called.
 pub fn needs_scrape_times(registry: &Registry) -> bool {
-    let _setup = locks::setup();
-    registry.inner.lock().has_history
+    registry.inner.with_tables(|tables| tables.has_history)
 }
 
 impl Family {
@@ -249,19 +248,19 @@ impl Tables {
         }
         // HDR buckets give the count at any bound, so the metric's bounds are extended to include
         // those that each source exports.
-        let extended_buckets = (family.is_external && current.kind == Kind::Histogram).then(|| {
-            tachometer_model::bounds::extended(current.buckets, definition.buckets, current.unit)
-        });
-        let extended =
-            extended_buckets.flatten().map(|buckets| Definition { buckets, ..(**current).clone() });
-        let has_changed = extended.is_some();
-        if let Some(extended) = extended {
-            family.definition = Arc::new(extended);
+        let mut has_new_bounds = false;
+        if family.is_external
+            && current.kind == Kind::Histogram
+            && let Some(buckets) =
+                bounds::extended(current.buckets, definition.buckets, current.unit)
+        {
+            family.definition = Arc::new(Definition { buckets, ..(**current).clone() });
+            has_new_bounds = true;
         }
         let source = ValueSource::External(Arc::new(external));
         let registration =
             Registration::without_slot(family.definition.clone(), source, None, labels);
-        if has_changed {
+        if has_new_bounds {
             self.edits.stop();
         }
         self.insert(&registration);

@@ -20,6 +20,7 @@ mod remove;
 mod sweep;
 
 pub(crate) use hold::Reservation;
+pub(crate) use join::Purpose;
 pub(super) use key::RecentKeys;
 pub(crate) use key::hash_of;
 

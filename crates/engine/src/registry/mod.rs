@@ -85,11 +85,7 @@ pub struct Registry {
 
 impl fmt::Debug for Registry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // `fork` waits for the setup lock but not for the registry's, so readers take it too.
-        let families = {
-            let _setup = locks::setup();
-            self.inner.lock().families.len()
-        };
+        let families = self.inner.with_tables(|tables| tables.families.len());
         f.debug_struct("Registry").field("families", &families).field("scope", &self.scope).finish()
     }
 }
@@ -164,8 +160,7 @@ impl Registry {
     /// Returns the declarations of the registered bundles, in registration order. Each appears once
     /// per prefix, regardless of how many scopes use it.
     pub fn bundles(&self) -> Vec<Arc<Bundle>> {
-        let _setup = locks::setup();
-        self.inner.lock().bundles.clone()
+        self.inner.with_tables(|tables| tables.bundles.clone())
     }
 
     /// Returns the registrations of this view's scope, which is added to `scopes` if necessary.
@@ -179,16 +174,13 @@ impl Registry {
 
     /// Returns `true` if the bundle `name` was [declared](declare_bundle) under `prefix`.
     pub(crate) fn has_bundle(&self, name: &str, prefix: &str) -> bool {
-        let _setup = locks::setup();
-        self.inner.lock().has_bundle(name, prefix)
+        self.inner.with_tables(|tables| tables.has_bundle(name, prefix))
     }
 
     /// Returns the `static` handles that could not be registered, with their errors. Their updates
     /// are counted in `tachometer_rejected_records_total`.
     pub fn rejected(&self) -> Vec<Rejected> {
-        // `fork` waits for the setup lock but not for the registry's, so readers take it too.
-        let _setup = locks::setup();
-        self.inner.lock().rejected.clone()
+        self.inner.with_tables(|tables| tables.rejected.clone())
     }
 }
 
@@ -204,8 +196,7 @@ pub fn overridden_scope(registry: &Registry, own: &[(String, String)]) -> Regist
 
 /// Returns `true` if `registry` has a metric of this name, even if that is a family without series.
 pub fn is_registered(registry: &Registry, name: &str) -> bool {
-    let _setup = locks::setup();
-    registry.inner.lock().families.contains_key(name)
+    registry.inner.with_tables(|tables| tables.families.contains_key(name))
 }
 
 /// Returns the time since `registry` was created. This is an upper bound on the age of the series

@@ -133,11 +133,17 @@ impl Inner {
         lock(&self.tables)
     }
 
+    /// Calls `access` with the locked tables. It first takes [`locks::setup`], because `fork` waits
+    /// for that lock but not for the registry's.
+    pub(crate) fn with_tables<T>(&self, access: impl FnOnce(&mut Tables) -> T) -> T {
+        let _setup = locks::setup();
+        access(&mut self.lock())
+    }
+
     /// Returns the table of the slowest operations of the histogram `name`, and creates it if
     /// necessary.
     pub(crate) fn slowest_of(&self, name: &str, stages: &[&str]) -> Result<Arc<Slowest>, Error> {
-        let _setup = locks::setup();
-        self.lock().slowest.get_or_create(name, stages)
+        self.with_tables(|tables| tables.slowest.get_or_create(name, stages))
     }
 
     /// Marks the registry as served by an engine. `fork_generation` is [`locks::forks`] in the
@@ -163,7 +169,7 @@ impl Inner {
         fork_generation: u64,
         last_snapshot: Option<Arc<T>>,
     ) {
-        let _setup = locks::setup();
+        let setup = locks::setup();
         let mut tables = self.lock();
         tables.engine_fork_generation = None;
         tables.last_snapshot =
@@ -171,7 +177,7 @@ impl Inner {
         tables.edits.stop();
         let removed = tables.remove_ended(usize::MAX);
         // A callback's destructor may use the registry.
-        drop((tables, _setup));
+        drop((tables, setup));
         drop(removed);
     }
 }
@@ -307,16 +313,17 @@ impl Tables {
         let Some(family) = self.families.get_mut(name) else { return };
         let Some(entry) = family.series.get_mut(labels) else { return };
         let is_target = |series: &Series| Arc::ptr_eq(&series.registration, registration);
-        let waiting =
-            (!family.waiting.is_empty()).then(|| family.waiting.remove(&labels.to_labels()));
-        let mut waiting = waiting.flatten().unwrap_or_default();
+        let mut waiting = Vec::new();
+        if !family.waiting.is_empty() {
+            waiting = family.waiting.remove(&labels.to_labels()).unwrap_or_default();
+        }
         if is_target(entry) {
             self.edits.push(|| Edit::remove(entry));
             if waiting.is_empty() {
                 family.series.take(labels);
             } else {
-                let (next, paired_definition) = (waiting.remove(0), self.paired.get(name));
-                let paired_definition = paired_definition.and_then(Option::as_ref);
+                let next = waiting.remove(0);
+                let paired_definition = self.paired.get(name).and_then(Option::as_ref);
                 self.edits.push(|| Edit::add(&family.definition, paired_definition, &next));
                 entry.replace(next);
             }

@@ -5,8 +5,9 @@ use crate::Error;
 use crate::options::{Encoding, Options};
 use crate::record::handle::HandleSlot;
 use crate::record::ignored::{IgnoredSetters, Setter};
-use crate::registry::members::Members;
-use crate::registry::{Definition, HeldSlot, Kind, Registry};
+use crate::registry::members::key::Packed;
+use crate::registry::members::{Members, Purpose};
+use crate::registry::{Definition, Kind, Registry};
 use once_cell::race::OnceBox;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -137,16 +138,12 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         })
     }
 
-    /// Returns a handle for the slot that `get_slot` returns. If the thread is already inside the
-    /// engine, `get_slot` would deadlock on the thread's own locks, so this returns a handle for the
-    /// overflow series instead.
-    pub(super) fn handle_from<M: Metric>(
-        &self,
-        get_slot: impl FnOnce(&Members) -> Option<HeldSlot>,
-    ) -> M {
+    /// Returns a handle to the series of `values`. If the thread is already inside the engine,
+    /// creating a series would deadlock, so this returns a handle to the overflow series instead.
+    pub(super) fn handle<M: Metric>(&self, values: &[Packed<'_>], purpose: Purpose) -> M {
         M::handle(match (Busy::begin(), self.registered()) {
             (Some(_busy), _) => {
-                let held = get_slot(self.members());
+                let held = self.members().join_or_overflow(values, purpose);
                 self.members().export_pending_overflow();
                 held.map_or_else(|| HandleSlot::discarding(M::KIND), HandleSlot::bound)
             }

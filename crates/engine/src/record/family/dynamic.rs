@@ -5,8 +5,8 @@ use super::declared::Declared;
 use super::label_set::LabelSet;
 use super::lookup::Lookup;
 use crate::record::ignored::Setter;
-use crate::registry::members::Members;
 use crate::registry::members::key::Packed;
+use crate::registry::members::{Members, Purpose};
 use crate::registry::{Buckets, Precision};
 use crate::{Error, Unit};
 use std::fmt;
@@ -144,7 +144,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// Returns an owned handle to the series with the label values `values`. The series does not
     /// expire while a handle exists.
     pub fn handle(&self, values: [&str; N]) -> M {
-        self.declared.handle_from(|members| members.handle(&values.map(Packed::text)))
+        self.declared.handle(&values.map(Packed::text), Purpose::Handle)
     }
 
     /// Returns a handle that owns the series with the label values `values`.
@@ -173,7 +173,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn member(&self, values: [&str; N]) -> M {
-        self.declared.handle_from(|members| members.owning_handle(&values.map(Packed::text)))
+        self.declared.handle(&values.map(Packed::text), Purpose::OwningHandle)
     }
 
     /// Removes all series whose label `label` has the value `value`, for example after a peer has

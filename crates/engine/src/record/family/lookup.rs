@@ -4,7 +4,7 @@ use super::Metric;
 use super::label_set::LabelSet;
 use crate::registry::Kind;
 use crate::registry::members::key::Packed;
-use crate::registry::members::{Members, Reservation};
+use crate::registry::members::{Members, Purpose, Reservation};
 use crate::{Counter, Gauge, Histogram, UpDownCounter};
 use std::fmt;
 use std::marker::PhantomData;
@@ -92,7 +92,7 @@ fn apply_slowly(
         return access.apply(update(members.overflow().slot() as u32));
     };
     drop(access);
-    let Some(held) = members.resolve(values) else { return };
+    let Some(held) = members.join_or_overflow(values, Purpose::Update) else { return };
     Access::enter().apply(update(held.slot() as u32));
     members.export_pending_overflow();
 }

@@ -4,7 +4,7 @@ use super::Metric;
 use super::declared::Declared;
 use super::typed_labels::{Target, TypedLabels};
 use crate::record::ignored::Setter;
-use crate::registry::members::Members;
+use crate::registry::members::{Members, Purpose};
 use crate::registry::{Buckets, Precision};
 use crate::{Error, Unit};
 use std::fmt;
@@ -121,15 +121,13 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
 
     /// Returns an owned handle to a series. The series does not expire while a handle exists.
     pub fn handle(&self, values: L::Values<'_>) -> M {
-        L::with_packed(values, |values| self.declared.handle_from(|members| members.handle(values)))
+        L::with_packed(values, |values| self.declared.handle(values, Purpose::Handle))
     }
 
     /// Returns a handle whose series is removed after its last handle is dropped; see
     /// [`Family::member`](crate::Family::member).
     pub fn member(&self, values: L::Values<'_>) -> M {
-        L::with_packed(values, |values| {
-            self.declared.handle_from(|members| members.owning_handle(values))
-        })
+        L::with_packed(values, |values| self.declared.handle(values, Purpose::OwningHandle))
     }
 
     /// Removes all series whose label `label` is exported as `value`; see

@@ -60,7 +60,7 @@ impl Members {
         // If the engine was reentered, for example from a global allocator, adding a member would
         // deadlock.
         let Some(_busy) = Busy::begin() else { return self.overflow().clone() };
-        let held = self.handle(values);
+        let held = self.join_or_overflow(values, Purpose::Handle);
         self.export_pending_overflow();
         // The overflow series of a family that has ended is not exported.
         held.unwrap_or_else(|| self.overflow.clone())

@@ -17,10 +17,10 @@ use tachometer_model::layout::Labels;
 
 /// What the caller of [`Members::join`] does with the member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Purpose {
+pub(crate) enum Purpose {
     /// It makes one update.
     Update,
-    /// It creates a handle.
+    /// It creates a handle, which keeps the member from expiring.
     Handle,
     /// It creates a handle, and the member is removed once all its handles are dropped.
     OwningHandle,
@@ -43,27 +43,20 @@ pub(super) fn new_series(
 }
 
 impl Members {
-    /// Returns the slot of `values` for one update, creating the series if the family has capacity.
-    /// Returns `None` if the family has ended.
-    pub(crate) fn resolve(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
-        self.join_or_overflow(values, Purpose::Update)
-    }
-
-    /// Returns the slot of `values`. The series does not expire while the slot is held. If the
-    /// family is full, returns the slot of the overflow series.
-    pub(crate) fn handle(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
-        self.join_or_overflow(values, Purpose::Handle)
-    }
-
-    /// Like [`Members::handle`], but the series is removed when the last such slot is dropped.
-    pub(crate) fn owning_handle(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
-        self.join_or_overflow(values, Purpose::OwningHandle)
-    }
-
-    fn join_or_overflow(&self, values: &[Packed<'_>], purpose: Purpose) -> Option<HeldSlot> {
-        let joined = self.may_join(values).then(|| self.join(values, purpose)).flatten();
-        if joined.is_some() || self.has_ended() {
-            return joined;
+    /// Returns the slot of `values`, creating the series if necessary. Returns the slot of the
+    /// overflow series if the family is full, and `None` if it has ended.
+    pub(crate) fn join_or_overflow(
+        &self,
+        values: &[Packed<'_>],
+        purpose: Purpose,
+    ) -> Option<HeldSlot> {
+        if self.may_join(values)
+            && let Some(held) = self.join(values, purpose)
+        {
+            return Some(held);
+        }
+        if self.has_ended() {
+            return None;
         }
         self.export_overflow();
         self.count_overflow(hash_of(values));
@@ -145,14 +138,14 @@ impl Members {
             // up.
             entries.all.reserve_exact((len / 2).max(2));
         }
-        let (idle, forgotten) = (Idle::default(), false);
+
         entries.all.push(MemberState {
             member,
             held: held.clone(),
-            idle,
+            idle: Idle::default(),
             had_handle,
             owned,
-            forgotten,
+            forgotten: false,
             is_adopted,
             joined_after_overflow: self.is_overflow_exported.load(Ordering::Relaxed),
         });

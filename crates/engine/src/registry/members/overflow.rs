@@ -9,7 +9,6 @@ use super::filter::Filter;
 use crate::registry::{HeldSlot, Inner, Kind, Tables};
 use std::sync::atomic::Ordering;
 use tachometer_kernel::cut::Cutter;
-use tachometer_kernel::locks;
 
 impl Members {
     /// Returns the overflow series without exporting it, for an update that must not wait for a
@@ -36,8 +35,7 @@ impl Members {
             return;
         }
         let Some(registry) = self.home_scope.registry() else { return };
-        let _setup = locks::setup();
-        self.export_overflow_in(&mut registry.lock());
+        registry.with_tables(|tables| self.export_overflow_in(tables));
     }
 
     /// Like [`Members::export_overflow`], for a caller that already holds the registry's lock.

@@ -19,7 +19,9 @@ impl Members {
     pub(crate) fn remove(&self, values: &[Packed<'_>]) -> bool {
         let Some(registry) = self.home_scope.registry() else { return false };
         registry.unregister(|tables, removed| {
-            self.take(values).map(|entry| entry.end(tables, removed)).is_some()
+            let Some(entry) = self.take(values) else { return false };
+            entry.end(tables, removed);
+            true
         })
     }
 
@@ -123,11 +125,11 @@ impl Members {
 impl MemberState {
     /// Ends the series of an entry that has left its family.
     fn end(&self, tables: &mut Tables, removed: &mut Removed) {
-        match self.held.series() {
-            (registration, _) if registration.is(Flag::Adopted) => {
-                tables.end(registration, removed)
-            }
-            (registration, _) => tables.end_non_member(registration, removed),
-        };
+        let (registration, _) = self.held.series();
+        if registration.is(Flag::Adopted) {
+            tables.end(registration, removed);
+        } else {
+            tables.end_non_member(registration, removed);
+        }
     }
 }

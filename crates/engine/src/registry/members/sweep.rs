@@ -1,8 +1,8 @@
 //! Removes the idle members of a family, in the steps of [`expiry`](crate::registry::expiry).
 //!
 //! A member is removed when no handle holds it and it has been idle for the family's expiry time.
-//! That time does not apply to a member that belongs to its handles ([`Members::owning_handle`]) or
-//! was forgotten ([`Members::forget`]).
+//! That time does not apply to a member that belongs to its handles or was forgotten
+//! ([`Members::forget`]).
 //!
 //! A gauge's value stays valid however long ago it was set. A gauge is therefore idle only after it
 //! has had handles and they were dropped; a gauge that never had a handle stays until it is
@@ -15,7 +15,6 @@ use crate::registry::scan::CHUNK;
 use crate::registry::{Kind, Tables};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use tachometer_kernel::locks;
 
 impl Members {
     /// Called after a cut if the family's scope has requested a sweep.
@@ -56,7 +55,7 @@ impl Members {
             end = end.min(entries.all.len());
             let start = end.saturating_sub(CHUNK);
             let mut due = Vec::new();
-            for position in (start..std::mem::replace(&mut end, start)).rev() {
+            for position in (start..end).rev() {
                 let entry = &mut entries.all[position];
                 // A gauge that was registered outside the family keeps its value until it is
                 // unregistered.
@@ -67,7 +66,9 @@ impl Members {
                 // The handles of an adopted series notify its own scope when they are dropped, and
                 // float handles notify no scope.
                 let will_notify = !entry.is_adopted && !is_float(self.definition.kind);
-                all_held &= is_held && will_notify || !(entry.owned || entry.forgotten);
+                if entry.owned || entry.forgotten {
+                    all_held &= is_held && will_notify;
+                }
                 match self.step(entry, generation, is_held, was_skipped) {
                     Step::Keep => {}
                     Step::Revoke => entry.member.lease.revoke(),
@@ -75,6 +76,7 @@ impl Members {
                     Step::Unregister => due.push(entry.member.clone()),
                 }
             }
+            end = start;
             if end == 0
                 && pending_removals != NO_REMOVALS
                 && entries.sweep_requests == initial_requests
@@ -84,8 +86,7 @@ impl Members {
             }
             drop(entries);
             if !due.is_empty() {
-                let _setup = locks::setup();
-                self.remove_idle(&mut registry.lock(), &mut self.lock(), &due);
+                registry.with_tables(|tables| self.remove_idle(tables, &mut self.lock(), &due));
             }
         }
     }
