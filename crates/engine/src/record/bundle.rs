@@ -10,8 +10,8 @@ use super::state_set::StateSet;
 use crate::declaration::{Bundle, Label};
 use crate::registry::declare_bundle;
 use crate::{
-    Counter, EnumFamily, Error, Family, Gauge, Histogram, Kind, Registry, TypedFamily, TypedLabels,
-    UpDownCounter,
+    Counter, EnumFamily, Error, Family, FloatCounter, FloatHistogram, Gauge, Histogram, Kind,
+    Registry, TypedFamily, TypedLabels, UpDownCounter,
 };
 use std::any::Any;
 use std::cell::LazyCell;
@@ -50,15 +50,16 @@ pub trait BundleField: Sized {
     fn unregister_field(&self) {}
 }
 
-macro_rules! scalar_field {
-    ($handle:ident, $method:ident) => {
+/// Implements [`BundleField`] for the handle of one series, which `$register` registers.
+macro_rules! single_series_field {
+    ($handle:ident, $register:path) => {
         impl BundleField for $handle {
-            const KIND: Kind = <$handle as Metric>::KIND;
+            const KIND: Kind = Kind::$handle;
             fn labels(_: &[String]) -> Vec<Label> {
                 Vec::new()
             }
             fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
-                metric.$method()
+                $register(metric)
             }
             fn unregister_field(&self) {
                 self.unregister();
@@ -66,10 +67,12 @@ macro_rules! scalar_field {
         }
     };
 }
-scalar_field!(Counter, counter);
-scalar_field!(UpDownCounter, up_down_counter);
-scalar_field!(Gauge, gauge);
-scalar_field!(Histogram, histogram);
+single_series_field!(Counter, MetricBuilder::counter);
+single_series_field!(UpDownCounter, MetricBuilder::up_down_counter);
+single_series_field!(Gauge, MetricBuilder::gauge);
+single_series_field!(Histogram, MetricBuilder::histogram);
+single_series_field!(FloatCounter, MetricBuilder::float_counter);
+single_series_field!(FloatHistogram, MetricBuilder::declared_float_histogram);
 
 impl<S: LabelEnum> BundleField for StateSet<S> {
     const KIND: Kind = Kind::StateSet;

@@ -303,3 +303,40 @@ macro_rules! scalar_handle {
     };
 }
 pub(crate) use scalar_handle;
+
+/// Defines the setters of a handle that can hold histograms. It has the fields `place`, a
+/// [`HandleSlot`], and `buckets`.
+macro_rules! histogram_setters {
+    () => {
+        /// Sets the unit; see [`Unit`](crate::Unit) for the suffix that the name must have.
+        ///
+        /// Has no effect after registration. The next use then logs a warning.
+        #[track_caller]
+        pub const fn unit(mut self, unit: $crate::Unit) -> Self {
+            self.place.set_unit(unit);
+            self
+        }
+
+        /// Sets the precision of a histogram. Defaults to the [registry's
+        /// setting](crate::RegistrySettings).
+        ///
+        /// Has no effect after registration. The next use then logs a warning.
+        #[track_caller]
+        pub const fn precision(mut self, precision: $crate::Precision) -> Self {
+            self.place.set_precision(precision);
+            self
+        }
+
+        /// Sets the bucket bounds of a histogram, for export formats that need fixed bounds.
+        ///
+        /// Has no effect after registration. The next use then logs a warning.
+        #[track_caller]
+        pub const fn buckets(mut self, buckets: $crate::Buckets) -> Self {
+            if self.place.accepts($crate::record::ignored::Setter::Buckets) {
+                self.buckets = buckets;
+            }
+            self
+        }
+    };
+}
+pub(crate) use histogram_setters;

@@ -1,10 +1,9 @@
 //! `Histogram`: a distribution, in HDR buckets.
 
-use super::handle::{HandleSlot, single};
-use super::ignored::Setter;
+use super::handle::{HandleSlot, histogram_setters, single};
 use super::timer::{SampledTimer, Timer};
-use crate::registry::{Buckets, Kind, Precision};
-use crate::{Error, Unit};
+use crate::Error;
+use crate::registry::{Buckets, Kind};
 use std::marker::PhantomData;
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -15,9 +14,9 @@ use tachometer_model::durations::DurationScale;
 /// A distribution of values, such as latencies or sizes.
 ///
 /// A histogram records integers over the whole 64-bit range, without clamping. It uses the bucket
-/// layout of the `hdrhistogram` crate, with a [`Precision`] of 1 to 3 significant figures. By
-/// default, buckets are at most 0.8 % wide. The count, sum, minimum and maximum are exact, and
-/// describe the same observations in every complete snapshot.
+/// layout of the `hdrhistogram` crate, with a [`Precision`](crate::Precision) of 1 to 3 significant
+/// figures. By default, buckets are at most 0.8 % wide. The count, sum, minimum and maximum are
+/// exact, and describe the same observations in every complete snapshot.
 ///
 /// Each thread appends values to a journal, or counts them in its own buckets if the histogram is
 /// updated frequently. Every complete snapshot taken after an observation includes it.
@@ -56,34 +55,7 @@ impl Histogram {
         Histogram::from_slot(HandleSlot::unbound(name, help))
     }
 
-    /// Sets the unit; see [`Unit`] for the suffix that the name must have.
-    ///
-    /// Has no effect on a registered handle, whose next use then logs a warning.
-    #[track_caller]
-    pub const fn unit(mut self, unit: Unit) -> Self {
-        self.place.set_unit(unit);
-        self
-    }
-
-    /// Sets the precision. Defaults to the [registry's setting](crate::RegistrySettings).
-    ///
-    /// Has no effect on a registered handle, whose next use then logs a warning.
-    #[track_caller]
-    pub const fn precision(mut self, precision: Precision) -> Self {
-        self.place.set_precision(precision);
-        self
-    }
-
-    /// Sets the bucket bounds for export formats that need fixed bounds.
-    ///
-    /// Has no effect on a registered handle, whose next use then logs a warning.
-    #[track_caller]
-    pub const fn buckets(mut self, buckets: Buckets) -> Self {
-        if self.place.accepts(Setter::Buckets) {
-            self.buckets = buckets;
-        }
-        self
-    }
+    histogram_setters!();
 
     /// Registers a `static` handle immediately, so that its series is exported before its first
     /// use.
@@ -179,11 +151,11 @@ impl Histogram {
     ///
     /// | Histogram | 250 ms is exported as | Snapshots are in |
     /// |---|---|---|
-    /// | [`Unit::Nanoseconds`] | 0.25 | nanoseconds |
-    /// | [`Unit::Seconds`], or no unit and a name that ends in `_seconds` | 0.25 | nanoseconds, from the first duration on |
-    /// | no unit and a name that ends in `_milliseconds`, `_microseconds`, `_minutes`, `_hours`, `_days`, `_secs`, `_millis`, `_ms`, `_micros` or `_us` | that unit: 250 for milliseconds | [billionths](Unit::Billionths) of that unit, from the first duration on |
+    /// | [`Unit::Nanoseconds`](crate::Unit::Nanoseconds) | 0.25 | nanoseconds |
+    /// | [`Unit::Seconds`](crate::Unit::Seconds), or no unit and a name that ends in `_seconds` | 0.25 | nanoseconds, from the first duration on |
+    /// | no unit and a name that ends in `_milliseconds`, `_microseconds`, `_minutes`, `_hours`, `_days`, `_secs`, `_millis`, `_ms`, `_micros` or `_us` | that unit: 250 for milliseconds | [billionths](crate::Unit::Billionths) of that unit, from the first duration on |
     /// | no unit and any other name | 250000000 | nanoseconds, without a unit |
-    /// | [`Unit::Bytes`], [`Unit::Ratio`] | 250000000, and a warning is logged | the declared unit |
+    /// | [`Unit::Bytes`](crate::Unit::Bytes), [`Unit::Ratio`](crate::Unit::Ratio) | 250000000, and a warning is logged | the declared unit |
     ///
     /// In the second and third rows of the table, [`Histogram::record`] still takes whole units,
     /// and snapshots use whole units until the first duration is recorded. At that point, the

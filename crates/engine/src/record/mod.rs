@@ -30,7 +30,6 @@ pub(crate) mod owned_timer;
 pub(crate) mod prepare;
 pub(crate) mod read;
 pub(crate) mod sampler;
-mod slice;
 pub(crate) mod stages;
 pub(crate) mod state_set;
 pub(crate) mod timer;

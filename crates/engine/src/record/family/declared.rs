@@ -158,3 +158,71 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         f.debug_struct(name).field("name", &self.name).field("keys", &self.keys.as_ref()).finish()
     }
 }
+
+/// Defines the setters of a family that has a field `declared` of the type [`Declared`].
+macro_rules! family_setters {
+    () => {
+        /// Sets the unit; see [`Unit`](crate::Unit) for the suffix that the name must have.
+        ///
+        /// Has no effect on a registered family, whose next use then logs a warning.
+        #[track_caller]
+        pub const fn unit(mut self, unit: $crate::Unit) -> Self {
+            if self.declared.accepts($crate::record::ignored::Setter::Unit) {
+                self.declared.options.unit = unit;
+            }
+            self
+        }
+
+        /// Sets the precision of the family's histograms. Defaults to the [registry's
+        /// setting](crate::RegistrySettings).
+        ///
+        /// Has no effect on a registered family, whose next use then logs a warning.
+        #[track_caller]
+        pub const fn precision(mut self, precision: $crate::Precision) -> Self {
+            if self.declared.accepts($crate::record::ignored::Setter::Precision) {
+                self.declared.options.precision = Some(precision);
+            }
+            self
+        }
+
+        /// Sets the histogram bucket bounds for export formats that need fixed bounds.
+        ///
+        /// Has no effect on a registered family, whose next use then logs a warning.
+        #[track_caller]
+        pub const fn buckets(mut self, buckets: $crate::Buckets) -> Self {
+            if self.declared.accepts($crate::record::ignored::Setter::Buckets) {
+                self.declared.options.buckets = buckets;
+            }
+            self
+        }
+
+        /// Sets the maximum number of series. Defaults to the [registry's
+        /// setting](crate::RegistrySettings).
+        ///
+        /// Has no effect on a registered family, whose next use then logs a warning.
+        #[track_caller]
+        pub const fn limit(mut self, series: usize) -> Self {
+            if self.declared.accepts($crate::record::ignored::Setter::Limit) {
+                self.declared.options.limit = Some(series);
+            }
+            self
+        }
+
+        /// Removes series that have no handle and have not been updated for the given time.
+        ///
+        /// An [`UpDownCounter`](crate::UpDownCounter) series expires only when its value is zero,
+        /// because any other value means that it is still in use. A [`Gauge`](crate::Gauge) stays
+        /// valid until it is set again, so its series expires only after a [handle](Self::handle)
+        /// to it has been created and dropped, or after a call to [`forget`](Self::forget).
+        ///
+        /// Has no effect on a registered family, whose next use then logs a warning.
+        #[track_caller]
+        pub const fn expire_after(mut self, idle: std::time::Duration) -> Self {
+            if self.declared.accepts($crate::record::ignored::Setter::ExpireAfter) {
+                self.declared.options.expire_after = Some(idle);
+            }
+            self
+        }
+    };
+}
+pub(crate) use family_setters;

@@ -1,18 +1,15 @@
 //! Families whose label values are strings that are known only at run time.
 
 use super::Metric;
-use super::declared::Declared;
+use super::declared::{Declared, family_setters};
 use super::label_set::LabelSet;
 use super::lookup::Lookup;
-use crate::record::ignored::Setter;
+use crate::Error;
 use crate::registry::members::key::Packed;
 use crate::registry::members::{Members, Purpose};
-use crate::registry::{Buckets, Precision};
-use crate::{Error, Unit};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// A family with `N` labels whose values are known only at run time, such as peers, topics or
 /// tenants.
@@ -53,67 +50,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
         Family { declared: Declared::new(M::KIND, name, help, keys, &[]), metric: PhantomData }
     }
 
-    /// Sets the unit; see [`Unit`] for the suffix that the name must have.
-    ///
-    /// Has no effect on a registered family, whose next use then logs a warning.
-    #[track_caller]
-    pub const fn unit(mut self, unit: Unit) -> Self {
-        if self.declared.accepts(Setter::Unit) {
-            self.declared.options.unit = unit;
-        }
-        self
-    }
-
-    /// Sets the precision of the family's histograms. Defaults to the [registry's
-    /// setting](crate::RegistrySettings).
-    ///
-    /// Has no effect on a registered family, whose next use then logs a warning.
-    #[track_caller]
-    pub const fn precision(mut self, precision: Precision) -> Self {
-        if self.declared.accepts(Setter::Precision) {
-            self.declared.options.precision = Some(precision);
-        }
-        self
-    }
-
-    /// Sets the histogram bucket bounds for export formats that need fixed bounds.
-    ///
-    /// Has no effect on a registered family, whose next use then logs a warning.
-    #[track_caller]
-    pub const fn buckets(mut self, buckets: Buckets) -> Self {
-        if self.declared.accepts(Setter::Buckets) {
-            self.declared.options.buckets = buckets;
-        }
-        self
-    }
-
-    /// Sets the maximum number of series. Defaults to the [registry's
-    /// setting](crate::RegistrySettings).
-    ///
-    /// Has no effect on a registered family, whose next use then logs a warning.
-    #[track_caller]
-    pub const fn limit(mut self, series: usize) -> Self {
-        if self.declared.accepts(Setter::Limit) {
-            self.declared.options.limit = Some(series);
-        }
-        self
-    }
-
-    /// Removes series that have no handle and have not been updated for the given time.
-    ///
-    /// An [`UpDownCounter`](crate::UpDownCounter) series expires only when its value is zero,
-    /// because any other value means that it is still in use. A [`Gauge`](crate::Gauge) stays valid
-    /// until it is set again, so its series expires only after a [handle](Family::handle) to it has
-    /// been created and dropped, or after a call to [`forget`](Family::forget).
-    ///
-    /// Has no effect on a registered family, whose next use then logs a warning.
-    #[track_caller]
-    pub const fn expire_after(mut self, idle: Duration) -> Self {
-        if self.declared.accepts(Setter::ExpireAfter) {
-            self.declared.options.expire_after = Some(idle);
-        }
-        self
-    }
+    family_setters!();
 
     /// Registers a `static` family immediately.
     ///
@@ -139,6 +76,32 @@ impl<M: Metric, const N: usize> Family<M, N> {
     #[inline(always)]
     pub fn at_set<'a>(&'a self, labels: &LabelSet<'a, N>) -> Lookup<'a, M, N> {
         Lookup::new(self.declared.members_for_record(), *labels)
+    }
+
+    /// Like [`Family::at`], with the label values in a slice.
+    ///
+    /// ```
+    /// use tachometer::{Counter, Family};
+    /// static SENT: Family<Counter, 2> = Family::new("sent_total", "Messages.", ["peer", "kind"]);
+    /// let values = vec!["n2".to_owned(), "vote".to_owned()];
+    /// SENT.at_slice(&values)?.inc();
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Returns an error if the number of values is not `N`.
+    #[inline]
+    pub fn at_slice<'a>(
+        &'a self,
+        values: &'a [impl AsRef<str>],
+    ) -> Result<Lookup<'a, M, N>, Error> {
+        match <&[_; N]>::try_from(values) {
+            Ok(values) => Ok(self.at(values.each_ref().map(AsRef::as_ref))),
+            Err(_) => Err(Error::InvalidSetting {
+                setting: "labels",
+                reason: format!("{self:?} takes {N} label values, not {}", values.len()),
+            }),
+        }
     }
 
     /// Returns an owned handle to the series with the label values `values`. The series does not

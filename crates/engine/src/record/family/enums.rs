@@ -2,11 +2,10 @@
 //! index calculation.
 
 use super::{Metric, SeriesAt};
+use crate::Error;
 use crate::declaration::Label;
-use crate::record::handle::{Combinations, HandleSlot, discard_route};
-use crate::record::ignored::Setter;
-use crate::registry::{Buckets, HeldSlot, Kind, Precision};
-use crate::{Error, Unit};
+use crate::record::handle::{Combinations, HandleSlot, discard_route, histogram_setters};
+use crate::registry::{Buckets, HeldSlot, Kind};
 use std::fmt;
 use std::marker::PhantomData;
 use tachometer_kernel::binding::Route;
@@ -197,35 +196,7 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         EnumFamily { place, buckets: Buckets::Auto, types: PhantomData }
     }
 
-    /// Sets the unit; see [`Unit`] for the suffix that the name must have.
-    ///
-    /// Has no effect on a registered family, whose next use then logs a warning.
-    #[track_caller]
-    pub const fn unit(mut self, unit: Unit) -> Self {
-        self.place.set_unit(unit);
-        self
-    }
-
-    /// Sets the precision of the family's histograms. Defaults to the [registry's
-    /// setting](crate::RegistrySettings).
-    ///
-    /// Has no effect on a registered family, whose next use then logs a warning.
-    #[track_caller]
-    pub const fn precision(mut self, precision: Precision) -> Self {
-        self.place.set_precision(precision);
-        self
-    }
-
-    /// Sets the histogram bucket bounds for export formats that need fixed bounds.
-    ///
-    /// Has no effect on a registered family, whose next use then logs a warning.
-    #[track_caller]
-    pub const fn buckets(mut self, buckets: Buckets) -> Self {
-        if self.place.accepts(Setter::Buckets) {
-            self.buckets = buckets;
-        }
-        self
-    }
+    histogram_setters!();
 
     /// Registers a `static` family immediately.
     ///

@@ -1,16 +1,13 @@
 //! Families whose labels are integers, booleans, enums and strings.
 
 use super::Metric;
-use super::declared::Declared;
+use super::declared::{Declared, family_setters};
 use super::typed_labels::{Target, TypedLabels};
-use crate::record::ignored::Setter;
+use crate::Error;
 use crate::registry::members::{Members, Purpose};
-use crate::registry::{Buckets, Precision};
-use crate::{Error, Unit};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// A family whose labels have the types `L`: one [`LabelValue`](crate::LabelValue), or a tuple of
 /// up to six.
@@ -56,52 +53,7 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
         TypedFamily { declared, metric: PhantomData }
     }
 
-    /// Sets the unit; see [`Family::unit`](crate::Family::unit).
-    #[track_caller]
-    pub const fn unit(mut self, unit: Unit) -> Self {
-        if self.declared.accepts(Setter::Unit) {
-            self.declared.options.unit = unit;
-        }
-        self
-    }
-
-    /// Sets the precision of the family's histograms; see
-    /// [`Family::precision`](crate::Family::precision).
-    #[track_caller]
-    pub const fn precision(mut self, precision: Precision) -> Self {
-        if self.declared.accepts(Setter::Precision) {
-            self.declared.options.precision = Some(precision);
-        }
-        self
-    }
-
-    /// Sets the histogram bucket bounds; see [`Family::buckets`](crate::Family::buckets).
-    #[track_caller]
-    pub const fn buckets(mut self, buckets: Buckets) -> Self {
-        if self.declared.accepts(Setter::Buckets) {
-            self.declared.options.buckets = buckets;
-        }
-        self
-    }
-
-    /// Sets the maximum number of series; see [`Family::limit`](crate::Family::limit).
-    #[track_caller]
-    pub const fn limit(mut self, series: usize) -> Self {
-        if self.declared.accepts(Setter::Limit) {
-            self.declared.options.limit = Some(series);
-        }
-        self
-    }
-
-    /// Removes series that have been idle for the given time; see
-    /// [`Family::expire_after`](crate::Family::expire_after).
-    #[track_caller]
-    pub const fn expire_after(mut self, idle: Duration) -> Self {
-        if self.declared.accepts(Setter::ExpireAfter) {
-            self.declared.options.expire_after = Some(idle);
-        }
-        self
-    }
+    family_setters!();
 
     /// Registers a `static` family immediately.
     ///

@@ -27,7 +27,7 @@ impl MetricBuilder<'_> {
     /// Returns the errors of [`MetricBuilder::float_counter`], or an error if the bounds are not
     /// finite and ascending.
     pub fn float_histogram(self, bounds: &[f64]) -> Result<FloatHistogram, Error> {
-        let held = register_slot(self.checked(bounds)?.with_bounds(bounds), Kind::FloatHistogram)?;
+        let held = register_slot(self.with_bounds(bounds)?, Kind::FloatHistogram)?;
         let bounds = Bounds::for_definition(held.definition());
         Ok(FloatHistogram::new(held, bounds))
     }
@@ -49,7 +49,7 @@ impl MetricBuilder<'_> {
         keys: &[&str],
         bounds: &[f64],
     ) -> Result<FloatFamily<FloatHistogram>, Error> {
-        self.checked(bounds)?.with_bounds(bounds).float_family(keys)
+        self.with_bounds(bounds)?.float_family(keys)
     }
 
     fn float_family<M: FloatMetric>(mut self, keys: &[&str]) -> Result<FloatFamily<M>, Error> {
@@ -57,10 +57,18 @@ impl MetricBuilder<'_> {
         self.members(M::SERIES_KIND, keys.len()).map(FloatFamily::new)
     }
 
-    fn with_bounds(self, bounds: &[f64]) -> Self {
+    /// Registers the float histogram of a bundle.
+    pub(crate) fn declared_float_histogram(mut self) -> Result<FloatHistogram, Error> {
+        let bounds = self.take_bounds();
+        self.float_histogram(bounds)
+    }
+
+    /// Checks the settings of a float histogram, and sets its bounds.
+    fn with_bounds(self, bounds: &[f64]) -> Result<Self, Error> {
+        let metric = self.checked(bounds)?;
         // Calibrate now, so that the first call to `time` does not have to.
         clock::calibrate();
-        self.buckets(Buckets::computed(bounds))
+        Ok(metric.buckets(Buckets::computed(bounds)))
     }
 
     /// Checks the settings of a float metric.
@@ -91,39 +99,6 @@ impl MetricBuilder<'_> {
     }
 }
 
-impl BundleField for FloatCounter {
-    const KIND: Kind = Kind::FloatCounter;
-
-    fn labels(_: &[String]) -> Vec<Label> {
-        Vec::new()
-    }
-
-    fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
-        metric.float_counter()
-    }
-
-    fn unregister_field(&self) {
-        self.unregister();
-    }
-}
-
-impl BundleField for FloatHistogram {
-    const KIND: Kind = Kind::FloatHistogram;
-
-    fn labels(_: &[String]) -> Vec<Label> {
-        Vec::new()
-    }
-
-    fn register(mut metric: MetricBuilder<'_>) -> Result<Self, Error> {
-        let bounds = metric.take_bounds();
-        metric.float_histogram(bounds)
-    }
-
-    fn unregister_field(&self) {
-        self.unregister();
-    }
-}
-
 impl<M: FloatMetric> BundleField for FloatFamily<M> {
     const KIND: Kind = M::SERIES_KIND;
 
@@ -138,7 +113,7 @@ impl<M: FloatMetric> BundleField for FloatFamily<M> {
             return metric.checked(&[])?.float_family(&keys);
         }
         let bounds = metric.take_bounds();
-        metric.checked(bounds)?.with_bounds(bounds).float_family(&keys)
+        metric.with_bounds(bounds)?.float_family(&keys)
     }
 
     fn forget(&self, label: &str, value: &str) {
