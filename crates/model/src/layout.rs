@@ -24,7 +24,7 @@ use tachometer_kernel::Statistic;
 #[derive(Clone, Debug)]
 pub enum ValueSource {
     /// A counter or a gauge, given by its slot and read from the cut.
-    Cells(usize),
+    Scalar(usize),
     /// A statistic of the process, read after the cut.
     Process(Statistic),
     /// An HDR histogram, given by its slot.
@@ -92,14 +92,14 @@ impl ValueSource {
             Kind::Info => ValueSource::One,
             // All states share one cell.
             Kind::StateSet => ValueSource::State(slot, index as u32),
-            _ => ValueSource::Cells(slot + index),
+            _ => ValueSource::Scalar(slot + index),
         }
     }
 
     /// Returns `true` if both sources read the same cell.
     pub fn is_same(&self, other: &ValueSource) -> bool {
         match (self, other) {
-            (ValueSource::Cells(a), ValueSource::Cells(b))
+            (ValueSource::Scalar(a), ValueSource::Scalar(b))
             | (ValueSource::Histogram(a), ValueSource::Histogram(b)) => a == b,
             (ValueSource::State(a, i), ValueSource::State(b, j)) => (a, i) == (b, j),
             _ => false,
@@ -120,7 +120,7 @@ impl ValueSource {
     /// The first slot of the series, if it has one.
     pub fn slot(&self) -> Option<usize> {
         match self {
-            ValueSource::Cells(slot)
+            ValueSource::Scalar(slot)
             | ValueSource::Histogram(slot)
             | ValueSource::Pair(slot)
             | ValueSource::Integer { slot, .. }

@@ -138,10 +138,9 @@ impl Callbacks {
             self.late.extend(value.map(|value| (callback.clone(), value)));
             value.is_none()
         });
-        self.run(
-            collectors.into_iter().map(|hook| Callback::Collector(hook.name, hook.call)).collect(),
-        )
-        .panics
+        let callbacks =
+            collectors.into_iter().map(|hook| Callback::Collector(hook.name, hook.call));
+        self.run(callbacks.collect()).panics
     }
 
     /// Ends a snapshot: calls the callbacks of its gauges.

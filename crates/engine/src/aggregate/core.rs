@@ -10,7 +10,6 @@ use super::losses::Losses;
 use super::own::OwnMetrics;
 use super::sleeper::{Sleeper, WakeState};
 use super::snapshot::{BuiltSnapshot, SnapshotBuilder};
-use super::stragglers::Stragglers;
 use super::subscribe::{Subscriber, Subscribers};
 use super::tick::IS_TICK;
 use crate::budget::processor::{self, Processor, WORK_KINDS, Work, Working};
@@ -22,9 +21,10 @@ use crate::registry::Registry;
 use crate::time::clock;
 use crate::time::engine_clock::{Clock, EngineClock, ManualClock, Moment};
 use crate::worst::{ActiveAlerts, Worst};
-use crate::{Error, Snapshot};
+use crate::{Error, Gauge, Snapshot};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tachometer_kernel::publish::Publisher;
 use tachometer_kernel::sync::{Ordering, fence};
@@ -32,6 +32,7 @@ use tachometer_kernel::time::Instant;
 use tachometer_kernel::{HAS_THREADS, locks};
 use tachometer_model::layout::Labels;
 use tachometer_model::snapshot::SnapshotExt as _;
+use tachometer_support::sync::{Mutex, MutexGuard};
 use tachometer_support::worker::Mailbox;
 
 /// The state shared by an engine, its aggregator thread and its handles.
@@ -72,7 +73,8 @@ struct State {
     jump_logged_at: Option<Duration>,
     /// The process's CPU time that has already been added to the self-monitoring metrics.
     recorded_cpu_time: [Duration; WORK_KINDS],
-    stragglers: Stragglers,
+    /// The gauges of the last snapshot's stragglers, by thread name.
+    stragglers: BTreeMap<String, Gauge>,
     losses: Losses,
 }
 
@@ -82,11 +84,8 @@ impl State {
     /// engine's clock.
     fn log_clock_jump(&mut self, (jumps, offset): (u64, f64), now: Duration) {
         let is_new = std::mem::replace(&mut self.jumps, jumps) != jumps;
-        if !is_new
-            || self
-                .jump_logged_at
-                .is_some_and(|jump_logged_at| now.saturating_sub(jump_logged_at) < CLOCK_PATIENCE)
-        {
+        let is_recent = |logged_at| now.saturating_sub(logged_at) < CLOCK_PATIENCE;
+        if !is_new || self.jump_logged_at.is_some_and(is_recent) {
             return;
         }
         self.jump_logged_at = Some(now);
@@ -160,7 +159,7 @@ impl Core {
                 jumps,
                 jump_logged_at: None,
                 recorded_cpu_time,
-                stragglers: Stragglers::default(),
+                stragglers: BTreeMap::new(),
                 losses: Losses::new(&conditions),
             }),
             conditions,
@@ -188,10 +187,12 @@ impl Core {
             processor::update_plan();
             clock::refine();
             let Some(tick) = due else { continue };
-            let missed;
-            (due, missed) = next_tick(tick, self.interval, Instant::now());
-            if let (1.., Some(own)) = (missed, &self.own) {
-                own.record_dropped_ticks(missed);
+            let (next, missed) = next_tick(tick, self.interval, Instant::now());
+            due = next;
+            if missed > 0
+                && let Some(own) = &self.own
+            {
+                own.dropped_ticks.add(missed);
             }
         }
     }
@@ -199,7 +200,7 @@ impl Core {
     /// Takes the final snapshot, or returns it if it was already taken. The aggregator thread must
     /// have exited.
     pub(super) fn finish(&self) -> Arc<Snapshot> {
-        let state = self.lock();
+        let state = self.state.lock();
         if self.is_stopped() {
             return self.publisher.latest();
         }
@@ -214,7 +215,7 @@ impl Core {
     /// Releases the registry, and hands it the last complete snapshot, from which the registry's
     /// next engine continues.
     fn release_registry(&self) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.builder.spare = None;
         state.builder.callbacks.stop();
         state.builder.peaks.stop();
@@ -239,7 +240,7 @@ impl Core {
         subscriber: Weak<dyn Subscriber>,
         on_subscribe: impl FnOnce(Option<&Snapshot>, bool),
     ) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.builder.tracks_gains = true;
         let latest = self.publisher.latest();
         let previous = (latest.generation() > 0).then_some(&*latest);
@@ -248,11 +249,11 @@ impl Core {
     }
 
     pub(super) fn with_peaks(&self, change: impl FnOnce(&mut HistogramPeaks)) {
-        change(&mut self.lock().builder.peaks);
+        change(&mut self.state.lock().builder.peaks);
     }
 
     pub(super) fn constant_labels(&self) -> Labels {
-        self.lock().builder.constant_labels.clone()
+        self.state.lock().builder.constant_labels.clone()
     }
 
     pub(super) fn status(&self) -> EngineStatus {
@@ -272,7 +273,7 @@ impl Core {
         fence(Ordering::SeqCst);
         // Relaxed: ordered by the fence.
         let cuts_before_request = self.started_cuts.load(Ordering::Relaxed);
-        let state = self.lock();
+        let state = self.state.lock();
         if state.last_published_cut > cuts_before_request || self.is_stopped() {
             return self.publisher.latest();
         }
@@ -281,14 +282,10 @@ impl Core {
 
     /// Takes a periodic snapshot, unless `stop` has already taken the final one on another thread.
     fn tick(&self) {
-        let state = self.lock();
+        let state = self.state.lock();
         if !self.is_stopped() {
             self.take_snapshot(state);
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Builds and publishes one snapshot.
@@ -316,14 +313,9 @@ impl Core {
         let degradations = self.conditions.current();
         if let Some(own) = &self.own {
             own.record_degradations(&degradations);
-            own.record_snapshot(
-                &cut,
-                start.elapsed(),
-                snapshot.len(),
-                snapshot.rejected_records().len(),
-            );
-            state.stragglers.export(&snapshot, cut.waited, own);
-            own.record_panics(panics);
+            own.record_snapshot(&snapshot, &cut, start.elapsed());
+            own.record_stragglers(&snapshot, cut.waited, &mut state.stragglers);
+            own.callback_panics.add(panics);
             own.record_clock(jumps, state.jumps);
             own.record_usage(&mut state.recorded_cpu_time);
         }

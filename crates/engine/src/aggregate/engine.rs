@@ -233,16 +233,15 @@ impl EngineBuilder {
     /// Returns an error if a setting is out of range, the registry already has a running engine, a
     /// constant label is invalid, or the background thread cannot be spawned.
     pub fn start(self) -> Result<Engine, Error> {
-        let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if self.interval < MIN_INTERVAL {
-            return invalid(
-                "interval",
-                format!("{:?} is below the minimum of {MIN_INTERVAL:?}", self.interval),
-            );
+            let reason = format!("{:?} is below the minimum of {MIN_INTERVAL:?}", self.interval);
+            return Err(Error::InvalidSetting { setting: "interval", reason });
         }
         let constant_labels = checked_labels(self.labels, Kind::Histogram)?;
         let worst = configured_worst().or(self.worst);
-        worst.iter().try_for_each(check_worst)?;
+        if let Some(worst) = &worst {
+            check_worst(worst)?;
+        }
         let peaks = with_configured(self.peaks);
         check_peaks(&peaks)?;
         let manual = self.clock.is_some();

@@ -9,7 +9,7 @@ use crate::limits::DEFAULT_INTERVAL;
 use crate::time::engine_clock::{Clock, EngineClock, Moment};
 use crate::worst::{ActiveAlerts, Worst};
 use crate::{Engine, Registry, Snapshot};
-use std::sync::{Arc, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tachometer_kernel::locks;
 use tachometer_kernel::publish::Publisher;
@@ -164,7 +164,7 @@ impl EngineHandle {
     /// engine uses the source until the source is dropped.
     pub fn rank_by_alerts(&self, alerts: Weak<dyn ActiveAlerts>) {
         if let Some(core) = self.core.upgrade() {
-            let mut sources = core.alerts.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut sources = core.alerts.lock();
             sources.retain(|source| source.strong_count() > 0);
             sources.push(alerts);
         }
@@ -172,8 +172,7 @@ impl EngineHandle {
 
     pub(crate) fn active_alerts(&self) -> Vec<Arc<dyn ActiveAlerts>> {
         let Some(core) = self.core.upgrade() else { return Vec::new() };
-        let sources = core.alerts.lock().unwrap_or_else(PoisonError::into_inner);
-        sources.iter().filter_map(Weak::upgrade).collect()
+        core.alerts.lock().iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Lengthens the [window of peaks](crate::Peaks::window) to at least `window`.

@@ -86,7 +86,8 @@ fn row(histogram: Arc<HistogramSnapshot>, version: u64) -> HistogramRow {
 /// Updates the histograms in `columns` that have changed, and adds their increases to `gains`.
 pub(super) fn read(
     sources: &Sources,
-    (cutter, pages): (&mut Cutter, &mut PageReader),
+    cutter: &mut Cutter,
+    pages: &mut PageReader,
     now: Duration,
     columns: &mut Columns,
     mut gains: Option<&mut Gains>,
@@ -108,12 +109,8 @@ pub(super) fn read(
                 if last_version == UNREAD
                     || explicit::has_changed(cells, &columns.histograms[index])
                 {
-                    changed.push(Changed {
-                        index,
-                        hdr_slot: *detail as usize,
-                        first_cell: Some(*slot),
-                        family,
-                    });
+                    let hdr_slot = *detail as usize;
+                    changed.push(Changed { index, hdr_slot, first_cell: Some(*slot), family });
                 }
             }
             ValueSource::Pair(slot) if paired::version(cutter, *slot) != last_version => {
@@ -121,12 +118,8 @@ pub(super) fn read(
             }
             ValueSource::External(external) => {
                 if let Place::Histogram(place) = external.place {
-                    read_external(
-                        family,
-                        &pages.values(external).histograms[place],
-                        index,
-                        columns,
-                    );
+                    let histogram = &pages.values(external).histograms[place];
+                    read_external(family, histogram, index, columns);
                 }
             }
             _ => {}
@@ -166,7 +159,9 @@ fn read_changed(
     // Prefetch one level of pointers at a time, so that the cache misses of all rows overlap.
     for row in &*changed {
         prefetch::shared(&columns.histograms[row.index]);
-        cutter.counts(row.hdr_slot).inspect(|counts| counts.prefetch());
+        if let Some(counts) = cutter.counts(row.hdr_slot) {
+            counts.prefetch();
+        }
     }
     columns.spare_rows.prefetch(changed.len());
     if gains.is_some() {

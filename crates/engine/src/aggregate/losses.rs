@@ -30,8 +30,10 @@ pub(super) struct Losses {
     throttled: Condition,
     panics: Condition,
     adapters: Condition,
-    lost_observations: (StatisticWatch, Condition),
-    exemplars: (StatisticWatch, Condition),
+    lost_records: StatisticWatch,
+    observations: Condition,
+    dropped_exemplars: StatisticWatch,
+    exemplars: Condition,
     families: FullFamilies,
 }
 
@@ -62,14 +64,10 @@ impl Losses {
             throttled: condition("monitoring is within its CPU budget again"),
             panics: condition("metric callbacks no longer panic"),
             adapters: condition("adapters record all updates again"),
-            lost_observations: (
-                StatisticWatch::new(Statistic::LostRecords),
-                condition("histogram observations are no longer lost"),
-            ),
-            exemplars: (
-                StatisticWatch::new(Statistic::DroppedExemplars),
-                condition("exemplars are no longer dropped"),
-            ),
+            lost_records: StatisticWatch::new(Statistic::LostRecords),
+            observations: condition("histogram observations are no longer lost"),
+            dropped_exemplars: StatisticWatch::new(Statistic::DroppedExemplars),
+            exemplars: condition("exemplars are no longer dropped"),
             families: FullFamilies {
                 overflows: StatisticWatch::new(Statistic::OverflowSeries),
                 // Families may have filled up before the engine started.
@@ -110,15 +108,15 @@ impl Losses {
                         message and tachometer_callback_panics_total";
             self.panics.occurred(Level::Error, description);
         }
-        if self.lost_observations.0.has_increased() {
+        if self.lost_records.has_increased() {
             let description = "histogram observations are lost because the system has no memory for \
                         their buckets; see tachometer_lost_records_total";
-            self.lost_observations.1.occurred(Level::Error, description);
+            self.observations.occurred(Level::Error, description);
         }
-        if self.exemplars.0.has_increased() {
+        if self.dropped_exemplars.has_increased() {
             let description = "exemplars are dropped because a thread has no storage for them; see \
                         tachometer_dropped_exemplars_total";
-            self.exemplars.1.occurred(Level::Warn, description);
+            self.exemplars.occurred(Level::Warn, description);
         }
         if let Some(description) = adapter_refusal(snapshot, last) {
             self.adapters.occurred(Level::Warn, description);

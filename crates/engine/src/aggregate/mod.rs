@@ -17,6 +17,5 @@ mod paired;
 mod sleeper;
 mod snapshot;
 mod sources;
-mod stragglers;
 pub(crate) mod subscribe;
 pub(crate) mod tick;

@@ -12,8 +12,9 @@ use crate::registry::{Registry, Unit, is_registered};
 use crate::time::clock;
 use crate::{
     BundleField, Counter, EnumFamily, Error, Family, Gauge, Histogram, Kind, LabelEnum as _,
-    MetricBuilder,
+    MetricBuilder, Snapshot, Straggler,
 };
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer_kernel::Usage;
 use tachometer_kernel::cut::Cut;
@@ -52,7 +53,7 @@ crate::bundle! {
         stragglers: Family<Gauge, 1> = "straggler_seconds",
             unit(Unit::Seconds), keys(["thread"]), limit(STRAGGLER_SERIES), expire_after(STRAGGLER_SERIES_IDLE);
         /// Intervals skipped because the aggregator was too late to take a snapshot.
-        dropped_ticks: Counter = "dropped_ticks_total";
+        pub(super) dropped_ticks: Counter = "dropped_ticks_total";
         /// Jumps of the system clock. The engine's clock follows a jump only if it lasts.
         clock_jumps: Counter = "clock_jumps_total";
         /// How far the system clock is ahead of the engine's clock.
@@ -63,7 +64,7 @@ crate::bundle! {
         kept: EnumFamily<Gauge, Kept> = "kept_bytes", unit(Unit::Bytes);
         /// Panics in gauge callbacks, whose gauges then show NaN, and in callbacks that run before
         /// snapshots.
-        callback_panics: Counter = "callback_panics_total";
+        pub(super) callback_panics: Counter = "callback_panics_total";
         /// Problems that degrade monitoring: data is dropped, or rules cannot be evaluated. `/health` describes them.
         degradations: EnumFamily<Gauge, Part> = "degradations";
         /// Time that a snapshot waited for threads to finish their updates.
@@ -145,13 +146,7 @@ pub fn register_own_metrics<B>(
 
 impl OwnMetrics {
     /// Records the cost and size of a snapshot.
-    pub(crate) fn record_snapshot(
-        &self,
-        cut: &Cut,
-        elapsed: Duration,
-        series: usize,
-        rejected: usize,
-    ) {
+    pub(crate) fn record_snapshot(&self, snapshot: &Snapshot, cut: &Cut, elapsed: Duration) {
         self.generations.inc();
         self.incomplete.add(u64::from(!cut.is_complete()));
         self.moving.add(cut.moving as u64);
@@ -162,17 +157,29 @@ impl OwnMetrics {
         self.shards_in_use.set(usage.owned as f64);
         self.shards_read.set(cut.read as f64);
         self.arena_bytes.set(usage.reserved_bytes as f64);
-        self.series.set(series as f64);
-        self.rejected.set(rejected as f64);
+        self.series.set(snapshot.len() as f64);
+        self.rejected.set(snapshot.rejected_records().len() as f64);
     }
 
-    /// Returns the gauge for how long threads called `name` have delayed snapshots.
-    pub(crate) fn straggler(&self, name: &str) -> Gauge {
-        self.stragglers.handle([name])
-    }
-
-    pub(crate) fn record_dropped_ticks(&self, ticks: u64) {
-        self.dropped_ticks.add(ticks);
+    /// Sets each straggler's gauge to its total delay, including the time that the last cut
+    /// `waited`, and resets the gauges of threads that have resumed. `gauges` holds the gauges of
+    /// the latest stragglers, by thread name.
+    pub(crate) fn record_stragglers(
+        &self,
+        snapshot: &Snapshot,
+        waited: Duration,
+        gauges: &mut BTreeMap<String, Gauge>,
+    ) {
+        let before = std::mem::take(gauges);
+        for gauge in before.values() {
+            gauge.set(0.0);
+        }
+        // Visit the oldest last, so that threads with the same name report the longest delay.
+        for Straggler { name, since, .. } in snapshot.stragglers().iter().rev() {
+            let gauge = before.get(name).cloned().unwrap_or_else(|| self.stragglers.handle([name]));
+            gauge.set((snapshot.elapsed().saturating_sub(*since) + waited).as_secs_f64());
+            gauges.insert(name.clone(), gauge);
+        }
     }
 
     /// Records the wall clock's total number of `jumps` and its `offset` in seconds. `counted` is
@@ -196,14 +203,9 @@ impl OwnMetrics {
 
     pub(crate) fn record_degradations(&self, degradations: &[Degradation]) {
         for &part in Part::ALL {
-            self.degradations
-                .at(part)
-                .set(degradations.iter().filter(|problem| problem.part == part).count() as f64);
+            let count = degradations.iter().filter(|problem| problem.part == part).count();
+            self.degradations.at(part).set(count as f64);
         }
-    }
-
-    pub(crate) fn record_panics(&self, panics: u64) {
-        self.callback_panics.add(panics);
     }
 }
 

@@ -9,6 +9,7 @@ use super::histograms;
 use super::sources::{Source, Sources};
 use super::tick::is_tick;
 use crate::peaks::HistogramPeaks;
+use crate::registry::layout::layout_of;
 use crate::registry::slowest::DrainedOperations;
 use crate::registry::{Kind, Registry, Rejected, idle};
 use crate::time::engine_clock::{Clock, Moment};
@@ -92,16 +93,11 @@ impl SnapshotBuilder {
         let reusable_layout = self.layout.as_ref().filter(|_| since.unix <= moment.unix);
         let previous_layout = self.layout.as_ref().unwrap_or(&base.columns().layout);
         let since = since.unix.min(moment.unix);
-        self.registry.inner.find_first_durations(|slot| count(&cutter, slot, Kind::Histogram) > 0);
-        let layout = crate::registry::layout::layout_of(
-            &self.registry.inner,
-            reusable_layout,
-            &self.constant_labels,
-            previous_layout,
-            since,
-        );
+        registry.find_first_durations(|slot| count(&cutter, slot, Kind::Histogram) > 0);
+        let layout =
+            layout_of(&registry, reusable_layout, &self.constant_labels, previous_layout, since);
         self.sources.follow(&layout);
-        let (mut columns, callbacks) = self.read_totals(&mut cutter, (&cut, moment), base, columns);
+        let (mut columns, callbacks) = self.read_totals(&mut cutter, &cut, moment, base, columns);
         let (rejected, reasons) = self.rejected(&cutter);
         registry.keep_final_values(ended_count, &columns);
         let removed = registry.remove_ended(ended_count);
@@ -152,7 +148,8 @@ impl SnapshotBuilder {
     fn read_totals(
         &self,
         cutter: &mut Cutter,
-        (cut, moment): (&Cut, Moment),
+        cut: &Cut,
+        moment: Moment,
         base: &Snapshot,
         mut columns: Columns,
     ) -> (Columns, Vec<(usize, Callback)>) {
@@ -163,8 +160,8 @@ impl SnapshotBuilder {
         if let Some(gains) = &mut gains {
             gains.reset(layout.histograms, &base.columns().gains);
         }
-        histograms::read(sources, (cutter, &mut pages), moment.unix, &mut columns, gains.as_mut());
-        sources.read_slots(cutter, columns.turn, &mut columns.scalars);
+        histograms::read(sources, cutter, &mut pages, moment.unix, &mut columns, gains.as_mut());
+        sources.read_slots(cutter, columns.cut_number, &mut columns.scalars);
         for (index, Source { family, source }) in &sources.others {
             let definition = &layout.families[*family as usize].definition;
             columns.scalars[*index] = match source {
@@ -172,7 +169,7 @@ impl SnapshotBuilder {
                 ValueSource::State(slot, state) => {
                     f64::from(cutter.scalar(*slot) == u64::from(*state)).to_bits()
                 }
-                ValueSource::Cells(slot) => cutter.scalar(*slot),
+                ValueSource::Scalar(slot) => cutter.scalar(*slot),
                 ValueSource::Integer { slot, is_signed } => {
                     let bits = cutter.scalar(*slot);
                     (if *is_signed { bits as i64 as f64 } else { bits as f64 }).to_bits()
@@ -191,12 +188,10 @@ impl SnapshotBuilder {
                 ValueSource::Histogram(_)
                 | ValueSource::Pair(_)
                 | ValueSource::Buckets { .. }
-                | ValueSource::Resumed(_) => {
-                    continue;
-                }
+                | ValueSource::Resumed(_) => continue,
             };
         }
-        (columns.layout, columns.turn, columns.gains) =
+        (columns.layout, columns.cut_number, columns.gains) =
             (layout.clone(), cutter.cuts(), gains.unwrap_or_default());
         let cutter = RefCell::new(cutter);
         self.registry.inner.expire(&idle::Generation {

@@ -56,12 +56,14 @@ impl Sources {
         let changes = layout.changes.as_ref().filter(|changes| changes.since == last.id);
         // Discard `reassigned` if it is longer than the layout, so that all values are read again.
         // The list grows that long only during consecutive incomplete snapshots.
-        let reassigned = self.reassigned.take().filter(|reassigned| reassigned.len() <= last.len());
-        self.reassigned = reassigned.zip(changes).map(|(mut all, changes)| {
+        if let Some(mut all) = self.reassigned.take()
+            && all.len() <= last.len()
+            && let Some(changes) = changes
+        {
             all.extend(changes.removed.iter().map(|position| column(&last, *position)));
             all.extend(changes.added.iter().map(|position| column(layout, *position)));
-            all
-        });
+            self.reassigned = Some(all);
+        }
         let definitions = |layout: &Layout| -> Vec<_> {
             layout.families.iter().map(|family| Arc::as_ptr(&family.definition)).collect()
         };
@@ -118,7 +120,7 @@ impl Sources {
         match *series.source.storage() {
             // A standalone series can be included twice, under different names. Only the first is
             // read in bulk.
-            ValueSource::Cells(slot)
+            ValueSource::Scalar(slot)
                 if self.scalar_by_slot.get(slot).is_none_or(|index| *index == NONE) =>
             {
                 grow(&mut self.scalar_by_slot, slot + 1, || NONE);
@@ -135,11 +137,11 @@ impl Sources {
     /// is zero, all values are read.
     pub(super) fn read_slots(&self, cutter: &Cutter, since: u64, values: &mut Vec<u64>) {
         let changed = cutter.changed_scalars(since).filter(|_| since > 0);
-        let Some((changed, reassigned)) = changed.zip(self.reassigned.as_ref()) else {
+        let (Some(changed), Some(reassigned)) = (changed, &self.reassigned) else {
             values.clear();
             values.reserve_exact(self.slot_by_scalar.len());
-            return values
-                .extend(self.slot_by_scalar.iter().map(|&slot| cutter.scalar(slot as usize)));
+            values.extend(self.slot_by_scalar.iter().map(|&slot| cutter.scalar(slot as usize)));
+            return;
         };
         grow(values, self.slot_by_scalar.len(), || 0);
         for &column in reassigned {
@@ -158,8 +160,10 @@ impl Sources {
 
 fn column(layout: &Layout, Position { family, at }: Position) -> Column {
     let family = &layout.families[family];
-    match family.definition.kind {
-        kind if is_histogram(kind) => Column::Histogram(family.series[at].value as u32),
-        _ => Column::Scalar(family.series[at].value as u32),
+    let index = family.series[at].value as u32;
+    if is_histogram(family.definition.kind) {
+        Column::Histogram(index)
+    } else {
+        Column::Scalar(index)
     }
 }

@@ -3,9 +3,10 @@
 
 use crate::Snapshot;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Mutex, PoisonError, Weak, mpsc};
+use std::sync::{Arc, Weak, mpsc};
 use std::time::{Duration, Instant};
 use tachometer_kernel::{HAS_THREADS, spawn_thread};
+use tachometer_support::sync::Mutex;
 
 /// Receives every snapshot until it is dropped.
 pub trait Subscriber: Send + Sync {
@@ -27,24 +28,18 @@ crate::debug! { Subscribers {} }
 
 impl Subscribers {
     pub(super) fn add(&self, subscriber: Weak<dyn Subscriber>) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(subscriber);
+        self.0.lock().push(subscriber);
     }
 
     /// Returns whether `subscriber` is subscribed.
     pub(super) fn has(&self, subscriber: *const ()) -> bool {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.iter().any(|other| std::ptr::addr_eq(other.as_ptr(), subscriber))
+        self.0.lock().iter().any(|other| std::ptr::addr_eq(other.as_ptr(), subscriber))
     }
 
     fn alive(&self) -> Vec<Arc<dyn Subscriber>> {
-        let mut alive = Vec::new();
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).retain(|subscriber| {
-            let subscriber = subscriber.upgrade();
-            let is_alive = subscriber.is_some();
-            alive.extend(subscriber);
-            is_alive
-        });
-        alive
+        let mut all = self.0.lock();
+        all.retain(|subscriber| subscriber.strong_count() > 0);
+        all.iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Passes `snapshot` to every subscriber. Returns the number that panicked.

@@ -77,7 +77,7 @@ impl BorrowedSlots {
     pub(super) fn source(&self) -> ValueSource {
         let Some(state) = self.existing_state() else { return self.series.source() };
         let storage = match self.series.source() {
-            ValueSource::Cells(slot) if state.is_widened => {
+            ValueSource::Scalar(slot) if state.is_widened => {
                 ValueSource::Integer { slot, is_signed: false }
             }
             source => source,

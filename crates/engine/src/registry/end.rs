@@ -216,9 +216,9 @@ impl Inner {
 
 /// Adds the value of the series `from` to that of `to`. Each has `width` neighbouring slots.
 fn merge_value(cutter: &mut Cutter, from: &ValueSource, to: &ValueSource, width: usize) {
-    use ValueSource::{Buckets, Cells, External, Histogram, Integer};
+    use ValueSource::{Buckets, External, Histogram, Integer, Scalar};
     match (from, to) {
-        (&Cells(from), &Cells(to)) | (&Integer { slot: from, .. }, &Integer { slot: to, .. }) => {
+        (&Scalar(from), &Scalar(to)) | (&Integer { slot: from, .. }, &Integer { slot: to, .. }) => {
             cutter.merge_scalar(from, to);
         }
         (&Buckets { slot: from, detail: from_detail }, &Buckets { slot: to, detail }) => {

@@ -98,8 +98,8 @@ impl Inner {
         let has_decreased = |series: &SeriesLayout| {
             let previous = last.scalars[series.value];
             match (series.source.storage(), kind) {
-                (ValueSource::Cells(slot), Kind::Counter) => cutter.scalar(*slot) < previous,
-                (ValueSource::Cells(slot), _) => {
+                (ValueSource::Scalar(slot), Kind::Counter) => cutter.scalar(*slot) < previous,
+                (ValueSource::Scalar(slot), _) => {
                     was_reset(f64::from_bits(cutter.scalar(*slot)), f64::from_bits(previous))
                 }
                 (ValueSource::Integer { slot, .. }, _) => {

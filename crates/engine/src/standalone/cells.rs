@@ -296,7 +296,7 @@ impl StandaloneSeries for Series {
             }
             Type::SignedGauge => ValueSource::Integer { slot, is_signed: true },
             Type::UnsignedGauge => ValueSource::Integer { slot, is_signed: false },
-            Type::Counter | Type::FloatCounter | Type::Gauge => ValueSource::Cells(slot),
+            Type::Counter | Type::FloatCounter | Type::Gauge => ValueSource::Scalar(slot),
         }
     }
 

@@ -23,7 +23,7 @@ pub struct Columns {
     pub scalars: Vec<u64>,
     /// The number of the cut that the scalars come from, or zero if they have not been filled in. A
     /// snapshot that reuses these columns applies the changes since that cut.
-    pub turn: u64,
+    pub cut_number: u64,
     /// The distribution of each histogram.
     pub histograms: Vec<Arc<HistogramSnapshot>>,
     /// The results of [`Columns::cumulative`]. Each is kept until its histogram changes.
@@ -120,7 +120,7 @@ impl Columns {
         let histograms = layout.histograms;
         Columns {
             scalars: Vec::new(),
-            turn: 0,
+            cut_number: 0,
             histograms: Vec::with_capacity(histograms),
             cumulative: Vec::with_capacity(histograms),
             versions: Vec::with_capacity(histograms),
@@ -187,7 +187,7 @@ impl Columns {
     /// Copies the layout and the histograms from `newer`. The scalars of series that are in both
     /// layouts may remain stale.
     pub fn catch_up(&mut self, newer: &Columns) {
-        if self.histograms.len() > newer.histograms.len() || self.turn == 0 {
+        if self.histograms.len() > newer.histograms.len() || self.cut_number == 0 {
             *self = Columns::with_capacity_for(newer.layout.clone());
         }
         self.copy_layout_from(newer);
@@ -223,8 +223,8 @@ impl Columns {
     fn copy_layout_from(&mut self, newer: &Columns) {
         let old = std::mem::replace(&mut self.layout, newer.layout.clone());
         match &newer.layout.changes {
-            _ if self.turn > 0 && old.id == newer.layout.id => {}
-            Some(changes) if self.turn > 0 && old.id == changes.since => {
+            _ if self.cut_number > 0 && old.id == newer.layout.id => {}
+            Some(changes) if self.cut_number > 0 && old.id == changes.since => {
                 grow(&mut self.scalars, newer.scalars.len(), || 0);
                 for (layout, positions) in
                     [(&old, &changes.removed), (&newer.layout, &changes.added)]
@@ -240,7 +240,7 @@ impl Columns {
             }
             _ => {
                 self.scalars.clone_from(&newer.scalars);
-                self.turn = newer.turn;
+                self.cut_number = newer.cut_number;
             }
         }
     }

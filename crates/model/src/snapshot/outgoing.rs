@@ -270,7 +270,7 @@ impl Outgoing {
         let mut columns = Columns {
             layout: self.last.2.clone(),
             scalars: all.scalars.clone(),
-            turn: all.turn,
+            cut_number: all.cut_number,
             histograms: all.histograms.clone(),
             cumulative: all.cumulative.clone(),
             versions: all.versions.clone(),
