@@ -85,11 +85,10 @@ pub fn check_peaks(peaks: &Peaks) -> Result<(), Error> {
         let reason = "the value must not be zero; use at least the scrape interval".to_owned();
         return Err(Error::InvalidSetting { setting: "window", reason });
     }
-    peaks
-        .histograms
-        .iter()
-        .try_for_each(|pattern| check_pattern(pattern))
-        .map_err(in_setting("histograms"))
+    for pattern in &peaks.histograms {
+        check_pattern(pattern).map_err(in_setting("histograms"))?;
+    }
+    Ok(())
 }
 
 /// The window and the histograms from [`configure_peaks`].

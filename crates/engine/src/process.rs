@@ -79,16 +79,12 @@ impl ProcessSettings {
         }
         const MIN: usize = ProcessSettings::MIN_ARENA_BYTES;
         if let Some(bytes) = self.arena_bytes.filter(|bytes| !(MIN..=ARENA_BYTES).contains(bytes)) {
-            return invalid(
-                "arena_bytes",
-                format!("{bytes} is not between {MIN} and {ARENA_BYTES}"),
-            );
+            let reason = format!("{bytes} is not between {MIN} and {ARENA_BYTES}");
+            return invalid("arena_bytes", reason);
         }
         if self.max_shards > MAX_SHARDS {
-            return invalid(
-                "max_shards",
-                format!("{} is above the maximum of {MAX_SHARDS}", self.max_shards),
-            );
+            let reason = format!("{} is above the maximum of {MAX_SHARDS}", self.max_shards);
+            return invalid("max_shards", reason);
         }
         if let Some(mode) = self.barrier
             && !barrier::choose(mode)

@@ -167,16 +167,13 @@ impl Worst {
             .max_by_key(|(pattern, _)| (pattern == name, pattern.len()))
             .map(|(_, how)| *how);
         let series = declared(bundles).find(|series| series.full_name() == name);
+        let is_summed = |stem| self.combination(stem, None, bundles) == Combine::Sum;
         match configured.or(series.and_then(Series::combination)) {
             // The export formats allow only the values 0 and 1 for these kinds, so they cannot be
             // summed.
             Some(Combine::Sum) if matches!(gauge.kind, Kind::Info | Kind::StateSet) => Combine::Max,
             Some(how) => how,
-            None if stem
-                .is_some_and(|stem| self.combination(stem, None, bundles) == Combine::Sum) =>
-            {
-                Combine::Sum
-            }
+            None if stem.is_some_and(is_summed) => Combine::Sum,
             None if series.is_some_and(Series::is_low_worse) || name.ends_with("_min") => {
                 Combine::Min
             }
@@ -218,17 +215,16 @@ pub fn check_worst(worst: &Worst) -> Result<(), Error> {
         let reason = format!("{REMAINDER:?} marks the combined series; choose another label");
         return Err(Error::InvalidSetting { setting: "label", reason });
     }
-    worst
-        .metrics
-        .iter()
-        .try_for_each(|pattern| check_pattern(pattern))
-        .map_err(in_setting("metrics"))?;
-    worst.by.iter().try_for_each(|(name, _)| check_metric_name(name)).map_err(in_setting("by"))?;
-    worst
-        .combined
-        .iter()
-        .try_for_each(|(pattern, _)| check_pattern(pattern))
-        .map_err(in_setting("combine"))
+    for pattern in &worst.metrics {
+        check_pattern(pattern).map_err(in_setting("metrics"))?;
+    }
+    if let Some((name, _)) = &worst.by {
+        check_metric_name(name).map_err(in_setting("by"))?;
+    }
+    for (pattern, _) in &worst.combined {
+        check_pattern(pattern).map_err(in_setting("combine"))?;
+    }
+    Ok(())
 }
 
 /// The setting of [`configure_worst`].

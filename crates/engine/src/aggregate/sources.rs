@@ -77,7 +77,8 @@ impl Sources {
         let layout = self.layout.clone();
         (self.slot_by_scalar, self.histograms) =
             (vec![NONE; layout.scalars], vec![None; layout.histograms]);
-        (self.scalar_by_slot, self.others) = Default::default();
+        self.scalar_by_slot = Vec::new();
+        self.others = Vec::new();
         for (index, family) in layout.families.iter().enumerate() {
             for series in &family.series {
                 self.add(index, family.definition.kind, series);

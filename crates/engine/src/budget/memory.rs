@@ -74,7 +74,7 @@ fn process_tag() -> u64 {
 
 /// Returns the steps in `word` if it has the tag `process`, and zero otherwise.
 fn reserved_steps(word: u64, process: u64) -> u64 {
-    Some(word ^ process).filter(|steps| steps >> TAG_SHIFT == 0).unwrap_or(0)
+    if word >> TAG_SHIFT == process >> TAG_SHIFT { word ^ process } else { 0 }
 }
 
 /// Sets the memory budget, in bytes.

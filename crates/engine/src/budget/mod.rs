@@ -92,10 +92,8 @@ impl Budget {
     pub fn check(&self) -> Result<(), Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if let Some(bytes) = self.memory.filter(|bytes| *bytes < MIN_BUDGET_MEMORY) {
-            return invalid(
-                "memory",
-                format!("{bytes} bytes is below the minimum of {MIN_BUDGET_MEMORY}"),
-            );
+            let reason = format!("{bytes} bytes is below the minimum of {MIN_BUDGET_MEMORY}");
+            return invalid("memory", reason);
         }
         let is_valid = |share: f64| share.is_finite() && share >= MIN_BUDGET_PROCESSOR;
         if let Some(share) = self.processor.filter(|share| !is_valid(*share)) {

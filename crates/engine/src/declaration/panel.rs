@@ -157,9 +157,7 @@ impl Panel {
         self.states = states.to_vec();
         self
     }
-}
 
-impl Panel {
     /// Adds a target unless the panel already has its expression.
     pub(super) fn plot(&mut self, target: Target) {
         if self.targets.iter().all(|existing| existing.text != target.text) {

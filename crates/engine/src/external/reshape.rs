@@ -31,12 +31,8 @@ pub(super) fn reshape(
         (Some(_), _) if has_same_scale => return Some(to_hdr(histogram, target, last)),
         _ => return None,
     };
-    Some(HistogramSnapshot::from_explicit(
-        target,
-        counts,
-        histogram.count(),
-        histogram.sum_exported(),
-    ))
+    let sum = histogram.sum_exported();
+    Some(HistogramSnapshot::from_explicit(target, counts, histogram.count(), sum))
 }
 
 /// Converts a histogram with explicit bounds to the HDR buckets of `target`.

@@ -128,10 +128,11 @@ impl Table {
     /// not counted again.
     pub fn interrupt(&mut self, fill: impl Fn(&mut Update<'_>)) {
         let values = self.page.values();
-        let all = self.series.iter();
-        self.interrupted.extend(
-            all.filter_map(|(key, entry)| Some((key.clone(), entry.interrupted(&values)?))),
-        );
+        for (key, entry) in &self.series {
+            if let Some(last) = entry.interrupted(&values) {
+                self.interrupted.insert(key.clone(), last);
+            }
+        }
         self.apply(&fill);
     }
 
@@ -158,7 +159,9 @@ impl Table {
         let mut bytes = Vec::new();
         key.write(&mut bytes);
         let handle = self.series.get(&bytes[..]).and_then(|entry| entry.handle.as_ref());
-        if let Some((registry, handle)) = self.registry().zip(handle) {
+        if let Some(handle) = handle
+            && let Some(registry) = self.registry()
+        {
             registry.keep_quantile(handle, values);
         }
     }

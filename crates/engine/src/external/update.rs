@@ -5,7 +5,7 @@ use super::LabelPairs;
 use super::reshape::reshape;
 use super::table::{Entry, Interrupted, Origin, Table};
 use crate::registry::external::{Cause, ExternalHandle, NewSeries, Refusal};
-use crate::{Definition, Error, HistogramSnapshot, Kind, Unit};
+use crate::{Definition, Error, HistogramSnapshot, Kind, Registry, Unit};
 use std::sync::Arc;
 use tachometer_model::definition::{DefinitionExt as _, canonical_bound, is_counter, is_histogram};
 use tachometer_model::page::{Baseline, ExternalSeries, Place, Role, Values, Versioned};
@@ -300,14 +300,11 @@ impl<'a> Update<'a> {
     pub(super) fn finish(self) -> Vec<Refusal> {
         let Update { table, values, added, mut removed, mut refusals, .. } = self;
         let update_number = table.update_number;
-        removed.extend(
-            table
-                .series
-                .extract_if(|_, entry| entry.update_number != update_number)
-                .map(|(_, entry)| entry),
-        );
+        let unset = table.series.extract_if(|_, entry| entry.update_number != update_number);
+        removed.extend(unset.map(|(_, entry)| entry));
         let has_changed = !(removed.is_empty() && added.is_empty());
-        let Some(registry) = has_changed.then(|| table.registry()).flatten() else {
+        let registry = if has_changed { table.registry() } else { None };
+        let Some(registry) = registry else {
             table.page.set(values);
             for entry in &removed {
                 table.free(entry.place);
@@ -333,22 +330,8 @@ impl<'a> Update<'a> {
                     table.series.entry(key).and_modify(|entry| entry.handle = Some(handle));
                 }
                 Err(refusal) => {
-                    match (histogram_name, refusal.cause) {
-                        (Some(name), Cause::Bounds) => _ = table.split.insert(name, update_number),
-                        (Some(name), Cause::Shape) => {
-                            if let Some(target) = registry.definition_of(&refusal.name) {
-                                let last = resumed.and_then(|last| reshape(&last, &target, None));
-                                table.interrupted.extend(last.map(|last| {
-                                    let baseline = Baseline::Histogram(Arc::new(last));
-                                    (
-                                        key.clone(),
-                                        Interrupted { kind: target.kind, total: None, baseline },
-                                    )
-                                }));
-                                table.reshaped.insert(name, (target, update_number));
-                            }
-                        }
-                        _ => {}
+                    if let Some(name) = histogram_name {
+                        table.adapt_histogram(&registry, name, &key, resumed, &refusal);
                     }
                     removed.extend(table.series.remove(&key));
                     refusals.push(refusal);
@@ -359,6 +342,32 @@ impl<'a> Update<'a> {
             table.free(entry.place);
         }
         refusals
+    }
+}
+
+impl Table {
+    /// Prepares the next update to publish the refused histogram `name` in a form that the registry
+    /// accepts. `key` identifies the series, and `resumed` is the interrupted one that it resumes.
+    fn adapt_histogram(
+        &mut self,
+        registry: &Registry,
+        name: String,
+        key: &[u8],
+        resumed: Option<Arc<HistogramSnapshot>>,
+        refusal: &Refusal,
+    ) {
+        if refusal.cause == Cause::Bounds {
+            self.split.insert(name, self.update_number);
+        } else if refusal.cause == Cause::Shape
+            && let Some(target) = registry.definition_of(&refusal.name)
+        {
+            if let Some(last) = resumed.and_then(|last| reshape(&last, &target, None)) {
+                let baseline = Baseline::Histogram(Arc::new(last));
+                let interrupted = Interrupted { kind: target.kind, total: None, baseline };
+                self.interrupted.insert(key.into(), interrupted);
+            }
+            self.reshaped.insert(name, (target, self.update_number));
+        }
     }
 }
 

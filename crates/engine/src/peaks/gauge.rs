@@ -118,12 +118,9 @@ impl Sweep for Tracker {
             .map(from_ordered_bits);
         let values =
             recorded.chain([std::mem::replace(last, value), value]).filter(|value| !value.is_nan());
-        negated_min.advance(
-            generation.now,
-            generation.peak_window,
-            values.clone().map(|value| -value),
-        );
-        max.advance(generation.now, generation.peak_window, values);
+        let Generation { now, peak_window, .. } = *generation;
+        negated_min.advance(now, peak_window, values.clone().map(|value| -value));
+        max.advance(now, peak_window, values);
         let (min, max) =
             (negated_min.get().map_or(f64::NAN, |value| -value), max.get().unwrap_or(f64::NAN));
         for (exported, value) in self.exported.iter().zip([value, min, max]) {

@@ -111,10 +111,8 @@ impl HistogramPeaks {
         if now >= self.settings.window && !std::mem::replace(&mut self.has_checked_patterns, true) {
             for pattern in &self.settings.histograms {
                 if !self.tracked.keys().any(|name| matches_pattern(pattern, name)) {
-                    log_message(
-                        Level::Warn,
-                        format!("no histogram for peaks matches {pattern:?} so far"),
-                    );
+                    let message = format!("no histogram for peaks matches {pattern:?} so far");
+                    log_message(Level::Warn, message);
                 }
             }
         }

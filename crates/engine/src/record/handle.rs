@@ -62,7 +62,9 @@ impl HandleSlot {
 
     /// Unregisters the series, unless the handle is a `static`.
     pub(crate) fn unregister(&self) {
-        self.details.held().inspect(HeldSlot::unregister);
+        if let Some(held) = self.details.held() {
+            held.unregister();
+        }
     }
 
     pub(crate) fn name(&self) -> String {

@@ -286,7 +286,8 @@ impl Tables {
     /// Removes a family that has only external series.
     fn evict_family(&mut self, name: &str) {
         if let Some(family) = self.families.get_mut(name) {
-            (family.series, family.waiting) = Default::default();
+            family.series = Default::default();
+            family.waiting.clear();
         }
         self.edits.stop();
         self.remove_family_if_unused(name);

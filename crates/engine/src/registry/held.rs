@@ -253,7 +253,9 @@ impl Drop for HeldSlot {
         // SAFETY: the field is not used again.
         unsafe { ManuallyDrop::drop(&mut self.registration) };
         // Notify the scope after the drop, so that the resulting sweep sees one holder fewer.
-        scope.inspect(|scope| scope.note_release());
+        if let Some(scope) = scope {
+            scope.note_release();
+        }
     }
 }
 

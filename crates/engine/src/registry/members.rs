@@ -246,7 +246,9 @@ impl Members {
     /// series must already be exported.
     fn count_overflow(&self, hash: u64) {
         tachometer_kernel::count(Statistic::OverflowSeries);
-        self.overflowed.get().inspect(|filter| filter.insert(hash));
+        if let Some(filter) = self.overflowed.get() {
+            filter.insert(hash);
+        }
     }
 
     fn may_join(&self, values: &[Packed<'_>]) -> bool {

@@ -67,7 +67,9 @@ impl Cursor {
                 return Progress::More;
             }
             visited += group.len();
-            group.iter_mut().for_each(&mut visit);
+            for series in group {
+                visit(series);
+            }
         }
         Progress::Done
     }

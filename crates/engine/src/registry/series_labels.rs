@@ -66,7 +66,8 @@ impl<'a> SeriesLabels<'a> {
     /// The key of a [`Labelled`] item. Different sets can have the same key.
     pub(super) fn key(self) -> u32 {
         // Unit tests use few bits, so that keys collide.
-        hash_labels(self.iter()) as u32 & if cfg!(test) { 0xFF } else { u32::MAX }
+        let mask = if cfg!(test) { 0xFF } else { u32::MAX };
+        hash_labels(self.iter()) as u32 & mask
     }
 }
 

@@ -92,10 +92,13 @@ impl SlowestTables {
     }
 }
 
-/// The operations that were drained from the tables, and the time of the drain. The operations have
-/// no labels yet. The time is `None` if there were no operations.
+/// The operations that were drained from the tables. They have no labels yet.
 #[derive(Debug)]
-pub(crate) struct DrainedOperations(Vec<(Arc<StagedMetric>, Vec<Record>)>, Option<Stamp>);
+pub(crate) struct DrainedOperations {
+    taken: Vec<(Arc<StagedMetric>, Vec<Record>)>,
+    /// The time of the drain, or `None` if there were no operations.
+    now: Option<Stamp>,
+}
 
 impl DrainedOperations {
     /// Empties `tables`. Called before the cut, so that the snapshot's histograms include all of
@@ -118,13 +121,13 @@ impl DrainedOperations {
         // Read the clock only if there are operations. The first reading calibrates the clock, and
         // a program without timers should not pay for that.
         let now = (!taken.is_empty()).then(Stamp::now);
-        DrainedOperations(taken, now)
+        DrainedOperations { taken, now }
     }
 
     /// Returns the operations whose series are in `layout`, slowest first. `unix` is the Unix time
     /// at which they were drained.
     pub(crate) fn resolve(self, layout: &Layout, unix: Duration) -> Vec<SlowOperation> {
-        let DrainedOperations(taken, Some(now)) = self else { return Vec::new() };
+        let DrainedOperations { taken, now: Some(now) } = self else { return Vec::new() };
         let mut found = Vec::new();
         for (metric, records) in taken {
             let Some(family) = layout.family(&metric.name) else { continue };

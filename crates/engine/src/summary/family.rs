@@ -253,7 +253,9 @@ impl Summaries {
         // Relaxed: only a hint to drop cached handles.
         recorded.is_expired.store(is_expired, Relaxed);
         if is_expired {
-            (series.window, series.sum, series.count) = Default::default();
+            series.window = Window::default();
+            series.sum = 0.0;
+            series.count = 0;
             return series.value.take().is_some();
         }
         if has_changed {

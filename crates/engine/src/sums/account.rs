@@ -147,14 +147,11 @@ impl Account {
             (departed.changed, departed.stamp) =
                 (now.unix, now.unix.as_secs().max(departed.stamp + 1));
         }
-        for (labels, reading) in
-            readings.into_iter().filter(|(labels, _)| !removed.contains_key(labels))
-        {
+        readings.retain(|labels, _| !removed.contains_key(labels));
+        for (labels, reading) in readings {
             let counted = Amount::zero(definition);
-            shares.insert(
-                labels,
-                Share { counted, entered: now, last: Some(reading), left_at: None },
-            );
+            let share = Share { counted, entered: now, last: Some(reading), left_at: None };
+            shares.insert(labels, share);
         }
         if let Some(mut increase) = unassigned {
             increase.drop_rounding_error(&total, definition);

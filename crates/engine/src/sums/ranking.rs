@@ -93,7 +93,8 @@ impl Ranking {
     /// Selects the groups to export with `snapshot`.
     pub(super) fn update(
         &mut self,
-        (worst, rules): (&Worst, &Rules),
+        worst: &Worst,
+        rules: &Rules,
         engine: &EngineHandle,
         bundles: &[Arc<Bundle>],
         snapshot: &Snapshot,

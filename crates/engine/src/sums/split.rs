@@ -80,7 +80,7 @@ impl Split {
         if let Some(registry) = self.engine.registry() {
             self.bundles = registry.bundles();
         }
-        self.ranking.update((&self.worst, rules), &self.engine, &self.bundles, snapshot);
+        self.ranking.update(&self.worst, rules, &self.engine, &self.bundles, snapshot);
         let (all, summed) = (&snapshot.columns().layout, columns.layout.clone());
         let mut accounts = std::mem::take(&mut self.accounts);
         let (mut families, mut key) = (Vec::new(), (summed.id, Vec::new()));
@@ -171,12 +171,8 @@ impl Split {
             let account = accounts.remove(&key).and_then(|account| account.converted(definition));
             let mut account = account.unwrap_or_else(|| Account::new(definition, sum.created()));
             let readings = readings.remove(&sum.labels).unwrap_or_default();
-            account.update(
-                Amount::read(definition, columns, sum.value),
-                readings,
-                now,
-                self.worst.handover,
-            );
+            let total = Amount::read(definition, columns, sum.value);
+            account.update(total, readings, now, self.worst.handover);
 
             let entry = derived_series(definition, sum.labels.clone(), account.created);
             let exemplars = exemplars_of(definition, columns, sum);

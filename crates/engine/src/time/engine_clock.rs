@@ -110,9 +110,7 @@ impl ManualClock {
         // Relaxed: callers that need ordering with the engine synchronize by other means.
         self.elapsed_ns.fetch_add(by.as_nanos() as u64, Ordering::Relaxed);
     }
-}
 
-impl ManualClock {
     fn read(&self) -> Reading {
         let Moment { unix, elapsed } = self.now();
         Reading { wall: nanos(unix), uptime: nanos(elapsed) }

@@ -57,11 +57,14 @@ impl Item for SeriesLayout {
         out.reserve(series.len() + 1);
         // The final `None` lets series be added after the last one.
         for (at, item) in (start..).zip(series.iter().map(Some).chain([None])) {
-            out.extend(
-                std::iter::from_fn(|| edits.added.next_if(|entry| entry.0 == at))
-                    .map(|entry| entry.1),
-            );
-            out.extend(item.filter(|_| edits.removed.next_if_eq(&&at).is_none()).cloned());
+            while let Some((_, added)) = edits.added.next_if(|(index, _)| *index == at) {
+                out.push(added);
+            }
+            if let Some(item) = item
+                && edits.removed.next_if_eq(&&at).is_none()
+            {
+                out.push(item.clone());
+            }
         }
     }
 }

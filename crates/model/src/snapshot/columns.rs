@@ -195,7 +195,9 @@ impl Columns {
         for at in 0..self.histograms.len() {
             let is_same = self.versions[at] == newer.versions[at]
                 && Arc::ptr_eq(&self.histograms[at], &newer.histograms[at]);
-            changed.extend((!is_same).then_some(at));
+            if !is_same {
+                changed.push(at);
+            }
         }
         self.spare_rows = SpareRows::default();
         self.spare_rows.histograms.reserve_exact(changed.len());

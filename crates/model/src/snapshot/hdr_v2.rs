@@ -6,6 +6,7 @@
 //! by each count as a variable-length integer, with a run of zeros as one negative number. The
 //! result is compressed with zlib.
 
+use crate::definition::precision_of;
 use crate::limits::MAX_JSON_COUNT;
 use crate::snapshot::HistogramSnapshot;
 use crate::snapshot::histogram::HistogramExt as _;
@@ -157,9 +158,7 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, DecodeError> {
         |at: usize| u32::from_be_bytes(header[at..at + 4].try_into().expect("four bytes"));
     let counts = &payload[HEADER_LEN..];
     let precision = match header_word(12) {
-        1 => Precision::One,
-        2 => Precision::Two,
-        3 => Precision::Three,
+        figures @ 1..=3 => precision_of(figures as u8),
         figures => {
             return Err(format!(
                 "the histogram has {figures} significant figures; only 1, 2 and 3 are supported"
@@ -220,32 +219,28 @@ fn inflate(compressed: &[u8]) -> Result<Vec<u8>, DecodeError> {
     let mut out = Vec::with_capacity((compressed.len() * 4).clamp(HEADER_LEN, max_len + 1));
     let mut decompress = Decompress::new(true);
     loop {
-        let progress = (decompress.total_in() as usize, out.len());
+        let (consumed, produced) = (decompress.total_in() as usize, out.len());
         let status =
-            decompress.decompress_vec(&compressed[progress.0..], &mut out, FlushDecompress::None);
-        // The arms with an empty body lead to the error below, for data that is too large.
-        match status.map_err(|error| format!("zlib: {error}"))? {
-            Status::StreamEnd if out.len() > max_len => {}
-            Status::StreamEnd if decompress.total_in() as usize == compressed.len() => {
-                return Ok(out);
-            }
-            Status::StreamEnd => {
-                return Err("unexpected bytes follow the compressed data".to_owned());
-            }
-            _ if out.len() <= max_len && out.len() == out.capacity() => {
-                out.reserve_exact(out.len().min(max_len + 1 - out.len()));
-                continue;
-            }
-            _ if out.len() <= max_len
-                && (decompress.total_in() as usize, out.len()) != progress =>
-            {
-                continue;
-            }
-            _ if out.len() <= max_len => return Err("the compressed data is truncated".to_owned()),
-            _ => {}
+            decompress.decompress_vec(&compressed[consumed..], &mut out, FlushDecompress::None);
+        let status = status.map_err(|error| format!("zlib: {error}"))?;
+        if out.len() > max_len {
+            return Err(format!(
+                "the data exceeds {max_len} bytes, the maximum size of a histogram"
+            ));
         }
-        return Err(format!("the data exceeds {max_len} bytes, the maximum size of a histogram"));
+        if status == Status::StreamEnd {
+            break;
+        }
+        if out.len() == out.capacity() {
+            out.reserve_exact(out.len().min(max_len + 1 - out.len()));
+        } else if decompress.total_in() as usize == consumed && out.len() == produced {
+            return Err("the compressed data is truncated".to_owned());
+        }
     }
+    if decompress.total_in() as usize != compressed.len() {
+        return Err("unexpected bytes follow the compressed data".to_owned());
+    }
+    Ok(out)
 }
 
 /// Returns the ordinal and count of each non-empty bucket in the encoded counts.

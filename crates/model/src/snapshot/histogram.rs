@@ -328,12 +328,8 @@ impl HistogramExt for HistogramSnapshot {
 
     fn empty_of(definition: &Definition) -> Self {
         if definition.kind == Kind::FloatHistogram {
-            return Self::from_explicit(
-                definition,
-                vec![0; definition.bounds().len()].into(),
-                0,
-                0.0,
-            );
+            let zeros = vec![0; definition.bounds().len()];
+            return Self::from_explicit(definition, zeros.into(), 0, 0.0);
         }
         Self::from_counts(definition, Counts::new(definition.precision.shape()).into())
     }

@@ -77,19 +77,11 @@ impl HistogramIncrease {
         now: &HistogramSnapshot,
         earlier: Option<&HistogramSnapshot>,
     ) -> Change {
-        match earlier {
-            Some(earlier) if self.subtract(now, earlier) => {
-                if self.count == 0 {
-                    Change::Unchanged
-                } else {
-                    Change::Increased
-                }
-            }
-            _ => {
-                self.set_whole(now);
-                if earlier.is_some() { Change::Reset } else { Change::Started }
-            }
+        if earlier.is_some_and(|earlier| self.subtract(now, earlier)) {
+            return if self.count == 0 { Change::Unchanged } else { Change::Increased };
         }
+        self.set_whole(now);
+        if earlier.is_some() { Change::Reset } else { Change::Started }
     }
 
     /// Sets the increase to `now` minus `earlier`. Returns `false` if the histogram was reset.

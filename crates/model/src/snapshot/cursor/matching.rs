@@ -5,9 +5,9 @@
 //! used. Otherwise both layouts are walked in order.
 
 use crate::definition::{is_counter, is_histogram};
-use crate::layout::{FamilyLayout, Identity, Layout, Position, SeriesLayout};
+use crate::layout::{FamilyLayout, Layout, Position, SeriesLayout};
 use crate::{Definition, HistogramSnapshot};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 /// A series of the earlier layout that the later one does not have under the same name and labels.
@@ -89,67 +89,55 @@ impl Matching {
         }
     }
 
+    /// Matches the series of two unrelated layouts, which are both sorted by name and labels.
     fn match_by_walking(&mut self, earlier: &Layout, later: &Layout) {
         self.scalars.reset(later.scalars, |_| None);
         self.histograms.reset(later.histograms, |_| None);
-        let (mut unmatched_earlier, mut unmatched_later) = (Vec::new(), Vec::new());
+        let mut unmatched_earlier = Vec::new();
+        let mut unmatched_later = Vec::new();
         let mut rest = later.series().peekable();
-        for (family, FamilyLayout { definition, series, .. }) in earlier.families.iter().enumerate()
-        {
-            for (at, earlier_series) in series.iter().enumerate() {
-                let compare_to_earlier =
-                    |(other_definition, other): &(&Definition, &SeriesLayout)| {
-                        other_definition
-                            .name
-                            .cmp(&definition.name)
-                            .then_with(|| other.labels.cmp(&earlier_series.labels))
-                    };
-                unmatched_later.extend(std::iter::from_fn(|| {
-                    rest.next_if(|entry| compare_to_earlier(entry).is_lt())
-                }));
-                let same = rest.next_if(|entry| {
-                    entry.1.identity() == earlier_series.identity()
-                        && is_same_type(entry.0, definition)
-                        && compare_to_earlier(entry).is_eq()
+        for (family, earlier_family) in earlier.families.iter().enumerate() {
+            let definition = &*earlier_family.definition;
+            for (at, series) in earlier_family.series.iter().enumerate() {
+                let key = (&definition.name, &series.labels);
+                while let Some(next) =
+                    rest.next_if(|(metric, next)| (&metric.name, &next.labels) < key)
+                {
+                    unmatched_later.push(next);
+                }
+                let same = rest.next_if(|(metric, next)| {
+                    next.identity() == series.identity()
+                        && is_same_type(metric, definition)
+                        && (&metric.name, &next.labels) == key
                 });
                 match same {
-                    Some((other_definition, same)) => {
-                        self.link(other_definition, same, Some(earlier_series.value))
-                    }
-                    None => unmatched_earlier.push((
-                        Position { family, at },
-                        &**definition,
-                        earlier_series,
-                    )),
+                    Some((metric, same)) => self.link(metric, same, Some(series.value)),
+                    None => unmatched_earlier.push((Position { family, at }, definition, series)),
                 }
             }
         }
         unmatched_later.extend(rest);
 
-        // The remaining series have started, ended or changed their labels. `by_identity` maps each
-        // unmatched earlier series to its index in `unmatched_earlier`, and to whether it was
-        // renamed.
-        let mut by_identity: HashMap<Identity, (usize, bool)> = unmatched_earlier
-            .iter()
-            .enumerate()
-            .map(|(at, entry)| (entry.2.identity(), (at, false)))
-            .collect();
+        // The remaining series have started, ended or changed their labels.
+        let mut by_identity = HashMap::new();
+        for &(_, definition, series) in &unmatched_earlier {
+            by_identity.insert(series.identity(), (definition, series));
+        }
+        let mut renamed = HashSet::new();
         for (definition, series) in unmatched_later {
-            let earlier_match = by_identity.get_mut(&series.identity()).map(|(at, is_renamed)| {
-                *is_renamed = true;
-                unmatched_earlier[*at]
-            });
-            match earlier_match
-                .filter(|(_, other_definition, _)| is_same_type(other_definition, definition))
-            {
-                Some((_, _, earlier_series)) => {
-                    self.link(definition, series, Some(earlier_series.value))
-                }
-                None => self.mark_started(definition, series),
+            let Some(&(old_definition, old)) = by_identity.get(&series.identity()) else {
+                self.mark_started(definition, series);
+                continue;
+            };
+            renamed.insert(series.identity());
+            if is_same_type(old_definition, definition) {
+                self.link(definition, series, Some(old.value));
+            } else {
+                self.mark_started(definition, series);
             }
         }
-        for (position, _, earlier_series) in unmatched_earlier {
-            self.mark_ended(earlier, later, position, by_identity[&earlier_series.identity()].1);
+        for (position, _, series) in unmatched_earlier {
+            self.mark_ended(earlier, later, position, renamed.contains(&series.identity()));
         }
     }
 

@@ -58,7 +58,7 @@ impl HistogramSnapshot {
             self.explicit_without_detail().or(other.explicit_without_detail())?.bounds();
         let (mut bounds, mut cumulative) = (Vec::new(), Vec::<u64>::new());
         for &bound in candidates {
-            if let Some((left, right)) = self.count_up_to(bound).zip(other.count_up_to(bound)) {
+            if let (Some(left), Some(right)) = (self.count_up_to(bound), other.count_up_to(bound)) {
                 // A count from HDR buckets is approximate, and can exceed the exact count at the
                 // next bound. Cumulative counts must not decrease.
                 let below = cumulative.last().copied().unwrap_or(0);
@@ -107,18 +107,15 @@ impl HistogramSnapshot {
         }
         // The unit changes if the series recorded its first duration between the snapshots.
         let converted = earlier.to_billionths(self.unit);
-        let converted = converted.filter(|scaled| scaled.precision == self.precision);
-        let converted =
-            converted.and_then(|scaled| Some((self.counts.since(&scaled.counts)?, scaled)));
-        let (added, earlier) = match converted {
-            Some((added, ref converted)) => {
-                self.check_compatible(converted)?;
-                (Some(added), converted)
-            }
-            None => {
-                self.check_compatible(earlier)?;
-                (self.counts.to_counts().since(&earlier.counts.to_counts()), earlier)
-            }
+        let (added, earlier) = if let Some(converted) = &converted
+            && converted.precision == self.precision
+            && let Some(added) = self.counts.since(&converted.counts)
+        {
+            self.check_compatible(converted)?;
+            (Some(added), converted)
+        } else {
+            self.check_compatible(earlier)?;
+            (self.counts.to_counts().since(&earlier.counts.to_counts()), earlier)
         };
         let Some(added) = added else { return Ok(self.clone()) };
         let scale = if self.is_empty() { earlier.scale } else { self.scale };
