@@ -101,7 +101,8 @@ impl Sketch {
                 {
                     let n = cell.swap(0, SeqCst);
                     let bucket = slice.buckets.entry((first + index) as u32).or_default();
-                    (*bucket, count) = (bucket.saturating_add(n), count.wrapping_add(n));
+                    *bucket = bucket.saturating_add(n);
+                    count = count.wrapping_add(n);
                 }
             }
         }
@@ -225,7 +226,8 @@ impl FinalQuantile {
                 let count = merged.buckets.entry(*bucket).or_default();
                 *count = count.saturating_add(*added);
             }
-            (merged.min, merged.max) = (merged.min.min(slice.min), merged.max.max(slice.max));
+            merged.min = merged.min.min(slice.min);
+            merged.max = merged.max.max(slice.max);
         }
         window.quantiles(self.bits, &[self.quantile])?.pop()
     }

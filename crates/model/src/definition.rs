@@ -111,7 +111,8 @@ pub fn detail_unit(name: &str, bounds: &[f64]) -> Unit {
 /// Returns the definition of a float histogram with the default precision. The unit is
 /// [`detail_unit`].
 pub fn explicit_definition(name: &str, help: &str, bounds: &[f64]) -> Definition {
-    let (unit, buckets) = (detail_unit(name, bounds), Buckets::computed(bounds));
+    let unit = detail_unit(name, bounds);
+    let buckets = Buckets::computed(bounds);
     Definition { buckets, ..Definition::new(name, help, Kind::FloatHistogram, unit) }
 }
 

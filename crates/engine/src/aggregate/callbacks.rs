@@ -160,8 +160,10 @@ impl Callbacks {
     }
 
     fn run(&mut self, callbacks: Vec<Callback>) -> Results {
-        let (callbacks, mut results) = (Arc::<[Callback]>::from(callbacks), Results::default());
-        let (mut max_waits, blocked_before) = (WAITS_PER_TIMEOUT, self.blocked.len());
+        let callbacks = Arc::<[Callback]>::from(callbacks);
+        let mut results = Results::default();
+        let mut max_waits = WAITS_PER_TIMEOUT;
+        let blocked_before = self.blocked.len();
         while let Some(next) = callbacks.get(results.values.len()) {
             if self.should_skip(next) {
                 results.values.push(f64::NAN);
@@ -275,7 +277,8 @@ impl Helper {
         mailbox.wake();
         let mut stalled_waits = 0;
         while state.results.values.len() < count && stalled_waits < max_waits {
-            let (was_calling, done_before) = (state.is_calling, state.results.values.len());
+            let was_calling = state.is_calling;
+            let done_before = state.results.values.len();
             let began = Instant::now();
             state = mailbox.wait_timeout(state, WAIT);
             let is_same_call = was_calling && done_before == state.results.values.len();
@@ -299,7 +302,8 @@ impl Drop for Helper {
 
 /// The main loop of a helper's thread.
 fn helper_loop(mailbox: &Mailbox<Calls>) {
-    let (mut state, mut working) = (mailbox.lock(), None);
+    let mut state = mailbox.lock();
+    let mut working = None;
     while !mailbox.is_stopping() {
         let done = state.results.values.len();
         let Some(batch) = state.batch.as_ref().filter(|batch| done < batch.count) else {

@@ -101,8 +101,8 @@ impl State {
 /// Returns the first tick after `now`, and the number of ticks missed since the one at `due`. Ticks
 /// stay whole intervals apart, so they never drift.
 fn next_tick(due: Instant, interval: Duration, now: Instant) -> (Option<Instant>, u64) {
-    let (behind, interval_ns) =
-        (now.saturating_duration_since(due).as_nanos(), interval.as_nanos());
+    let behind = now.saturating_duration_since(due).as_nanos();
+    let interval_ns = interval.as_nanos();
     // The cast cannot truncate, because the value is at most the machine's uptime.
     let since_last = Duration::from_nanos((behind % interval_ns) as u64);
     let next = now.max(due).checked_add(interval - since_last);

@@ -95,8 +95,8 @@ pub(super) fn read(
     let mut changed = Vec::new();
     for (index, source) in sources.histograms.iter().enumerate() {
         let Some(Source { family, source }) = source else { continue };
-        let (family, last_version) =
-            (&sources.layout.families[*family as usize], columns.versions[index]);
+        let family = &sources.layout.families[*family as usize];
+        let last_version = columns.versions[index];
         match source {
             ValueSource::Histogram(slot) if cutter.version(*slot) != last_version => {
                 changed.push(Changed { index, hdr_slot: *slot, first_cell: None, family });
@@ -172,9 +172,11 @@ fn read_changed(
     }
 
     for Changed { index, hdr_slot, first_cell, family } in changed.drain(..) {
-        let (definition, last) = (&*family.definition, &columns.histograms[index]);
+        let definition = &*family.definition;
+        let last = &columns.histograms[index];
         let mut extremes = cutter.take_extremes(hdr_slot);
-        let (counts, spare_rows) = (cutter.counts(hdr_slot), &mut columns.spare_rows);
+        let counts = cutter.counts(hdr_slot);
+        let spare_rows = &mut columns.spare_rows;
         let next = match first_cell {
             Some(first) => {
                 let cells = cells(cutter, family, first);

@@ -176,7 +176,8 @@ impl FullFamilies {
         {
             return;
         }
-        (self.pending_searches, self.last_search) = (self.pending_searches - 1, Some(now));
+        self.pending_searches -= 1;
+        self.last_search = Some(now);
         let before = std::mem::take(&mut self.counts);
         let all = snapshot.columns().layout.series();
         for (definition, series) in

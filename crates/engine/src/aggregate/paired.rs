@@ -25,7 +25,8 @@ pub(super) fn row(
     slot: usize,
     now: Duration,
 ) -> HistogramRow {
-    let (definition, durations_slot) = (&*family.definition, second_of_pair(slot));
+    let definition = &*family.definition;
+    let durations_slot = second_of_pair(slot);
     let unit = definition.unit;
     let mut histogram = match cutter.counts(durations_slot) {
         Some(counts) => HistogramSnapshot::from_counts(definition, counts.clone()),
@@ -41,8 +42,8 @@ pub(super) fn row(
     let histogram = Arc::new(histogram);
 
     let scale = |value: u64| saturate(u128::from(value) * u128::from(unit.divisor()));
-    let (mut extremes, unscaled) =
-        (cutter.take_extremes(durations_slot), cutter.take_extremes(slot));
+    let mut extremes = cutter.take_extremes(durations_slot);
+    let unscaled = cutter.take_extremes(slot);
     if !unscaled.is_empty() {
         // `not_min` is the bitwise complement of the minimum.
         extremes.widen(Extremes::new(scale(!unscaled.not_min), scale(unscaled.max)));

@@ -43,7 +43,8 @@ pub(super) struct Sleeper {
 
 impl Sleeper {
     pub(super) fn new(mailbox: Mailbox<WakeState>) -> Sleeper {
-        let (watcher_mailbox, fork_generation) = (mailbox.clone(), locks::forks());
+        let watcher_mailbox = mailbox.clone();
+        let fork_generation = locks::forks();
         let watcher: Arc<dyn Fn() + Send + Sync> = Arc::new(move || {
             // In a forked child the thread does not exist, and may have left the mutex locked.
             if locks::forks() == fork_generation {

@@ -75,7 +75,8 @@ impl SnapshotBuilder {
         let mut cutter = locks::cutter();
         let registry = self.registry.inner.clone();
         let slowest_tables = registry.lock().slowest.all();
-        let (moment, slowest) = (clock.now(), DrainedOperations::from_tables(&slowest_tables));
+        let moment = clock.now();
+        let slowest = DrainedOperations::from_tables(&slowest_tables);
         let ended_count = registry.ended();
         let cut = locks::cut(&mut cutter, self.cut_timeout);
         // The series that ended before the cut have their final values, unless a thread is stuck in
@@ -191,8 +192,9 @@ impl SnapshotBuilder {
                 | ValueSource::Resumed(_) => continue,
             };
         }
-        (columns.layout, columns.cut_number, columns.gains) =
-            (layout.clone(), cutter.cuts(), gains.unwrap_or_default());
+        columns.layout = layout.clone();
+        columns.cut_number = cutter.cuts();
+        columns.gains = gains.unwrap_or_default();
         let cutter = RefCell::new(cutter);
         self.registry.inner.expire(&idle::Generation {
             now: moment.elapsed,

@@ -97,8 +97,8 @@ impl Sources {
                 Column::Scalar(index) => match self.slot_by_scalar[index as usize] {
                     NONE => removed_others.push(index as usize),
                     slot => {
-                        (self.slot_by_scalar[index as usize], self.scalar_by_slot[slot as usize]) =
-                            (NONE, NONE)
+                        self.slot_by_scalar[index as usize] = NONE;
+                        self.scalar_by_slot[slot as usize] = NONE;
                     }
                 },
             }
@@ -125,8 +125,8 @@ impl Sources {
                 if self.scalar_by_slot.get(slot).is_none_or(|index| *index == NONE) =>
             {
                 grow(&mut self.scalar_by_slot, slot + 1, || NONE);
-                (self.slot_by_scalar[series.value], self.scalar_by_slot[slot]) =
-                    (slot as u32, series.value as u32);
+                self.slot_by_scalar[series.value] = slot as u32;
+                self.scalar_by_slot[slot] = series.value as u32;
             }
             _ if is_histogram(kind) => self.histograms[series.value] = Some(source()),
             _ => self.others.push((series.value, source())),

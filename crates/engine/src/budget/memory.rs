@@ -214,7 +214,8 @@ impl Room {
             return Ok(());
         }
         let quarter = REQUESTS_LIMIT.load(Ordering::Relaxed) / 4;
-        let (limit, limit_with_scrapes) = (quarter * quarters, quarter * (quarters + 1).min(4));
+        let limit = quarter * quarters;
+        let limit_with_scrapes = quarter * (quarters + 1).min(4);
         let query_steps = if quarters < 4 { extra_steps } else { 0 };
         if !try_reserve(&QUERIES, query_steps, limit) {
             return Err(limit);

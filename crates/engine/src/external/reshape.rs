@@ -41,7 +41,9 @@ fn to_hdr(
     target: &Definition,
     last: Option<&HistogramSnapshot>,
 ) -> HistogramSnapshot {
-    let (precision, unit, shape) = (target.precision, target.unit, shape_of(target.precision));
+    let precision = target.precision;
+    let unit = target.unit;
+    let shape = shape_of(target.precision);
     let assemble = |buckets: &[(usize, u64)], sum| {
         Parts { precision, unit, buckets, sums: Sums::Total(sum), extremes: None }.assemble()
     };

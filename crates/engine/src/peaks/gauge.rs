@@ -121,8 +121,8 @@ impl Sweep for Tracker {
         let Generation { now, peak_window, .. } = *generation;
         negated_min.advance(now, peak_window, values.clone().map(|value| -value));
         max.advance(now, peak_window, values);
-        let (min, max) =
-            (negated_min.get().map_or(f64::NAN, |value| -value), max.get().unwrap_or(f64::NAN));
+        let min = negated_min.get().map_or(f64::NAN, |value| -value);
+        let max = max.get().unwrap_or(f64::NAN);
         for (exported, value) in self.exported.iter().zip([value, min, max]) {
             exported.store(value.to_bits(), Relaxed);
         }

@@ -51,7 +51,8 @@ impl Tracked {
     /// Returns the largest value since the last snapshot, in the exported unit.
     fn latest_max(&mut self, columns: &Columns) -> Option<f64> {
         let index = self.histogram?;
-        let (now, extremes) = (&columns.histograms[index], columns.extremes[index]);
+        let now = &columns.histograms[index];
+        let extremes = columns.extremes[index];
         let last = self.last.replace(now.clone());
         let max = if extremes.is_empty() {
             // The cut has no extremes for external histograms, so use the highest bucket that grew.
@@ -134,7 +135,8 @@ impl HistogramPeaks {
     /// Finds the histograms and their gauges in a new layout.
     fn update_indices(&mut self, layout: &Layout) {
         for tracked in self.tracked.values_mut().flat_map(BTreeMap::values_mut) {
-            (tracked.histogram, tracked.gauge) = (None, None);
+            tracked.histogram = None;
+            tracked.gauge = None;
         }
         let mut conflicting_name = None;
         for histograms in

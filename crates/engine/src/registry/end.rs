@@ -187,7 +187,8 @@ impl Inner {
                     {
                         quantiles.push((registration.clone(), exported.registration.clone()));
                     } else {
-                        let (from, to) = (registration.source(index), exported.source());
+                        let from = registration.source(index);
+                        let to = exported.source();
                         merges.push((from.storage().clone(), to.storage().clone(), width));
                     }
                 }

@@ -84,7 +84,8 @@ impl Inner {
         copy: impl Fn(u64, &T) -> Option<C>,
         mut visit: impl FnMut(C),
     ) {
-        let (mut start, end) = (0, list(&mut self.lock()).next);
+        let mut start = 0;
+        let end = list(&mut self.lock()).next;
         let (mut copies, mut dead) = (Vec::new(), Vec::new());
         while start < end {
             let mut tables = self.lock();

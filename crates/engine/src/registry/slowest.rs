@@ -108,7 +108,8 @@ impl DrainedOperations {
             let mut records = Vec::new();
             let missed = slowest.table.take(|record| records.push(record));
             if missed > 0 {
-                let (name, threads) = (&slowest.metric.name, RECORDS - SLOWEST_OPERATIONS);
+                let name = &slowest.metric.name;
+                let threads = RECORDS - SLOWEST_OPERATIONS;
                 let message = format!(
                     "{missed} operations of {name} were left out of its slowest, because {threads} \
                      other threads were adding one at the same time"

@@ -115,7 +115,8 @@ impl Series {
     /// Creates a series. This cannot fail: if the process is out of slots, the series keeps its
     /// values behind a mutex.
     pub(super) fn new(common: &Arc<Common>, values: &[Packed<'_>]) -> Series {
-        let (value_type, words) = (&common.value_type, common.value_type.words());
+        let value_type = &common.value_type;
+        let words = common.value_type.words();
         let mut slots = locks::setup();
         let fits = words <= usize::from(u16::MAX);
         let range = fits.then(|| slots.allot_sums(words, value_type.has_float_cell())).flatten();
@@ -198,7 +199,8 @@ impl Series {
     /// Counts `n` updates of a sparse series in `epoch`, and moves it to the shards once it reaches
     /// [`HOT_UPDATES`] in one epoch.
     pub(super) fn count_updates(&self, epoch: u64, n: u32) {
-        let (heat, epoch) = (self.heat.load(Ordering::Relaxed), u32::from(epoch as u16));
+        let heat = self.heat.load(Ordering::Relaxed);
+        let epoch = u32::from(epoch as u16);
         let updates = if heat >> 16 == epoch { u32::from(heat as u16) + n } else { n };
         self.heat.store(epoch << 16 | updates, Ordering::Relaxed);
         if updates >= HOT_UPDATES {

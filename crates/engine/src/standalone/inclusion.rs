@@ -70,7 +70,8 @@ impl Inclusion {
             description,
             refused: Arc::default(),
         });
-        let (publisher, collector_view) = (Publisher::new(registry), view.clone());
+        let publisher = Publisher::new(registry);
+        let collector_view = view.clone();
         let fallback = add_named_collector(registry, &view.definition.name, move || {
             if !collector_view.refused.is_empty() {
                 publisher.publish(&[collector_view.read_refused()]);
@@ -169,7 +170,8 @@ impl View {
             let labels = self.labels(series).map(|(name, value)| (name.into(), value.into()));
             (labels.collect(), collect(series))
         };
-        let (name, help) = (self.definition.name.clone(), self.definition.help.clone());
+        let name = self.definition.name.clone();
+        let help = self.definition.help.clone();
         CollectedFamily { name, help, series: all.iter().map(read).collect() }
     }
 }

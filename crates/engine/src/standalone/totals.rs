@@ -56,8 +56,8 @@ impl Totals {
             return Totals { first: 0, words: Vec::new(), created_series: 0, reads_directly: true };
         }
         let slots = || series.iter().map(|series| series.slots()).filter(|range| !range.is_empty());
-        let (first, end) =
-            (slots().map(|range| range.start).min(), slots().map(|range| range.end).max());
+        let first = slots().map(|range| range.start).min();
+        let end = slots().map(|range| range.end).max();
         Totals::of_slots(first.unwrap_or(0)..end.unwrap_or(0))
     }
 

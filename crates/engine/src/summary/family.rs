@@ -140,7 +140,8 @@ impl Summaries {
         let current = (&family.settings, family.like_exporter, family.expire_after);
         if current != (&settings, like_exporter, expire_after) {
             let describe = |settings| format!("summary {name:?} with {settings:?}");
-            let (existing, refused) = (describe(&family.settings), describe(&settings));
+            let existing = describe(&family.settings);
+            let refused = describe(&settings);
             return Err(Error::Conflict { existing, refused });
         }
         family.hooks_added.call_once(|| {
@@ -306,7 +307,8 @@ impl Drop for Summaries {
             let window = Arc::new(std::mem::take(&mut series.window));
             for &quantile in &self.settings.quantiles {
                 let key = SeriesKey { bound: Some(quantile), ..SeriesKey::new(&self.name, labels) };
-                let (window, bits) = (window.clone(), series.recorded.sketch.bits);
+                let window = window.clone();
+                let bits = series.recorded.sketch.bits;
                 collected.table.keep_quantile(key, FinalQuantile { window, bits, quantile });
             }
         }

@@ -144,8 +144,8 @@ impl Account {
             !departs
         });
         if has_departures {
-            (departed.changed, departed.stamp) =
-                (now.unix, now.unix.as_secs().max(departed.stamp + 1));
+            departed.changed = now.unix;
+            departed.stamp = now.unix.as_secs().max(departed.stamp + 1);
         }
         readings.retain(|labels, _| !removed.contains_key(labels));
         for (labels, reading) in readings {

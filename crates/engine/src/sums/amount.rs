@@ -121,7 +121,8 @@ impl Amount {
             && let Some(explicit) = own.explicit()
             && (-ROUNDING * total.sum_exported().abs()..0.0).contains(&explicit.sum())
         {
-            let (counts, count) = (explicit.cumulative().into(), explicit.count());
+            let counts = explicit.cumulative().into();
+            let count = explicit.count();
             *own = Arc::new(own.detail().with_explicit(definition, counts, count, 0.0));
         }
     }

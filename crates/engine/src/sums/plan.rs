@@ -43,7 +43,8 @@ impl Plan {
         let mut families: Vec<_> = all.families.iter().chain(&only_ended).collect();
         families.sort_by_key(|family| &family.definition.name);
         for family in families {
-            let (definition, rule) = (&family.definition, rules.of_family(all, family));
+            let definition = &family.definition;
+            let rule = rules.of_family(all, family);
             let mut series = Vec::new();
             let mut add_sum = |mut sum: SeriesLayout, parts: &[usize]| {
                 if is_histogram(definition.kind) {
@@ -82,7 +83,8 @@ impl Plan {
                     add_sum(SeriesLayout { labels, ..oldest.clone() }, &parts);
                 }
             }
-            let (definition, bounds) = (definition.clone(), family.bounds.clone());
+            let definition = definition.clone();
+            let bounds = family.bounds.clone();
             layout.families.push(FamilyLayout { definition, bounds, series: series.into() });
         }
         layout.histograms = plan.histograms.len();

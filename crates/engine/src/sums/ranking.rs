@@ -255,6 +255,7 @@ impl Scores {
             (!value.is_nan()).then(|| (group.clone(), sign * value))
         };
         self.current = totals.iter().filter_map(score).collect();
-        (self.start, self.totals) = (Some(snapshot.elapsed()), totals);
+        self.start = Some(snapshot.elapsed());
+        self.totals = totals;
     }
 }

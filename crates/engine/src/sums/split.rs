@@ -81,7 +81,8 @@ impl Split {
             self.bundles = registry.bundles();
         }
         self.ranking.update(&self.worst, rules, &self.engine, &self.bundles, snapshot);
-        let (all, summed) = (&snapshot.columns().layout, columns.layout.clone());
+        let all = &snapshot.columns().layout;
+        let summed = columns.layout.clone();
         let mut accounts = std::mem::take(&mut self.accounts);
         let (mut families, mut key) = (Vec::new(), (summed.id, Vec::new()));
         for sums in &summed.families {
@@ -111,7 +112,8 @@ impl Split {
             }
         }
         if key != self.layout_key {
-            let (scalars, histograms) = (columns.scalars.len(), columns.histograms.len());
+            let scalars = columns.scalars.len();
+            let histograms = columns.histograms.len();
             self.layout = Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
             self.layout_key = key;
         }
@@ -124,7 +126,8 @@ impl Split {
         plan: &Plan,
         columns: &mut Columns,
     ) -> Vec<SeriesLayout> {
-        let (definition, values) = (metric.definition, &metric.snapshot.columns().scalars);
+        let definition = metric.definition;
+        let values = &metric.snapshot.columns().scalars;
         // If this gauge is the `_min` or `_max` of another gauge, `stem` is that gauge.
         let stem = definition.name.strip_suffix("_min").or(definition.name.strip_suffix("_max"));
         let stem = stem.and_then(|name| metric.snapshot.columns().layout.family(name));

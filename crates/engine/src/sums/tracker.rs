@@ -152,7 +152,8 @@ impl SumTracker {
         for old in
             before.layout.families.iter().filter(|family| is_cumulative(family.definition.kind))
         {
-            let (definition, rule) = (&old.definition, self.rules.of_family(&before.layout, old));
+            let definition = &old.definition;
+            let rule = self.rules.of_family(&before.layout, old);
             if !state.ended.contains_key(&definition.name) && !rule.affects(old) {
                 continue;
             }

@@ -214,7 +214,8 @@ impl Calibration {
             *self = Calibration { restarted: true, ..Calibration::from(now) };
             return current_rate;
         }
-        (self.last, self.restarted) = (now, false);
+        self.last = now;
+        self.restarted = false;
         rate(self.origin, now).unwrap_or(current_rate)
     }
 }

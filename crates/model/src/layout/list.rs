@@ -156,7 +156,8 @@ impl SeriesList {
         if self.is_empty() {
             return Vec::from_iter(added.into_iter().map(|(_, item)| item)).into();
         }
-        let (removed, added) = (removed.iter().peekable(), added.into_iter().peekable());
+        let removed = removed.iter().peekable();
+        let added = added.into_iter().peekable();
         let mut branches = Vec::new();
         Branch::edit(&self.branches, 0, &mut Edits { removed, added }, &mut branches);
         SeriesList { len: Branch::assign_offsets(&mut branches), branches }

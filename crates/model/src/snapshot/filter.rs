@@ -51,7 +51,8 @@ impl Snapshot {
                 layout.families.push(FamilyLayout { definition, bounds, series: selected.into() });
             }
         }
-        (layout.scalars, layout.histograms) = (subset.scalars.len(), subset.histograms.len());
+        layout.scalars = subset.scalars.len();
+        layout.histograms = subset.histograms.len();
         subset.layout = Arc::new(layout);
         let mut header = self.header.clone();
         if !keep(super::REJECTED_RECORDS, &[]) {

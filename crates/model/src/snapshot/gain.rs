@@ -71,7 +71,8 @@ fn append_increases(
         append_values(shape, values.clone(), buckets);
         return Some(values.map(u128::from).sum());
     }
-    let (later, earlier) = (later.counts().to_counts(), earlier.counts().to_counts());
+    let later = later.counts().to_counts();
+    let earlier = earlier.counts().to_counts();
     let mut before = earlier.octaves().peekable();
     let mut has_decreased = false;
     for now in later.octaves() {

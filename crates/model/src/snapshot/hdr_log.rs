@@ -56,7 +56,9 @@ impl HdrInterval {
     /// histogram.
     pub fn read_log(log: &[u8], unit: Unit) -> Result<Vec<HdrInterval>, Error> {
         let unreadable = |at, reason| Error::Unreadable { what: "HdrHistogram log", at, reason };
-        let (mut start_time, mut base, mut intervals) = (Duration::ZERO, None, Vec::new());
+        let mut start_time = Duration::ZERO;
+        let mut base = None;
+        let mut intervals = Vec::new();
         let log = tachometer_support::input::text::utf8(log);
         for (line, number) in String::from_utf8_lossy(&log).lines().zip(1..) {
             match Line::parse(line)
@@ -74,7 +76,8 @@ impl HdrInterval {
                         })?;
                     let is_relative = start_time.saturating_sub(timestamp) > YEAR;
                     let base = base.or(is_relative.then_some(start_time)).unwrap_or_default();
-                    let (tag, start) = (tag.map(str::to_owned), base.saturating_add(timestamp));
+                    let tag = tag.map(str::to_owned);
+                    let start = base.saturating_add(timestamp);
                     intervals.push(HdrInterval { tag, start, duration, histogram });
                 }
             }
@@ -106,8 +109,8 @@ impl HdrInterval {
             });
             // `to_hdr` is not used, because readers with signed integers refuse its 64-bit range.
             // `hdrhistogram` requires a highest value of at least 2.
-            let (highest, figures) =
-                (histogram.max().unwrap_or(0).max(2), histogram.precision().figures());
+            let highest = histogram.max().unwrap_or(0).max(2);
+            let figures = histogram.precision().figures();
             let mut hdr = hdrhistogram::Histogram::<u64>::new_with_bounds(1, highest, figures)
                 .map_err(|error| invalid(error.to_string()))?;
             for (low, _, count) in histogram.buckets() {
@@ -156,7 +159,8 @@ impl<'a> Line<'a> {
             [] if tag.is_none() => Ok(Line::Ignored),
             [first, ..] if first.eq_ignore_ascii_case("StartTimestamp") => Ok(Line::Ignored),
             [start, length, _max, encoded] => {
-                let (timestamp, duration) = (parse_seconds(start)?, parse_seconds(length)?);
+                let timestamp = parse_seconds(start)?;
+                let duration = parse_seconds(length)?;
                 Ok(Line::Interval { tag, timestamp, duration, encoded })
             }
             _ => Err(

@@ -221,7 +221,8 @@ impl HistogramSnapshot {
         };
         let mut counts = Counts::new(precision.shape());
         for bucket in hdr.iter_recorded() {
-            let (value, count) = (bucket.value_iterated_to(), bucket.count_at_value());
+            let value = bucket.value_iterated_to();
+            let count = bucket.count_at_value();
             let middle = hdr.median_equivalent(value);
             counts.add_bucket(middle, count, u128::from(middle) * u128::from(count));
         }

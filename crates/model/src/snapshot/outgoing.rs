@@ -120,8 +120,10 @@ impl RemovedSeries {
         limit: usize,
         is_excluded: impl Fn(&Layout, &FamilyLayout, &SeriesLayout) -> bool,
     ) {
-        let (earlier_columns, later_layout) = (&before.columns, &now.columns.layout);
-        let (mut matching, mut removed) = (Matching::default(), RemovedSeries::default());
+        let earlier_columns = &before.columns;
+        let later_layout = &now.columns.layout;
+        let mut matching = Matching::default();
+        let mut removed = RemovedSeries::default();
         matching.update(&earlier_columns.layout, later_layout);
         for ended in matching.ended().iter().filter(|ended| !ended.is_renamed) {
             let Position { family, at } = ended.position;
@@ -315,7 +317,8 @@ impl Outgoing {
                 series: series.into(),
             };
             let families = families.into_iter().map(finish).collect();
-            let (scalars, histograms) = (columns.scalars.len(), columns.histograms.len());
+            let scalars = columns.scalars.len();
+            let histograms = columns.histograms.len();
             columns.layout = Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
             let source_id = if removed_series.is_empty() { all.layout.id } else { 0 };
             self.last = (source_id, zero_series, columns.layout.clone());
@@ -336,7 +339,8 @@ impl FinalValue {
         let name = &self.definition.name;
         let found = families.binary_search_by(|family| family.definition.name.cmp(name));
         let at = found.unwrap_or_else(|at| {
-            let (definition, bounds) = (self.definition.clone(), self.bounds.clone());
+            let definition = self.definition.clone();
+            let bounds = self.bounds.clone();
             families.insert(
                 at,
                 FamilyDraft { definition, bounds, series: Vec::new(), ended: Vec::new() },

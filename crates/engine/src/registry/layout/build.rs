@@ -30,7 +30,8 @@ pub(crate) fn layout_of(
     since: Duration,
 ) -> Arc<Layout> {
     if let Some(last) = last {
-        let (mut tables, next) = (registry.lock(), Layout::unique());
+        let mut tables = registry.lock();
+        let next = Layout::unique();
         if tables.edits.is_empty_since(last.id) {
             return last.clone();
         }
@@ -68,7 +69,9 @@ impl<'a> Reader<'a> {
     fn new(registry: &'a Inner, since: Duration) -> Self {
         let mut tables = registry.lock();
         tables.epoch = tables.epoch.wrapping_add(1);
-        let (layout, epoch, families) = (Layout::unique(), tables.epoch, tables.families.len());
+        let layout = Layout::unique();
+        let epoch = tables.epoch;
+        let families = tables.families.len();
         let series = tables.families.values().map(|family| family.series.len()).sum();
         tables.edits.restart(layout.id, series);
         drop(tables);
@@ -118,7 +121,8 @@ impl<'a> Reader<'a> {
     }
 
     fn finish(self, constant: &Labels, previous: &Layout) -> Layout {
-        let (mut layout, mut constants) = (self.layout, Constants::new(constant));
+        let mut layout = self.layout;
+        let mut constants = Constants::new(constant);
         for (definition, series) in self.families.into_iter().filter(|family| !family.1.is_empty())
         {
             let mut series = with_all_labels(series, &mut constants);
@@ -191,7 +195,8 @@ fn push_sort_key(labels: &Labels, key: &mut Vec<u8>) {
 /// Carries over the creation time of each series that is also in `previous`, and shares its labels
 /// if they have not changed. Both lists are sorted by labels.
 fn carry_over(series: &mut [SeriesLayout], previous: &SeriesList) {
-    let (mut previous, mut unmatched) = (previous.iter().peekable(), HashMap::new());
+    let mut previous = previous.iter().peekable();
+    let mut unmatched = HashMap::new();
     for entry in series.iter_mut() {
         let identity = entry.identity();
         while let Some(old) =

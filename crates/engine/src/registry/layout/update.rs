@@ -61,7 +61,9 @@ pub(super) fn apply_edits(
             family.removed.push(edit);
         }
     }
-    let (scalars, histograms, unused) = (last.scalars, last.histograms, last.unused.clone());
+    let scalars = last.scalars;
+    let histograms = last.histograms;
+    let unused = last.unused.clone();
     let mut updater = Updater {
         layout: Layout { scalars, histograms, unused, ..next },
         changes: Changes { since: last.id, ..Changes::default() },

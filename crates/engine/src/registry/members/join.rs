@@ -66,7 +66,8 @@ impl Members {
     /// Returns the member for `values`. Creates it if the family has capacity, and cancels its
     /// removal if one is pending.
     pub(super) fn join(&self, values: &[Packed<'_>], purpose: Purpose) -> Option<HeldSlot> {
-        let (had_handle, owned) = (purpose != Purpose::Update, purpose == Purpose::OwningHandle);
+        let had_handle = purpose != Purpose::Update;
+        let owned = purpose == Purpose::OwningHandle;
         let registry = self.home_scope.registry()?;
         let mut slots = locks::setup();
         let mut tables = registry.lock();

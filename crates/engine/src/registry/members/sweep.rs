@@ -36,8 +36,8 @@ impl Members {
             self.is_full.store(false, Ordering::Relaxed);
         }
         // Relaxed: a store that this load misses is handled after the next snapshot.
-        let (pending_removals, releases) =
-            (self.pending_removals.load(Ordering::Relaxed), self.home_scope.releases());
+        let pending_removals = self.pending_removals.load(Ordering::Relaxed);
+        let releases = self.home_scope.releases();
         if self.config.expire_after.is_none() && [NO_REMOVALS, releases].contains(&pending_removals)
         {
             return;
@@ -48,7 +48,9 @@ impl Members {
         let was_skipped = self.config.expire_after.is_none() && pending_removals != MUST_SWEEP;
         // `all_held` stays `true` if every member that waits for removal has a handle whose drop
         // will request a sweep.
-        let (mut end, mut initial_requests, mut all_held) = (usize::MAX, None, true);
+        let mut end = usize::MAX;
+        let mut initial_requests = None;
+        let mut all_held = true;
         while end > 0 {
             let mut entries = self.lock();
             let initial_requests = *initial_requests.get_or_insert(entries.sweep_requests);
@@ -100,7 +102,8 @@ impl Members {
         is_held: bool,
         was_skipped: bool,
     ) -> Step {
-        let (kind, value) = (self.definition.kind, generation.count_of(&entry.held));
+        let kind = self.definition.kind;
+        let value = generation.count_of(&entry.held);
         let take_touch = || entry.member.is_touched.swap(false, Ordering::Relaxed);
         let is_updated = match kind {
             Kind::Gauge => take_touch(),

@@ -64,7 +64,9 @@ impl HistogramIncrease {
             self.push_octave(octave, cells);
         }
         self.detail_count = now.counts().count();
-        (self.count, self.sum, self.earlier_sum) = (now.count(), now.sum_exported(), 0.0);
+        self.count = now.count();
+        self.sum = now.sum_exported();
+        self.earlier_sum = 0.0;
         self.cumulative.clear();
         self.cumulative
             .extend_from_slice(now.explicit().map_or(&[], |explicit| explicit.cumulative()));

@@ -39,7 +39,8 @@ impl HistogramSnapshot {
             return Ok(());
         }
         if self.is_empty() {
-            (self.scale, self.counts) = (other.scale, other.counts.clone());
+            self.scale = other.scale;
+            self.counts = other.counts.clone();
             self.explicit.clone_from(&other.explicit);
         } else if let Some((left, right)) = self.explicit_pair(other) {
             self.explicit = Some(left.plus(right));
@@ -136,7 +137,8 @@ impl HistogramSnapshot {
     }
 
     fn check_compatible(&self, other: &HistogramSnapshot) -> Result<(), Error> {
-        let (left, right) = (self.precision.figures(), other.precision.figures());
+        let left = self.precision.figures();
+        let right = other.precision.figures();
         if left != right {
             return Err(Error::ShapeMismatch { left, right });
         }
