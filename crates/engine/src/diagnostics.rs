@@ -7,4 +7,4 @@
 pub use crate::degraded::{Condition, Degradation, Part, registry_condition};
 pub use crate::logging::escape::{escape, escape_lines, needs_escape};
 pub use crate::logging::{Level, log_message};
-pub use crate::registry::REJECTED_RECORDS;
+pub use tachometer_model::snapshot::REJECTED_RECORDS;

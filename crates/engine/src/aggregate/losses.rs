@@ -4,14 +4,13 @@
 use crate::budget::processor;
 use crate::degraded::{Condition, Conditions, Part};
 use crate::logging::Level;
-use crate::registry::REJECTED_RECORDS;
 use crate::{Snapshot, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::{Statistic, statistic};
-use tachometer_model::snapshot::SnapshotExt as _;
 use tachometer_model::snapshot::straggler::delay_message;
+use tachometer_model::snapshot::{REJECTED_RECORDS, SnapshotExt as _};
 
 /// The counter of updates that adapters could not record unchanged, with the labels `facade` and
 /// `reason`. Monitoring is degraded while it increases.

@@ -8,11 +8,11 @@ use crate::budget::processor::{Processor, WORK_KINDS, Work};
 use crate::declaration::{Bundle, Label};
 use crate::degraded::{Degradation, Part};
 use crate::limits::{STRAGGLER_SERIES, STRAGGLER_SERIES_IDLE};
-use crate::registry::{Registry, Unit, is_registered};
+use crate::registry::{Registry, is_registered};
 use crate::time::clock;
 use crate::{
     BundleField, Counter, EnumFamily, Error, Family, Gauge, Histogram, Kind, LabelEnum as _,
-    MetricBuilder, Snapshot, Straggler,
+    MetricBuilder, Snapshot, Straggler, Unit,
 };
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -9,8 +9,10 @@ use super::handle::HandleSlot;
 use super::state_set::{StateSet, states};
 use crate::options::Options;
 use crate::registry::members::Members;
-use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry, Unit};
-use crate::{Counter, Error, Gauge, Histogram, UpDownCounter};
+use crate::registry::{HeldSlot, Registry};
+use crate::{
+    Buckets, Counter, Definition, Error, Gauge, Histogram, Kind, Precision, Unit, UpDownCounter,
+};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::Statistic;

@@ -5,7 +5,8 @@
 
 use super::ignored::{IgnoredSetters, Setter};
 use crate::limits::{MAX_HELP_BYTES, MAX_NAME_BYTES};
-use crate::registry::{HeldSlot, Precision, Unit};
+use crate::registry::HeldSlot;
+use crate::{Precision, Unit};
 use std::mem::ManuallyDrop;
 use std::panic::Location;
 use tachometer_model::definition::UNITS;

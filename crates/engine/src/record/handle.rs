@@ -6,10 +6,10 @@
 
 use super::details::Details;
 use super::ignored::Setter;
-use crate::Error;
 use crate::options::Options;
-use crate::registry::{Buckets, Definition, HeldSlot, Inner, Kind, Precision, Registry, Unit};
+use crate::registry::{HeldSlot, Inner, Registry};
 use crate::time::clock;
+use crate::{Buckets, Definition, Error, Kind, Precision, Unit};
 use std::fmt;
 use std::sync::Arc;
 use tachometer_kernel::binding::{Binding, Route};

@@ -2,8 +2,7 @@
 
 use super::handle::{HandleSlot, histogram_setters, single};
 use super::timer::{SampledTimer, Timer};
-use crate::Error;
-use crate::registry::{Buckets, Kind};
+use crate::{Buckets, Error, Kind};
 use std::marker::PhantomData;
 use std::num::NonZeroU32;
 use std::time::Duration;

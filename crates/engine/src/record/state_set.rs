@@ -3,8 +3,8 @@
 use super::family::enums::LabelEnum;
 use super::gauge;
 use super::handle::HandleSlot;
-use crate::Error;
-use crate::registry::{Buckets, HeldSlot, Kind};
+use crate::registry::HeldSlot;
+use crate::{Buckets, Error, Kind};
 use std::fmt;
 use std::marker::PhantomData;
 use tachometer_kernel::record::GaugeChange;

@@ -5,9 +5,10 @@ use super::allocation::{Allocation, class_of};
 use super::held::Flag;
 use super::labels::check_and_sort;
 use super::series_labels::{SeriesLabels, borrowed};
-use super::{Definition, HeldSlot, Kind, REJECTED_RECORDS, Registration, Registry, Rejected, Unit};
+use super::{HeldSlot, Registration, Registry, Rejected};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_REJECTED};
 use crate::logging::{Level, log_message};
+use crate::{Definition, Kind, Unit};
 use std::sync::Arc;
 use tachometer_kernel::binding::Route;
 use tachometer_kernel::locks::{self, reclaim};
@@ -15,6 +16,7 @@ use tachometer_kernel::slots::Class;
 use tachometer_model::Error;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::layout::ValueSource;
+use tachometer_model::snapshot::REJECTED_RECORDS;
 
 impl Registry {
     /// Registers one series for each set of own labels in `combinations`, in neighbouring slots, or

@@ -4,7 +4,8 @@
 use super::borrowed_slots::BorrowedSlots;
 use super::held::Flag;
 use super::resume::note_discontinuity;
-use super::{Definition, Family, Kind, Registration, Registry};
+use super::{Family, Registration, Registry};
+use crate::{Definition, Kind};
 use std::sync::Arc;
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Slots;

@@ -1,8 +1,8 @@
 //! Applies [settings](super::settings) to a registry, and reads them.
 
+use super::Registry;
 use super::settings::{RegistrySettings, check_settings, narrowest};
-use super::{Buckets, Kind, Precision, Registry};
-use crate::Error;
+use crate::{Buckets, Error, Kind, Precision};
 use tachometer_kernel::locks;
 
 impl Registry {

@@ -1,9 +1,10 @@
 //! Detects when a histogram with a [pair of slots](tachometer_model::durations) records its first
 //! duration.
 
+use super::Inner;
 use super::scan::{CHUNK, Cursor, Progress, after};
-use super::{Definition, Inner, Unit};
 use crate::logging::{Level, log_message};
+use crate::{Definition, Unit};
 use std::sync::Arc;
 use tachometer_model::durations::second_of_pair;
 use tachometer_model::layout::ValueSource;

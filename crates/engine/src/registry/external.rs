@@ -11,9 +11,9 @@
 
 use super::held::Flag;
 use super::series_labels::SeriesLabels;
-use super::{Definition, Family, Kind, Registration, Registry, Tables, checked_labels};
-use crate::Error;
+use super::{Family, Registration, Registry, Tables, checked_labels};
 use crate::sketch::FinalQuantile;
+use crate::{Definition, Error, Kind};
 use std::sync::Arc;
 use tachometer_kernel::locks;
 use tachometer_model::bounds;

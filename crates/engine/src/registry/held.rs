@@ -10,7 +10,7 @@ use super::allocation::{
 use super::borrowed_slots::BorrowedSlots;
 use super::scope::Scope;
 use super::series_labels::SeriesLabels;
-use super::{Definition, Kind};
+use crate::{Definition, Kind};
 use std::mem::ManuallyDrop;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;

@@ -48,8 +48,6 @@ mod sorted_list;
 mod state;
 
 pub use settings::RegistrySettings;
-pub use tachometer_model::snapshot::REJECTED_RECORDS;
-pub use tachometer_model::{Buckets, Definition, Kind, Precision, Unit};
 
 pub use collectors::Collector;
 pub use held::HeldSlot;
@@ -63,6 +61,7 @@ pub(crate) use state::{Inner, Tables};
 
 use crate::declaration::Bundle;
 use crate::time::engine_clock::unix_now;
+use crate::{Definition, Error, Kind};
 use contents::{Contents, Scopes};
 use family::Family;
 use once_cell::sync::Lazy;
@@ -71,7 +70,6 @@ use std::fmt;
 use std::sync::{Arc, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::held::Busy;
-use tachometer_model::Error;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::labels::Labels;
 

@@ -5,7 +5,8 @@
 
 use super::list::List;
 use super::sorted_list::Keyed as _;
-use super::{Definition, Inner, Series, Tables};
+use super::{Inner, Series, Tables};
+use crate::Definition;
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;

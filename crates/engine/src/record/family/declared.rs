@@ -1,13 +1,13 @@
 //! The declaration of a family with run-time labels, which is registered on first use.
 
 use super::Metric;
-use crate::Error;
 use crate::options::{Encoding, Options};
 use crate::record::handle::HandleSlot;
 use crate::record::ignored::{IgnoredSetters, Setter};
+use crate::registry::Registry;
 use crate::registry::members::key::Packed;
 use crate::registry::members::{Members, Purpose};
-use crate::registry::{Definition, Kind, Registry};
+use crate::{Definition, Error, Kind};
 use once_cell::race::OnceBox;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

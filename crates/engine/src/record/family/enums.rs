@@ -2,10 +2,10 @@
 //! index calculation.
 
 use super::{Metric, SeriesAt};
-use crate::Error;
 use crate::declaration::Label;
 use crate::record::handle::{Combinations, HandleSlot, discard_route, histogram_setters};
-use crate::registry::{Buckets, HeldSlot, Kind};
+use crate::registry::HeldSlot;
+use crate::{Buckets, Error, Kind};
 use std::fmt;
 use std::marker::PhantomData;
 use tachometer_kernel::binding::Route;

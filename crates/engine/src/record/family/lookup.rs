@@ -2,10 +2,9 @@
 
 use super::Metric;
 use super::label_set::LabelSet;
-use crate::registry::Kind;
 use crate::registry::members::key::Packed;
 use crate::registry::members::{Members, Purpose, Reservation};
-use crate::{Counter, Gauge, Histogram, UpDownCounter};
+use crate::{Counter, Gauge, Histogram, Kind, UpDownCounter};
 use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;

@@ -8,9 +8,10 @@
 //! [`locks::cutter`](tachometer_kernel::locks::cutter).
 
 use super::update::apply_edits;
+use crate::Definition;
+use crate::registry::Inner;
 use crate::registry::scan::{Cursor, Progress, after};
 use crate::registry::series_labels::{Labelled as _, SeriesLabels};
-use crate::registry::{Definition, Inner};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;

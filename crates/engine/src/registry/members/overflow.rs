@@ -6,7 +6,8 @@
 
 use super::Members;
 use super::filter::Filter;
-use crate::registry::{HeldSlot, Inner, Kind, Tables};
+use crate::Kind;
+use crate::registry::{HeldSlot, Inner, Tables};
 use std::sync::atomic::Ordering;
 use tachometer_kernel::cut::Cutter;
 

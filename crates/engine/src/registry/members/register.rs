@@ -2,7 +2,6 @@
 
 use super::join::new_series;
 use super::{Config, Members, NO_REMOVALS};
-use crate::Error;
 use crate::limits::DEFAULT_FAMILY_LIMIT;
 use crate::logging::{Level, log_message};
 use crate::options::{Encoding, Options};
@@ -12,7 +11,8 @@ use crate::registry::configure::configured_buckets;
 use crate::registry::family::Dynamic;
 use crate::registry::held::Flag;
 use crate::registry::scope::Scope;
-use crate::registry::{Definition, HeldSlot, Kind, Registry, Tables};
+use crate::registry::{HeldSlot, Registry, Tables};
+use crate::{Definition, Error, Kind};
 use once_cell::race::OnceBox;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};

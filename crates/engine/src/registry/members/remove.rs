@@ -7,10 +7,11 @@
 use super::key::{Packed, is_key};
 use super::removals::ALL;
 use super::{MemberState, Members, hash_of};
+use crate::Kind;
 use crate::registry::contents::Contents;
 use crate::registry::end::Removed;
 use crate::registry::held::Flag;
-use crate::registry::{Kind, Registration, Tables};
+use crate::registry::{Registration, Tables};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 

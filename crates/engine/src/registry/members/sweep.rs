@@ -9,10 +9,11 @@
 //! forgotten.
 
 use super::{MUST_SWEEP, Member, MemberList, MemberState, Members, NO_REMOVALS};
+use crate::Kind;
+use crate::registry::Tables;
 use crate::registry::allocation::is_float;
 use crate::registry::idle::{Generation, Step};
 use crate::registry::scan::CHUNK;
-use crate::registry::{Kind, Tables};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
