@@ -1,5 +1,6 @@
 //! Float counters and histograms.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer::{
@@ -387,4 +388,16 @@ fn float_metrics_are_in_the_same_cut_as_integer_metrics() {
         assert_eq!(sizes.sum_exported(), sizes.count() as f64 / 4.0);
         assert_eq!(sizes.max(), Some(250_000_000));
     }
+}
+
+#[test]
+fn time_records_the_duration_of_a_closure_that_panics() {
+    let registry = Registry::new();
+    let integers = registry.histogram("integer_seconds", "Durations.").unwrap();
+    let floats = registry.metric("float_seconds", "Durations.").float_histogram(&[1.0]).unwrap();
+    let fail = || panic!("the operation fails");
+    assert!(catch_unwind(AssertUnwindSafe(|| integers.time(fail))).is_err());
+    assert!(catch_unwind(AssertUnwindSafe(|| floats.time(fail))).is_err());
+    assert_eq!(integers.count(), 1);
+    assert_eq!(floats.count(), 1);
 }

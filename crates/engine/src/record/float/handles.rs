@@ -122,12 +122,11 @@ impl FloatHistogram {
         self.record(duration.as_secs_f64());
     }
 
-    /// Runs `f` and records its duration in seconds.
+    /// Runs `f` and records its duration in seconds, even if it panics.
     #[inline]
     pub fn time<T>(&self, f: impl FnOnce() -> T) -> T {
-        let (start, result) = (Stamp::now(), f());
-        self.record_duration(Duration::from_nanos(start.elapsed_ns()));
-        result
+        let _timer = Timer { histogram: self, start: Stamp::now() };
+        f()
     }
 
     /// Returns the slots of the buckets, including that of `+Inf`.
@@ -160,6 +159,19 @@ impl FloatHistogram {
     /// [`Registry::unregister`](crate::Registry::unregister).
     pub fn unregister(&self) {
         self.held.unregister();
+    }
+}
+
+/// Records the time since `start` when it is dropped.
+struct Timer<'a> {
+    histogram: &'a FloatHistogram,
+    start: Stamp,
+}
+
+impl Drop for Timer<'_> {
+    #[inline]
+    fn drop(&mut self) {
+        self.histogram.record_duration(Duration::from_nanos(self.start.elapsed_ns()));
     }
 }
 
