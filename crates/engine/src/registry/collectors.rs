@@ -108,12 +108,12 @@ pub fn add_named_collector(
     registry.add_hook(Arc::new(collect), Some(name.into()), None)
 }
 
-/// Calls `start` now if `registry` has an engine, and otherwise when one starts, before its first
-/// snapshot.
+/// Calls `start` now if `registry` has an engine in this process, and otherwise when one starts,
+/// before its first snapshot.
 pub fn when_running(registry: &Registry, start: impl FnOnce() + Send + 'static) {
     let setup = locks::setup();
     let mut tables = registry.inner.lock();
-    if tables.engine_fork_generation.is_none() {
+    if !tables.has_engine() {
         return tables.deferred.push(Deferred(Box::new(start)));
     }
     drop((tables, setup));

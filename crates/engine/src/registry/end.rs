@@ -137,7 +137,7 @@ impl Inner {
         let setup = locks::setup();
         let mut tables = self.lock();
         let result = end(&mut tables, &mut removed);
-        let has_engine = tables.engine_fork_generation == Some(locks::forks());
+        let has_engine = tables.has_engine();
         let registrations = if has_engine { Vec::new() } else { tables.remove_ended(usize::MAX) };
         drop((tables, setup));
         drop((registrations, removed));

@@ -102,7 +102,7 @@ pub(crate) struct Tables {
     pub(super) sweepers: List<Weak<dyn Sweep>>,
     /// `Some` while an engine runs on this registry. The value is [`locks::forks`] in the process
     /// that started the engine, so a forked child can tell that the engine is not its own.
-    pub(crate) engine_fork_generation: Option<u64>,
+    engine_fork_generation: Option<u64>,
     /// The fork generation and the last complete snapshot of the previous engine. The next engine
     /// takes the creation times of the series from it.
     pub(super) last_snapshot: Option<(u64, Arc<dyn Any + Send + Sync>)>,
@@ -183,6 +183,11 @@ impl Inner {
 }
 
 impl Tables {
+    /// Whether an engine runs on the registry in this process.
+    pub(super) fn has_engine(&self) -> bool {
+        self.engine_fork_generation == Some(locks::forks())
+    }
+
     pub(super) fn has_bundle(&self, name: &str, prefix: &str) -> bool {
         self.bundles.iter().any(|bundle| (bundle.name(), bundle.prefix()) == (name, prefix))
     }

@@ -12,6 +12,7 @@ use tachometer::{
     Budget, Counter, Engine, Family, Gauge, Histogram, ProcessSettings, Registry, Snapshot,
     UpDownCounter, group,
 };
+use tachometer_engine::adapter::when_running;
 use tachometer_engine::resources::{Memory, Processor, Room};
 use test_support::forked::{End, in_child};
 use test_support::manual_engine;
@@ -439,6 +440,22 @@ fn a_child_keeps_standalone_gauges_and_counts_floats_from_zero() {
             let totals = Totals::of_all();
             assert_eq!((totals.number(&gauge), totals.number(&counter)), (-7.0, 0.0));
             assert_eq!((gauge.bits() as i64, counter.bits()), (-7, 0));
+        });
+        assert_eq!(end, End::Returned);
+    });
+}
+
+#[test]
+fn a_child_defers_callbacks_until_it_has_an_engine_of_its_own() {
+    static HAS_STARTED: AtomicBool = AtomicBool::new(false);
+    own_process(|| {
+        let registry = Registry::new();
+        let _engine = manual_engine(&registry);
+        let end = in_child(|| {
+            when_running(&registry, || HAS_STARTED.store(true, Ordering::Relaxed));
+            assert!(!HAS_STARTED.load(Ordering::Relaxed), "the parent's engine does not run here");
+            let _child_engine = manual_engine(&registry);
+            assert!(HAS_STARTED.load(Ordering::Relaxed));
         });
         assert_eq!(end, End::Returned);
     });
