@@ -139,9 +139,9 @@ impl Summaries {
         });
         let current = (&family.settings, family.like_exporter, family.expire_after);
         if current != (&settings, like_exporter, expire_after) {
-            let describe = |settings| format!("summary {name:?} with {settings:?}");
-            let existing = describe(&family.settings);
-            let refused = describe(&settings);
+            let existing =
+                describe(name, &family.settings, family.like_exporter, family.expire_after);
+            let refused = describe(name, &settings, like_exporter, expire_after);
             return Err(Error::Conflict { existing, refused });
         }
         family.hooks_added.call_once(|| {
@@ -290,6 +290,23 @@ impl Summaries {
         let series = all.iter().filter_map(to_exported).collect();
         CollectedFamily { name: self.name.clone(), help: self.help.clone(), series }
     }
+}
+
+/// Describes the arguments of [`Summaries::register`] for an error message.
+fn describe(
+    name: &str,
+    settings: &SummarySettings,
+    like_exporter: bool,
+    expire_after: Option<Duration>,
+) -> String {
+    let mut text = format!("summary {name:?} with {settings:?}");
+    if like_exporter {
+        text += ", as in metrics-exporter-prometheus";
+    }
+    if let Some(idle) = expire_after {
+        text += &format!(", which expires after {idle:?}");
+    }
+    text
 }
 
 /// Publishes the final values and ends the series. This runs when the scope is unregistered.

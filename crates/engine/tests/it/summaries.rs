@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 use tachometer::{ManualClock, Registry, SummarySettings};
+use tachometer_engine::adapter::Summaries;
 use test_support::{manual_engine, manual_engine_with_clock, page_of};
 
 #[test]
@@ -73,4 +74,18 @@ fn a_value_recorded_zero_times_is_neither_the_minimum_nor_the_maximum() {
     let extremes = ["0", "1"].map(|q| now.gauge_with("wait", &[("quantile", q)]));
     assert_eq!(extremes, [Ok(5.0), Ok(5.0)]);
     assert_eq!(now.counter("wait_count"), Ok(1));
+}
+
+#[test]
+fn a_conflict_names_the_setting_that_differs() {
+    let registry = Registry::new();
+    let register = |like_exporter, expire_after| {
+        let settings = SummarySettings::new();
+        Summaries::register(&registry, "size", "Size.", settings, like_exporter, expire_after)
+    };
+    register(false, None).unwrap();
+    let error = register(true, None).unwrap_err().to_string();
+    assert_eq!(error.matches("metrics-exporter-prometheus").count(), 1, "{error}");
+    let error = register(false, Some(Duration::from_secs(7))).unwrap_err().to_string();
+    assert_eq!(error.matches("expires after 7s").count(), 1, "{error}");
 }
