@@ -4,9 +4,8 @@ use crate::definition::is_histogram;
 use crate::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use crate::{Error, Kind};
 
-/// Validates a metric or label name. `is_extra_char` returns `true` for any additional characters
-/// that are allowed.
-fn check_name(name: &str, what: &str, is_extra_char: impl Fn(char) -> bool) -> Result<(), Error> {
+/// Validates a metric or label name.
+fn check_name(name: &str, what: &str, allows_colon: bool) -> Result<(), Error> {
     let invalid_name = |reason: String| Err(Error::InvalidName { name: name.to_owned(), reason });
     if name.is_empty() {
         return invalid_name(format!("a {what} name must not be empty"));
@@ -18,12 +17,16 @@ fn check_name(name: &str, what: &str, is_extra_char: impl Fn(char) -> bool) -> R
         ));
     }
     let is_valid = |(i, c): (usize, char)| {
-        c == '_' || c.is_ascii_alphabetic() || is_extra_char(c) || (i > 0 && c.is_ascii_digit())
+        c == '_'
+            || c.is_ascii_alphabetic()
+            || (allows_colon && c == ':')
+            || (i > 0 && c.is_ascii_digit())
     };
+    let allowed = if allows_colon { "digits, '_' and ':'" } else { "digits and '_'" };
     match name.char_indices().find(|&indexed_char| !is_valid(indexed_char)) {
         Some((at, c)) => invalid_name(format!(
             "invalid character {c:?} at byte {at}; a {what} name may contain only ASCII letters, \
-             digits and '_', and must not start with a digit"
+             {allowed}, and must not start with a digit"
         )),
         None => Ok(()),
     }
@@ -31,12 +34,12 @@ fn check_name(name: &str, what: &str, is_extra_char: impl Fn(char) -> bool) -> R
 
 /// Checks a metric's name.
 pub fn check_metric_name(name: &str) -> Result<(), Error> {
-    check_name(name, "metric", |c| c == ':')
+    check_name(name, "metric", true)
 }
 
 /// Checks a label's name for a metric of `kind`.
 pub fn check_label_name(name: &str, kind: Kind) -> Result<(), Error> {
-    check_name(name, "label", |_| false)?;
+    check_name(name, "label", false)?;
     let invalid_name =
         |reason: &str| Err(Error::InvalidName { name: name.to_owned(), reason: reason.to_owned() });
     if name.starts_with("__") {

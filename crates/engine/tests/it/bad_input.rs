@@ -14,6 +14,7 @@ fn invalid_metric_names_are_rejected() {
         ("", "a metric name must not be empty"),
         ("9lives_total", "'9' at byte 0; a metric name may contain only ASCII letters"),
         ("requests-total", "'-' at byte 8"),
+        ("requests.total", "ASCII letters, digits, '_' and ':'"),
         ("requests total", "' ' at byte 8"),
         ("anfragen_größe", "'ö' at byte 11"),
         ("requests_total\n", "'\\n' at byte 14"),
