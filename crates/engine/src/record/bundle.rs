@@ -18,6 +18,10 @@ use std::cell::LazyCell;
 
 /// Removes a [`bundle!`](crate::bundle) from its registry.
 ///
+/// Prefer to register the bundle through a [scope](Registry::scope) and [unregister the
+/// scope](Registry::unregister), which also removes the component's callbacks and other metrics.
+/// Use this trait to remove only a part of a scope.
+///
 /// This is a trait so that a bundle can also have a method of its own with the same name.
 pub trait Unregister {
     /// Unregisters every metric of the bundle. Their final values appear in one more snapshot, and
