@@ -1,5 +1,5 @@
-//! Slots and memory that no new update can reach, but that updates in progress may still use. A cut
-//! frees them after those updates have ended.
+//! *Retired* slots and memory: no new update can reach them, but updates in progress may still use
+//! them. A [cut](crate::cut) frees them after those updates have ended.
 
 use crate::slots::Range;
 use crate::sync::fork_lock::ForkLock;
@@ -22,13 +22,14 @@ pub(crate) static RETIRED: ForkLock<Retired> = ForkLock::new(Retired::new());
 #[cfg(tachometer_loom)]
 pub(crate) static RETIRED: PerModel = PerModel;
 
-/// A separate list for each loom model. Loom does not see the list's lock, so a model must retire
-/// only on the thread that cuts.
+/// Gives each loom model its own [`Retired`] list. The list's lock is not a loom type, so a model
+/// must retire slots and memory only on the thread that cuts.
 #[cfg(tachometer_loom)]
 pub(crate) struct PerModel;
 
 #[cfg(tachometer_loom)]
 impl PerModel {
+    /// Empties the list for a new execution of the model.
     pub(crate) fn begin(&self) {
         *self.lock() = Retired::new();
     }

@@ -1,10 +1,11 @@
 //! A thread's shard, and the list of all shards.
 //!
-//! A shard outlives its thread and passes to the next one, so the list only grows, up to the
+//! A shard outlives its thread and is reused by a later thread, so the list only grows, up to the
 //! largest number of threads that were alive at once.
 //!
-//! Each of its two banks has a *stamp*: [`FREE`], or the number of the epoch whose updates it
-//! holds. The thread stamps a free bank, and the cut frees it after draining it.
+//! A shard has two buffers, called *banks*. Each bank has a *stamp*: [`FREE`], or the number of the
+//! epoch whose updates it holds. The thread stamps a free bank before writing to it, and the cut
+//! frees the bank after draining it. The [crate documentation](crate) defines epochs and cuts.
 
 use crate::staging::Staging;
 use crate::storage::Cells;
@@ -28,29 +29,31 @@ const NO_OWNER: u32 = 0;
 #[derive(Debug)]
 pub(crate) struct Shard {
     pub(crate) arena: Arena,
-    /// A word for each histogram, for sampled timers.
+    /// One word for each histogram, in which its sampled timers keep their state.
     pub(crate) sampling: Cells,
     /// The shard's position in the order of creation.
     pub(crate) index: usize,
     /// The next shard in the list, which was created just before this one.
     next: Option<&'static Shard>,
     owner: AtomicU32,
+    /// The stamp of each bank.
     stamps: [AtomicU64; 2],
     /// The bytes of each journal that were made resident for the current owner.
     prefaulted_journal: AtomicUsize,
-    /// Whether the current owner was prepared explicitly, so that its memory stays resident.
-    /// Relaxed: either value is correct.
+    /// Whether the current owner has called `Slots::prepare_thread`, which keeps the shard's memory
+    /// resident. Relaxed: a stale value affects only whether idle memory is released.
     is_prepared: AtomicBool,
     pub(crate) staging: Staging,
 }
 
-// SAFETY: the owner uses `staging`. The cut touches only the large log of `staging`, and only while
-// `Staging::loan` allows that. The shard and the large log each pass between threads with release
-// and acquire. The rest is immutable or atomic.
+// SAFETY: all fields except `staging` are immutable or atomic. The shard's owner uses `staging`.
+// The cut touches only the large log of `staging`, and only while `Staging::loan` allows that. The
+// shard and the large log each pass between threads with release and acquire.
 unsafe impl Sync for Shard {}
 
 impl Shard {
-    /// The arena columns that a shard needs: one, for [`Shard::sampling`].
+    /// The number of *columns*, which are arrays with one word for each slot. A shard needs only
+    /// one, for [`Shard::sampling`].
     pub(crate) const COLUMNS: Extent = Extent { scalars: 0, histograms: 1 };
 
     /// The ID of the thread that owns the shard, or zero.
@@ -80,7 +83,7 @@ impl Shard {
         self.stamps[bank].load(Ordering::Relaxed)
     }
 
-    /// Stamps a bank if it is free.
+    /// Stamps the bank with index `bank` if it is free. Returns `false` if it is not free.
     pub(crate) fn take_bank(&self, bank: usize, stamp: u64) -> bool {
         let acquire = order(Site::FreeBank, Ordering::Acquire);
         self.stamps[bank].compare_exchange(FREE, stamp, acquire, Ordering::Relaxed).is_ok()
@@ -96,8 +99,8 @@ impl Shard {
         usize::from(bank == self.arena.banks[1])
     }
 
-    /// Makes some scalars and the start of the journals resident, so that the owner's updates do
-    /// not cause page faults.
+    /// Makes the slots in `scalars` and the first `journal_bytes` of each journal (a bank's buffer
+    /// of histogram values) resident, so that the owner's updates do not cause page faults.
     pub(crate) fn prefault(&self, scalars: Range<usize>, journal_bytes: usize) {
         let Range { start, end } = scalars.start..scalars.end.min(self.arena.scalars());
         let has_journal = self.arena.plan.has_journal && self.arena.histograms() > 0;
@@ -105,6 +108,7 @@ impl Shard {
         let prefaulted = self.prefaulted_journal.fetch_max(journal_bytes, Ordering::Relaxed);
         for bank in self.arena.banks {
             if start < end {
+                // The slots' dirty marks are single bytes, so round their range to whole words.
                 bank.prefault(mark(start) / 8 * 8..mark(end - 1) / 8 * 8 + 8);
                 bank.prefault(cell(start)..cell(end));
             }
@@ -112,9 +116,10 @@ impl Shard {
         }
     }
 
-    /// Prefaults the links of the first `histograms` histograms and the first `bytes` bytes of each
-    /// pool. It also marks the shard as prepared, so its memory is not released while the owner is
-    /// alive.
+    /// Makes the histogram storage of each bank resident: the first `bytes` bytes of the pool from
+    /// which buckets are allocated, and the links into that pool of the first `histograms` slots.
+    ///
+    /// Also marks the shard as prepared, so its memory is not released while the owner is alive.
     pub(crate) fn prefault_pools(&self, histograms: usize, bytes: usize) {
         self.is_prepared.store(true, Ordering::Relaxed);
         let start = self.arena.plan.pool_start();
@@ -154,7 +159,7 @@ pub(crate) fn close_gates(bank: Cells) {
 pub(crate) struct Shards(pub(crate) AtomicPtr<Shard>);
 
 impl Shards {
-    /// Creates a shard for `thread`. Returns `None` if there are `limit` shards, or there is no
+    /// Creates a shard for `thread`. Returns `None` if `limit` shards already exist, or there is no
     /// memory.
     pub(crate) fn add(&self, thread: u32, plan: Plan, limit: usize) -> Option<&'static Shard> {
         if self.len() >= limit {
@@ -175,8 +180,8 @@ impl Shards {
             shard.next = self.iter().next();
             shard.index = shard.next.map_or(0, |next| next.index + 1);
             if shard.index >= limit {
-                // Other threads reached the limit first. The reservation is leaked, at most once
-                // for each thread that raced.
+                // Other threads reached the limit first. The new shard's address space is leaked,
+                // which happens at most once for each thread that raced.
                 return None;
             }
             let next = shard.next.map_or(std::ptr::null(), std::ptr::from_ref).cast_mut();
@@ -192,8 +197,8 @@ impl Shards {
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &'static Shard> + use<> {
-        // SAFETY: null, or a shard that `add` has published with release ordering and that is never
-        // freed.
+        // SAFETY: the pointer is null, or refers to a shard that `add` has published with release
+        // ordering and that is never freed.
         let newest = unsafe { self.0.load(Ordering::Acquire).as_ref() };
         std::iter::successors(newest, |shard| shard.next)
     }

@@ -1,5 +1,6 @@
 //! The storage that all threads share: the gauges, two banks for updates that do not fit in a
-//! shard, and some statistics.
+//! shard, and some statistics. The [crate documentation](crate) defines banks, shards, epochs and
+//! cuts. A cut *flips* when it switches to the next epoch.
 //!
 //! # Guests
 //!
@@ -17,10 +18,12 @@
 //! The cut acquires the current value, and then uses the saved value instead if there is one. Hence
 //! the cut never sees a write of the new epoch.
 //!
-//! A write of the old epoch can arrive after the save, and is then left to the next snapshot.
-//! Nothing in this snapshot depends on that write. Any later update finds its gate closed and
-//! passes a fence, so either the saving thread sees the write, or the later update sees the flip.
-//! Only a group must have all of its writes in one snapshot, so a group *amends* the saved value:
+//! A write of the old epoch can arrive after the save, and is then left to the next snapshot. That
+//! is consistent, because no update in the current snapshot depends on the write: any update that
+//! follows the write finds its gate closed and passes a fence. So either the saving thread sees the
+//! write, or the following update sees the flip and belongs to the new epoch.
+//!
+//! Only a group must have all of its writes in one snapshot. So a group *amends* the saved value:
 //! it applies its change to that value too.
 
 use crate::bank::{Pool, buckets, scalars};
@@ -38,7 +41,7 @@ use crate::update::GaugeChange;
 pub enum Statistic {
     /// Updates that went to a shared bank.
     OverflowRecords,
-    /// Updates that went to the overflow series of a family.
+    /// Updates that went to a metric family's overflow series instead of a series of their own.
     OverflowSeries,
     /// Exemplars that could not be stored.
     DroppedExemplars,
@@ -46,12 +49,14 @@ pub enum Statistic {
     LostRecords,
 }
 
-/// A saved gauge is XORed with this NaN, so that zero means "not saved". A gauge with exactly these
-/// bits is saved as `UNSAVED + 1`: another NaN for a float gauge, and one too high for an integer
-/// gauge.
+/// The bits of an arbitrary NaN. A saved gauge is XORed with them, so that zero can mean "not
+/// saved".
+///
+/// A gauge with exactly these bits is saved as if it were `UNSAVED + 1`. A float gauge then reads
+/// as another NaN, and an integer gauge is too high by one.
 const UNSAVED: u64 = 0x7FF8_7461_6368_6F6D;
 
-/// The number of version counters. Several lines of scalars can share one.
+/// The number of version counters; see [`Shared::version`].
 const VERSIONS: usize = 4_096;
 
 /// Returns the word that stores a saved gauge, which is never zero. See [`UNSAVED`].
@@ -73,16 +78,19 @@ pub(crate) fn change_gauge(gauges: Cells, slot: usize, change: GaugeChange) {
     }
 }
 
+/// The storage that all threads share.
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) arena: Arena,
     pub(crate) gauges: Cells,
+    /// Indexed by [`Statistic`].
     statistics: [AtomicU64; 4],
 }
 
 impl Shared {
-    /// The five columns are the gauges, their saved values for each of the two parities, the totals
-    /// of counters, and the versions of the totals.
+    /// The number of *columns*, which are arrays with one word for each scalar slot. Column 0 holds
+    /// the gauges, 1 and 2 their saved values for even and odd epochs, 3 the totals of counters,
+    /// and 4 the versions of the totals.
     pub(crate) const COLUMNS: Extent = Extent { scalars: 5, histograms: 0 };
 
     /// The index of the totals among the columns.
@@ -104,7 +112,7 @@ impl Shared {
         self.statistics[statistic as usize].load(Ordering::Relaxed)
     }
 
-    /// The shared bank of an epoch, with its pool.
+    /// The shared bank of an epoch, as the pool from which histogram buckets are allocated.
     pub(crate) fn pool(&self, epoch: u64) -> Pool<'_> {
         Pool { arena: &self.arena, bank: self.arena.banks[parity(epoch)] }
     }
@@ -129,13 +137,15 @@ impl Shared {
         }
         self.count(Statistic::OverflowRecords, 1);
         loop {
-            let open = self.arena.pool();
+            let open_bytes = self.arena.pool();
             if buckets::record_shared(self.pool(epoch), slot, shape, value, n) {
                 return;
             }
-            // Growing the pool is the last resort, and the only system call of an update. See
-            // `Domain::open_slots`.
-            if open == self.arena.plan.pool || !self.arena.open_pool(2 * open + (1 << 20)) {
+            // The writable part of the pool is full, so double it, add 1 MiB and try again. This is
+            // the only system call of an update, and a last resort: `Domain::open_slots` normally
+            // makes enough of the pool writable in advance.
+            let is_at_limit = open_bytes == self.arena.plan.pool;
+            if is_at_limit || !self.arena.open_pool(2 * open_bytes + (1 << 20)) {
                 return self.count(Statistic::LostRecords, n);
             }
         }
@@ -153,8 +163,11 @@ impl Shared {
         self.arena.column(Shared::TOTALS).word(8 * slot)
     }
 
-    /// The version of the line that holds an open counter. Distant lines share a version, so that
-    /// the versions take little memory.
+    /// The sequence lock that protects the total of a counter whose slot is open; see
+    /// [`latest`](crate::cut::latest).
+    ///
+    /// Each *line* of [`LINE`] adjacent slots has one version. Lines that are [`VERSIONS`] apart
+    /// share a version, so that the versions take little memory.
     #[inline]
     pub(crate) fn version(&self, slot: usize) -> &AtomicU64 {
         self.arena.column(Shared::TOTALS + 1).word(8 * (slot / LINE % VERSIONS))
@@ -172,57 +185,61 @@ impl Shared {
         if saved.load(Ordering::Acquire) != 0 || is_weak(Site::SaveGauge) {
             return false;
         }
-        // The mark makes the next cut read the gauge again, and clear the saved value.
+        // Mark the gauge as changed, so that the next cut reads it and clears the saved value.
         scalars::set_mark(self.pool(epoch).bank, slot);
         let value = encode(self.gauges.word(8 * slot).load(Ordering::Acquire));
         saved.compare_exchange(0, value, Ordering::AcqRel, Ordering::Acquire).is_ok()
     }
 
-    /// Changes an open gauge for a thread that is inside `epoch`.
+    /// Changes a gauge whose slot is open, for a thread that is inside the epoch numbered `epoch`.
+    /// `epoch_cell` holds the process's current epoch, which may be a later one.
     ///
-    /// If `is_grouped`, the change must be in that epoch's snapshot. Returns `false` if that cannot
-    /// be guaranteed.
+    /// If `is_grouped`, the change must be in the snapshot of `epoch`. Returns `false` if that
+    /// cannot be guaranteed.
     pub(crate) fn change_gauge(
         &self,
-        (cell, epoch): (&EpochCell, u64),
+        (epoch_cell, epoch): (&EpochCell, u64),
         slot: usize,
         change: GaugeChange,
         is_grouped: bool,
     ) -> bool {
-        let before = cell.load();
-        // An ungrouped update of an earlier epoch does not save the gauge. Saving would hide the
-        // update from the cut that waits for it. Saving also marks the shared bank of the current
-        // epoch, so a guest that a cut has given up on would write that bank while the next cut
-        // drains it.
-        if before.is_cutting() && (before.number() == epoch || is_grouped) {
-            self.save(before.number(), slot);
+        let epoch_before = epoch_cell.load();
+        // During a cut, save the gauge first, except for an ungrouped update of an earlier epoch.
+        // Saving would hide such an update from the cut that waits for it. Saving also marks the
+        // shared bank of the current epoch, so a guest that a cut has given up on would write that
+        // bank while the next cut drains it.
+        if epoch_before.is_cutting() && (epoch_before.number() == epoch || is_grouped) {
+            self.save(epoch_before.number(), slot);
         }
         change_gauge(self.gauges, slot, change);
         if !is_grouped || is_weak(Site::AmendGauge) {
             return true;
         }
         fence(Ordering::SeqCst);
-        let after = cell.load();
-        if after.number() == epoch || !after.is_cutting() {
+        let epoch_after = epoch_cell.load();
+        // The saved value needs amending only if a running cut has flipped past `epoch`.
+        if epoch_after.number() == epoch || !epoch_after.is_cutting() {
             return true;
         }
-        if before.number() != after.number() {
-            // The flip happened during this change. Another writer may have saved the value from
-            // before or from after this change.
-            if self.save(after.number(), slot) {
+        if epoch_before.number() != epoch_after.number() {
+            // The flip happened during this change. If this thread is the first to save the gauge,
+            // the saved value includes the change.
+            if self.save(epoch_after.number(), slot) {
                 return true;
             }
+            // Another writer has saved the value from either before or after this change. Amending
+            // could thus apply the change twice, which is harmless only for `Set`.
             if !matches!(change, GaugeChange::Set(_)) {
                 return false;
             }
         }
         let amend = |saved| Some(encode(change.apply(saved ^ UNSAVED)));
-        let saved = self.saved(after.number(), slot);
+        let saved = self.saved(epoch_after.number(), slot);
         saved.fetch_update(Ordering::AcqRel, Ordering::Acquire, amend).is_ok()
     }
 
-    /// The value of an open gauge at the end of `epoch`, for the cut that has just ended that
-    /// epoch.
+    /// The value that a gauge had at the end of `epoch`, for the cut that has just ended that
+    /// epoch. The gauge's slot must be open.
     pub(crate) fn gauge_at_end(&self, epoch: u64, slot: usize) -> u64 {
         let latest = self.gauges.word(8 * slot).load(Ordering::Acquire);
         match self.saved(epoch + 1, slot).load(Ordering::Relaxed) {
@@ -281,8 +298,8 @@ impl Guests {
         self.0[parity(epoch)].fetch_sub(section as u64, order(Site::GuestLeave, Ordering::Release));
     }
 
-    /// Whether guests are inside an epoch of this parity: [`SectionKind::Group`] if any has a group
-    /// open.
+    /// Returns `None` if no guest is inside an epoch with the parity of `epoch`. Otherwise returns
+    /// [`SectionKind::Group`] if any such guest has a group open, or else [`SectionKind::Update`].
     pub(crate) fn inside(&self, epoch: u64) -> Option<SectionKind> {
         match self.0[parity(epoch)].load(Ordering::Acquire) {
             0 => None,

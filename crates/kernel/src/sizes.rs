@@ -1,4 +1,5 @@
-//! How much address space shards and the shared storage reserve.
+//! How much address space is reserved for each thread's storage (its *shard*) and for the storage
+//! that all threads share.
 
 use crate::limits::{ARENA_BYTES, MAX_SHARDS, SHARED_ARENA_BYTES};
 #[cfg(not(tachometer_portable))]
@@ -9,9 +10,11 @@ use crate::storage::arena::Plan;
 use crate::storage::layout::{Extent, POOL_UNIT};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The smallest size of a shard, which leaves room for counters only.
+/// The smallest shard size that can be configured, in bytes. Such a shard has no room for histogram
+/// values.
 ///
-/// Every shard reserves at least 8.4 MiB, because the parts of a bank are at fixed offsets.
+/// The address space that a shard reserves is still at least 8.4 MiB, because the parts of its
+/// buffers are at fixed offsets.
 pub const MIN_ARENA_BYTES: usize = 5_760 << 10;
 
 /// The smallest shard that has room for [`Extent::LARGE`].
@@ -30,6 +33,7 @@ const SMALL_BYTES: usize = 8 << 20;
 pub(crate) const MEDIUM_SHARDS: usize = 1_024;
 
 // Relaxed: settings are made before other threads use them, and each shard keeps its own plan.
+/// The shard size that was passed to [`configure`], or zero if none was.
 static CONFIGURED_BYTES: AtomicUsize = AtomicUsize::new(0);
 static SHARD_LIMIT: AtomicUsize = AtomicUsize::new(MAX_SHARDS);
 
@@ -39,7 +43,8 @@ fn address_space_limit() -> Option<usize> {
     None
 }
 
-/// The address space of the largest shard: as configured, or a thousandth of the process's limit.
+/// The address space of the largest shard, in bytes. Unless it was configured, this is
+/// [`ARENA_BYTES`], reduced to about a thousandth of the process's limit if there is one.
 pub fn arena_bytes() -> usize {
     match CONFIGURED_BYTES.load(Ordering::Relaxed) {
         0 => address_space_limit()
@@ -53,7 +58,8 @@ pub fn max_shards() -> usize {
     SHARD_LIMIT.load(Ordering::Relaxed)
 }
 
-/// Sets the size and the number of the shards that are created from now on.
+/// Sets the size in bytes of the shards that are created from now on, and the maximum number of
+/// shards. If `bytes` is `None`, the size is unchanged.
 pub fn configure(bytes: Option<usize>, shards: usize) {
     if let Some(bytes) = bytes {
         CONFIGURED_BYTES.store(bytes.clamp(MIN_ARENA_BYTES, ARENA_BYTES), Ordering::Relaxed);
@@ -61,6 +67,7 @@ pub fn configure(bytes: Option<usize>, shards: usize) {
     SHARD_LIMIT.store(shards.min(MAX_SHARDS), Ordering::Relaxed);
 }
 
+/// The number of slots that a shard of `arena_bytes` has room for.
 fn capacity(arena_bytes: usize) -> Extent {
     match arena_bytes {
         LARGE_BYTES.. => Extent::LARGE,
@@ -82,8 +89,8 @@ pub(crate) fn while_creating<T>(create: impl FnOnce(usize) -> T) -> T {
     result
 }
 
-/// The plan of a new shard, given the number of `existing` shards. All shards and the shared
-/// storage fit in half of a 39-bit address space.
+/// The plan of a new shard, given the number of `existing` shards. Later shards are smaller, so
+/// that all shards and the shared storage fit in half of a 39-bit address space.
 pub(crate) fn shard_plan(existing: usize) -> Plan {
     let bytes = arena_bytes().min(match existing {
         0..LARGE_SHARDS => ARENA_BYTES,
@@ -91,7 +98,9 @@ pub(crate) fn shard_plan(existing: usize) -> Plan {
         _ => SMALL_BYTES,
     });
     let plan = Plan::within(bytes, capacity(bytes), Shard::COLUMNS);
-    // A small pool can lie in the unused space before the journal; see `Plan::gap`.
+    // A small shard may have no space left for the pools of histogram buckets. Each of its two
+    // banks can then keep its pool in the unused space before the journal (see `Plan::gap`), using
+    // up to half of the bytes by which the shard exceeds the minimum.
     let pool_in_gap = plan.gap().min((bytes - MIN_ARENA_BYTES) / 2 / POOL_UNIT * POOL_UNIT);
     Plan { pool: plan.pool.max(pool_in_gap), has_journal: bytes > MIN_ARENA_BYTES, ..plan }
 }
@@ -99,10 +108,12 @@ pub(crate) fn shard_plan(existing: usize) -> Plan {
 /// The plans to try for the shared storage, largest first. The capacity of the chosen plan limits
 /// the slots of the whole process.
 pub(crate) fn shared_plans() -> impl Iterator<Item = Plan> {
+    // Take an eighth of the process's address space, but at least 64 MiB.
     let share_of = |limit: usize| (limit / 8).clamp(8 * SMALL_BYTES, SHARED_ARENA_BYTES);
     let largest = address_space_limit().map_or(SHARED_ARENA_BYTES, share_of);
     let largest_shard = arena_bytes();
-    // The shared storage has more than twice as many arrays as a shard.
+    // The shared storage has more than twice as many arrays as a shard, so it gets the capacity of
+    // a shard of half its size.
     let capacity = move |bytes: usize| capacity(largest_shard.min(bytes / 2));
     let sizes = std::iter::successors(Some(largest), |bytes| Some(bytes / 4));
     let plans = sizes.map(move |bytes| Plan::within(bytes, capacity(bytes), Shared::COLUMNS));

@@ -1,4 +1,4 @@
-//! Sets of scalar slots.
+//! Sets of scalar slots. A *scalar slot* is the index of a counter or a gauge.
 
 use crate::limits::MAX_SCALARS;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// The gauges whose values a forked child keeps.
 pub(crate) static INHERITED: SlotSet = SlotSet::new();
 
-/// One bit for each scalar.
+/// A bit set with one bit for each scalar slot.
 ///
-/// All accesses are relaxed. A bit is set before its slot is handed out, so setting it happens
-/// before every update of the slot, and thus before the cut that acquires the update. The cut
-/// clears the bit before the slot can be allocated again.
+/// Relaxed ordering is enough for all accesses. A bit is set before its slot is handed out, so
+/// setting it happens before every update of the slot, and thus before the [cut](crate::cut) that
+/// reads the update. The cut clears the bit before the slot can be allocated again.
 #[derive(Debug)]
 pub(crate) struct SlotSet([AtomicU64; MAX_SCALARS.div_ceil(64)]);
 
@@ -36,8 +36,8 @@ impl SlotSet {
     /// The members below `end`, in ascending order.
     pub(crate) fn members_below(&self, end: usize) -> impl Iterator<Item = usize> {
         let words = self.0.iter().take(end.div_ceil(64)).enumerate();
-        let used = words.filter(|(_, word)| word.load(Ordering::Relaxed) != 0);
-        let slots = used.flat_map(|(at, _)| at * 64..(at + 1) * 64);
+        let nonzero_words = words.filter(|(_, word)| word.load(Ordering::Relaxed) != 0);
+        let slots = nonzero_words.flat_map(|(index, _)| index * 64..(index + 1) * 64);
         slots.filter(move |&slot| slot < end && self.contains(slot))
     }
 }

@@ -1,8 +1,12 @@
 //! Allocates slots to series, and reuses them.
 //!
-//! A slot is an index among the scalars or among the histograms of the process, and is the same in
-//! every shard. A retired slot can be reused after the next complete cut, which has drained it
-//! everywhere.
+//! A *slot* is an index among the scalars (counters and gauges) or among the histograms of the
+//! process. A series has the same slot in every thread's storage. A [retired](crate::retire) slot
+//! can be reused after the next complete [cut](crate::cut), which has drained the slot's updates
+//! from all threads.
+//!
+//! To *prepare* a thread is to give it storage and make that storage resident, so that its updates
+//! cause no page faults.
 
 use crate::bank::buckets::worst_case_bytes;
 use crate::domain::{busy_pool_bytes, domain};
@@ -22,8 +26,8 @@ use std::sync::atomic::Ordering;
 pub const SINK: usize = 0;
 /// The slot of a histogram whose values are discarded.
 pub const NOWHERE: usize = 1;
-/// The number of journal bytes per histogram that a registering thread makes resident, enough for
-/// 16 values.
+/// A registering thread makes this many bytes of its *journal*, the buffer of recorded histogram
+/// values, resident for each histogram. That is enough for 16 values.
 const JOURNAL_BYTES_PER_HISTOGRAM: usize = 128;
 
 /// The kind of metric that a slot stores.
@@ -66,7 +70,7 @@ pub struct Slots {
     /// The number of slots that were ever allocated. The reserved histogram slots, [`SINK`] and
     /// [`NOWHERE`], are included once any other histogram has been allocated.
     used: Extent,
-    /// The maximum number of bytes that all histograms together can need in a pool.
+    /// The maximum number of bytes that the buckets of all histograms together can need in a pool.
     worst_bytes: usize,
     /// The first slot of each free range, by class and length.
     free: BTreeMap<(Class, usize), Vec<usize>>,
@@ -130,9 +134,11 @@ impl Slots {
     }
 
     /// Allocates `len` neighbouring counters for a caller that has a fallback if the allocation
-    /// fails. The last quarter of the slots is reserved for other callers. With `has_float`, the
-    /// first counter is a *float cell*: it holds the bits of an `f64`, and takes float additions
-    /// only.
+    /// fails. Once three quarters of the scalar slots have been allocated, this method only reuses
+    /// freed ranges, which leaves the last quarter to the other methods.
+    ///
+    /// With `has_float`, the first counter is a *float cell*: it holds the bits of an `f64`, and
+    /// takes float additions only.
     ///
     /// The calling thread is not [prepared](Slots::prepare_for).
     pub fn allot_sums(&mut self, len: usize, has_float: bool) -> Option<Range> {
@@ -146,6 +152,7 @@ impl Slots {
         Some(range)
     }
 
+    /// Allocates `len` slots that have never been used, and makes their memory writable.
     fn allot_new(&mut self, shared: &Shared, class: Class, len: usize) -> Result<Range, Full> {
         let (plan, mut used, mut worst_bytes) = (shared.arena.plan, self.used, self.worst_bytes);
         let slot = match class {
@@ -161,6 +168,7 @@ impl Slots {
                 self.used.scalars
             }
             Class::Histogram(figures) => {
+                // The first allocation also accounts for the reserved slots `SINK` and `NOWHERE`.
                 if used.histograms == 0 {
                     used.histograms = NOWHERE + 1;
                     worst_bytes = used.histograms * worst_case_bytes(Shape::new(1));
@@ -186,8 +194,8 @@ impl Slots {
         Ok(Range { class, slot, len })
     }
 
-    /// Prepares the calling thread for every slot, and opens the shared pools for the worst case
-    /// from now on.
+    /// Prepares the calling thread for every slot. From now on, enough of the shared pools is also
+    /// kept writable for every bucket of every histogram.
     pub fn prepare_thread(&mut self) -> Result<(), Full> {
         let shared = domain().create_shared().ok_or(Full::NoMemory)?;
         domain().opens_worst_case.store(true, Ordering::Relaxed);
@@ -207,9 +215,9 @@ impl Slots {
         }
     }
 
-    /// Whether journals should be read between cuts even while they are quiet, so that a burst does
-    /// not fill them. This is the case with [`MANY_HISTOGRAMS`], and with any histogram once a
-    /// thread was [prepared](Slots::prepare_thread).
+    /// Whether the journals should be read between cuts even while few values arrive, so that a
+    /// sudden burst does not fill them. This is the case if there are at least [`MANY_HISTOGRAMS`].
+    /// After a call of [`Slots::prepare_thread`], a single histogram is enough.
     pub fn needs_polls(&self) -> bool {
         let is_prepared = domain().opens_worst_case.load(Ordering::Relaxed);
         self.used.histograms >= if is_prepared { 1 } else { MANY_HISTOGRAMS }
@@ -239,11 +247,13 @@ impl Slots {
         if self.last_partition.replace((class, len)) == Some((class, len)) {
             return;
         }
+        // The first slot and the length of each free range.
         let mut free: Vec<(usize, usize)> = Vec::new();
         for ((_, len), slots) in self.free.range_mut((class, 0)..(class, usize::MAX)) {
             free.extend(slots.drain(..).map(|slot| (slot, *len)));
         }
         free.sort_unstable();
+        // Merge each range into the preceding one if the two are adjacent.
         free.dedup_by(|(next_slot, next_len), (slot, joined_len)| {
             let is_adjacent = *slot + *joined_len == *next_slot;
             *joined_len += if is_adjacent { *next_len } else { 0 };
@@ -258,7 +268,7 @@ impl Slots {
         }
     }
 
-    /// Takes back a range whose values the cutter has reset.
+    /// Makes a range available again, after a cut has reset its values.
     pub(crate) fn recycle(&mut self, range: Range) {
         self.last_partition = None;
         self.free.entry((range.class, range.len)).or_default().push(range.slot);

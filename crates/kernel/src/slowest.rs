@@ -5,6 +5,9 @@
 //! record. The *floor* is a lower bound on the durations in all ranks, so a faster operation is
 //! rejected with one load and one comparison.
 //!
+//! Any thread can *offer* an operation to the table. A *take* empties the table and ends the
+//! interval. Their steps are:
+//!
 //! - **Offer:** compare with the floor · claim a free record (acquire) · write it · swap it into
 //!   the lowest rank if that rank's duration is shorter (release and acquire) · free the record
 //!   that is left over (release) · raise the floor.
@@ -14,11 +17,11 @@
 //! # Correctness
 //!
 //! - **A read of a record is never torn.** A record has one owner at a time: the pool, a thread or
-//!   a rank. Ownership moves only by a read-modify-write of the pool's bitmap or of a rank, which
-//!   releases when it gives a record away and acquires when it receives one. For the same reason,
-//!   an operation is taken at most once. If a rank returns to a value that a thread saw earlier,
-//!   that thread's swap succeeds and it owns the record that is there now, which has the same
-//!   duration.
+//!   a rank. Ownership moves only by a read-modify-write of the pool's bitmap or of a rank. That
+//!   step has release ordering when it gives a record away, and acquire ordering when it receives
+//!   one. Single ownership also means that an operation is taken at most once. A rank can change
+//!   and then return to a value that a thread saw earlier. That thread's swap then succeeds, which
+//!   is harmless: the thread owns the record that is in the rank now, which has the same duration.
 //! - **An operation is left out only if every rank held another operation that was at least as
 //!   slow.** Between two takes a rank only rises. So a rank that was the lowest in a scan of all
 //!   ranks, and is unchanged at the swap, is still the lowest. A floor is the lowest value of a
@@ -26,10 +29,10 @@
 //!   operations of either interval.
 //! - **A floor does not outlive its interval.** A thread loads the floor before the scan, and
 //!   raises it with a compare-and-swap. If the thread loaded the new interval's number, its scan
-//!   happens after the take. Otherwise the reset overwrites the floor that the thread stored, or
-//!   makes the thread's swap fail. The number has 16 bits, so this assumes that no thread stays
-//!   between those two steps for exactly a multiple of 65,536 takes. The cost would be one interval
-//!   with too high a floor.
+//!   happens after the take. Otherwise the take's reset of the floor either overwrites what the
+//!   thread stored, or makes the thread's swap fail. The interval's number has 16 bits, so this
+//!   assumes that no thread pauses between its load and its swap for exactly a multiple of 65,536
+//!   takes. Such a pause would leave the floor too high for one interval.
 //!
 //! An offer repeats its scan only if another thread has changed a rank, so it is lock-free. A
 //! thread that stops in an offer holds one record and delays no other thread. An offer that finds
@@ -40,12 +43,13 @@ use crate::sync::weaken::{Site, is_weak, order};
 use crate::sync::{AtomicU64, Ordering};
 use std::ops::Deref;
 
-/// The low bits of a rank hold a record's index. The low bits of the floor hold the interval's
-/// number.
+/// A rank and the floor each hold a duration above this many low bits. The low bits of a rank hold
+/// a record's index, and the low bits of the floor hold the interval's number.
 const LOW_BITS: u32 = 16;
 const LOW_MASK: u64 = (1 << LOW_BITS) - 1;
 /// About 78 hours, in nanoseconds. Longer durations are clamped to this, and so rank as equal.
 const MAX_DURATION: u64 = u64::MAX >> LOW_BITS;
+/// The value of a rank that holds no operation.
 const EMPTY: u64 = 0;
 
 /// A word with a cache line of its own.
@@ -95,8 +99,8 @@ impl<const WORDS: usize> Table<WORDS> {
     /// Returns `false` if an operation of this duration is known not to be among the slowest.
     #[inline(always)]
     pub fn admits(&self, duration: u64) -> bool {
-        // Relaxed: the floor publishes nothing to this load. An offer that happens after a take
-        // sees its reset by coherence.
+        // Relaxed: no other memory is read on the basis of this load. Coherence ensures that an
+        // offer that happens after a take sees that the floor was reset.
         duration > self.floor.load(Ordering::Relaxed) >> LOW_BITS
     }
 
@@ -112,7 +116,7 @@ impl<const WORDS: usize> Table<WORDS> {
     #[cold]
     #[inline(never)]
     fn insert(&self, duration: u64, words: [u64; WORDS]) {
-        let Some(record) = self.claim() else {
+        let Some(record) = self.claim_record() else {
             // Relaxed: a count that publishes nothing.
             self.missed.fetch_add(1, Ordering::Relaxed);
             return;
@@ -121,35 +125,38 @@ impl<const WORDS: usize> Table<WORDS> {
             // Relaxed: this thread owns the record, and the swap below releases it.
             cell.store(word, Ordering::Relaxed);
         }
-        let own = duration << LOW_BITS | record as u64;
+        let offered = duration << LOW_BITS | record as u64;
+        // The rank value that ends up outside the ranks: the replaced one, or `offered` if the
+        // operation is not slow enough.
         let left_over = loop {
             let (rank, lowest) = self.lowest();
             if lowest >> LOW_BITS >= duration {
-                break own;
+                break offered;
             }
             // AcqRel: releases this record to the swap that removes it, here or in `take`, and
-            // acquires the one that it replaces.
+            // acquires the record that is replaced.
             let ordering = order(Site::SlowestPublish, Ordering::AcqRel);
-            if rank.compare_exchange(lowest, own, ordering, Ordering::Relaxed).is_ok() {
+            if rank.compare_exchange(lowest, offered, ordering, Ordering::Relaxed).is_ok() {
                 break lowest;
             }
         };
         if left_over != EMPTY {
-            self.release(left_over);
+            self.free_record(left_over);
         }
         self.raise_floor();
     }
 
     /// Takes a record out of the pool.
-    fn claim(&self) -> Option<usize> {
+    fn claim_record(&self) -> Option<usize> {
         // Relaxed: the swap checks the value.
         let mut free = self.free.load(Ordering::Relaxed);
         while free != 0 {
+            // Clear the lowest set bit, which stands for the record to claim.
             let rest = free & (free - 1);
-            // Acquire, pairs with `release`: the last owner has finished with the record.
+            // Acquire, pairs with `free_record`: the last owner has finished with the record.
             match self.free.compare_exchange(free, rest, Ordering::Acquire, Ordering::Relaxed) {
                 Ok(_) => return Some(free.trailing_zeros() as usize),
-                Err(now) => free = now,
+                Err(current) => free = current,
             }
         }
         None
@@ -157,8 +164,8 @@ impl<const WORDS: usize> Table<WORDS> {
 
     /// Returns a record that the caller owns to the pool. `rank_value` has the record's index in
     /// its low bits.
-    fn release(&self, rank_value: u64) {
-        // Release, pairs with `claim`.
+    fn free_record(&self, rank_value: u64) {
+        // Release, pairs with `claim_record`.
         self.free.fetch_or(1 << (rank_value & LOW_MASK), Ordering::Release);
     }
 
@@ -169,6 +176,7 @@ impl<const WORDS: usize> Table<WORDS> {
         all.min_by_key(|(_, value)| *value).unwrap_or((&self.ranks[0], EMPTY))
     }
 
+    /// Raises the floor to the duration in the lowest rank, and keeps the interval's number.
     fn raise_floor(&self) {
         // Acquire, pairs with the reset in `take`: the scan sees no rank from an interval before
         // this floor's interval.
@@ -192,11 +200,11 @@ impl<const WORDS: usize> Table<WORDS> {
                 // Relaxed: this thread owns the record.
                 let record = &self.records[(taken & LOW_MASK) as usize];
                 let words = record.each_ref().map(|cell| cell.load(Ordering::Relaxed));
-                self.release(taken);
+                self.free_record(taken);
                 each(words);
             }
         }
-        // Relaxed: only `take` changes the number.
+        // Relaxed: only `take` changes the interval's number.
         let interval = self.floor.load(Ordering::Relaxed) & LOW_MASK;
         let next =
             if is_weak(Site::SlowestInterval) { interval } else { (interval + 1) & LOW_MASK };
@@ -211,6 +219,7 @@ impl<const WORDS: usize> Table<WORDS> {
 mod tests {
     use super::*;
 
+    /// Returns the kept operations in ascending order, and the number of missed offers.
     fn take(table: &Table<1>) -> (Vec<u64>, u64) {
         let mut all = Vec::new();
         let missed = table.take(|[word]| all.push(word));
@@ -235,9 +244,9 @@ mod tests {
     fn an_offer_without_a_free_record_is_counted() {
         let table = Table::new(1, 2);
         table.offer(1, || [1]);
-        let held_record = table.claim().unwrap();
+        let held_record = table.claim_record().unwrap();
         table.offer(2, || [2]);
-        table.release(held_record as u64);
+        table.free_record(held_record as u64);
         assert_eq!(take(&table), (vec![1], 1));
         assert_eq!(take(&table), (vec![], 0));
     }

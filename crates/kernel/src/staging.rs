@@ -1,9 +1,12 @@
 //! The updates that a staged group holds back until it closes.
 //!
-//! Each shard has a small [`Log`]. A group that outgrows it moves to a large one, which the cut
-//! *lends* to the shard, because an update must not allocate memory. So the first large group of a
-//! thread does not fit: it requests the large log, writes its bank directly, and costs the cut
-//! another flip. The cut takes back a log that has not been used for [`KEPT_CUTS`] cuts.
+//! A group is *staged* if it opens during a cut; see the [crate documentation](crate).
+//!
+//! Each shard has a small [`Log`]. A group that outgrows the small log moves to a large log. An
+//! update must not allocate memory, so the cut allocates the large log on request and *lends* it to
+//! the shard. The first large group of a thread therefore cannot be staged. It requests the large
+//! log and writes its bank directly, which can make the cut switch epochs once more. The cut takes
+//! back a large log that has not been used for [`KEPT_CUTS`] cuts.
 
 mod log;
 #[cfg(all(test, not(tachometer_loom)))]
@@ -21,8 +24,8 @@ use std::cell::Cell;
 /// Loom models use tiny logs, so that they can fill them.
 const MODEL: bool = cfg!(tachometer_loom);
 
-// The sizes of the two logs in words. Each `_WORDS` total includes the log's hash index, whose size
-// is `_INDEX`.
+// The sizes of the two logs in words. `*_INDEX` is the size of a log's hash index, and `*_WORDS` is
+// its total size, including the index. The small log fills the space that `Arena::scratch` has.
 const SMALL_INDEX: usize = if MODEL { 1 } else { 512 };
 const SMALL_WORDS: usize = SMALL_INDEX + if MODEL { 4 } else { 3_520 };
 const LARGE_INDEX: usize = MAX_STAGED_UPDATES / 2;
@@ -41,8 +44,8 @@ const IN_USE: u64 = u64::MAX;
 #[derive(Debug)]
 pub(crate) struct Staging {
     small: Log,
-    /// The reserved memory of the large log, and the log itself. The owner may access it while the
-    /// loan is [`IN_USE`], and the cut while it is [`ABSENT`] or [`WANTED`].
+    /// The reserved memory of the large log, and the log itself. The owner may access this field
+    /// while `loan` is [`IN_USE`]. The cut may access it while `loan` is [`ABSENT`] or [`WANTED`].
     large: Cell<Option<(Cells, Log)>>,
     /// The state of the large log.
     loan: AtomicU64,
@@ -109,7 +112,8 @@ impl Staging {
     /// Provides the large log if a group has requested it and the system has the memory. Only the
     /// cut calls this.
     pub(crate) fn lend(&self) {
-        // Relaxed: the owner has not accessed the log since this or an earlier cut took it back.
+        // Relaxed: the owner has not accessed the large log since a cut last took it back, so there
+        // are no writes to acquire.
         if self.loan.load(Ordering::Relaxed) != WANTED || is_weak(Site::LendStaging) {
             return;
         }
@@ -130,6 +134,7 @@ impl Staging {
             return;
         }
         let count_down = |loan| (1..=KEPT_CUTS).contains(&loan).then(|| loan - 1);
+        // `Ok(1)` means that the countdown has just reached `ABSENT`.
         // Acquire: pairs with the release in `drain`.
         if self.loan.fetch_update(Ordering::Acquire, Ordering::Relaxed, count_down) == Ok(1)
             && let Some((memory, _)) = self.large.take()

@@ -1,12 +1,13 @@
 //! A hash table that a recording thread can read without a lock, an allocation or a store. It finds
-//! the series of a family by their labels.
+//! the series of a metric family by their labels.
 //!
 //! The table uses open addressing and is at most a quarter full, because each further probe costs a
 //! mispredicted branch and a cache line.
 //!
 //! Writers take a mutex, and publish each new entry or array with a release store after
-//! initializing it. Readers are [inside an update](Inside), so a removed entry or array is dropped
-//! only after a cut has waited for the readers.
+//! initializing it. A reader that takes no lock must be [inside an update](Inside). A removed entry
+//! or a replaced array is dropped only after a [cut](crate::cut) has waited for all updates in
+//! progress, and thus for those readers.
 
 use crate::record::Inside;
 use crate::retired::drop_later;
@@ -23,8 +24,8 @@ pub trait Hashed: Send + Sync + 'static {
     fn hash(&self) -> u64;
 }
 
-/// Each pointer is null, [`tombstone`], or from `Arc::into_raw`. The table's current array owns
-/// those references.
+/// The elements of a table, whose number is a power of two. Each pointer is null, [`tombstone`], or
+/// from `Arc::into_raw`. The table's current array owns the references of the last kind.
 type Array<V> = Box<[AtomicPtr<V>]>;
 
 /// The marker that replaces a removed entry, so that searches continue past it.
@@ -36,7 +37,8 @@ fn tombstone<V>() -> *mut V {
 #[derive(Debug)]
 pub struct Table<V> {
     array: AtomicPtr<Array<V>>,
-    /// The number of non-null pointers in the array, including tombstones.
+    /// The number of non-null pointers in the array, including tombstones. This mutex also
+    /// serializes the writers.
     used: Mutex<usize>,
     entries: PhantomData<Arc<V>>,
 }
@@ -69,9 +71,10 @@ impl<V: Hashed> Table<V> {
     #[inline(always)]
     fn search(&self, hash: u64, is_match: impl Fn(&V) -> bool) -> Option<(&AtomicPtr<V>, *mut V)> {
         let array = self.array();
-        let mut at = hash as usize;
+        let mut position = hash as usize;
         loop {
-            let element = array.get(at & array.len().wrapping_sub(1))?;
+            // The mask wraps the position around. `get` fails only if the array is empty.
+            let element = array.get(position & array.len().wrapping_sub(1))?;
             let pointer = element.load(order(Site::TablePublish, Ordering::Acquire));
             if pointer != tombstone() {
                 // SAFETY: the pointer is null, or refers to an entry that was published with a
@@ -81,7 +84,7 @@ impl<V: Hashed> Table<V> {
                     return Some((element, pointer));
                 }
             }
-            at = at.wrapping_add(1);
+            position = position.wrapping_add(1);
         }
     }
 
@@ -97,7 +100,7 @@ impl<V: Hashed> Table<V> {
         self.search(hash, is_match).map(|(_, entry)| unsafe { &*entry })
     }
 
-    /// Finds an entry, and returns a reference that outlasts the update.
+    /// Finds an entry, and returns an `Arc` that can be kept after the update ends.
     #[inline(always)]
     pub fn share(
         &self,
@@ -125,7 +128,7 @@ impl<V: Hashed> Table<V> {
         self.entries().map(|entry| unsafe { share(entry) }).collect()
     }
 
-    /// Adds an entry whose key the table does not have.
+    /// Adds an entry. The table must not already have an entry with the same key.
     pub fn insert(&self, entry: Arc<V>) {
         let mut used = lock(&self.used);
         if 4 * (*used + 1) > self.array().len() {
@@ -177,10 +180,10 @@ unsafe fn share<V>(entry: *mut V) -> Arc<V> {
     }
 }
 
-/// Stores an entry in the first empty element at or after the position of its hash.
+/// Stores an entry in the first empty element at or after its hash's position, wrapping around.
 fn store_entry<V>(array: &[AtomicPtr<V>], hash: u64, entry: *mut V) {
-    let (before, from) = array.split_at(hash as usize % array.len());
-    let empty = from.iter().chain(before).find(|element| element.load(Ordering::Relaxed).is_null());
+    let (front, back) = array.split_at(hash as usize % array.len());
+    let empty = back.iter().chain(front).find(|element| element.load(Ordering::Relaxed).is_null());
     let release = order(Site::TablePublish, Ordering::Release);
     empty.expect("the array is at most a quarter full").store(entry, release);
 }
@@ -188,19 +191,20 @@ fn store_entry<V>(array: &[AtomicPtr<V>], hash: u64, entry: *mut V) {
 /// An array that readers may still be using. It does not own its entries.
 struct OldArray<V>(*mut Array<V>);
 
-// SAFETY: it only frees an array of atomics.
+// SAFETY: an `OldArray` only frees an array of atomic pointers, and never accesses a `V`.
 unsafe impl<V> Send for OldArray<V> {}
 
 impl<V> Drop for OldArray<V> {
     fn drop(&mut self) {
-        // SAFETY: from `Box::into_raw`, and no reader is left.
+        // SAFETY: the pointer is from `Box::into_raw`, and no reader is left.
         drop(unsafe { Box::from_raw(self.0) });
     }
 }
 
 impl<V> Drop for Table<V> {
     fn drop(&mut self) {
-        // SAFETY: readers borrow the table, so there are none. The array owns these references.
+        // SAFETY: no reader is left, because readers borrow the table. The array owns these
+        // references.
         self.entries().for_each(|entry| drop(unsafe { Arc::from_raw(entry) }));
         let array = self.array.load(Ordering::Relaxed);
         if !array.is_null() {

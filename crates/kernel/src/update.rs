@@ -2,7 +2,7 @@
 
 pub use crate::bank::exemplars::Traced;
 
-/// An update of the series in a slot.
+/// An update of one series, which is identified by its [slot](crate::slots).
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[allow(missing_docs, reason = "the variants describe their fields")]
 pub enum Update {
@@ -14,7 +14,7 @@ pub enum Update {
     Gauge { slot: u32, change: GaugeChange },
     /// Records a value `n` times in a histogram.
     Record { slot: u32, value: u64, n: u64 },
-    /// Records a value once in a histogram, and keeps its trace.
+    /// Records a value once in a histogram, and keeps it with its trace ID as an exemplar.
     Traced { slot: u32, traced: Traced },
 }
 

@@ -1,8 +1,9 @@
 //! Groups: several updates that are in a snapshot together or not at all.
 //!
-//! A group is normally one long update of the current bank. If it is still open when the epoch
-//! flips, it may have observed the effects of updates in the new epoch, so it reports the bank as
-//! torn and the cut flips again.
+//! A group is normally one long update of the thread's current bank. If the group is still open
+//! when a cut *flips* (switches to the next epoch), it may have observed the effects of updates in
+//! the new epoch. So the group reports its bank as *torn*, and the cut flips again to include those
+//! updates. The [crate documentation](crate) defines the other terms.
 //!
 //! With threads that are nearly always inside groups, the cut could flip forever. So a group that
 //! opens during a cut is *staged*: its updates are held back, and when it closes, they are written
@@ -39,8 +40,9 @@ impl Group {
     pub fn open() -> Group {
         let bank = current_bank();
         if bank.is_idle() {
-            // The state must not be `GROUPED` yet, because a signal handler would join the group,
-            // in a bank that the cut may be draining.
+            // Until the gate has been checked, the cut may be draining this bank. So the state is
+            // `UPDATING` at first: with `GROUPED`, a signal handler would join the group and write
+            // to the bank.
             bank.store(STATE, UPDATING);
             barrier::light();
             // The gauge gate also controls the fast path of groups.
@@ -100,6 +102,8 @@ impl Group {
         is_admitted
     }
 
+    /// Begins a histogram update within the group, if the gate admits `slot`. The caller must then
+    /// set the state back to `GROUPED`.
     #[inline(always)]
     fn try_enter_histogram(&self, slot: u32) -> bool {
         let is_admitted = self.bank.gate_admits::<HISTOGRAM_GATE>(slot.into());
@@ -111,14 +115,15 @@ impl Group {
         is_admitted
     }
 
-    /// Closes the group. Nested groups can be closed in any order; the last one ends them all.
+    /// Closes the group. Nested groups can be closed in any order, and end when the last closes.
     ///
     /// # Safety
     /// This must be called exactly once for each group, and not while the thread has an [`Access`].
     #[inline(always)]
     pub unsafe fn close(&self) {
-        // If the gate is still open, nothing that the group has observed comes after the flip, and
-        // any thread that observes the flip also observes the group's gauges.
+        // If the gate is still open, the group is not torn: nothing that it has observed comes
+        // after the flip, and any thread that observes the flip also observes the group's changes
+        // to gauges. Clearing the state is then enough.
         barrier::light();
         match self.bank.is_open::<GAUGE_GATE>() {
             true => leave(self.bank, 0),
@@ -127,28 +132,35 @@ impl Group {
     }
 }
 
-// These functions are `extern "C"` and cannot unwind, so a caller can keep its group in registers.
+// `open_slow` and `close_slow` are `extern "C"` so that they cannot unwind, which lets a caller
+// keep its group in registers.
 
 #[cold]
 #[inline(never)]
 extern "C" fn open_slow() -> Group {
+    // `access.exit` is what happens when `access` is dropped. The match below changes it so that
+    // the thread stays in the epoch after this function returns.
     let access = Access::enter_for(SectionKind::Group);
     let Target { active, epoch } = access.target;
     let mut bank = Cells::closed();
     LOCAL.with(|local| match (access.exit.get(), active) {
+        // An outermost group that opens during a cut is staged.
         (Exit::State(0), Some(_)) if access.is_cutting && !is_weak(Site::Stage) => {
             access.exit.set(Exit::State(STAGED));
         }
+        // Any other outermost group writes its bank directly.
         (Exit::State(0), Some(active)) => {
             access.exit.set(Exit::State(GROUPED));
             bank = active.bank;
         }
+        // The thread already has a group open.
         (_, Some(active)) => {
-            local.nested.set(local.nested.get() + 1);
+            local.nested_groups.set(local.nested_groups.get() + 1);
             // Closing the gauge gate makes the outermost group close by the slow path, which tracks
             // the nesting depth.
             active.bank.store(GAUGE_GATE, 0);
         }
+        // The thread is a guest: it has no bank of its own to write.
         (_, None) => {
             access.exit.set(Exit::Nothing);
             local.guest_groups.set((local.guest_groups.get().0 + 1, epoch));
@@ -167,8 +179,8 @@ extern "C" fn close_slow() {
                 report_if_torn(Target { active: None, epoch });
                 domain().guests.leave(epoch, SectionKind::Group);
             }
-        } else if let Some(nested) = local.nested.get().checked_sub(1) {
-            local.nested.set(nested);
+        } else if let Some(remaining) = local.nested_groups.get().checked_sub(1) {
+            local.nested_groups.set(remaining);
         } else if let Some(active) = local.active() {
             close_outermost(local, active);
         }
@@ -177,14 +189,16 @@ extern "C" fn close_slow() {
 
 /// Ends the thread's outermost group. A staged group writes its updates now, to the current epoch.
 fn close_outermost(local: &Local, active: ActiveBank) {
-    let (state, target) =
-        (active.bank.load(STATE), Target { active: Some(active), epoch: active.epoch() });
+    let state = active.bank.load(STATE);
+    let target = Target { active: Some(active), epoch: active.epoch() };
     active.bank.store(STATE, UPDATING);
     if state == GROUPED {
         report_if_torn(target);
     } else if !has_flipped(target) {
+        // The group is staged and its epoch is still current. `true` means that it is closing.
         target.write_staged(active, true);
     } else {
+        // The staged group was open across a flip, so its updates go to the new epoch.
         target.report(DEFERRED);
         Access::enter_epoch(SectionKind::Update).target.write_staged(active, true);
     }

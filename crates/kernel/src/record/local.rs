@@ -1,4 +1,5 @@
-//! The calling thread's state: its shard, its current bank and its open groups.
+//! The calling thread's state: its shard, its current bank and its open groups. These terms are
+//! defined in the [crate documentation](crate).
 //!
 //! The state has no destructor, so it can be used at any time: in the allocator, in a signal
 //! handler, or while the thread ends.
@@ -18,7 +19,8 @@ use std::sync::atomic::compiler_fence;
 /// The number of updates after which a thread without a shard tries again to get one.
 const RETRY_AFTER: u32 = 1024;
 
-/// The exit token of a thread without a shard. Other tokens are a shard's index plus one.
+/// The exit token of a thread without a shard. An *exit token* is the argument that [`exit_hook`]
+/// receives. For a thread with a shard, it is the shard's index plus one.
 const NO_SHARD: usize = 0;
 
 /// Whether the thread has a shard.
@@ -38,12 +40,13 @@ pub(super) struct Local {
     /// The bank that the thread entered last, or [`Cells::closed`].
     pub(super) bank: Cell<Cells>,
     pub(super) ownership: Cell<Ownership>,
-    /// Whether the thread is choosing a shard or a bank, in which case a signal handler must not
-    /// choose one too.
+    /// Whether the thread is choosing a shard or a bank. A signal handler that interrupts the
+    /// choice must not make a choice of its own.
     is_choosing: Cell<bool>,
     /// The number of groups that are open inside the outermost one.
-    pub(super) nested: Cell<u32>,
-    /// The number of groups that the thread has open as a guest, and their epoch.
+    pub(super) nested_groups: Cell<u32>,
+    /// The number of groups that the thread has open as a guest (without a bank of its own), and
+    /// the number of the epoch in which those groups opened.
     pub(super) guest_groups: Cell<(u32, u64)>,
 }
 
@@ -53,7 +56,7 @@ macro_rules! new_local {
             bank: Cell::new(Cells::closed()),
             ownership: Cell::new(Ownership::Wanted(0)),
             is_choosing: Cell::new(false),
-            nested: Cell::new(0),
+            nested_groups: Cell::new(0),
             guest_groups: Cell::new((0, 0)),
         }
     };
@@ -69,8 +72,8 @@ pub(super) fn current_bank() -> Cells {
     LOCAL.with(|local| local.bank.get())
 }
 
-/// Sets the state after an update or a group, with release ordering, which publishes the thread's
-/// writes to the cut.
+/// Sets the bank's [`STATE`] after an update or a group. The release ordering publishes the
+/// thread's writes to the cut.
 #[inline(always)]
 pub(super) fn leave(bank: Cells, state: u64) {
     bank.word(STATE).store(state, order(Site::Leave, Ordering::Release));
@@ -111,9 +114,9 @@ impl Local {
         }
     }
 
-    /// Runs `choose`, unless this is a signal handler that has interrupted another call of this
-    /// method.
-    pub(super) fn exclusively<T>(&self, choose: impl FnOnce() -> Option<T>) -> Option<T> {
+    /// Runs `choose`. Returns `None` instead if the caller is a signal handler that has interrupted
+    /// another call of this method.
+    pub(super) fn without_reentry<T>(&self, choose: impl FnOnce() -> Option<T>) -> Option<T> {
         if self.is_choosing.replace(true) {
             return None;
         }
@@ -124,9 +127,9 @@ impl Local {
         chosen
     }
 
-    /// Returns the thread's shard, acquiring one on first use. That makes system calls, but neither
-    /// allocates nor locks.
-    pub(super) fn shard(&self) -> Option<&'static Shard> {
+    /// Returns the thread's shard, acquiring one on first use. Acquiring a shard makes system
+    /// calls, but neither allocates nor locks.
+    pub(super) fn get_or_acquire_shard(&self) -> Option<&'static Shard> {
         match self.ownership.get() {
             Ownership::Owns(shard) | Ownership::Orphaned(shard) => return Some(shard),
             Ownership::Ended => return None,
@@ -137,12 +140,14 @@ impl Local {
             }
         }
         if !cfg!(tachometer_loom) {
+            // An exiting thread may still own a shard, but have lost its thread-locals.
             if let Some(shard) =
                 platform::thread::exit_token().and_then(|token| self.recover(token))
             {
                 return Some(shard);
             }
-            // Without the hook, the shard would never be released.
+            // Install the exit hook before taking a shard. If the hook cannot be installed, take no
+            // shard, because it would never be released.
             if !platform::thread::on_exit(exit_hook, NO_SHARD) {
                 return None;
             }
@@ -155,7 +160,8 @@ impl Local {
         Some(shard)
     }
 
-    /// Restores the ownership of the shard that `token` names, and the bank of an open group.
+    /// Restores the ownership of the shard that the exit token names. If a group is open in that
+    /// shard, also makes the group's bank the current bank.
     ///
     /// macOS frees the thread-locals of an exiting thread before it runs the destructors of pthread
     /// keys that were created later. Those destructors, including the exit hook, then find a
@@ -176,12 +182,12 @@ impl Local {
     /// Returns `None` if the thread has no shard, or if both banks hold earlier epochs because a
     /// cut gave up on this thread.
     pub(super) fn enter(&self) -> Option<(ActiveBank, Epoch)> {
-        self.exclusively(|| {
-            let shard = self.shard()?;
+        self.without_reentry(|| {
+            let shard = self.get_or_acquire_shard()?;
             loop {
                 let epoch = domain().epoch.load();
-                // Prefer the bank that was used last, so that the other bank's pages need not be
-                // resident.
+                // Use the bank that is stamped with this epoch, or else take a free bank. Prefer
+                // the bank that was used last, so that the other bank's pages need not be resident.
                 let current = shard.index_of(self.bank.get());
                 let banks = || [current, 1 - current].into_iter();
                 let index = banks()
@@ -213,8 +219,8 @@ impl Local {
     }
 }
 
-/// Enables the fast paths, unless the process uses fences or the cut is closing the gates. The
-/// gauge gate stays closed until the cut has finished.
+/// Enables the fast paths of `bank`, unless the process is in [`Mode::Fence`] or a cut is closing
+/// the gates. While a cut is running, the gauge gate stays closed.
 fn open_gates(shard: &Shard, bank: Cells, epoch: Epoch) {
     if mode() == Mode::Fence || epoch.is_closing() {
         return;
@@ -233,7 +239,7 @@ fn open_gates(shard: &Shard, bank: Cells, epoch: Epoch) {
 fn exit_hook(token: usize) {
     LOCAL.with(|local| {
         if let Ownership::Wanted(_) = local.ownership.get() {
-            local.exclusively(|| local.recover(token));
+            local.without_reentry(|| local.recover(token));
         }
     });
     end_thread();
@@ -265,8 +271,8 @@ pub fn end_thread() {
     });
 }
 
-/// Returns the calling thread's private word for the sampled timers of a histogram. The word can be
-/// reset to zero at any time.
+/// Returns a word that only the calling thread uses, in which the sampled timers of the histogram
+/// in `slot` keep their state. The word can be reset to zero at any time.
 #[inline]
 pub fn sampling_word(slot: u32) -> Option<&'static AtomicU64> {
     let Ownership::Owns(shard) = LOCAL.with(|local| local.ownership.get()) else { return None };
@@ -289,11 +295,11 @@ impl ThreadState {
     /// Exchanges this state with the state of the calling thread.
     pub fn swap(&mut self) {
         LOCAL.with(|local| {
-            let Local { bank, ownership, is_choosing, nested, guest_groups } = &self.0;
+            let Local { bank, ownership, is_choosing, nested_groups, guest_groups } = &self.0;
             local.bank.swap(bank);
             local.ownership.swap(ownership);
             local.is_choosing.swap(is_choosing);
-            local.nested.swap(nested);
+            local.nested_groups.swap(nested_groups);
             local.guest_groups.swap(guest_groups);
         });
     }

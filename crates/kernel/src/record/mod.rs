@@ -1,8 +1,8 @@
-//! Recording: how a thread enters a bank, updates it, and leaves.
+//! Recording: how a thread writes an update to its *bank*, the buffer for its recent changes.
 //!
-//! [`fast`] has the inlined paths, and [`access`] the general path. [`group`] makes several updates
-//! atomic, and [`local`] holds the thread's own state. The protocol and its proof are in the
-//! documentation of [the crate](crate).
+//! [`fast`] has the inlined fast paths, and [`access`] the slower *general path*, which handles
+//! every case. [`group`] makes several updates atomic, and [`local`] holds the thread's own state.
+//! The other terms, the protocol and its proof are in the documentation of [the crate](crate).
 //!
 //! Slots are bounds-checked, so a wrong slot number cannot corrupt memory. The caller is
 //! responsible for passing the slot of the right series.
@@ -33,8 +33,8 @@ pub use local::{ThreadState, is_staging};
 pub(crate) use prepare::prepare_thread;
 pub use sparse::apply_shared;
 
-/// Proof that the thread is inside an update. Every cut waits for the update, so memory that the
-/// thread reads during it is not freed.
+/// Proof that the thread is inside an update. Memory that the thread reads during the update stays
+/// valid, because a [cut](crate::cut) frees memory only after the updates in progress have ended.
 pub trait Inside: sealed::Sealed {}
 impl Inside for Entry {}
 impl Inside for Access {}

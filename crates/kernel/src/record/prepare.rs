@@ -6,7 +6,8 @@ use crate::platform;
 use crate::shard::Shard;
 use crate::sync::barrier;
 
-/// Assigns a shard to the calling thread, if one is available.
+/// Does the process's one-time setup, and assigns a [`Shard`] to the calling thread if one is
+/// available.
 pub(crate) fn prepare_thread() -> Option<&'static Shard> {
     if !cfg!(tachometer_loom) {
         barrier::prepare();
@@ -14,11 +15,11 @@ pub(crate) fn prepare_thread() -> Option<&'static Shard> {
         fork::install_handlers();
     }
     LOCAL.with(|local| {
-        // A thread that failed to get a shard normally waits some updates before it tries again.
-        // Reset that countdown, so that it tries now.
+        // A thread that failed to get a shard normally counts down a number of updates before it
+        // tries again. Set the countdown to zero, so that the thread tries now.
         if let Ownership::Wanted(_) = local.ownership.get() {
             local.ownership.set(Ownership::Wanted(0));
         }
-        local.exclusively(|| local.shard())
+        local.without_reentry(|| local.get_or_acquire_shard())
     })
 }

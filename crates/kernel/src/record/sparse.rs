@@ -1,10 +1,12 @@
 //! *Sparse updates*, for counters that are too numerous and too rarely updated to justify memory in
 //! every thread's shard.
 //!
-//! These updates go to the shared bank of the thread's epoch, with an atomic addition. The thread
-//! enters its own bank as for any update, and the cut drains a shared bank only after it has waited
-//! for all threads of that epoch. So the claims in the crate documentation hold for sparse updates
-//! too. A slot can receive both sparse and regular updates, because the cut adds up all banks.
+//! A sparse update is an atomic addition to a *shared bank*, the buffer that all threads share in
+//! one epoch. The thread still enters its own bank, as for any update, so a cut waits for the
+//! thread. The cut drains a shared bank only after it has waited for all threads of that epoch. So
+//! the claims in the [crate documentation](crate) hold for sparse updates too.
+//!
+//! A slot can receive both sparse and regular updates, because the cut adds up all banks.
 
 use super::access::{Access, Exit, Target};
 use super::fast::Entry;
@@ -16,10 +18,12 @@ use crate::update::Update;
 
 /// Applies `updates` atomically, adding to a shared bank, and returns the number of their epoch.
 ///
-/// Returns `None` without an effect if the thread has a staged group open, because such a group
-/// writes the thread's own bank when it closes.
+/// Returns `None` without an effect if the thread has a staged group open. Such a group holds its
+/// updates back until it closes, and then writes them to the thread's own bank.
 #[inline]
 pub fn apply_shared(updates: impl IntoIterator<Item = Update>) -> Option<u64> {
+    // Enter by the fast path (`entry`) if possible, and otherwise by the general path (`access`).
+    // Either guard keeps the thread inside the update until this function returns.
     let entry = Entry::try_enter();
     let active = entry.as_ref().and_then(|_| LOCAL.with(|local| local.active()));
     let entry = entry.filter(|_| active.is_some());
@@ -32,15 +36,17 @@ pub fn apply_shared(updates: impl IntoIterator<Item = Update>) -> Option<u64> {
         return None;
     }
     let Some(shared) = domain().shared() else { return Some(target.epoch) };
-    let (bank, open) = (shared.pool(target.epoch).bank, shared.arena.scalars());
+    let bank = shared.pool(target.epoch).bank;
+    let open_slots = shared.arena.scalars();
     for update in updates {
         match update {
-            Update::Add { slot, n } if (slot as usize) < open => {
+            Update::Add { slot, n } if (slot as usize) < open_slots => {
                 scalars::add_shared(bank, slot as usize, n);
             }
-            Update::AddFloat { slot, value } if (slot as usize) < open => {
+            Update::AddFloat { slot, value } if (slot as usize) < open_slots => {
                 scalars::add_float_shared(bank, slot as usize, value);
             }
+            // Other updates are applied as usual. `false` means that no staged group is closing.
             _ if entry.as_ref().is_some_and(|entry| entry.try_apply(update)) => {}
             _ => target.write(update, false),
         }

@@ -1,8 +1,8 @@
 //! A sequence of updates in a fixed array of words.
 //!
-//! An entry is a [`Header`] and some words of data. All updates of a scalar are combined in one
-//! entry, which a hash index finds. Consecutive values of a histogram share an entry, and take one
-//! word each.
+//! An entry is a [`Header`] and some words of data. All updates of a *scalar* (a counter or a
+//! gauge) are combined in one entry, which is looked up in a hash index. Consecutive values of a
+//! histogram share an entry, and take one word each.
 
 use crate::floats;
 use crate::update::{GaugeChange, Traced, Update};
@@ -16,30 +16,33 @@ pub(super) const LONGEST_ENTRY: usize = 5;
 enum Kind {
     /// The sum of the additions to a counter.
     Add,
-    /// The sum of the additions to a float cell.
+    /// The sum of the additions to a counter that holds an `f64`.
     AddFloat,
     /// The new bits of a gauge.
     SetGauge,
-    /// The sum of the additions to a gauge.
+    /// The sum of the additions to a gauge that holds an `f64`.
     AddGauge,
-    /// The sum of the additions to a gauge of integers.
+    /// The sum of the additions to a gauge that holds an integer.
     AddIntegerGauge,
     /// Values of a histogram.
     Values,
-    /// A value and its weight.
+    /// A histogram value, and the number of times that it is recorded.
     Weighted,
-    /// A value, its trace and its span.
+    /// A histogram value, its trace ID (two words) and its span ID.
     Traced,
 }
 
 impl Kind {
+    /// All kinds, indexed by their discriminants.
     const ALL: [Kind; 8] = {
         use Kind::*;
         [Add, AddFloat, SetGauge, AddGauge, AddIntegerGauge, Values, Weighted, Traced]
     };
 
-    /// Whether entries of these kinds can be combined. All metrics that got no slot of their own
-    /// share one, the *sink*, so a slot does not imply a kind.
+    /// Whether two entries for the same slot can be combined if they have these kinds.
+    ///
+    /// One slot can receive both counter and gauge updates, because all metrics that got no slot of
+    /// their own share a single slot.
     fn combines_with(self, other: Kind) -> bool {
         let is_gauge =
             |kind| matches!(kind, Kind::SetGauge | Kind::AddGauge | Kind::AddIntegerGauge);
@@ -47,13 +50,14 @@ impl Kind {
     }
 }
 
-/// The first word of an entry.
+/// The first word of an entry. From the lowest bit up, it holds `kind` (8 bits), `extra` (24 bits)
+/// and `slot` (32 bits).
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Header {
     kind: Kind,
     slot: u32,
     /// For a scalar, the [link](Log::index) to the next entry with the same hash. For a histogram,
-    /// the number of data words. It is stored in 24 bits.
+    /// the number of data words.
     extra: usize,
 }
 
@@ -68,22 +72,25 @@ impl Header {
     }
 }
 
-/// A view of a log. If it is copied, only one copy may hold entries.
+/// A log in borrowed memory. Copies of a `Log` share that memory but each has its own length, so
+/// only one copy may hold entries at a time.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Log {
-    /// A hash table of *links* to the newest scalar entry in each chain. A link is the position of
-    /// the entry's data, or zero.
+    /// A hash table of the scalar entries. Entries with the same hash form a chain, and the table
+    /// holds a *link* to the newest entry of each chain. A link is the position in `entries` of the
+    /// entry's data, which follows its header. Zero means that there is no entry.
     index: &'static [Cell<u64>],
     entries: &'static [Cell<u64>],
     /// The number of words of `entries` that are in use.
     len: usize,
-    /// The position of the last entry, if there is one.
+    /// The position of the last entry's header. Meaningless while the log is empty.
     last: usize,
 }
 
 impl Log {
     /// Creates an empty log in zeroed `words`, the first `index_len` of which hold the hash index.
     pub(super) fn new(words: &'static [Cell<u64>], index_len: usize) -> Log {
+        // Every position must fit in `Header::extra`.
         debug_assert!(words.len() < 1 << 24);
         let (index, entries) = words.split_at(index_len);
         Log { index, entries, len: 0, last: 0 }
@@ -124,6 +131,7 @@ impl Log {
         }
     }
 
+    /// Combines an update with the scalar's existing entry, or appends an entry if there is none.
     fn push_scalar(&mut self, kind: Kind, slot: u32, data: u64) -> bool {
         let Some((link, header)) = self.find(kind, slot) else {
             let newest = self.bucket(slot);
@@ -141,11 +149,14 @@ impl Log {
                 self.entries[link - 1].set(Header { kind, ..header }.encode());
                 combined.set(data);
             }
+            // `AddFloat` or `AddGauge`.
             _ => combined.set(floats::add(combined.get(), f64::from_bits(data))),
         }
         true
     }
 
+    /// Adds a histogram value to the last entry if that entry holds values of the same histogram,
+    /// and otherwise appends an entry.
     fn push_value(&mut self, slot: u32, value: u64) -> bool {
         let last = (!self.is_empty()).then(|| self.header(self.last));
         let Some(last) = last.filter(|last| last.kind == Kind::Values && last.slot == slot) else {
@@ -181,11 +192,12 @@ impl Log {
 
     /// The links and headers of the entries with the same hash as `slot`.
     pub(super) fn chain(self, slot: u32) -> impl Iterator<Item = (usize, Header)> {
-        let follow = move |link: usize| Some((link, self.header(link.checked_sub(1)?)));
-        let newest = follow(self.bucket(slot).get() as usize);
-        std::iter::successors(newest, move |(_, header)| follow(header.extra))
+        let entry_at = move |link: usize| Some((link, self.header(link.checked_sub(1)?)));
+        let newest = entry_at(self.bucket(slot).get() as usize);
+        std::iter::successors(newest, move |(_, header)| entry_at(header.extra))
     }
 
+    /// The link and header of the entry for `slot` that an update of `kind` can be combined with.
     fn find(self, kind: Kind, slot: u32) -> Option<(usize, Header)> {
         self.chain(slot).find(|(_, header)| header.slot == slot && header.kind.combines_with(kind))
     }
@@ -228,8 +240,8 @@ impl Log {
         }
     }
 
-    /// Clears the index without relying on the entries. Words that are zero are not written, so
-    /// their pages are not copied.
+    /// Clears the index in a forked child, where the entries may be half written. Words that are
+    /// already zero are skipped, because writing them would make the system copy their pages.
     pub(super) fn wipe(self) {
         for word in self.index.iter().filter(|word| word.get() != 0) {
             word.set(0);

@@ -1,8 +1,9 @@
-//! Tests of the logs that hold the updates of a staged group.
+//! Tests of [`Staging`], which holds back the updates of a group until the group closes.
 
 use super::*;
 use crate::update::Traced;
 
+/// An empty staging area that has only its small log.
 fn staging() -> Staging {
     Staging::new(Arena::create(crate::sizes::shard_plan(usize::MAX), |arena| arena).unwrap())
 }
@@ -10,6 +11,7 @@ fn staging() -> Staging {
 /// A staging area that has been lent the large log.
 fn with_large_log() -> Staging {
     let staging = staging();
+    // Overflowing the small log requests the large log.
     while staging.push(value(0, 0)) {}
     staging.lend();
     drain(&staging);
@@ -67,11 +69,14 @@ fn push_to_model(updates: &mut Vec<Update>, new: Update) {
 #[test]
 fn random_updates_match_a_plain_list() {
     let (staging, mut seed) = (with_large_log(), 1u64);
+    // A linear congruential generator.
     let mut random = || {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         seed.rotate_left(24)
     };
-    // Groups that fit in the small log alternate with groups that do not.
+    // Each case is one group: its number of updates, and the number of slots that they are spread
+    // over. Groups of 3,000 or more updates need the large log, and the others fit in the small
+    // log.
     for (len, slots) in [(0, 1), (40, 2), (3_000, 900), (600, 300), (5_000, 3), (40, 900)] {
         let mut expected = Vec::new();
         for _ in 0..len {
@@ -81,6 +86,7 @@ fn random_updates_match_a_plain_list() {
                 0 => Update::Add { slot, n },
                 1 => Update::AddFloat { slot, value: float },
                 2 => Update::Gauge { slot, change: GaugeChange::Set(float.to_bits()) },
+                // Even slots are integer gauges, and odd slots are float gauges.
                 3 if slot % 2 == 0 => Update::Gauge { slot, change: GaugeChange::AddInteger(n) },
                 3 => Update::Gauge { slot, change: GaugeChange::Add(float) },
                 4 => Update::Record { slot, value: random(), n },
@@ -114,6 +120,7 @@ fn the_documented_number_of_the_longest_updates_fits() {
 fn a_batch_takes_one_word_for_each_value() {
     let staging = staging();
     let values = (0..).take_while(|&n| staging.push(value(1, n))).count();
+    // The values fill every word except the index and one header.
     assert_eq!(values, SMALL_WORDS - SMALL_INDEX - 1);
 }
 
@@ -135,15 +142,18 @@ fn finding_a_scalar_takes_few_steps_however_many_are_staged() {
 #[cfg_attr(tachometer_portable, ignore = "the log is never freed")]
 fn the_large_log_is_lent_on_request_and_freed_when_idle() {
     let staging = staging();
-    let fits = || (0..5_000).all(|n| staging.push(value(1, n)));
+    // 5,000 values fit only in the large log.
+    let push_large_group = || (0..5_000).all(|n| staging.push(value(1, n)));
     let run_cuts = |count| (0..count).for_each(|_| staging.trim());
     for _ in 0..2 {
+        // Nothing is lent until a group that does not fit has requested the large log.
         staging.lend();
-        assert!(staging.large.get().is_none() && !fits());
+        assert!(staging.large.get().is_none() && !push_large_group());
         drain(&staging);
         staging.lend();
         run_cuts(KEPT_CUTS - 1);
-        assert!(fits());
+        assert!(push_large_group());
+        // The log is not freed while it holds updates, and draining it restarts the countdown.
         run_cuts(2 * KEPT_CUTS);
         assert_eq!(drain(&staging).len(), 5_000);
         run_cuts(KEPT_CUTS - 1);

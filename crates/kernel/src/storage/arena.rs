@@ -1,5 +1,5 @@
-//! An *arena* is a reservation of address space that holds two banks. It tracks how much of that
-//! space is open (writable).
+//! An *arena* is a reservation of address space that holds two [banks](super::layout). It tracks
+//! how much of that space is *open* (writable).
 //!
 //! Memory is opened before anything can refer to it, so an update never needs a system call to
 //! access it. The parts of an arena only grow, and opening is idempotent, so several threads may
@@ -29,6 +29,7 @@ pub(crate) struct Plan {
     pub(crate) columns: Extent,
     /// The size of each bank's pool in bytes.
     pub(crate) pool: usize,
+    /// Whether each bank has a journal, in which histogram values are buffered.
     pub(crate) has_journal: bool,
 }
 
@@ -45,8 +46,11 @@ impl Plan {
         self.column(self.columns.scalars + self.columns.histograms)
     }
 
-    /// The unused bytes between the last link to a histogram's head and the journal. A bank has its
-    /// journal at a fixed offset, whatever its capacity.
+    /// The number of unused bytes before a bank's journal.
+    ///
+    /// The journal is at a fixed offset, after an array with room for the maximum number of
+    /// histograms. A bank with a lower capacity does not use the end of that array, and can keep a
+    /// small pool there.
     pub(crate) const fn gap(self) -> usize {
         JOURNAL.saturating_sub(self.gap_start()) / ALIGNMENT * ALIGNMENT
     }
@@ -63,7 +67,7 @@ impl Plan {
         if self.is_pool_in_gap() { self.gap_start() } else { cell(self.capacity.scalars) }
     }
 
-    /// The end of a bank that has `pool` bytes of its pool open.
+    /// The offset, within a bank, at which the bank ends if `pool` bytes of its pool are open.
     pub(crate) const fn bank_end(self, pool: usize) -> usize {
         cell(self.capacity.scalars) + if self.is_pool_in_gap() { 0 } else { pool }
     }
@@ -75,6 +79,7 @@ impl Plan {
 
     /// The offset of a column. The columns follow the second bank.
     const fn column(self, index: usize) -> usize {
+        // An arena has columns either for scalars or for histograms, so all have the same size.
         let words = match self.columns.scalars {
             0 => self.capacity.histograms,
             _ => self.capacity.scalars,
@@ -88,8 +93,9 @@ pub(crate) struct Arena {
     base: Cells,
     pub(crate) plan: Plan,
     pub(crate) banks: [Cells; 2],
-    // The accessible sizes. Stores use release and loads use acquire ordering, so a thread that
-    // observes a size may access that much memory.
+    // How much is open: the numbers of scalar and histogram slots, and the bytes of each pool.
+    // Stores use release and loads use acquire ordering, so a thread that observes a size may
+    // access that much memory.
     scalars: AtomicUsize,
     histograms: AtomicUsize,
     pool: AtomicUsize,
@@ -124,13 +130,14 @@ impl Arena {
         self.banks.iter().all(|bank| bank.open(0..MARKS))
     }
 
-    /// The owner's array of `LEN` words, which lies before the banks. An owner has only one.
+    /// Returns an array of `LEN` words for the owner's private use, which lies before the banks.
+    /// There is room for only one such array.
     pub(crate) fn scratch<const LEN: usize>(&self) -> &'static [Cell<u64>] {
         const { assert!(OWNER_BYTES + 8 * LEN <= PREFIX_BYTES) };
         self.base.scratch(OWNER_BYTES, LEN)
     }
 
-    /// One of the arrays beside the banks.
+    /// Returns one of the [columns](Plan::columns).
     pub(crate) fn column(&self, index: usize) -> Cells {
         self.base.at(self.plan.column(index))
     }
@@ -157,7 +164,7 @@ impl Arena {
     pub(crate) fn open_slots(&self, wanted: Extent) -> bool {
         let Plan { capacity, columns, has_journal, .. } = self.plan;
         let open_columns =
-            |count, from, to| (0..count).all(|at| self.column(at).open(8 * from..8 * to));
+            |count, from, to| (0..count).all(|index| self.column(index).open(8 * from..8 * to));
         let scalars = wanted.scalars.next_multiple_of(LINE).min(capacity.scalars);
         let histograms = wanted.histograms.min(capacity.histograms);
         let journal = JOURNAL..JOURNAL + usize::from(has_journal) * JOURNAL_BYTES;
@@ -201,15 +208,17 @@ impl Arena {
         is_open
     }
 
-    /// Makes banks and columns zero, in a forked child that has one thread.
+    /// Zeroes the banks and columns, in a forked child that has one thread. Zeroing also closes the
+    /// memory, so everything that was open is then opened again.
     pub(crate) fn wipe(&self) {
         let [scalars, histograms, pool] = [&self.scalars, &self.histograms, &self.pool]
             .map(|size| size.swap(0, Ordering::Relaxed));
         self.banks[0].reset(self.plan.bytes() - self.plan.bank(0));
-        // Opening thousands of shards in parts would use up the mappings of the process.
-        let is_whole =
+        // Reopen a fully open arena in one piece. Opening thousands of arenas in parts would use up
+        // the memory mappings of the process.
+        let was_fully_open =
             Extent { scalars, histograms } == self.plan.capacity && pool == self.plan.pool;
-        if is_whole && self.open_all() {
+        if was_fully_open && self.open_all() {
             return;
         }
         self.open_headers();

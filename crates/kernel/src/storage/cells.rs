@@ -1,7 +1,10 @@
 //! [`Cells`], a pointer into an arena, for targets that can reserve address space.
 //!
-//! Reserved memory is *closed*: it cannot be accessed until it is *opened*. A gate is open or
-//! closed in a different sense: an open gate lets updates take the fast path.
+//! An [arena](super::arena) is a reservation of address space that holds two buffers, called
+//! *banks*. Reserved memory is *closed*: it cannot be accessed until it is *opened*.
+//!
+//! A *gate* is a word in a bank's [header](super::layout), and is open or closed in a different
+//! sense: an open gate lets updates take the fast path.
 
 use super::layout::GAUGES;
 use crate::platform::memory;
@@ -13,9 +16,9 @@ use std::sync::atomic::{AtomicU8, AtomicU32, AtomicU64, Ordering};
 /// A position in an arena, whose words are addressed by byte offsets from it.
 ///
 /// The crate keeps this invariant: every offset that is accessed is aligned and lies in open
-/// memory. Such an offset refers to a header word, the cell of a slot that was compared with a gate
-/// or with the arena's extent, or part of an allocation from the bank's pool. Arenas are never
-/// unmapped.
+/// memory. Such an offset refers to a header word, to part of an allocation from the bank's pool,
+/// or to the cell of a slot that was bounds-checked against a gate or the arena's number of open
+/// slots. Arenas are never unmapped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(transparent)]
 pub(crate) struct Cells(NonNull<u8>);
@@ -37,7 +40,8 @@ fn cold<T>(value: T) -> T {
 }
 
 impl Cells {
-    /// Returns the *closed bank*, which consists only of a header whose gates never open.
+    /// Returns the *closed bank*, a placeholder that consists only of a header whose gates never
+    /// open.
     pub(crate) const fn closed() -> Cells {
         // SAFETY: the address of a static is not null.
         Cells(unsafe { NonNull::new_unchecked((&raw const CLOSED).cast_mut().cast()) })
@@ -71,6 +75,7 @@ impl Cells {
         unsafe { NonNull::slice_from_raw_parts(self.0.add(offset).cast(), len).as_ref() }
     }
 
+    /// Returns the position that lies `offset` bytes after this one.
     #[inline(always)]
     pub(crate) fn at(self, offset: usize) -> Cells {
         // SAFETY: within the reservation, by the type's invariant.
@@ -84,8 +89,9 @@ impl Cells {
         unsafe { self.0.add(offset).cast().as_ref() }
     }
 
-    /// Reads a word as plain memory, which the compiler can use as an operand. The word must belong
-    /// to a bank that the calling thread has entered, and no other thread may write it meanwhile.
+    /// Reads a word non-atomically, so that the compiler can fold the load into another
+    /// instruction. The word must belong to a bank that the calling thread has entered, and no
+    /// other thread may write it meanwhile.
     #[inline(always)]
     pub(crate) fn read_own(self, offset: usize) -> u64 {
         // SAFETY: the type's invariant, and there is no concurrent write.
@@ -112,7 +118,7 @@ impl Cells {
         true
     }
 
-    /// Adds to word `index` of the array at offset `ARRAY`, which no other thread writes now.
+    /// Adds to word `index` of the array at offset `ARRAY`, which no other thread is writing.
     /// Unlike [`Cells::bump`], this is one instruction at every level of optimization.
     #[cfg(all(target_arch = "x86_64", not(miri)))]
     #[inline(always)]
@@ -169,6 +175,7 @@ impl Cells {
         true
     }
 
+    /// Returns the *narrow* (32-bit) count at `offset`.
     #[inline(always)]
     fn narrow(self, offset: usize) -> &'static AtomicU32 {
         debug_assert!(offset.is_multiple_of(4));
@@ -230,8 +237,8 @@ impl Cells {
         unsafe { self.0.add(offset).cast::<AtomicU8>().as_ref() }.store(1, Ordering::Relaxed);
     }
 
-    /// Stores the address of the gauges in a bank's header, so that a gauge update touches one
-    /// cache line fewer.
+    /// Stores the address of the gauges in a bank's header. An update reads the header anyway, so
+    /// it can find the gauges without touching another cache line.
     pub(crate) fn set_gauges(self, gauges: Cells) {
         self.store(GAUGES, gauges.0.as_ptr().expose_provenance() as u64);
     }
@@ -247,14 +254,16 @@ impl Cells {
     /// Makes the pages of an open range resident without changing them.
     pub(crate) fn prefault(self, range: Range<usize>) {
         // Touches one word in every 4 KiB, the smallest page size, and also the last word, in case
-        // the range does not begin at a page boundary.
+        // the range does not begin at a page boundary. Exchanging zero for zero counts as a write,
+        // but cannot overwrite a concurrent update.
         let last = range.end.checked_sub(8).filter(|last| *last > range.start);
         for offset in range.step_by(4096).chain(last) {
             let _ = self.word(offset).compare_exchange(0, 0, Ordering::Relaxed, Ordering::Relaxed);
         }
     }
 
-    // The remaining methods need a page-aligned position and a range within its reservation.
+    // For the remaining methods, the caller must ensure that `self` is page-aligned and that the
+    // range lies within its reservation. "See above" refers to this requirement.
 
     /// Opens a range. Returns `false` if the system has no memory.
     pub(crate) fn open(self, range: Range<usize>) -> bool {

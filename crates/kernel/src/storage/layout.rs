@@ -1,4 +1,5 @@
-//! The layout of a bank, in bytes. A zeroed bank is empty.
+//! The byte offsets of the parts of a *bank*, the buffer for the updates of one epoch. A zeroed
+//! bank is empty.
 //!
 //! ```text
 //! 0        header: the state, the gates and the journal's position share the first cache line
@@ -12,9 +13,10 @@
 //!
 //! If the pool is small, it lies in the unused part of `HEADS` instead of after `CELLS`.
 //!
-//! A *link* is the offset of an allocation in the pool. A histogram's *head* holds its extremes and
-//! a *directory* of its blocks of buckets. It is unrelated to the journal's head, which is the
-//! position of the next write.
+//! A *scalar* is a counter or a gauge, and a *line* is [`LINE`] adjacent scalars. A *link* is the
+//! offset of an allocation in the pool. A *block* holds a histogram's buckets for one power of two.
+//! A histogram's *head* holds its minimum, its maximum and a *directory* of its blocks. That head
+//! is unrelated to the journal's head, which is the position of the next write.
 
 use crate::limits::{MAX_HISTOGRAMS, MAX_SCALARS};
 
@@ -34,9 +36,9 @@ pub(crate) const HISTOGRAM_GATE: usize = 24;
 pub(crate) const JOURNAL_HEAD: usize = 32;
 /// The journal position up to which the thread may write without reloading the tail.
 pub(crate) const JOURNAL_END: usize = 40;
-/// The link to the newest head in the pool.
+/// The link to the newest head in the pool, which starts the list of all heads.
 pub(crate) const FIRST_HEAD: usize = 48;
-/// The address of the gauges.
+/// The address of the array of gauges, which all threads share.
 #[cfg_attr(tachometer_portable, allow(dead_code, reason = "only the fast path needs it"))]
 pub(crate) const GAUGES: usize = 56;
 /// How far the aggregator has read the journal.
@@ -48,12 +50,13 @@ pub(crate) const POOL_EXHAUSTED: usize = 80;
 /// Flags for groups that were open across a *flip*, the switch from one epoch to the next: [`TORN`]
 /// and [`DEFERRED`].
 pub(crate) const OVERLAP: usize = 88;
-/// The start and the length of the journal (in the upper and the lower 32 bits) if it lies in the
-/// pool, or else zero.
+/// Zero, unless the journal has been enlarged and lies in the pool. In that case the upper 32 bits
+/// hold the journal's start, relative to [`JOURNAL`], and the lower 32 bits hold its length.
 pub(crate) const JOURNAL_RING: usize = 96;
 
 // The nonzero states are greater than every gate and every route (the word in which a handle stores
-// its slot), so that one comparison checks both the slot and the state.
+// its slot). So a fast path can check both the slot and the state by comparing their sum with the
+// gate.
 
 /// The thread is in the middle of an update.
 pub(crate) const UPDATING: u64 = 1 << 30;
@@ -64,10 +67,11 @@ pub(crate) const STAGED: u64 = 1 << 28;
 
 /// A group wrote this bank both before and after the flip.
 pub(crate) const TORN: u64 = 1;
-/// A staged group was open across the flip, and belongs to the next epoch.
+/// A [`STAGED`] group was open across the flip, and belongs to the next epoch.
 pub(crate) const DEFERRED: u64 = 2;
 
-/// The number of positions that a value's highest bit can have.
+/// The number of positions that a value's highest set bit can have. A directory has one entry for
+/// each position.
 pub(crate) const POSITIONS: usize = if MODEL { 3 } else { 64 };
 /// The offset of the directory within a head.
 pub(crate) const DIRECTORY: usize = if MODEL { 40 } else { 64 };
@@ -75,12 +79,13 @@ pub(crate) const DIRECTORY: usize = if MODEL { 40 } else { 64 };
 pub(crate) const ENTRY_BYTES: usize = 16;
 /// The size of a head, including its directory.
 pub(crate) const HEAD_BYTES: usize = DIRECTORY + ENTRY_BYTES * POSITIONS;
-/// The size of a bucket's count in a thread's own bank. The loom model supports only whole words.
+/// The size of a bucket's count in a thread's own bank, where counts are narrower than in a shared
+/// bank. The loom model supports only whole words.
 pub(crate) const NARROW_BYTES: usize = if MODEL { 8 } else { 4 };
 /// Allocations from the pool are multiples of this.
 pub(crate) const POOL_UNIT: usize = if MODEL { 8 } else { 64 };
-/// Links are relative to this offset, so a null link leads to memory that reads as a head without
-/// blocks.
+/// The offset of a head that is never written. Links are relative to this offset, so a null link
+/// leads to a head without blocks.
 pub(crate) const EMPTY: usize = if MODEL { 104 } else { 128 };
 
 /// The number of scalars that share a mark: one cache line of cells.

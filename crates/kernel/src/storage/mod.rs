@@ -1,7 +1,8 @@
 //! The memory that threads record in.
 //!
 //! [`Cells`] does the pointer arithmetic, [`layout`] defines the offsets, and an [`arena`] is a
-//! reserved range of address space that holds two banks.
+//! reserved range of address space that holds two *banks*. A bank is a buffer for the updates of
+//! one epoch; see the [crate documentation](crate).
 
 pub(crate) mod arena;
 #[cfg(not(any(tachometer_loom, tachometer_portable)))]
@@ -27,14 +28,15 @@ impl Cells {
         self.word(offset).load(Ordering::Relaxed)
     }
 
-    /// A relaxed load of a word that no other thread writes now. A loom model fails if there is a
+    /// A relaxed load of a word that no other thread is writing. A loom model fails if there is a
     /// concurrent write.
     #[inline(always)]
     pub(crate) fn load_stable(self, offset: usize) -> u64 {
         if cfg!(tachometer_loom) { self.read_own(offset) } else { self.load(offset) }
     }
 
-    /// Whether the gate at offset `GATE` is above `value`. A relaxed load.
+    /// Whether the [gate](layout::SCALAR_GATE) at offset `GATE` holds a limit greater than `value`.
+    /// The load is relaxed.
     #[cfg(any(tachometer_loom, tachometer_portable, not(target_arch = "x86_64")))]
     #[inline(always)]
     pub(crate) fn gate_admits<const GATE: usize>(self, value: u64) -> bool {
@@ -48,7 +50,8 @@ impl Cells {
         self.gate_admits::<GATE>(0)
     }
 
-    /// Whether the bank's state is zero. A relaxed load.
+    /// Whether the bank's state is zero, meaning that no update or group is in progress. The load
+    /// is relaxed.
     #[cfg(any(tachometer_loom, tachometer_portable, not(target_arch = "x86_64")))]
     #[inline(always)]
     pub(crate) fn is_idle(self) -> bool {
@@ -61,14 +64,14 @@ impl Cells {
         self.word(offset).store(value, Ordering::Relaxed);
     }
 
-    /// Adds to a word that no other thread writes now. This compiles to one instruction without a
-    /// lock prefix.
+    /// Adds to a word that no other thread is writing. This needs no atomic read-modify-write, so
+    /// on x86-64 it compiles to one instruction without a lock prefix.
     #[inline(always)]
     pub(crate) fn bump(self, offset: usize, n: u64) {
         self.store(offset, self.load_stable(offset).wrapping_add(n));
     }
 
-    /// Returns the value of a word that no other thread writes now, and sets the word to zero. A
+    /// Returns the value of a word that no other thread is writing, and sets the word to zero. A
     /// word that is zero is not written, so its page need not be resident.
     #[inline(always)]
     pub(crate) fn take(self, offset: usize) -> u64 {

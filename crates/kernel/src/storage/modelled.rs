@@ -11,14 +11,18 @@ use std::ops::Range;
 
 thread_local! {
     // Loom runs all threads of a model on one operating system thread.
+    /// The values that were passed to [`keep`] during this execution.
     static KEPT: RefCell<Vec<Box<dyn Any>>> = const { RefCell::new(Vec::new()) };
+    /// The bank that [`Cells::closed`] returns.
     static CLOSED: Cell<Option<Cells>> = const { Cell::new(None) };
+    /// The gauges that were passed to [`Cells::set_gauges`], which are the same for every bank.
     static GAUGES: Cell<Option<Cells>> = const { Cell::new(None) };
 }
 
-/// Frees the memory of the previous execution.
+/// Starts a new execution of a model, and frees the memory of the previous execution.
 pub(crate) fn begin() {
     KEPT.take();
+    // The closed bank needs only the words up to and including its last gate.
     CLOSED.set(Cells::reserve(HISTOGRAM_GATE + 8));
 }
 
@@ -33,6 +37,7 @@ pub(crate) fn keep<T: 'static>(value: T) -> &'static mut T {
     }
 }
 
+/// A position in an arena, represented by the words from that position to the arena's end.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Cells(&'static [AtomicU64]);
 

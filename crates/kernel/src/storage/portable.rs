@@ -1,8 +1,9 @@
 //! [`Cells`] in safe Rust, for targets that cannot reserve address space.
 //!
 //! A reservation is a table of pages, which are allocated on the heap when they are opened and are
-//! never freed. This back end has no asymmetric barrier, so gates never open and every update takes
-//! the general path.
+//! never freed. This back end has no [asymmetric barrier](crate::sync::barrier), which the fast
+//! paths need. So the *gates* that enable those paths never open, and every update takes the slower
+//! general path.
 //!
 //! The methods are documented in the native back end, `cells.rs`.
 
@@ -44,8 +45,10 @@ impl std::fmt::Debug for Cells {
     }
 }
 
-/// Allocates `len` default values. Returns `None` if there is no memory, or if the allocator has
-/// re-entered this function by recording a metric, which could otherwise recurse without end.
+/// Allocates `len` default values. Returns `None` if there is no memory.
+///
+/// An allocator that records a metric can re-enter this function. The inner call then returns
+/// `None` too, which prevents endless recursion.
 fn allocate<T: Default>(len: usize) -> Option<Box<[T]>> {
     thread_local!(static IS_ALLOCATING: Cell<bool> = const { Cell::new(false) });
     if IS_ALLOCATING.replace(true) {
@@ -74,7 +77,8 @@ impl Cells {
     }
 
     pub(crate) fn open(self, range: Range<usize>) -> bool {
-        // `set` instead of `get_or_init`, so that no thread waits for an allocation.
+        // Use `set` instead of `get_or_init`, so that no thread waits while another allocates. If
+        // `set` fails, another thread has opened the page.
         self.pages_in(range).iter().all(|page| {
             page.get().is_some() || allocate(PAGE_BYTES / 8).map(|new| page.set(new)).is_some()
         })
@@ -110,10 +114,11 @@ impl Cells {
     /// The word that contains the byte at `offset`.
     #[inline]
     pub(crate) fn word(self, offset: usize) -> &'static AtomicU64 {
-        let at = self.start + offset;
-        match self.pages.get(at / PAGE_BYTES) {
-            Some(page) => &page.get().expect("the page is open")[at % PAGE_BYTES / 8],
-            None => &CLOSED[at / 8],
+        let position = self.start + offset;
+        match self.pages.get(position / PAGE_BYTES) {
+            Some(page) => &page.get().expect("the page is open")[position % PAGE_BYTES / 8],
+            // Only `Cells::closed` has no pages.
+            None => &CLOSED[position / 8],
         }
     }
 
@@ -140,6 +145,7 @@ impl Cells {
     }
 
     pub(crate) fn set_mark(self, offset: usize) {
+        // Set the byte at `offset` to 1, as the native back end does, whatever the byte order.
         let mark = 1_u64 << (offset % 8 * 8);
         self.word(offset).fetch_or(mark.to_le(), Ordering::Relaxed);
     }

@@ -1,9 +1,11 @@
-//! The asymmetric barrier: free for the threads that record, and paid for by the cut.
+//! The asymmetric barrier. It costs the recording threads nothing, and puts the whole cost on the
+//! [cut](crate::cut), which collects their updates.
 //!
-//! An update sets its bank's state with a plain store and then loads its gate. The cut closes the
-//! gate and then loads the state. For one of them to see the other, both need a full fence between
-//! the store and the load. With `membarrier`, the cut makes every thread pass such a fence
-//! ([`heavy`]), so an update only has to restrain the compiler ([`light`]).
+//! An update stores a *state* that marks it as in progress, and then loads a *gate* to check that
+//! it may proceed. The cut closes the gate and then loads the state. At least one side must see the
+//! other's store, so both need a full fence between the store and the load. With `membarrier`, the
+//! cut makes every thread pass such a fence ([`heavy`]), so an update needs only a compiler fence
+//! ([`light`]).
 //!
 //! Without `membarrier` the process is in [`Mode::Fence`]: gates never open, and every update
 //! passes a real fence.
@@ -60,7 +62,8 @@ static MODE: AtomicU8 = AtomicU8::new(UNKNOWN);
 /// within microseconds.
 const STORE_BUFFER_DELAY: Duration = Duration::from_millis(20);
 
-/// The light half of the barrier, for a thread whose gate is open.
+/// The light half of the barrier, for a thread that goes on only if its gate is open. An open gate
+/// implies [`Mode::Membarrier`].
 #[inline(always)]
 pub(crate) fn light() {
     #[cfg(not(tachometer_loom))]
@@ -69,7 +72,7 @@ pub(crate) fn light() {
     modelled::light();
 }
 
-/// The light half of the barrier, for a thread that cannot infer the mode from an open gate.
+/// The light half of the barrier, for a thread that checks no gate and so must check the mode.
 pub(crate) fn light_in_any_mode() {
     match mode() {
         Mode::Membarrier => light(),
@@ -90,6 +93,7 @@ pub(crate) fn heavy() -> bool {
     if mode() == Mode::Fence {
         return true;
     }
+    // If the barrier fails, try registering again. A successful `register` also runs the barrier.
     if system::run() || system::register() {
         return true;
     }

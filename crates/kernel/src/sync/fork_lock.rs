@@ -1,8 +1,9 @@
 //! A mutex that is held across `fork`. It guards the few process-wide tables that registration and
 //! aggregation use. Updates never take it.
 //!
-//! `pthread_atfork` handlers take it before the fork and release it after, in the parent and in the
-//! child, so that a child never inherits a lock whose holder does not exist there.
+//! A `pthread_atfork` handler takes the mutex before the fork, and other handlers release it
+//! afterwards in the parent and in the child. Otherwise the child could inherit a mutex that is
+//! locked by a thread that does not exist in the child.
 
 use super::held::{Held, lock};
 use std::cell::UnsafeCell;

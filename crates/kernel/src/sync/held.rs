@@ -2,7 +2,8 @@
 //!
 //! The engine allocates while it holds these locks. If the application's allocator records a
 //! metric, it re-enters the engine on the same thread, and must not wait for a lock that the thread
-//! already holds. So a handle that is not registered yet calls [`Busy::begin`] before it registers.
+//! already holds. Registering a metric takes such locks, so a metric's handle first calls
+//! [`Busy::begin`], and does not register while the thread is busy.
 
 use std::cell::Cell;
 use std::ops::{Deref, DerefMut};
@@ -44,7 +45,8 @@ pub struct Held<'a, T> {
     _busy: Busy,
 }
 
-/// Locks `mutex`, ignoring poisoning: every holder keeps the value valid at each step.
+/// Locks `mutex`. Poisoning is ignored, because every holder keeps the value valid at each step,
+/// and so cannot break it by panicking.
 pub fn lock<T>(mutex: &Mutex<T>) -> Held<'_, T> {
     let busy = Busy::enter_nested();
     Held { guard: mutex.lock().unwrap_or_else(PoisonError::into_inner), _busy: busy }

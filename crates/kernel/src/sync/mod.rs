@@ -1,8 +1,9 @@
-//! Atomics and locks: the standard library's in a normal build, and loom's in a model.
+//! Atomics and locks: the standard library's in a normal build, and loom's in a build for the model
+//! checker.
 //!
-//! The rest of the crate takes them from here, so `loom-tests` explores the code that runs in
-//! production. [`weaken`] lets a model break one step of a protocol on purpose, to show that the
-//! model can fail.
+//! The rest of the crate imports these types from here, so the models in `loom-tests` explore the
+//! code that runs in production. [`weaken`] lets a model break one step of a protocol on purpose,
+//! to show that the model can fail.
 
 pub mod barrier;
 pub mod fork_lock;

@@ -1,10 +1,12 @@
-//! Mutation testing: in a model, one named ordering can be weakened to show that the model would
-//! notice.
+//! Mutation testing for the loom models: breaks one step of a protocol on purpose, to show that a
+//! model detects the bug.
 //!
-//! A model that passes proves little until the same model fails on broken code. Each protocol names
-//! the sites that its correctness depends on. A mutation test in `loom-tests` weakens one site and
-//! expects the model to fail. In a real build every function here is a constant that the optimizer
-//! removes.
+//! A model that passes proves little until the same model fails on broken code. Each step that a
+//! protocol depends on is a [`Site`]. To *weaken* a site is to skip the step, or to make its
+//! ordering relaxed. A mutation test in `loom-tests` weakens one site and expects the model to
+//! fail. In a real build every function here is a constant that the optimizer removes.
+//!
+//! The [crate documentation](crate) defines the terms that the sites use.
 
 use super::Ordering;
 
@@ -25,7 +27,7 @@ pub enum Site {
     KeepClosed,
     /// The release store that ends an update or a group.
     Leave,
-    /// The second load of the epoch when a thread enters its own bank by the slow path.
+    /// Checking that the epoch is unchanged after a thread has entered its bank by the slow path.
     Recheck,
     /// The release store that returns a drained bank to its thread.
     FreeBank,
@@ -33,7 +35,7 @@ pub enum Site {
     HandOver,
     /// The release that links a new shard into the list.
     Register,
-    /// A guest's second load of the epoch.
+    /// Checking that the epoch is unchanged after a guest has entered it.
     GuestRecheck,
     /// The release by which a guest leaves.
     GuestLeave,
@@ -43,11 +45,11 @@ pub enum Site {
     JournalHead,
     /// The release store that frees journal entries.
     JournalTail,
-    /// The release that publishes a head or a block of buckets.
+    /// The release that publishes a histogram's newly allocated header or block of buckets.
     BlockPublish,
     /// Saving a gauge's value before the first write of a new epoch.
     SaveGauge,
-    /// Amending the saved value of a gauge for a group that is being committed.
+    /// Amending the saved value of a gauge for a staged group that is closing.
     AmendGauge,
     /// Reporting a group that was open across a flip.
     Straddle,
@@ -59,20 +61,20 @@ pub enum Site {
     SharedFloat,
     /// Reading the banks that earlier cuts could not drain.
     EarlierBanks,
-    /// Taking back the deltas that a cut added from banks that it could not drain.
+    /// Subtracting the deltas that an earlier cut added provisionally from undrained banks.
     RollBack,
     /// Adding all values that were read from journals before a cut ends.
     Flush,
-    /// When one histogram is merged into another, also merging it into the saved counts that the
-    /// next cut restores after an incomplete cut.
+    /// Merging a histogram into the target's saved counts as well as its current counts. After an
+    /// incomplete cut, the next cut restores the saved counts.
     MergeSaved,
-    /// The extra round of a cut for a shared bank that could not be drained.
+    /// The extra flip by which a cut reaches a shared bank that an earlier cut could not drain.
     SharedPending,
     /// Revoking a lease.
     Lease,
     /// The release that publishes an entry of a lookup table.
     TablePublish,
-    /// The second load of the version of a line of scalars, when a value is read without a cut.
+    /// Checking that a counter's version is unchanged after the counter was read without a cut.
     ReadVersion,
     /// The release and acquire by which a new snapshot is published.
     Publish,

@@ -1,4 +1,5 @@
-//! Tests of a bank's structures. Each test creates its own arena.
+//! Tests of the structures in a [bank](crate::bank): the journal of histogram values, the scalars,
+//! and the pool of buckets and exemplars. Each test creates its own arena.
 
 use super::Random;
 use crate::bank::exemplars::{self, Traced, magnitude};
@@ -62,6 +63,7 @@ fn a_journal_of_any_capacity_behaves_like_a_bounded_queue() {
     assert!(arena.open_slots(Extent { scalars: 0, histograms: 8 }));
     let pool = Pool { arena, bank: arena.banks[0] };
     let mut value = 0;
+    // The capacity is at least `JOURNAL_BYTES`, and at most half of the pool.
     for (wanted, capacity) in [(600 << 10, 600 << 10), (0, JOURNAL_BYTES), (usize::MAX, 4 << 20)] {
         journal::reset(pool, wanted);
         assert_eq!(journal::capacity(pool.bank), capacity);
@@ -79,10 +81,11 @@ fn a_journal_of_any_capacity_behaves_like_a_bounded_queue() {
                 }
                 queue.push((slot, value, n));
             }
-            // Buckets must not overlap the ring.
+            // Allocate buckets from the same pool. They must not overwrite the journal's entries.
             assert!(arena.open_pool(64 << 10) && buckets::record(pool, 1, Shape::COMMON, 900, 1));
             let (found, bytes) = entries(pool.bank);
             assert!(found == queue);
+            // A full journal has no room for an entry of 24 bytes, the longest kind.
             assert!(queue.len() == limit || (capacity - 24..capacity).contains(&bytes));
         }
     }
@@ -91,6 +94,7 @@ fn a_journal_of_any_capacity_behaves_like_a_bounded_queue() {
 #[test]
 fn the_fast_path_appends_values_of_up_to_44_bits() {
     let (bank, max) = (pool(0).bank, (1 << 44) - 1);
+    // The fast path works only after `append` has set the position up to which it may write.
     assert!(!journal::try_append(bank, 1, 0) && journal::append(bank, 1, 0, 1));
     assert!(journal::try_append(bank, 2, max) && !journal::try_append(bank, 3, max + 1));
     assert_eq!(entries(bank), (vec![(1, 0, 1), (2, max, 1)], 16));
@@ -99,14 +103,17 @@ fn the_fast_path_appends_values_of_up_to_44_bits() {
 #[test]
 fn a_full_journal_keeps_one_word_free() {
     let bank = pool(0).bank;
+    // In each case the tail is five words ahead of the head, so four short entries fit.
     for (head, tail) in [(64, 104), (JOURNAL_BYTES - 40, 0), (JOURNAL_BYTES - 24, 16)] {
         bank.store(JOURNAL_HEAD, head as u64);
         bank.store(JOURNAL_TAIL, tail as u64);
         assert!(journal::append(bank, 1, 1, 1));
         assert!(journal::try_append(bank, 1, 2) && journal::try_append(bank, 1, 3));
+        // A weight of 2 needs a long entry of three words.
         assert!(!journal::append(bank, 1, 4, 2));
         assert!(journal::try_append(bank, 1, 4) || journal::append(bank, 1, 4, 1));
         assert!(!journal::try_append(bank, 1, 5) && !journal::append(bank, 1, 5, 1));
+        // Read only the entries that this case has written.
         bank.store(JOURNAL_TAIL, head as u64);
         assert_eq!(entries(bank).0, [1, 2, 3, 4].map(|value| (1, value, 1)));
     }
@@ -127,6 +134,7 @@ fn only_marked_lines_of_scalars_are_read() {
     scalars::set_mark(bank, 60);
     scalars::add_shared(bank, 255, 4);
     scalars::add_shared(bank, 255, 5);
+    // Each line has eight slots and is identified by the first. The sum in slot 1 wraps to 2.
     let lines = [(0, [0, 2, 0, 0, 0, 0, 0, 0]), (56, [0; 8]), (248, [0, 0, 0, 0, 0, 0, 0, 9])];
     assert_eq!(read(ReadMode::Peek), lines);
     assert_eq!(read(ReadMode::Drain), lines);
@@ -165,6 +173,8 @@ fn dense_buckets_match_reference_counts_at_each_precision() {
                     expected.record_n(value, n);
                     count += n;
                 }
+                // There are 7 blocks, one for each position of a highest bit: 0, 1, 4, 5, 11, 40
+                // and 63.
                 assert_eq!(counts(pool, shape, ReadMode::Peek), (expected.clone(), (7, count)));
                 assert_eq!(counts(pool, shape, ReadMode::Drain), (expected, (7, count)));
                 assert_eq!(counts(pool, shape, ReadMode::Drain), (Counts::new(shape), (7, 0)));
@@ -184,6 +194,7 @@ fn the_fast_path_accepts_the_values_of_existing_blocks() {
         counts.record_all(values);
         counts
     };
+    // Allocates the block for the values from 512 to 1,023.
     assert!(buckets::record(pool, 3, shape, 600, 1));
     assert_eq!([0, 511, 1_024].map(|value| try_record(3, value, 1)), [false; 3]);
     assert!(!try_record(4, 600, 1) && try_record(3, 512, 1) && try_record(3, 1_023, 2));
@@ -194,7 +205,8 @@ fn the_fast_path_accepts_the_values_of_existing_blocks() {
 }
 
 #[test]
-fn a_narrow_count_rejects_values_once_it_is_full() {
+fn a_32_bit_count_rejects_values_once_it_is_full() {
+    // A count accepts a weight of up to 2³¹ for as long as it is below 2³¹.
     let (pool, shape, max) = (pool(1 << 16), Shape::COMMON, 1 << 31);
     let record = |value, n| buckets::record(pool, 3, shape, value, n);
     assert!(!record(100, max + 1) && record(101, max - 1) && record(101, max));
@@ -231,6 +243,7 @@ fn a_cleared_pool_is_empty() {
 #[test]
 fn a_bank_keeps_the_last_exemplar_of_each_magnitude() {
     assert_eq!([0, 1, 2, 3, 4, u64::MAX].map(magnitude), [0, 0, 1, 1, 2, 63]);
+    // The pool has room for two histograms and three exemplars.
     let pool = pool(2 * HEAD_BYTES + 3 * POOL_UNIT);
     let traced = |value| Traced { value, trace: [value + 1, value + 2], span: value + 3 };
     let drain = || {
@@ -242,6 +255,7 @@ fn a_bank_keeps_the_last_exemplar_of_each_magnitude() {
     for (slot, value) in [(2, 7), (2, 100), (5, 0), (2, 4)] {
         assert_eq!(exemplars::keep(pool, slot, traced(value)), Some(()));
     }
+    // 4 has replaced 7, which has the same magnitude. 8 would be a fourth exemplar.
     assert_eq!(exemplars::keep(pool, 2, traced(8)), None);
     assert_eq!(drain(), [(2, traced(4)), (2, traced(100)), (5, traced(0))]);
     assert_eq!(exemplars::keep(pool, 2, traced(5)), Some(()));

@@ -1,4 +1,6 @@
-//! Gauges that change while a cut reads them.
+//! Tests of gauges that change while a cut reads them. A cut must report the value that a gauge had
+//! at the *flip*, the switch to the next epoch. [`crate::shared`] describes how that value is
+//! saved.
 
 use super::*;
 use crate::epoch::EpochCell;
@@ -10,25 +12,27 @@ use crate::sync::AtomicU64;
 #[test]
 fn a_cut_has_the_gauges_as_of_its_flip() {
     in_new_process(|| {
-        let (slot, blocker) = (scalar(), Worker::new());
+        let (slot, blocker) = (new_scalar(), Worker::new());
         for round in 1..5 {
             let value = f64::from(round);
-            set(slot, value);
+            set_gauge(slot, value);
             // The unfinished update keeps the cut waiting after its flip.
             blocker.run(begin_update);
             let running = begin_cut();
-            set(slot, 100.0);
+            set_gauge(slot, 100.0);
             add_to_gauge(slot, value);
-            blocker.run(|| end_update(Update::Add { slot: 0, n: 0 }));
+            blocker.run(|| end_update(NO_OP));
             running.join().unwrap();
             assert_eq!(gauge_value(slot), value);
+            // The next cut has the changes that followed the flip. The first two rounds skip that
+            // cut, so that the next round begins while a saved value is still present.
             if round > 2 {
                 cut();
                 assert_eq!(gauge_value(slot), 100.0 + value);
             }
         }
         for value in [7.0, 8.0] {
-            set(slot, value);
+            set_gauge(slot, value);
             cut();
             assert_eq!(gauge_value(slot), value);
         }
@@ -48,14 +52,18 @@ fn only_a_group_amends_a_saved_gauge() {
         [shared.gauge_at_end(1, 3), shared.gauge(3)].map(f64::from_bits)
     };
     assert_eq!(change(1, GaugeChange::Add(1.0), true), [1.0, 1.0]);
+    // A cut flips to epoch 2. The first change then saves the value 1, and only grouped changes
+    // from epoch 1 are applied to the saved value.
     cell.store(cell.load().flipped());
     assert_eq!(change(2, GaugeChange::Add(2.0), true), [1.0, 3.0]);
     assert_eq!(change(1, GaugeChange::Add(4.0), false), [1.0, 7.0]);
     assert_eq!(change(1, GaugeChange::Add(8.0), true), [9.0, 15.0]);
     assert_eq!(change(1, GaugeChange::Set(0), true), [0.0, 0.0]);
     assert_eq!(change(2, GaugeChange::Add(2.0), false), [0.0, 2.0]);
+    // After the cut has finished, not even a group changes the saved value.
     cell.store(cell.load().finished());
     assert_eq!(change(1, GaugeChange::Add(4.0), true), [0.0, 6.0]);
+    // Without a saved value, the current value is used.
     shared.clear_saved(2, 3);
     assert_eq!(change(2, GaugeChange::Add(1.0), false), [7.0, 7.0]);
 

@@ -1,4 +1,8 @@
-//! Groups that are open when the epoch flips.
+//! Tests of groups, especially those that are open when a cut *flips* (switches to the next epoch).
+//!
+//! A *direct* group writes its thread's bank at once, and is *torn* if it is open across a flip. A
+//! *staged* group holds its updates back until it closes, and is *deferred* if it is open across a
+//! flip. `Cut::moving` counts the threads that a cut gave up on, or whose groups it left torn.
 
 use super::*;
 use crate::Usage;
@@ -17,7 +21,7 @@ fn state() -> u64 {
 #[test]
 fn a_direct_group_uses_the_fast_paths() {
     in_new_process(|| {
-        let (counter, histogram) = (scalar(), histogram());
+        let (counter, histogram) = (new_scalar(), new_histogram());
         // The first group opens the gates, and the second finds them open.
         for _ in 0..2 {
             let group = Group::open();
@@ -25,6 +29,8 @@ fn a_direct_group_uses_the_fast_paths() {
             assert_eq!(group.try_record(histogram, 3, 1), has_fast_paths());
             assert_eq!(group.try_record(histogram, 4, 2), has_fast_paths());
             assert_eq!(group.try_record_all(histogram, &[5, 6]), has_fast_paths());
+            // Slots that were never allocated fail the fast paths. So does `record::try_add`, which
+            // is for updates outside a group.
             assert!(!group.try_add(1 << 19, 1) && !group.try_record(1 << 16, 1, 1));
             assert!(!group.try_record_all(1 << 16, &[1]) && !record::try_add(counter, 1));
             record::apply(Update::Add { slot: counter, n: 10 });
@@ -35,8 +41,11 @@ fn a_direct_group_uses_the_fast_paths() {
             assert_eq!(record::try_change_gauge(0, GaugeChange::Set(1)), has_fast_paths());
         }
         assert!(cut().is_complete());
+        // Each group adds 10 by the general path. With fast paths, it also adds 2 and records the
+        // values 3, 4, 4, 5 and 6.
         let expected = if has_fast_paths() { (24, (10, 44)) } else { (20, (0, 0)) };
         assert_eq!((total(counter), count_and_sum(histogram)), expected);
+        // The cut flipped once. It ignores gauges in slot 0, which is reserved for refused metrics.
         assert_eq!((epoch(), total(0)), (2, 0));
     });
 }
@@ -44,12 +53,12 @@ fn a_direct_group_uses_the_fast_paths() {
 #[test]
 fn the_second_group_after_a_registration_uses_the_fast_path_for_the_new_slots() {
     in_new_process(|| {
-        add(scalar(), 1);
+        add(new_scalar(), 1);
         let slot = allot(Class::Scalar, 1_000) + 999;
         for is_fast in [false, has_fast_paths()] {
-            open();
+            open_group();
             assert_eq!(update(Update::Add { slot, n: 1 }), is_fast);
-            close();
+            close_group();
         }
         cut();
         assert_eq!(total(slot), 2);
@@ -59,14 +68,15 @@ fn the_second_group_after_a_registration_uses_the_fast_path_for_the_new_slots() 
 #[test]
 fn nested_groups_stay_open_until_the_last_one_closes() {
     in_new_process(|| {
-        let slot = scalar();
+        let slot = new_scalar();
         let guest = Worker::guest();
+        // Each worker adds 3 to the same counter.
         for (worker, sum) in [(guest, 3), (Worker::new(), 6)] {
-            (0..3).for_each(|_| worker.run(open));
+            (0..3).for_each(|_| worker.run(open_group));
             for _ in 0..3 {
                 assert_eq!(cut().moving, 1);
                 worker.run(move || add(slot, 1));
-                worker.run(close);
+                worker.run(close_group);
             }
             assert!(cut().is_complete());
             assert_eq!(total(slot), sum);
@@ -77,14 +87,14 @@ fn nested_groups_stay_open_until_the_last_one_closes() {
 #[test]
 fn a_cut_includes_the_updates_that_happened_before_a_torn_group() {
     in_new_process(|| {
-        let (cause, effect) = (scalar(), scalar());
+        let (cause, effect) = (new_scalar(), new_scalar());
         let guest = Worker::guest();
         for (worker, sum) in [(guest, 1), (Worker::new(), 2)] {
-            worker.run(open);
+            worker.run(open_group);
             let (first_epoch, cut) = (epoch(), begin_cut());
             add(cause, 1);
             worker.run(move || add(effect, 1));
-            worker.run(close);
+            worker.run(close_group);
             assert!(cut.join().unwrap().is_complete());
             assert_eq!((total(cause), total(effect), epoch()), (sum, sum, first_epoch + 2));
         }
@@ -94,12 +104,13 @@ fn a_cut_includes_the_updates_that_happened_before_a_torn_group() {
 #[test]
 fn a_staged_group_is_written_when_it_closes() {
     in_new_process(|| {
-        let (counter, gauge, other, histogram) = (scalar(), scalar(), scalar(), histogram());
+        let (counter, gauge, other) = (new_scalar(), new_scalar(), new_scalar());
+        let histogram = new_histogram();
         let blocker = Worker::new();
-        set(gauge, 1.0);
+        set_gauge(gauge, 1.0);
         blocker.run(begin_update);
         let running = begin_cut();
-        open();
+        open_group();
         for _ in 0..MANY {
             add(counter, 1);
         }
@@ -109,10 +120,10 @@ fn a_staged_group_is_written_when_it_closes() {
         assert_eq!(state(), STAGED);
         assert_eq!((record::gauge(gauge), record::gauge(other)), (3f64.to_bits(), 0));
         blocker.run(move || assert_eq!(record::gauge(gauge), 1f64.to_bits()));
-        close();
+        close_group();
         blocker.run(move || assert_eq!(record::gauge(gauge), 3f64.to_bits()));
-        open();
-        close();
+        open_group();
+        close_group();
         blocker.run(move || end_update(Update::Add { slot: other, n: 1 }));
         assert!(running.join().unwrap().is_complete());
         assert_eq!(
@@ -131,33 +142,33 @@ fn a_staged_group_is_written_when_it_closes() {
 #[test]
 fn a_staged_group_holds_a_large_batch() {
     in_new_process(|| {
-        let (slot, blocker) = (histogram(), Worker::new());
+        let (slot, blocker) = (new_histogram(), Worker::new());
         blocker.run(begin_update);
         let running = begin_cut();
-        open();
+        open_group();
         record::record_all(slot, &Vec::from_iter(1..=3_000));
         assert_eq!(state(), STAGED);
-        close();
-        blocker.run(|| end_update(Update::Add { slot: 0, n: 0 }));
+        close_group();
+        blocker.run(|| end_update(NO_OP));
         assert!(running.join().unwrap().is_complete() && cut().is_complete());
-        assert_eq!(count_and_sum(slot), (3_000, 4_501_500));
+        assert_eq!(count_and_sum(slot), (3_000, 3_000 * 3_001 / 2));
     });
 }
 
 #[test]
 fn a_staged_group_becomes_direct_when_the_cut_is_over() {
     in_new_process(|| {
-        let (slot, blocker) = (histogram(), Worker::new());
+        let (slot, blocker) = (new_histogram(), Worker::new());
         blocker.run(begin_update);
         let running = begin_cut();
-        open();
+        open_group();
         observe(slot, 1);
-        blocker.run(|| end_update(Update::Add { slot: 0, n: 0 }));
+        blocker.run(|| end_update(NO_OP));
         running.join().unwrap();
         assert_eq!(state(), STAGED);
         observe(slot, 1);
         assert_eq!(state(), GROUPED);
-        close();
+        close_group();
         cut();
         assert_eq!(count_and_sum(slot).0, 2);
     });
@@ -167,11 +178,11 @@ fn a_staged_group_becomes_direct_when_the_cut_is_over() {
 #[cfg_attr(tachometer_portable, ignore = "the log is never freed")]
 fn large_groups_are_staged_once_one_has_been_torn() {
     in_new_process(|| {
-        let (first, histogram) = (allot(Class::Scalar, 2 * MANY as usize), histogram());
+        let (first, histogram) = (allot(Class::Scalar, 2 * MANY as usize), new_histogram());
         let float = locks::setup().allot_sums(1, true).unwrap().slot as u32;
         let workers = [Worker::new(), Worker::new()];
         let begin_group = move || {
-            open();
+            open_group();
             record::record_all(histogram, &[2; MANY as usize]);
             for slot in (first..).step_by(2).take(MANY as usize) {
                 add(slot, 1);
@@ -180,6 +191,7 @@ fn large_groups_are_staged_once_one_has_been_torn() {
                 update(Update::AddFloat { slot: float, value: 0.5 });
             }
         };
+        // Checks the totals after `groups` calls of `begin_group`.
         let check = |groups: u64| {
             assert_eq!(
                 count_and_sum(histogram),
@@ -197,10 +209,10 @@ fn large_groups_are_staged_once_one_has_been_torn() {
         for (round, expected) in (1..).zip([GROUPED, GROUPED, STAGED, STAGED]) {
             workers[round % 2].run(begin_group);
             workers[round % 2].run(move || assert_eq!(state(), expected));
-            workers[(round + 1) % 2].run(close);
+            workers[(round + 1) % 2].run(close_group);
             wait_for_epoch(round as u64 + 2, &running);
         }
-        workers[0].run(close);
+        workers[0].run(close_group);
         assert!(running.join().unwrap().is_complete());
         check(5);
 
@@ -210,8 +222,8 @@ fn large_groups_are_staged_once_one_has_been_torn() {
         let running = begin_cut();
         workers[1].run(begin_group);
         workers[1].run(|| assert_eq!(state(), GROUPED));
-        workers[1].run(close);
-        workers[0].run(|| end_update(Update::Add { slot: 0, n: 0 }));
+        workers[1].run(close_group);
+        workers[0].run(|| end_update(NO_OP));
         assert!(running.join().unwrap().is_complete() && cut().is_complete());
         check(6);
     });
@@ -220,15 +232,15 @@ fn large_groups_are_staged_once_one_has_been_torn() {
 #[test]
 fn a_deferred_group_makes_the_cut_flip_again() {
     in_new_process(|| {
-        let (slot, gauge, torn_worker) = (scalar(), scalar(), Worker::new());
-        torn_worker.run(open);
+        let (slot, gauge, torn_worker) = (new_scalar(), new_scalar(), Worker::new());
+        torn_worker.run(open_group);
         let cut = begin_cut();
-        open();
+        open_group();
         add(slot, 1);
         add_to_gauge(gauge, 2.0);
-        torn_worker.run(close);
+        torn_worker.run(close_group);
         wait_for_epoch(3, &cut);
-        close();
+        close_group();
         let cut = cut.join().unwrap();
         assert_eq!((cut.moving, cut.deferred, epoch()), (0, 0, 4));
         assert_eq!((total(slot), gauge_value(gauge)), (1, 2.0));
@@ -238,25 +250,28 @@ fn a_deferred_group_makes_the_cut_flip_again() {
 #[test]
 fn groups_that_overlap_without_a_gap_are_left_whole_to_the_next_cut() {
     in_new_process(|| {
-        let (slot, workers) = (scalar(), [Worker::new(), Worker::new()]);
+        let (slot, workers) = (new_scalar(), [Worker::new(), Worker::new()]);
         let begin_group = move || {
-            open();
+            open_group();
             add(slot, 1);
         };
         workers[0].run(begin_group);
         let running = begin_cut();
+        // A cut flips at most 64 times. One of the 64 groups is open across each flip.
         for round in 1..=64 {
             wait_for_epoch(round as u64 + 1, &running);
             if round < 64 {
                 workers[round % 2].run(begin_group);
             }
             workers[(round + 1) % 2].run(move || add(slot, 1));
-            workers[(round + 1) % 2].run(close);
+            workers[(round + 1) % 2].run(close_group);
         }
         let last = running.join().unwrap();
+        // Each group adds 2, and the last group is left to the next cut.
         assert_eq!((last.moving, last.deferred, total(slot)), (0, 1, 126));
         assert!(last.is_settled());
-        // Only a wait of more than a millisecond adds a barrier.
+        // The first two flips each need a barrier. A later flip needs one only after a wait of more
+        // than a millisecond, during which the gates reopen.
         assert!((2..=2 + last.waited.as_millis() as usize).contains(&last.barriers), "{last:?}");
         assert_eq!((cut().deferred, total(slot)), (0, 128));
     });
@@ -265,19 +280,20 @@ fn groups_that_overlap_without_a_gap_are_left_whole_to_the_next_cut() {
 #[test]
 fn gates_open_again_during_a_long_wait() {
     in_new_process(|| {
-        let (slot, workers) = (scalar(), [Worker::new(), Worker::new()]);
-        workers[0].run(open);
+        let (slot, workers) = (new_scalar(), [Worker::new(), Worker::new()]);
+        workers[0].run(open_group);
         let running = begin_cut();
-        workers[1].run(open);
-        workers[0].run(close);
+        workers[1].run(open_group);
+        workers[0].run(close_group);
         wait_for_epoch(3, &running);
         while domain().epoch.load().is_closing() {
             thread::yield_now();
         }
         add(slot, 1);
         assert_eq!(update(Update::Add { slot, n: 1 }), has_fast_paths());
-        workers[1].run(close);
+        workers[1].run(close_group);
         let cut = running.join().unwrap();
+        // The gates had reopened, so the third flip needed a barrier like the first two.
         assert_eq!((cut.moving, cut.barriers, total(slot), epoch()), (0, 3, 2, 4));
         add(slot, 1);
         assert_eq!(update(Update::Add { slot, n: 1 }), has_fast_paths());
@@ -287,18 +303,20 @@ fn gates_open_again_during_a_long_wait() {
 #[test]
 fn the_flips_of_one_cut_are_limited() {
     in_new_process(|| {
-        scalar();
+        new_scalar();
         let (guests, short_timeout) = (&domain().guests, Duration::from_nanos(1));
         let torn_while_looking_for_a_gap = [vec![DEFERRED; 63], vec![TORN, DEFERRED]].concat();
-        // Each case has the overlap that is reported at each flip, the timeout of the cut, and the
-        // expected `(moving, deferred)`.
+        // Each case has the flag that a group reports at each flip, the timeout of the cut, and the
+        // expected `(moving, deferred)`. A cut stops after 64 flips. After its timeout, it stops
+        // once 16 flips have torn a group, or at the second flip that only defers a group.
         for (overlaps, timeout, outcome) in [
             (vec![TORN; 64], FOREVER, (1, 0)),
             (vec![TORN; 16], short_timeout, (1, 0)),
             (vec![DEFERRED; 2], short_timeout, (0, 1)),
             (torn_while_looking_for_a_gap, FOREVER, (0, 1)),
         ] {
-            // A guest in the middle of an update delays each round, and reports the overlap.
+            // This thread acts as a guest in the middle of an update. After each flip, the cut
+            // waits for the guest, which stores the flag in the shared bank before it leaves.
             let (first, flips) = (epoch(), overlaps.len() as u64);
             guests.join(first, SectionKind::Update);
             let cut = thread::spawn(move || locks::cut(&mut locks::cutter(), timeout));
@@ -320,14 +338,15 @@ fn the_flips_of_one_cut_are_limited() {
 #[test]
 fn a_group_that_outlives_its_thread_keeps_the_shard_until_it_closes() {
     in_new_process(|| {
-        let (slot, worker) = (scalar(), Worker::new());
+        let (slot, worker) = (new_scalar(), Worker::new());
         worker.run(move || {
-            open();
+            open_group();
             // As if a thread-local destructor ran after the exit hook.
             record::end_thread();
             add(slot, 1);
+            // The main thread owns the other shard.
             assert_eq!(Usage::now().owned, 2);
-            close();
+            close_group();
             assert_eq!(Usage::now().owned, 1);
             add(slot, 2);
             assert_eq!(Usage::now().owned, 1);

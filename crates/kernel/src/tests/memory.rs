@@ -1,4 +1,4 @@
-//! Tests for reserving, opening and releasing memory.
+//! Tests of reserving address space, *opening* it (making it writable) and releasing its memory.
 
 use super::*;
 use crate::histogram::Shape;
@@ -20,6 +20,7 @@ fn the_parts_of_an_arena_do_not_overlap() {
         let columns = plan.columns;
         let arena = &*Arena::create(plan, |arena| arena).unwrap();
         assert!(arena.open_slots(Extent { scalars: 9, histograms: 3 }) && arena.open_pool(64));
+        // Scalars are opened in multiples of eight.
         assert_eq!((arena.scalars(), arena.histograms(), arena.pool()), (16, 3, 64));
         assert!(
             arena.open_slots(Extent::LARGE) && arena.open_pool(usize::MAX) && arena.open_pool(0)
@@ -44,9 +45,11 @@ fn the_parts_of_an_arena_do_not_overlap() {
             words.extend(arena.banks.map(|bank| bank.word(offset)));
         }
         let len = if columns.scalars > 0 { scalars } else { histograms };
-        for column in (0..columns.scalars + columns.histograms).map(|at| arena.column(at)) {
+        for column in (0..columns.scalars + columns.histograms).map(|index| arena.column(index)) {
             words.extend([column.word(0), column.word(8 * len - 8)]);
         }
+        // `words` has the first and last words of the parts. If two parts shared one of these
+        // words, the second swap would find a 1.
         assert!(words.iter().all(|word| word.swap(1, Ordering::Relaxed) == 0));
         arena.wipe();
         assert!(words.iter().all(|word| word.swap(1, Ordering::Relaxed) == 0));
@@ -58,6 +61,7 @@ fn a_fully_open_arena_stays_fully_open_after_it_is_wiped() {
     let plan = Plan { has_journal: true, ..Plan::within(11 << 20, Extent::SMALL, Shard::COLUMNS) };
     let arena = &*Arena::create(plan, |arena| arena).unwrap();
     let start = std::ptr::from_ref(arena).addr();
+    // The number of inaccessible mappings that start within the arena.
     let closed_mappings = || {
         let maps = std::fs::read_to_string("/proc/self/maps").unwrap();
         let closed = maps.lines().filter(|line| line.contains(" ---p "));
@@ -93,14 +97,18 @@ fn sizes_follow_the_number_of_shards_and_the_address_space() {
         let (large, medium, small) = (Extent::LARGE, Extent::MEDIUM, Extent::SMALL);
         let shards = [0, 63, 64, 1_023, 1_024].map(sizes::shard_plan).map(size);
         assert_eq!(shards, [(256, large), (256, large), (32, medium), (32, medium), (8, small)]);
+        // Each fallback plan for the shared storage has about a quarter of the previous size.
         let shared: Vec<_> = sizes::shared_plans().map(|plan| size(plan).0).collect();
         assert_eq!(shared, [65_536, 16_384, 4_096, 1_024, 256, 62]);
         assert_eq!((sizes::arena_bytes(), shared[0] << 20), (ARENA_BYTES, SHARED_ARENA_BYTES));
 
+        // Under a limit, a shard gets 1/1,024 of the address space but at least 8 MiB, and the
+        // shared storage gets an eighth but at least 64 MiB.
         assert_eq!(plans_within(32 << 30).map(size), [(32, medium), (4_096, medium)]);
         assert_eq!(plans_within(400 << 20).map(size), [(8, small), (64, small)]);
         assert!(plans_within(400 << 20)[0].has_journal);
 
+        // The smallest possible shard has no histogram storage, but still reserves 8.4 MiB.
         sizes::configure(Some(1), 5);
         let plan = sizes::shard_plan(0);
         assert_eq!((plan.pool, plan.has_journal), (0, false));
@@ -111,7 +119,7 @@ fn sizes_follow_the_number_of_shards_and_the_address_space() {
 #[test]
 fn a_shard_passes_to_the_next_thread() {
     in_new_process(|| {
-        let slot = scalar();
+        let slot = new_scalar();
         let usage = |shards, owned| Usage {
             shards,
             owned,
@@ -120,6 +128,7 @@ fn a_shard_passes_to_the_next_thread() {
         for _ in 0..3 {
             let workers = [Worker::new(), Worker::new()];
             workers.iter().for_each(|worker| worker.run(move || add(slot, 1)));
+            // The two workers and the main thread each own a shard.
             assert_eq!(Usage::now(), usage(3, 3));
         }
         assert_eq!((Usage::now(), domain().shards.len()), (usage(3, 1), 3));
@@ -137,8 +146,10 @@ fn the_shared_pool_opens_on_demand_and_counts_what_it_loses() {
     for slot in 0..16 {
         (0..64).for_each(|bit| shared.record(1, slot, Shape::new(3), 1 << bit, 1));
         sizes.push(shared.arena.pool() >> 20);
+        // Each histogram takes about 440 KiB, so nine fit in the pool.
         assert_eq!(shared.statistic(Statistic::LostRecords) > 0, slot >= 9);
     }
+    // Each step doubles the open size and adds 1 MiB, up to the pool's size of 4 MiB.
     sizes.dedup();
     assert_eq!(sizes, [1, 3, 4]);
 }
@@ -148,11 +159,13 @@ fn the_shared_pool_opens_on_demand_and_counts_what_it_loses() {
 #[test]
 fn an_idle_bank_releases_its_histogram_storage() {
     in_new_process(|| {
-        let slot = histogram();
+        let slot = new_histogram();
         let (kept, released) = (JOURNAL + (16 << 10) - 8, JOURNAL + JOURNAL_BYTES - (64 << 10));
         let pool = own_shard().arena.plan.pool_start() + (128 << 10);
         // Each case has the number of values for the journal, the number of values for the pool,
-        // and whether the bank's memory is then released.
+        // and whether the bank's memory is then released. That happens after two idle cuts, if the
+        // bank used its pool or more than 16 KiB (2,048 values) of its journal. The first 16 KiB of
+        // the journal are always kept.
         for (values, n, is_trimmed) in
             [(2_048, 0, false), (2_049, 0, true), (1, 0, false), (0, 99, true)]
         {
@@ -171,7 +184,7 @@ fn an_idle_bank_releases_its_histogram_storage() {
             );
             assert_eq!((bank.load(POOL_USED), own_bank()), (0, bank));
         }
-        assert_eq!(count_and_sum(slot).0, 4_197);
+        assert_eq!(count_and_sum(slot).0, 2_048 + 2_049 + 1 + 99);
     });
 }
 
@@ -187,6 +200,8 @@ fn a_prepared_thread_has_its_histogram_storage_resident_and_keeps_it() {
         };
         let (journal, buckets) = (JOURNAL..JOURNAL + JOURNAL_BYTES, pool..pool + (420 << 10));
         assert!(resident(journal.clone()) && resident(buckets.clone()));
+        // Values that span five orders of magnitude take about 10 KiB of pool in each of the 40
+        // histograms.
         let five_decades = Vec::from_iter((10..27).map(|bit| 1u64 << bit));
         with_full_journal(|| {
             (first..first + 40).for_each(|slot| record::record_all(slot, &five_decades))
@@ -209,6 +224,7 @@ fn the_whole_bank_of_an_exited_thread_is_released() {
         });
         let shard = domain().shards.iter().next().unwrap();
         let words = || [shard.arena.banks[0].load(JOURNAL), shard.sampling.load(8 * slot as usize)];
+        // The first cut drains the bank, which is released after two more cuts without use.
         for is_trimmed in [false, false, true] {
             cut();
             assert_eq!(words().map(|word| word == 0), [is_trimmed; 2]);
@@ -260,6 +276,8 @@ fn a_registration_makes_only_its_own_cells_resident() {
             let last = first + 39_999;
             let marks = [first, last].map(|slot| mark(slot) / 8 * 8);
             for bank in own_shard().arena.banks {
+                // 128 bytes of journal are resident for each of the 1,000 histogram slots (998 and
+                // two reserved ones), so the last of those words is at offset 127,992.
                 let used = [cell(first), cell(last), JOURNAL, JOURNAL + 127_992];
                 assert!(used.into_iter().chain(marks).all(|offset| is_resident(bank, offset)));
                 let unused = [cell(first - 10_000), cell(last + 10_000), JOURNAL + 200_000];

@@ -1,5 +1,6 @@
 //! Tests of the recording core. Tests that depend on process-wide state run through
-//! [`in_new_process`], and drive [`Worker`]s step by step.
+//! [`in_new_process`], and drive [`Worker`]s step by step. The [crate documentation](crate) defines
+//! the terms.
 
 mod bank;
 mod gauges;
@@ -35,6 +36,9 @@ use std::time::Duration;
 /// A timeout that is never reached.
 const FOREVER: Duration = Duration::from_secs(3_600);
 
+/// An update that changes nothing, for [`end_update`].
+const NO_OP: Update = Update::Add { slot: 0, n: 0 };
+
 /// Runs `test` in a new process, by executing the calling test again.
 fn in_new_process(test: fn()) {
     const IS_FRESH: &str = "TACHOMETER_KERNEL_TEST_IS_FRESH";
@@ -63,7 +67,7 @@ fn end_with_parent() {
     unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as libc::c_ulong) };
 }
 
-/// SplitMix64.
+/// The SplitMix64 random number generator. The field is its state, and starts as the seed.
 struct Random(u64);
 
 impl Random {
@@ -94,11 +98,12 @@ impl Worker {
         Worker { steps: Some(steps), thread: Some(thread) }
     }
 
-    /// Creates a worker that is refused a shard. It does not try to get one again for the next
-    /// 1,024 updates.
+    /// Creates a *guest*: a worker that was refused a shard, and so records in the shared storage.
+    /// It does not try again to get a shard for the next 1,024 updates.
     fn guest() -> Worker {
         let (worker, limit) = (Worker::new(), sizes::max_shards());
         assert!(domain().shards.iter().all(Shard::is_owned));
+        // Forbid new shards while the worker makes its first update.
         sizes::configure(None, 0);
         worker.run(|| drop(Access::enter()));
         sizes::configure(None, limit);
@@ -137,17 +142,19 @@ impl Drop for Worker {
 }
 
 thread_local! {
+    /// The groups that the thread has open, oldest first.
     static GROUPS: RefCell<Vec<Group>> = const { RefCell::new(Vec::new()) };
+    /// The update that [`begin_update`] started.
     static ACCESS: RefCell<Option<Access>> = const { RefCell::new(None) };
 }
 
 /// Opens a group on the calling thread.
-fn open() {
+fn open_group() {
     GROUPS.with_borrow_mut(|groups| groups.push(Group::open()));
 }
 
 /// Closes the oldest group of the calling thread.
-fn close() {
+fn close_group() {
     let group = GROUPS.with_borrow_mut(|groups| groups.remove(0));
     // SAFETY: the group was open, and no test calls this between `begin_update` and `end_update`.
     unsafe { group.close() };
@@ -189,7 +196,7 @@ fn observe(slot: u32, value: u64) {
     update(Update::Record { slot, value, n: 1 });
 }
 
-fn set(slot: u32, value: f64) {
+fn set_gauge(slot: u32, value: f64) {
     update(Update::Gauge { slot, change: GaugeChange::Set(value.to_bits()) });
 }
 
@@ -208,12 +215,12 @@ fn allot(class: Class, len: usize) -> u32 {
 }
 
 /// Allocates a scalar slot.
-fn scalar() -> u32 {
+fn new_scalar() -> u32 {
     allot(Class::Scalar, 1)
 }
 
 /// Allocates a histogram slot.
-fn histogram() -> u32 {
+fn new_histogram() -> u32 {
     allot(Class::Histogram(2), 1)
 }
 
@@ -222,8 +229,9 @@ fn cut() -> Cut {
     locks::cut(&mut locks::cutter(), Duration::ZERO)
 }
 
-/// Starts a cut that waits for every thread, and returns once it has flipped. Some thread must be
-/// in an update or a group of the current epoch, so that the cut has to wait.
+/// Starts a cut without a timeout on another thread, and returns once that cut has switched to the
+/// next epoch. Some thread must be in an update or a group of the current epoch, so that the cut
+/// has to wait.
 fn begin_cut() -> JoinHandle<Cut> {
     let next = epoch() + 1;
     let cut = thread::spawn(|| locks::cut(&mut locks::cutter(), FOREVER));
@@ -260,7 +268,8 @@ fn own_shard() -> &'static Shard {
     domain().shards.iter().find(|shard| shard.owner() == platform::thread::id()).unwrap()
 }
 
-/// The calling thread's bank for the current epoch.
+/// Returns the calling thread's bank for the current epoch, after making an empty update so that
+/// the thread has one.
 fn own_bank() -> Cells {
     drop(Access::enter());
     let shard = own_shard();
@@ -274,6 +283,7 @@ fn own_bank() -> Cells {
 fn with_full_journal(record: impl FnOnce()) {
     let bank = own_bank();
     let (head, bytes) = (bank.load(JOURNAL_HEAD), JOURNAL_BYTES as u64);
+    // A journal is full when its write position (the head) is one word behind its read position.
     bank.store(JOURNAL_HEAD, (bank.load(JOURNAL_TAIL) + bytes - 8) % bytes);
     bank.store(JOURNAL_END, 0);
     record();

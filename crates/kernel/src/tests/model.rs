@@ -6,9 +6,14 @@ use crate::histogram::{Counts, Extremes, Shape};
 use crate::record::Entry;
 use crate::sync::barrier;
 
-/// Applies `updates` by one of the paths that an application can take: `path` 0 is a handle, 1 the
-/// general path, 2 an `Entry`, 3 a group, 4 nested groups, and any other value a handle with a full
-/// journal.
+/// Applies `updates` in one of the ways that an application can, depending on `path`:
+///
+/// - 0: as a metric's handle does, by a fast path if possible
+/// - 1: by the general (slow) path
+/// - 2: through an [`Entry`]
+/// - 3: in a group
+/// - 4: in two nested groups
+/// - 5 or more: like 0, but while the thread's journal of histogram values is full
 fn apply_by_path(path: usize, updates: &[Update]) {
     let apply_each = || {
         for &next in updates {
@@ -27,33 +32,35 @@ fn apply_by_path(path: usize, updates: &[Update]) {
         }
         3 | 4 => {
             // Opens one group for path 3, and two for path 4.
-            (2..path).for_each(|_| open());
+            (2..path).for_each(|_| open_group());
             apply_each();
-            (2..path).for_each(|_| close());
+            (2..path).for_each(|_| close_group());
         }
         _ => with_full_journal(apply_each),
     }
 }
 
+/// Makes 24 rounds of random updates on three threads, and checks the cut after each round.
 fn compare_with_totals(seed: u64) {
     let mut random = Random(seed);
-    // Counters and gauges alternate. The scalars span several lines, and the histograms several
-    // bins.
+    // The even elements of `scalars` are counters, and the odd ones are gauges. The slots are
+    // spread out, because a cut reads scalars in runs of 8 and histograms in runs of 64.
     let first = allot(Class::Scalar, 140);
-    let scalars = [0, 1, 6, 7, 62, 63, 138, 139].map(|at| first + at);
+    let scalars = [0, 1, 6, 7, 62, 63, 138, 139].map(|offset| first + offset);
     let histograms = [1, 2, 3].map(|figures| allot(Class::Histogram(figures), 50) + 49);
     let mut totals = [0u64; 8];
     let mut counts = [1, 2, 3].map(|figures| Counts::new(Shape::new(figures)));
     let guest = Worker::guest();
     let mut workers = [Worker::new(), Worker::new(), guest];
     for round in 1..=24 {
-        let (before, mut recent_extremes) = (totals, [Extremes::default(); 3]);
+        let (previous_totals, mut recent_extremes) = (totals, [Extremes::default(); 3]);
         let versions = histograms.map(|slot| locks::cutter().version(slot as usize));
         for _ in 0..random.below(6) {
             let mut updates = Vec::new();
             for _ in 0..random.below(12) {
                 let (at, n) = (random.below(8), random.next());
                 updates.push(if random.below(2) == 0 {
+                    // Most values have a weight of 1. They have up to 1, 5, 9 or 50 bits.
                     let (at, n) = (at % 3, [1, 1, 1, 3][random.below(4)]);
                     let value = random.next() >> [63, 59, 55, 14][random.below(4)];
                     counts[at].record_n(value, n);
@@ -76,6 +83,7 @@ fn compare_with_totals(seed: u64) {
             // Worker 2 is the guest, which has no journal to fill.
             let path = random.below(if worker == 2 { 5 } else { 7 });
             workers[worker].run(move || apply_by_path(path, &updates));
+            // Occasionally replace a thread, or read the journals (under 1% full) between cuts.
             match random.below(12) {
                 0 => workers[0] = Worker::new(),
                 1 => assert!(locks::cutter().poll() < 0.01),
@@ -92,7 +100,7 @@ fn compare_with_totals(seed: u64) {
         let changed: Vec<_> = cutter.changed_scalars(round - 1).unwrap().collect();
         assert!(changed.iter().all(|&slot| scalars.contains(&(slot as u32))));
         for (at, slot) in scalars.into_iter().enumerate() {
-            assert_eq!(changed.contains(&(slot as usize)), totals[at] != before[at]);
+            assert_eq!(changed.contains(&(slot as usize)), totals[at] != previous_totals[at]);
         }
         for (at, slot) in histograms.map(|slot| slot as usize).into_iter().enumerate() {
             let expected = Some(&counts[at]).filter(|counts| counts.count() > 0);

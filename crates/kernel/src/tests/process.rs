@@ -1,4 +1,5 @@
-//! Tests for forks and for the thread states that the operating system reports.
+//! Tests that involve the operating system: forks, thread states, sandboxes, resource limits and
+//! thread exit.
 
 use super::*;
 use crate::platform::thread::Activity;
@@ -26,27 +27,29 @@ fn a_forked_child_starts_from_zero() {
         static OUTER_LOCK: ForkLock<u8> = ForkLock::new(7);
         static LOCKS: [&dyn AcrossForks; 1] = [&OUTER_LOCK];
         locks::join(&LOCKS);
-        let (counter, gauge, histogram) = (scalar(), scalar(), histogram());
+        let (counter, gauge, histogram) = (new_scalar(), new_scalar(), new_histogram());
         let record = move || {
             add(counter, 1);
             add_to_gauge(gauge, 1.0);
             observe(histogram, 1);
         };
+        // Checks that the totals include exactly `n` calls of `record`.
         let check = |n| {
             assert_eq!(
                 (total(counter), gauge_value(gauge), count_and_sum(histogram).0),
                 (n, n as f64, n)
             )
         };
+        // At the fork, the parent has totals, two open groups and a slot that awaits reuse.
         let workers = [Worker::guest(), Worker::new()];
         record();
         cut();
         record();
         for worker in &workers {
-            worker.run(open);
+            worker.run(open_group);
             worker.run(record);
         }
-        let retired = scalar();
+        let retired = new_scalar();
         crate::retire(crate::slots::Range { class: Class::Scalar, slot: retired as usize, len: 1 });
         cut();
         in_child(|| {
@@ -58,12 +61,13 @@ fn a_forked_child_starts_from_zero() {
             record();
             assert!(cut().is_complete());
             check(1);
-            assert_eq!(scalar(), retired);
+            assert_eq!(new_scalar(), retired);
             in_child(|| assert_eq!((locks::forks(), total(counter)), (2, 0)));
         });
-        workers.iter().for_each(|worker| worker.run(close));
+        workers.iter().for_each(|worker| worker.run(close_group));
         assert!(cut().is_complete());
         assert_eq!((locks::forks(), *OUTER_LOCK.lock()), (0, 7));
+        // The main thread recorded twice, and each worker once.
         check(4);
     });
 }
@@ -72,7 +76,7 @@ fn a_forked_child_starts_from_zero() {
 fn a_fork_before_the_first_update_frees_the_shards_of_other_threads() {
     in_new_process(|| {
         let worker = Worker::new();
-        worker.run(|| _ = scalar());
+        worker.run(|| _ = new_scalar());
         in_child(|| assert_eq!((Usage::now().shards, Usage::now().owned), (1, 0)));
     });
 }
@@ -80,19 +84,19 @@ fn a_fork_before_the_first_update_frees_the_shards_of_other_threads() {
 #[test]
 fn a_group_stays_open_in_a_forked_child() {
     in_new_process(|| {
-        let slot = scalar();
+        let slot = new_scalar();
         for worker in [Worker::guest(), Worker::new()] {
             worker.run(move || {
-                open();
+                open_group();
                 add(slot, 1);
                 in_child(|| {
                     add(slot, 10);
                     assert_eq!(cut().moving, 1);
-                    close();
+                    close_group();
                     assert!(cut().is_complete());
                     assert_eq!(total(slot), 10);
                 });
-                close();
+                close_group();
                 in_child(|| assert_eq!((cut().read, cut().moving), (0, 0)));
             });
         }
@@ -103,15 +107,16 @@ fn a_group_stays_open_in_a_forked_child() {
 
 #[test]
 fn scheduler_state_distinguishes_running_and_blocked_threads() {
-    let (own, worker) = (platform::thread::id(), Worker::new());
-    let before = crate::thread_time();
-    let Activity::Runnable(used) = platform::thread::activity(own) else {
+    let (own_id, worker) = (platform::thread::id(), Worker::new());
+    let earlier_cpu_time = crate::thread_time();
+    let Activity::Runnable(cpu_time) = platform::thread::activity(own_id) else {
         panic!("this thread is running")
     };
-    assert!(before <= used && used <= crate::thread_time() && !crate::uptime().is_zero());
-    let id = worker.id();
-    assert_ne!(id, own);
-    while platform::thread::activity(id) != Activity::Blocked {
+    assert!(earlier_cpu_time <= cpu_time && cpu_time <= crate::thread_time());
+    assert!(!crate::uptime().is_zero());
+    let worker_id = worker.id();
+    assert_ne!(worker_id, own_id);
+    while platform::thread::activity(worker_id) != Activity::Blocked {
         thread::yield_now();
     }
 }
@@ -121,6 +126,7 @@ fn scheduler_state_distinguishes_running_and_blocked_threads() {
 fn forbid_membarrier() -> bool {
     use libc::{BPF_ABS, BPF_JEQ, BPF_JMP, BPF_LD, BPF_RET, BPF_W, c_ulong};
     let instruction = |code: u32, k, jf| libc::sock_filter { code: code as u16, jt: 0, jf, k };
+    // Load the system call's number. Return `EPERM` if it is `membarrier`, and otherwise allow it.
     let mut instructions = [
         instruction(BPF_LD | BPF_W | BPF_ABS, 0, 0),
         instruction(BPF_JMP | BPF_JEQ, libc::SYS_membarrier as u32, 1),
@@ -141,9 +147,9 @@ fn forbid_membarrier() -> bool {
 #[test]
 fn a_process_that_loses_membarrier_continues_with_fences() {
     in_new_process(|| {
-        let slot = scalar();
+        let slot = new_scalar();
         let is_lost = has_fast_paths() && forbid_membarrier();
-        // No gate is open, so this cut needs no barrier.
+        // No thread has recorded yet, so this cut needs no barrier.
         assert!(!cut().lost_barrier);
         add(slot, 1);
         assert_eq!(cut().lost_barrier, is_lost);
@@ -157,8 +163,9 @@ fn a_process_that_loses_membarrier_continues_with_fences() {
 #[cfg_attr(tachometer_portable, ignore = "no address space is reserved")]
 fn a_thread_without_address_space_gets_an_error() {
     in_new_process(|| {
+        // Register a metric while shards are forbidden, so that this thread still needs a shard.
         sizes::configure(None, 0);
-        scalar();
+        new_scalar();
         sizes::configure(None, 8);
         // The child has no other thread that could need memory.
         in_child(|| {
@@ -173,7 +180,7 @@ fn a_thread_without_address_space_gets_an_error() {
 #[test]
 fn a_shard_is_released_after_its_thread_has_lost_its_thread_locals() {
     in_new_process(|| {
-        let slot = scalar();
+        let slot = new_scalar();
         let owned = Usage::now().owned;
         for updates_afterwards in [0, 1, 0, 1] {
             Worker::new().run(move || {
@@ -184,6 +191,7 @@ fn a_shard_is_released_after_its_thread_has_lost_its_thread_locals() {
             });
             assert_eq!(Usage::now().owned, owned);
         }
+        // All four threads used the same shard, and made six updates in total.
         assert_eq!(domain().shards.len(), owned + 1);
         assert!(cut().is_complete());
         assert_eq!(total(slot), 6);
@@ -193,10 +201,10 @@ fn a_shard_is_released_after_its_thread_has_lost_its_thread_locals() {
 #[test]
 fn a_leaked_group_keeps_its_shard_after_the_thread_locals_are_lost() {
     in_new_process(|| {
-        scalar();
+        new_scalar();
         let owned = Usage::now().owned;
         Worker::new().run(|| {
-            open();
+            open_group();
             record::lose_thread_locals();
         });
         assert_eq!(Usage::now().owned, owned + 1);

@@ -1,5 +1,9 @@
-//! Tests of single updates: when they pass the gates, and whether they go to the journal, the pool
-//! or the shared bank.
+//! Tests of single updates: when they pass the *gates* that enable the fast paths, and where they
+//! are stored.
+//!
+//! A histogram value goes to the thread's *journal* of raw values, or to a *block* of buckets in
+//! the thread's *pool*. An update that the thread cannot store goes to the shared bank, and counts
+//! towards `Statistic::OverflowRecords`.
 
 use super::*;
 use crate::bank::journal;
@@ -8,6 +12,7 @@ use crate::record::{Entry, Traced};
 use crate::storage::layout::{Extent, FIRST_HEAD, POOL_USED, STATE, UPDATING};
 use crate::{Statistic, count, has_recorded, statistic};
 
+/// One update with the value 1 for each of the three slots.
 fn one_of_each(counter: u32, gauge: u32, histogram: u32) -> [Update; 3] {
     [
         Update::Add { slot: counter, n: 1 },
@@ -16,7 +21,8 @@ fn one_of_each(counter: u32, gauge: u32, histogram: u32) -> [Update; 3] {
     ]
 }
 
-/// An observation with an exemplar. Every byte of its trace and span IDs is `id`.
+/// An observation with an exemplar. Every byte of its trace and span IDs is `id`, so an `id` of
+/// zero means that there is no trace.
 fn traced(slot: u32, value: u64, id: u8) -> Update {
     Update::Traced { slot, traced: Traced::new(value, [id; 16], [id; 8]) }
 }
@@ -24,7 +30,7 @@ fn traced(slot: u32, value: u64, id: u8) -> Update {
 #[test]
 fn the_first_update_of_an_epoch_opens_the_gates() {
     in_new_process(|| {
-        let (counter, gauge, histogram) = (scalar(), scalar(), histogram());
+        let (counter, gauge, histogram) = (new_scalar(), new_scalar(), new_histogram());
         assert!(!has_recorded());
         let updates = one_of_each(counter, gauge, histogram);
         for first in updates {
@@ -39,6 +45,7 @@ fn the_first_update_of_an_epoch_opens_the_gates() {
             }
             assert_eq!(cut().read, 1);
         }
+        // Each update was made twice in each of the three epochs, and once more as `first`.
         assert_eq!(
             (total(counter), gauge_value(gauge), count_and_sum(histogram)),
             (7, 7.0, (7, 7))
@@ -53,10 +60,12 @@ fn slots_that_are_not_open_are_ignored() {
     in_new_process(|| {
         one_of_each(0, 0, 0).into_iter().for_each(record::apply);
         assert!(cut().is_complete() && record::gauge(0) == 0);
-        let (_, histogram) = (scalar(), histogram());
+        let (_, histogram) = (new_scalar(), new_histogram());
         observe(histogram, 5);
-        let open = domain().extent();
-        let first_closed = (open.scalars as u32, open.histograms as u32);
+        // A slot is *open* once its memory is writable. This is the first scalar slot and the first
+        // histogram slot beyond the open ones.
+        let extent = domain().extent();
+        let first_closed = (extent.scalars as u32, extent.histograms as u32);
         for (scalar, histogram) in [first_closed, (1 << 19, 1 << 16), (u32::MAX, u32::MAX)] {
             let untraced = traced(histogram, 1, 0);
             for one in one_of_each(scalar, scalar, histogram).into_iter().chain([untraced]) {
@@ -81,7 +90,8 @@ fn slots_that_are_not_open_are_ignored() {
 #[test]
 fn a_full_journal_overflows_into_buckets() {
     in_new_process(|| {
-        let (slot, capacity) = (histogram(), JOURNAL_BYTES as u64 / 8 - 1);
+        // Each value takes one word, and one word of the journal always stays free.
+        let (slot, capacity) = (new_histogram(), JOURNAL_BYTES as u64 / 8 - 1);
         record::record_all(slot, &vec![3; capacity as usize]);
         let bank = own_bank();
         assert_eq!((bank.load(POOL_USED), bank.load(STATE)), (0, 0));
@@ -118,6 +128,7 @@ fn the_journal_grows_for_bursts_over_many_histograms_and_shrinks_after_them() {
         };
         assert_eq!(burst(50), (JOURNAL_BYTES, true));
         let (capacity, has_overflowed) = (0..8).map(|_| burst(50)).last().unwrap();
+        // A burst takes 800,000 bytes (2,000 × 50 words), and the journal gets a quarter more.
         assert!((800_000..1_100_000).contains(&capacity) && !has_overflowed, "{capacity}");
         assert!(burst(100).1);
         assert_eq!((0..4).map(|_| burst(1)).last(), Some((JOURNAL_BYTES, false)));
@@ -132,15 +143,17 @@ fn the_journal_grows_for_bursts_over_many_histograms_and_shrinks_after_them() {
 #[test]
 fn a_value_goes_to_its_block_if_that_exists() {
     in_new_process(|| {
-        let slot = histogram();
+        let slot = new_histogram();
         with_full_journal(|| observe(slot, 600));
         let bank = own_bank();
         [500, 600, 700].into_iter().for_each(|value| observe(slot, value));
         record::record_all(slot, &[650, 800, 400, 300]);
+        // The block covers 512 to 1,023, so only 500, 400 and 300 went to the journal.
         assert_eq!(bank.load(JOURNAL_HEAD), 3 * 8);
         observe(slot, u64::MAX);
         record::record_all(slot, &[1; BATCH_VALUES + 1]);
         cut();
+        // Eight values add up to 4,550, the ninth is `u64::MAX`, and the batch has 4,097 ones.
         assert_eq!(count_and_sum(slot), (9 + 4_097, 4_550 + u128::from(u64::MAX) + 4_097));
     });
 }
@@ -148,9 +161,10 @@ fn a_value_goes_to_its_block_if_that_exists() {
 #[test]
 fn a_full_count_overflows_into_the_shared_bank() {
     in_new_process(|| {
-        let (slot, max_count) = (histogram(), 1 << 31);
+        let (slot, max_count) = (new_histogram(), 1 << 31);
         with_full_journal(|| {
             update(Update::Record { slot, value: 600, n: max_count });
+            // 601 is in the same bucket as 600.
             observe(slot, 601);
         });
         assert_eq!(statistic(Statistic::OverflowRecords), 1);
@@ -162,7 +176,7 @@ fn a_full_count_overflows_into_the_shared_bank() {
 #[test]
 fn a_pool_is_kept_only_with_more_than_64_values_per_block() {
     in_new_process(|| {
-        let slot = histogram();
+        let slot = new_histogram();
         for (n, is_kept) in [(65, true), (64, false)] {
             with_full_journal(|| {
                 for value in [1, 10, 100] {
@@ -173,7 +187,7 @@ fn a_pool_is_kept_only_with_more_than_64_values_per_block() {
             cut();
             assert_eq!(bank.load(POOL_USED) > 0, is_kept);
         }
-        assert_eq!(count_and_sum(slot), (3 * 129, 111 * 129));
+        assert_eq!(count_and_sum(slot), (3 * (65 + 64), (1 + 10 + 100) * (65 + 64)));
     });
 }
 
@@ -181,6 +195,7 @@ fn a_pool_is_kept_only_with_more_than_64_values_per_block() {
 fn a_large_pool_is_kept_only_for_more_values_than_the_journal_can_take() {
     in_new_process(|| {
         let slot = allot(Class::Histogram(3), 1);
+        // A large pool is kept from 2²⁰ values on. Each case records `n` values in 32 blocks.
         for (n, is_kept) in [(1 << 15, true), (1 << 14, false)] {
             let record = |bit: u32| _ = update(Update::Record { slot, value: 1 << bit, n });
             with_full_journal(|| (10..42).for_each(record));
@@ -188,7 +203,7 @@ fn a_large_pool_is_kept_only_for_more_values_than_the_journal_can_take() {
             cut();
             assert_eq!(bank.load(POOL_USED) > 0, is_kept);
         }
-        assert_eq!(count_and_sum(slot).0, 3 << 19);
+        assert_eq!(count_and_sum(slot).0, (1 << 20) + (1 << 19));
     });
 }
 
@@ -199,6 +214,7 @@ fn a_full_pool_overflows_into_the_shared_bank_and_grows() {
         let fill = |slot| (10..50).for_each(|bit| observe(slot, 1 << bit));
         let burst = || with_full_journal(|| (slot..slot + 8).for_each(fill));
         let open_bytes = own_shard().arena.pool();
+        // A pool starts at 256 KiB, plus 10.5 KiB for each of the 64 open histogram slots.
         assert_eq!(open_bytes, (256 << 10) + (512 + (10 << 10)) * 64);
         burst();
         let overflowed = statistic(Statistic::OverflowRecords);
@@ -207,6 +223,7 @@ fn a_full_pool_overflows_into_the_shared_bank_and_grows() {
         assert_eq!(own_shard().arena.pool(), 2 * open_bytes);
         burst();
         cut();
+        // Each of the two bursts recorded the 40 powers of two from 2¹⁰ to 2⁴⁹.
         assert_eq!(count_and_sum(slot + 7), (80, 2 * ((1 << 50) - (1 << 10))));
         assert_eq!(own_shard().arena.pool(), 2 * open_bytes);
         assert_eq!(statistic(Statistic::OverflowRecords), overflowed);
@@ -216,9 +233,10 @@ fn a_full_pool_overflows_into_the_shared_bank_and_grows() {
 #[test]
 fn the_smallest_shard_uses_the_shared_bank_beyond_its_capacity() {
     in_new_process(|| {
-        let (beyond_shard, histogram) =
-            (allot(Class::Scalar, 1 << 17) + (1 << 17) - 1, histogram());
-        let gauge = scalar();
+        // The smallest shard has 2¹⁷ scalar slots, and no room for histogram values.
+        let beyond_shard = allot(Class::Scalar, 1 << 17) + (1 << 17) - 1;
+        let histogram = new_histogram();
+        let gauge = new_scalar();
         sizes::configure(Some(0), 8);
         Worker::new().run(move || {
             add(beyond_shard - 1, 1);
@@ -237,6 +255,7 @@ fn the_smallest_shard_uses_the_shared_bank_beyond_its_capacity() {
             ),
             (1, 1, 1.0, (1, 1))
         );
+        // The counter and the histogram overflowed. Gauges are always shared, and are not counted.
         assert_eq!(statistic(Statistic::OverflowRecords), 2);
     });
 }
@@ -244,11 +263,12 @@ fn the_smallest_shard_uses_the_shared_bank_beyond_its_capacity() {
 #[test]
 fn an_update_that_interrupts_another_is_a_guest() {
     in_new_process(|| {
-        let (counter, gauge, histogram) = (scalar(), scalar(), histogram());
+        let (counter, gauge, histogram) = (new_scalar(), new_scalar(), new_histogram());
         begin_update();
         for one in one_of_each(counter, gauge, histogram) {
             assert!(!update(one));
         }
+        // The counter and the histogram went to the shared bank. The gauge is not counted.
         assert_eq!(statistic(Statistic::OverflowRecords), 2);
         assert!(!record::try_add(UPDATING as u32 | counter, 1));
         end_update(Update::Add { slot: counter, n: 10 });
@@ -263,7 +283,8 @@ fn an_update_that_interrupts_another_is_a_guest() {
 #[test]
 fn a_guest_retries_getting_a_shard() {
     in_new_process(|| {
-        let slot = scalar();
+        let slot = new_scalar();
+        // A guest (a thread without a shard) tries again after 1,024 updates.
         Worker::guest().run(move || (0..1_030).for_each(|_| add(slot, 1)));
         cut();
         assert_eq!((total(slot), statistic(Statistic::OverflowRecords)), (1_030, 1_024));
@@ -275,7 +296,7 @@ fn a_guest_retries_getting_a_shard() {
 #[test]
 fn exemplars_are_kept_unless_a_guest_records_them() {
     in_new_process(|| {
-        let (slot, now) = (histogram(), Duration::from_secs(5));
+        let (slot, now) = (new_histogram(), Duration::from_secs(5));
         Worker::guest()
             .run(move || [3, 3, 0].into_iter().for_each(|id| record::apply(traced(slot, 9, id))));
         record::apply(traced(slot, 5, 1));
@@ -286,6 +307,7 @@ fn exemplars_are_kept_unless_a_guest_records_them() {
             record::apply(traced(slot, 70, 2));
         }
         cut();
+        // All six values count (9, 9, 9, 5, 6 and 70), but the guest's two exemplars are dropped.
         assert_eq!((count_and_sum(slot), statistic(Statistic::DroppedExemplars)), ((6, 108), 2));
         let found = locks::cutter().exemplars(slot as usize, now).unwrap();
         let found: Vec<_> = found.iter().map(|it| (it.value, it.trace_id, it.unix_time)).collect();
@@ -296,14 +318,14 @@ fn exemplars_are_kept_unless_a_guest_records_them() {
 #[test]
 fn sampling_words_belong_to_one_thread_and_histogram() {
     in_new_process(|| {
-        let slot = histogram();
+        let slot = new_histogram();
         let word = |slot| std::ptr::from_ref(record::sampling_word(slot).unwrap()).addr();
-        let own = word(slot);
-        assert_eq!(word(slot + 1), own + 8);
+        let main_thread_word = word(slot);
+        assert_eq!(word(slot + 1), main_thread_word + 8);
         Worker::new().run(move || {
             assert!(record::sampling_word(slot).is_none());
             observe(slot, 1);
-            assert_ne!(word(slot), own);
+            assert_ne!(word(slot), main_thread_word);
         });
     });
 }
@@ -324,9 +346,9 @@ fn a_small_shard_uses_the_shared_bank_for_later_histograms() {
 #[test]
 fn the_state_of_the_closed_bank_is_ignored() {
     in_new_process(|| {
-        let slot = scalar();
-        // Threads that have not entered a bank share the closed bank, and can leave any state in
-        // it.
+        let slot = new_scalar();
+        // The closed bank is the placeholder for all threads that have not entered a bank. Their
+        // fast paths race on its state, so that state can have any value.
         Cells::closed().store(STATE, UPDATING);
         add(slot, 1);
         assert_eq!((cut().read, total(slot)), (1, 1));

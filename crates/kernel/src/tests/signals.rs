@@ -1,4 +1,5 @@
-//! Signal handlers that record between any two instructions of a group.
+//! Tests of signal handlers that record a metric between any two instructions of a group of
+//! updates.
 
 use super::*;
 use crate::storage::layout::STATE;
@@ -29,14 +30,14 @@ fn single_step(body: impl FnOnce(), handler: impl FnMut() + 'static) {
 fn a_handler_adds_to_the_counter_that_a_group_is_adding_to() {
     thread_local!(static SIGNALS: Cell<u64> = const { Cell::new(0) });
     in_new_process(|| {
-        let slot = scalar();
-        open();
+        let slot = new_scalar();
+        open_group();
         let handler = move || {
             record::apply(Update::Add { slot, n: 1 });
             SIGNALS.set(SIGNALS.get() + 1);
         };
         single_step(|| add(slot, 1), handler);
-        close();
+        close_group();
         assert!(cut().is_complete() && SIGNALS.get() > 0);
         assert_eq!(total(slot), SIGNALS.get() + 1);
     });
@@ -46,10 +47,13 @@ fn a_handler_adds_to_the_counter_that_a_group_is_adding_to() {
 fn a_handler_does_not_join_a_group_in_a_bank_that_was_drained() {
     thread_local!(static TOTAL_IN_HANDLER: Cell<Option<u64>> = const { Cell::new(None) });
     in_new_process(|| {
-        let (slot, drained) = (scalar(), own_bank());
+        let (slot, drained_bank) = (new_scalar(), own_bank());
         cut();
+        // `Group::open` briefly sets the state of the drained bank, before it finds that the bank
+        // is no longer in use. The handler records at that moment. If the update went to the
+        // drained bank, the handler's cut would miss it.
         let handler = move || {
-            if drained.load(STATE) != 0 && TOTAL_IN_HANDLER.get().is_none() {
+            if drained_bank.load(STATE) != 0 && TOTAL_IN_HANDLER.get().is_none() {
                 record::apply(Update::Add { slot, n: 1 });
                 cut();
                 TOTAL_IN_HANDLER.set(Some(total(slot)));

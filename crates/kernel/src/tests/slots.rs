@@ -1,4 +1,4 @@
-//! Allocating, retiring and reusing slots.
+//! Tests of allocating, retiring and reusing [slots](crate::slots).
 
 use super::*;
 use crate::limits::{MAX_HISTOGRAMS, MAX_SHARDS};
@@ -11,21 +11,26 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 #[test]
 fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
     in_new_process(|| {
-        let (before, counter) = (scalar(), allot(Class::Scalar, 2));
-        let (gauge, after, kept, old) = (counter + 1, scalar(), histogram(), histogram());
+        // The test retires `counter`, `gauge` and the histogram `old`. The scalars `before` and
+        // `after` are their neighbours, and must keep their values, as must the histogram `kept`.
+        let (before, counter) = (new_scalar(), allot(Class::Scalar, 2));
+        let gauge = counter + 1;
+        let (after, kept, old) = (new_scalar(), new_histogram(), new_histogram());
         // Scalar slot 0 and histogram slots 0 and 1 are reserved.
         assert_eq!([before, counter, after, kept, old], [1, 2, 4, 2, 3]);
         [before, counter, after].into_iter().for_each(|slot| add(slot, 1));
-        set(gauge, 1.0);
+        set_gauge(gauge, 1.0);
         observe(kept, 1);
         observe(old, 1);
+        // Nothing is retired yet, so `reclaim` makes no cut.
         assert!(!locks::reclaim(Duration::ZERO) && epoch() == 1);
         retire(Range { class: Class::Scalar, slot: counter as usize, len: 2 });
         retire(Range { class: Class::Histogram(2), slot: old as usize, len: 1 });
-        open();
+        // An open group makes the cut incomplete, so the next allocation gets new slots.
+        open_group();
         assert!(!locks::reclaim(Duration::ZERO));
         assert_eq!((allot(Class::Scalar, 2), total(counter)), (5, 1));
-        close();
+        close_group();
         assert!(locks::reclaim(Duration::ZERO) && !locks::reclaim(Duration::ZERO));
         assert_eq!([before, counter, gauge, after].map(total), [1, 0, 0, 1]);
         assert_eq!(
@@ -34,7 +39,8 @@ fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
         );
         assert_eq!(locks::cutter().version(old as usize), 2);
         assert!(locks::cutter().changed_scalars(1).unwrap().any(|slot| slot == gauge as usize));
-        assert_eq!((allot(Class::Histogram(1), 1), histogram()), (4, old));
+        // Freed slots are reused, but a histogram's slot only for the same precision.
+        assert_eq!((allot(Class::Histogram(1), 1), new_histogram()), (4, old));
         assert_eq!((allot(Class::Scalar, 2), allot(Class::Scalar, 2)), (counter, 7));
 
         // Slot 8 was allocated after the last cut, so no cut has seen it yet.
@@ -52,6 +58,7 @@ fn free_ranges_are_joined_and_split_at_the_limit() {
         let allocate = |len| locks::setup().allot(Class::Scalar, len).map(|range| range.slot);
         let free = |slot, len| locks::setup().recycle(Range { class: Class::Scalar, slot, len });
         assert_eq!([limit, usize::MAX, limit - 1, 1].map(allocate), [full, full, Ok(1), full]);
+        // Frees slots 10 to 17 in three pieces, and slots 30 and 31.
         [(13, 4), (10, 3), (17, 1), (30, 2)].into_iter().for_each(|(slot, len)| free(slot, len));
         assert_eq!([5, 5, 2, 2, 2, 1].map(allocate), [Ok(10), full, Ok(30), Ok(15), full, Ok(17)]);
         assert_eq!(allocate(3), full);
@@ -68,12 +75,15 @@ fn histograms_are_limited_by_slots_and_by_the_shared_pool() {
         let allocate =
             |figures, len| locks::setup().allot(Class::Histogram(figures), len).map(|it| it.slot);
         let full = |limit| Err(Full::TooMany { what: "histograms in the process", limit });
+        // Two slots are reserved. All other slots fit in the shared pool with one significant
+        // figure, but not with three.
         assert_eq!([allocate(3, MAX_HISTOGRAMS - 2), allocate(1, usize::MAX)], [full(2); 2]);
         assert_eq!(
             [allocate(1, MAX_HISTOGRAMS - 1), allocate(1, MAX_HISTOGRAMS - 2)],
             [full(2), Ok(2)]
         );
         assert_eq!(allocate(1, 1), full(MAX_HISTOGRAMS));
+        // At most 16 MiB of the shared pool is made writable in advance.
         assert_eq!(domain().shared().unwrap().arena.pool(), 16 << 20);
     });
 }
@@ -82,11 +92,12 @@ fn histograms_are_limited_by_slots_and_by_the_shared_pool() {
 fn slots_open_in_steps_in_every_shard() {
     in_new_process(|| {
         let worker = Worker::new();
-        scalar();
+        new_scalar();
         worker.run(|| add(1, 1));
         assert_eq!(own_shard().arena.pool(), 0);
         // Each case has the class and the number of the slots to allocate, followed by the numbers
-        // of scalar and histogram slots that are then open.
+        // of scalar and histogram slots that are then open (writable). When more slots are needed,
+        // a quarter is added, and the result is rounded up to 512 scalars or 64 histograms.
         for (class, len, scalars, histograms) in [
             (Class::Scalar, 510, 512, 0),
             (Class::Scalar, 1_488, 2_560, 0),
@@ -99,6 +110,7 @@ fn slots_open_in_steps_in_every_shard() {
                 assert_eq!((arena.scalars(), arena.histograms()), (scalars, histograms));
             }
         }
+        // 128 bytes are resident for each of the 398 allocated and 2 reserved histogram slots.
         assert_eq!(own_shard().prefaulted_journal(), 400 * 128);
     });
 }
@@ -110,6 +122,8 @@ fn preparing_a_thread_opens_enough_of_the_shared_pool_for_the_worst_case() {
         use crate::histogram::Shape;
         allot(Class::Histogram(3), 100);
         assert_eq!(locks::setup().prepare_thread(), Ok(()));
+        // The worst case includes the two reserved slots. A quarter is added as a margin, and then
+        // another quarter for growth.
         let worst = 100 * worst_case_bytes(Shape::new(3)) + 2 * worst_case_bytes(Shape::new(1));
         let wanted = worst + worst / 4;
         let open = domain().shared().unwrap().arena.pool();
@@ -136,6 +150,7 @@ fn watchers_are_woken_once_by_many_histograms() {
         let wake: Arc<dyn Fn() + Send + Sync> =
             Arc::new(|| _ = WOKEN.fetch_add(1, Ordering::Relaxed));
         (0..2).for_each(|_| locks::setup().watch_histograms(Arc::downgrade(&wake)));
+        // With the two reserved slots, the second allocation reaches `MANY_HISTOGRAMS`.
         for (len, woken) in [(MANY_HISTOGRAMS - 3, 0), (1, 2), (1, 2)] {
             allot(Class::Histogram(1), len);
             assert_eq!(WOKEN.load(Ordering::Relaxed), woken);
@@ -149,7 +164,7 @@ fn a_prepared_thread_needs_polls_once_there_is_a_histogram() {
     in_new_process(|| {
         locks::setup().prepare_thread().unwrap();
         assert!(!locks::setup().needs_polls());
-        histogram();
+        new_histogram();
         assert!(locks::setup().needs_polls());
     });
 }
@@ -157,7 +172,7 @@ fn a_prepared_thread_needs_polls_once_there_is_a_histogram() {
 #[test]
 fn a_process_without_histograms_has_no_journal_to_prepare() {
     in_new_process(|| {
-        scalar();
+        new_scalar();
         assert_eq!(locks::setup().prepare_thread(), Ok(()));
         assert_eq!(own_shard().prefaulted_journal(), 0);
     });

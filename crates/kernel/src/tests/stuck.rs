@@ -1,4 +1,8 @@
 //! Tests of cuts that stop waiting for a thread that is stuck in an update or a group.
+//!
+//! `Cut::moving` counts such threads and `Cut::threads` has their IDs, where zero stands for the
+//! *guests*, the threads that record in the shared storage. A cut that leaves no such thread behind
+//! is *complete*. See also [`Cut::is_settled`].
 
 use super::*;
 use crate::limits::MAX_STRAGGLERS;
@@ -6,7 +10,8 @@ use crate::limits::MAX_STRAGGLERS;
 #[test]
 fn provisional_totals_are_counted_once() {
     in_new_process(|| {
-        let (counter, gauge, first, second) = (scalar(), scalar(), histogram(), histogram());
+        let (counter, gauge) = (new_scalar(), new_scalar());
+        let (first, second) = (new_histogram(), new_histogram());
         let record = move || {
             add(counter, 1);
             add_to_gauge(gauge, 1.0);
@@ -14,6 +19,7 @@ fn provisional_totals_are_counted_once() {
                 .into_iter()
                 .for_each(|(slot, value)| observe(slot, value));
         };
+        // Checks that the totals include exactly `n` calls of `record`.
         let check = |n: u64| {
             assert_eq!((total(counter), gauge_value(gauge)), (n, n as f64));
             assert_eq!(
@@ -24,7 +30,7 @@ fn provisional_totals_are_counted_once() {
         let (guest, stuck) = (Worker::guest(), Worker::new());
         stuck.run(record);
         stuck.run(move || with_full_journal(record));
-        stuck.run(open);
+        stuck.run(open_group);
         for round in 1..=3 {
             stuck.run(record);
             guest.run(record);
@@ -32,12 +38,13 @@ fn provisional_totals_are_counted_once() {
             let cut = cut();
             assert_eq!((cut.moving, cut.threads[0], cut.read), (1, stuck.id(), 2));
             assert!(!cut.is_complete() && cut.is_settled());
+            // `record` ran twice before the loop, and runs three times in each round.
             check(2 + 3 * round);
             if round == 2 {
                 locks::cutter().poll();
             }
         }
-        stuck.run(close);
+        stuck.run(close_group);
         for _ in 0..3 {
             assert!(cut().is_complete());
             check(11);
@@ -48,7 +55,8 @@ fn provisional_totals_are_counted_once() {
 #[test]
 fn a_stuck_guest_is_in_the_next_complete_cut() {
     in_new_process(|| {
-        let (slot, guest) = (scalar(), Worker::new());
+        let (slot, guest) = (new_scalar(), Worker::new());
+        // The main thread has the only shard, so the worker becomes a guest.
         sizes::configure(None, 1);
         guest.run(begin_update);
         let incomplete = cut();
@@ -56,7 +64,8 @@ fn a_stuck_guest_is_in_the_next_complete_cut() {
             (incomplete.moving, incomplete.threads[0], incomplete.is_settled()),
             (1, 0, false)
         );
-        // The current epoch now has the opposite parity to the guest's epoch.
+        // Even and odd epochs each have a shared bank, and the guest is stuck in epoch 1. Until its
+        // bank is drained, each cut advances by two epochs, so that it also ends an odd epoch.
         assert_eq!((cut().moving, epoch()), (1, 4));
         guest.run(move || end_update(Update::Add { slot, n: 1 }));
         assert!(cut().is_complete());
@@ -68,15 +77,15 @@ fn a_stuck_guest_is_in_the_next_complete_cut() {
 #[test]
 fn a_cut_gives_up_on_blocked_threads_and_names_up_to_max_stragglers() {
     in_new_process(|| {
-        scalar();
+        new_scalar();
         let workers: Vec<_> = (0..=MAX_STRAGGLERS).map(|_| Worker::new()).collect();
-        workers.iter().for_each(|worker| worker.run(open));
+        workers.iter().for_each(|worker| worker.run(open_group));
         workers[0].run(begin_update);
         let incomplete = locks::cut(&mut locks::cutter(), Duration::from_micros(100));
         let newest: Vec<_> = workers[1..].iter().rev().map(Worker::id).collect();
         assert_eq!((incomplete.moving, &incomplete.threads[..]), (workers.len(), &newest[..]));
         assert!(!incomplete.is_settled());
-        workers[0].run(|| end_update(Update::Add { slot: 0, n: 0 }));
+        workers[0].run(|| end_update(NO_OP));
         assert!(cut().is_settled());
     });
 }
@@ -84,8 +93,8 @@ fn a_cut_gives_up_on_blocked_threads_and_names_up_to_max_stragglers() {
 #[test]
 fn a_cut_does_not_wait_for_the_group_of_its_own_thread() {
     in_new_process(|| {
-        scalar();
-        open();
+        new_scalar();
+        open_group();
         let cut = locks::cut(&mut locks::cutter(), FOREVER);
         assert_eq!((cut.moving, cut.threads[0]), (1, platform::thread::id()));
     });
@@ -94,10 +103,11 @@ fn a_cut_does_not_wait_for_the_group_of_its_own_thread() {
 #[test]
 fn a_thread_whose_banks_are_both_old_is_a_guest() {
     in_new_process(|| {
-        let slot = scalar();
+        let slot = new_scalar();
         for _ in 0..3 {
             add(slot, 1);
-            // A flip whose cut has not drained anything yet.
+            // Switch to the next epoch as a cut would, but drain nothing. The first two updates
+            // thus occupy both banks, and the third goes to the shared bank.
             own_shard().arena.banks.into_iter().for_each(crate::shard::close_gates);
             domain().epoch.store(domain().epoch.load().flipped().finished());
         }
@@ -109,13 +119,13 @@ fn a_thread_whose_banks_are_both_old_is_a_guest() {
 #[test]
 fn a_stuck_guest_keeps_later_cuts_from_settling() {
     in_new_process(|| {
-        let (slot, guest) = (scalar(), Worker::guest());
-        guest.run(open);
+        let (slot, guest) = (new_scalar(), Worker::guest());
+        guest.run(open_group);
         assert!(!cut().is_settled());
         guest.run(move || add(slot, 1));
-        // With a group open on this thread, the next cut stops after one flip. That flip waits only
-        // for guests of the other epoch parity, so it does not see the stuck guest.
-        open();
+        // With a group open on this thread, the next cut stops after ending epoch 2. It checks only
+        // the guests of even epochs, so it must remember that a guest is stuck in epoch 1.
+        open_group();
         assert!(!cut().is_settled());
         assert_eq!((total(slot), epoch()), (1, 3));
     });
@@ -124,7 +134,7 @@ fn a_stuck_guest_keeps_later_cuts_from_settling() {
 #[test]
 fn half_written_extremes_are_fitted_to_the_buckets() {
     in_new_process(|| {
-        let slot = histogram();
+        let slot = new_histogram();
         with_full_journal(|| observe(slot, 601));
         let (bank, start) = (own_bank(), own_shard().arena.plan.pool_start());
         begin_update();
@@ -134,6 +144,7 @@ fn half_written_extremes_are_fitted_to_the_buckets() {
         bank.store(extreme_offset.unwrap(), u64::MAX);
         cut();
         let extremes = locks::cutter().counts(slot as usize).unwrap().extremes();
+        // The overwritten minimum is replaced by the lower bound of the value's bucket.
         assert_eq!((!extremes.not_min, extremes.max), (600, 601));
     });
 }

@@ -25,16 +25,17 @@ fn a_table_behaves_like_a_set() {
                 assert_eq!(table.get(&inside, key.hash(), is_match).map(|it| it.0), expected);
                 assert_eq!(table.find(key.hash(), is_match).map(|it| it.0), expected);
             }
-            let at = random.below(is_present.len());
+            let index = random.below(is_present.len());
             // `remove` compares addresses, so an equal key removes nothing.
-            table.remove(&Key(at));
-            if is_present[at] {
-                table.remove(&keys[at])
+            table.remove(&Key(index));
+            if is_present[index] {
+                table.remove(&keys[index])
             } else {
-                table.insert(keys[at].clone())
+                table.insert(keys[index].clone())
             }
-            is_present[at] = !is_present[at];
+            is_present[index] = !is_present[index];
         }
+        // The table drops the entries that it still has, and the cut drops the removed ones.
         drop(table);
         cut();
         assert!(keys.iter().all(|key| Arc::strong_count(key) == 1));
@@ -44,10 +45,13 @@ fn a_table_behaves_like_a_set() {
 #[test]
 fn a_removed_entry_outlives_the_updates_in_progress() {
     in_new_process(|| {
-        let (table, key, slot, reader) = (Table::new(), Arc::new(Key(1)), scalar(), Worker::new());
+        let (table, key) = (Table::new(), Arc::new(Key(1)));
+        let (slot, reader) = (new_scalar(), Worker::new());
         table.insert(key.clone());
         reader.run(begin_update);
         table.remove(&key);
+        // A cut is *settled* if no update that began before it is still in progress. Only a settled
+        // cut drops removed entries.
         assert!(!cut().is_settled());
         assert_eq!(Arc::strong_count(&key), 2);
         reader.run(move || end_update(Update::Add { slot, n: 1 }));

@@ -33,6 +33,7 @@ fn an_epoch_closes_flips_and_finishes() {
 fn guests_are_counted_by_parity() {
     let (guests, cell) = (Guests([0, 0].map(AtomicU64::new)), EpochCell(AtomicU64::new(0)));
     assert_eq!(guests.enter(&cell, SectionKind::Group), 1);
+    // Epochs 1 and 3 share a count, because both are odd.
     assert_eq!(
         [1, 2, 3].map(|epoch| guests.inside(epoch)),
         [Some(SectionKind::Group), None, Some(SectionKind::Group)]
@@ -65,6 +66,8 @@ fn a_lease_is_either_claimed_or_ended() {
 
 #[test]
 fn only_a_ready_route_passes_a_gate() {
+    // A gate admits an update to the fast path if the route's `scalar` or `histogram` value is a
+    // valid slot. The tag 0xA5 is arbitrary.
     let flags = |it: Route| [it.is_ready(), it.is_bound(), it.is_sink(), it.is_diverted()];
     let (last_slot, route) = (MAX_SCALARS as u32 - 1, Route::new(MAX_SCALARS - 1, 0xA5));
     assert_eq!((route.slot(), route.histogram(), route.tag()), (last_slot, last_slot, 0xA5));
@@ -90,6 +93,7 @@ fn only_a_ready_route_passes_a_gate() {
 fn a_waiter_sees_a_value_published_after_its_check() {
     let publisher = Publisher::new(Arc::new(0));
     assert_eq!(publisher.wait(Duration::ZERO, |&n| n == 1), None);
+    // The condition itself publishes the next value, so each value arrives just after a check.
     let publish_next = |&n: &u32| {
         publisher.publish(Arc::new(n + 1));
         n == 3

@@ -1,4 +1,5 @@
-//! `membarrier` under loom.
+//! A model of `membarrier` for loom. Recording threads run the *light half* of the
+//! [barrier](super), and the thread that collects their updates runs the *heavy half*.
 //!
 //! Each thread has an atomic word. The light half of the barrier swaps the thread's own word, and
 //! the heavy half swaps all of them. So a light half is ordered before or after each heavy half,
@@ -12,6 +13,7 @@ use std::cell::Cell;
 const THREADS: usize = 4;
 
 thread_local! {
+    // Loom runs all threads of a model on one operating system thread, so they share these two.
     static WORDS: Cell<&'static [AtomicU32]> = const { Cell::new(&[]) };
     static NEXT_INDEX: Cell<usize> = const { Cell::new(0) };
 }
