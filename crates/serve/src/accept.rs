@@ -9,11 +9,13 @@ use super::coding::Coding;
 type Weight = u16;
 const MAX_WEIGHT: Weight = 1_000;
 
+/// Pairs of a name and a value, such as `version=0.0.4`.
 type Parameters = Vec<(String, String)>;
 
 /// The media type of a format, or a media range from an `Accept` header.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct MediaType {
+    /// The part before the slash: `text` in `text/plain`.
     kind: String,
     subtype: String,
     /// Parameter names are lowercase.
@@ -21,6 +23,7 @@ pub(super) struct MediaType {
 }
 
 impl MediaType {
+    /// Parses a concrete media type. Returns `None` if `text` is malformed or has a wildcard.
     pub(super) fn parse(text: &str) -> Option<MediaType> {
         let (media, _) = parse_media_range(text)?;
         let is_concrete = !media.kind.contains('*') && !media.subtype.contains('*');
@@ -49,8 +52,8 @@ impl MediaType {
     }
 }
 
-/// Returns the index of the format that `accept` prefers. If it accepts none, returns the first
-/// format, as Prometheus client libraries do.
+/// Returns the index of the format that the header `accept` prefers. If the header accepts no
+/// format, falls back to the first format, as Prometheus client libraries do.
 ///
 /// Each format takes the weight of its most specific range, and the highest weight wins. Ties are
 /// broken by specificity, then by order in the header, then by order in `formats`.
@@ -79,15 +82,15 @@ pub(super) fn preferred_format<'a>(
     best_index
 }
 
-/// Returns the coding that an `Accept-Encoding` header prefers, or `None` if it rejects all of
-/// them, including identity. Ties go to the best compression: zstd, then gzip, then identity.
+/// Returns the coding that an `Accept-Encoding` header prefers, or `None` if the header rejects
+/// every coding, including identity. Ties go to the best compression: zstd, gzip, then identity.
 pub(super) fn preferred_coding(accept: &str) -> Option<Coding> {
     let elements: Vec<_> = split_unquoted(accept, ',').filter_map(parse_element).collect();
     let wildcard = elements.iter().find(|(name, ..)| *name == "*");
     let weight = |coding: &Coding| {
         match elements.iter().find(|(name, ..)| coding.has_name(name)).or(wildcard) {
-            // Weights are doubled, so that an unlisted `identity` ranks below every listed coding
-            // with a non-zero weight.
+            // Weights are doubled, so that every listed coding with a non-zero weight ranks above
+            // an unlisted `identity`, which gets the weight 1 below.
             Some((.., weight)) => 2 * weight,
             // `identity` is acceptable even if the header does not list it.
             None => Weight::from(*coding == Coding::Identity),
@@ -105,8 +108,9 @@ fn parse_media_range(text: &str) -> Option<(MediaType, Weight)> {
         is_token.then(|| text.to_ascii_lowercase())
     };
     let (kind, subtype) = (token(kind)?, token(subtype)?);
-    let is_range = kind != "*" || subtype == "*";
-    is_range.then_some((MediaType { kind, subtype, parameters }, weight))
+    // A wildcard type requires a wildcard subtype.
+    let is_valid = kind != "*" || subtype == "*";
+    is_valid.then_some((MediaType { kind, subtype, parameters }, weight))
 }
 
 /// Parses a list element into its name, parameters (with lowercase names) and weight.
@@ -130,10 +134,12 @@ fn parse_quality(text: &str) -> Option<Weight> {
     if !matches!(integer, "0" | "1") || fraction.len() > 3 {
         return None;
     }
+    // Pad the fraction to thousandths: `0.5` becomes `0500`.
     let weight = format!("{integer}{fraction:0<3}").parse().ok()?;
     (weight <= MAX_WEIGHT).then_some(weight)
 }
 
+/// Removes the quotes and backslash escapes of a quoted string. Other values are unchanged.
 fn unquote(value: &str) -> String {
     let Some(inner) = value.strip_prefix('"').and_then(|v| v.strip_suffix('"')) else {
         return value.to_owned();

@@ -1,6 +1,6 @@
 //! The dashboard's files, embedded unchanged from `assets`. There is no build step, and nothing is
-//! loaded from other origins. Each file is compressed once, on first use. The index page is
-//! compressed for every request, because its content depends on the request path.
+//! loaded from other origins. Each file is compressed once, on first use. The exception is the
+//! index page, which is compressed for every request, because it depends on the request path.
 //!
 //! Clients revalidate cached files on every use (`ETag`, `Cache-Control: no-cache`), so the
 //! dashboard never mixes files from two versions. [`CONTENT_SECURITY_POLICY`] grants only the
@@ -86,13 +86,14 @@ impl Asset {
     /// Returns the asset at `path`, which is relative to the listener's prefix.
     pub(super) fn from_path(path: &str, prefix: &str) -> Option<Asset> {
         match path {
-            // Without a trailing slash, relative URLs resolve against the parent directory, so they
-            // must repeat the last segment of the prefix.
+            // The request is for the prefix without a trailing slash, such as `/a/b`. Relative URLs
+            // then resolve against `/a/`, so they must begin with `b/`.
             "" => {
-                let last = prefix.rsplit('/').next().unwrap_or_default();
-                Some(Asset::Index { root: format!("{last}/") })
+                let last_segment = prefix.rsplit('/').next().unwrap_or_default();
+                Some(Asset::Index { root: format!("{last_segment}/") })
             }
-            // Alerts link to `/graph`, as in Prometheus. The dashboard runs the link's query.
+            // Alerts link to `/graph`, as in Prometheus. That path serves the dashboard too, which
+            // then runs the query in the link.
             "/" | "/graph" => Some(Asset::Index { root: "./".to_owned() }),
             _ => {
                 let name = path.strip_prefix("/page/")?;
@@ -110,7 +111,7 @@ impl Asset {
         let Some(Compressed { bytes, etag }) = compressed else {
             return Reply::error(Code::Unavailable, "not enough memory to compress the dashboard");
         };
-        // Tags are compared weakly (RFC 9110, 13.1.2).
+        // Ignore the `W/` prefix, because `If-None-Match` uses weak comparison (RFC 9110, 13.1.2).
         let mut tags = if_none_match.split(',').map(|tag| tag.trim().trim_start_matches("W/"));
         let reply = if tags.any(|tag| tag == "*" || tag == etag) {
             Reply::new(Code::NotModified, String::new())
@@ -135,6 +136,7 @@ struct Compressed {
     etag: String,
 }
 
+/// Compresses `content` and derives its `ETag`. Returns `None` if there is not enough memory.
 fn compress(content: &[u8], coding: Coding) -> Option<Compressed> {
     let etag = format!("\"{:08x}-{}\"", crc32fast::hash(content), coding.name().unwrap_or("plain"));
     Some(Compressed { bytes: Arc::new(coding.compress(content)?), etag })

@@ -12,6 +12,7 @@ use tachometer_net::secret::Secret;
 pub(super) struct Auth {
     /// `user:password` in base64, as clients send it.
     pub(super) basic: Vec<Arc<Reloading<Secret>>>,
+    /// The bearer tokens.
     pub(super) bearer: Vec<Arc<Reloading<Secret>>>,
     /// Whether the health endpoints also require credentials.
     pub(super) protect_health: bool,

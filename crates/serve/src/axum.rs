@@ -47,8 +47,8 @@ pub fn router(engine: &Engine) -> Result<Router, Error> {
 }
 
 impl ListenerBuilder {
-    /// Like [`router`], but uses this builder's prefix, formats, [sums](ListenerBuilder::sum_over)
-    /// and credentials.
+    /// Like [`router`], but uses this builder's prefix, formats, credentials and
+    /// [sums over labels](ListenerBuilder::sum_over).
     ///
     /// Connection settings (limits, the allow list and TLS) do not apply. Configure them in the
     /// application's server.
@@ -78,6 +78,7 @@ impl ListenerBuilder {
         if config.prefix.is_empty() || config.has_dashboard() {
             paths.push("/");
         }
+        // The empty path matches the prefix without a trailing slash.
         if !config.prefix.is_empty() {
             paths.push("");
         }
@@ -95,7 +96,7 @@ impl ListenerBuilder {
 
 async fn handle_request(State(responder): State<Responder>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
-    // Only API calls read a body, as in the listener.
+    // Read the body only for a `POST` to the API, as the listener does.
     let mut form = Vec::new();
     if parts.method == "POST" && parts.uri.path().contains("/api/v1/") {
         match axum::body::to_bytes(body, MAX_HTTP_FORM_BYTES).await {
@@ -103,8 +104,9 @@ async fn handle_request(State(responder): State<Responder>, request: Request) ->
             Err(_) => return StatusCode::PAYLOAD_TOO_LARGE.into_response(),
         }
     }
-    // The server drops this future when the client disconnects, and `guard` with it. That cancels
-    // the query, because `requester` can no longer be upgraded.
+    // A query keeps running only while the weak reference `requester` can be upgraded. When the
+    // client disconnects, the server drops this future and therefore `guard`, which cancels the
+    // query.
     let guard = Arc::new(());
     let requester = Arc::downgrade(&guard);
     let respond = move || {
@@ -119,6 +121,7 @@ async fn handle_request(State(responder): State<Responder>, request: Request) ->
     }
 }
 
+/// Determines which endpoint a request is for, and the label under which the request is counted.
 fn route(responder: &Responder, parts: &Parts) -> (request::Head, Route) {
     let headers = parts.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
     let request = request::Request {

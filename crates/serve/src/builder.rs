@@ -41,8 +41,9 @@ pub struct ListenerBuilder {
     pub(super) config: Config,
     #[cfg(feature = "promql")]
     pub(super) queries: QueryConfig,
+    /// The networks from which clients may connect. If the list is empty, any client may connect.
     allowed: Vec<Network>,
-    /// Defaults to `0o600`.
+    /// The permissions of the Unix socket file. Defaults to `0o600`.
     socket_mode: Option<u32>,
     /// The paths of the certificate and of the private key.
     #[cfg(feature = "tls")]
@@ -65,11 +66,11 @@ impl ListenerBuilder {
             "{prefix:?} is invalid; use a path that begins with a slash and contains only \
              letters, digits, '-', '.', '_' and '~', such as /internal"
         );
-        self.checked(Err(Error::InvalidSetting { setting: "prefix", reason }))
+        self.keep_first_error(Err(Error::InvalidSetting { setting: "prefix", reason }))
     }
 
-    /// Keeps the first error of the settings, for `bind` to report.
-    fn checked(mut self, result: Result<(), Error>) -> Self {
+    /// Stores the error in `result` for `bind` to report, unless an earlier setting was invalid.
+    fn keep_first_error(mut self, result: Result<(), Error>) -> Self {
         self.first_error = self.first_error.or(result.err());
         self
     }
@@ -97,7 +98,7 @@ impl ListenerBuilder {
         encoder: impl Fn() -> Box<dyn Encoder> + Send + Sync + 'static,
     ) -> Self {
         let added = self.config.formats.add(media_type, encoder);
-        self.checked(added)
+        self.keep_first_error(added)
     }
 
     /// Sums the counters and histograms of `metrics` over `label` in `/metrics`, like PromQL's
@@ -106,8 +107,8 @@ impl ListenerBuilder {
     ///
     /// Gauges, up-down counters, summaries and scraped `le` buckets keep the label. A sum includes
     /// the final values of series that have ended, so it does not fall when a scope is
-    /// unregistered. Scrape filters apply to the sums. The history, rules, queries and push targets
-    /// still see the individual series.
+    /// unregistered. A scrape's filters, such as `name[]`, select among the summed series. The
+    /// history, rules, queries and push targets still see the individual series.
     ///
     /// ```
     /// use tachometer::{Engine, Listener, Registry};
@@ -126,6 +127,7 @@ impl ListenerBuilder {
         label: &str,
         metrics: impl IntoIterator<Item = impl AsRef<str>>,
     ) -> Self {
+        // Check the label by the rules for histograms, which also reserve `le`.
         let mut problem =
             check_label_name(label, Kind::Histogram).err().map(|reason| reason.to_string());
         let mut is_empty = true;
@@ -144,7 +146,7 @@ impl ListenerBuilder {
             problem.get_or_insert(format!("no metrics are given for {label:?}; use \"*\" for all"));
         }
         let Some(reason) = problem else { return self };
-        self.checked(Err(Error::InvalidSetting { setting: "sum_over", reason }))
+        self.keep_first_error(Err(Error::InvalidSetting { setting: "sum_over", reason }))
     }
 
     tachometer_engine::setters! {
@@ -194,6 +196,7 @@ impl ListenerBuilder {
 
     fn accept_password(mut self, user: &str, password: &Credential) -> Self {
         let user = user.to_owned();
+        // The closure runs now, and again whenever the password file changes.
         let pair = password.follow("basic_auth", move |password| {
             if user.contains(':') || password.is_empty() {
                 let reason =
@@ -203,7 +206,7 @@ impl ListenerBuilder {
             Ok(Secret::new(basic_pair(&user, password)))
         });
         let added = pair.map(|pair| self.config.auth.basic.push(Arc::new(pair)));
-        self.checked(added)
+        self.keep_first_error(added)
     }
 
     /// Requires authentication, and accepts `token` in an `Authorization: Bearer …` header.
@@ -220,6 +223,7 @@ impl ListenerBuilder {
     }
 
     fn accept_token(mut self, token: &Credential) -> Self {
+        // The closure runs now, and again whenever the token file changes.
         let token = token.follow("bearer_token", |token| {
             let is_printable = |byte: u8| byte.is_ascii_graphic() || byte == b' ';
             if token.is_empty() || !token.bytes().all(is_printable) {
@@ -229,12 +233,12 @@ impl ListenerBuilder {
             Ok(Secret::new(token.trim()))
         });
         let added = token.map(|token| self.config.auth.bearer.push(Arc::new(token)));
-        self.checked(added)
+        self.keep_first_error(added)
     }
 
     /// Sets whether `/health` and the paths below it also require credentials.
     ///
-    /// By default, any client that may connect can read them, because probes rarely have
+    /// By default, any client that may connect can read these paths, because probes rarely have
     /// credentials, and the responses reveal only whether the engine is working.
     pub fn protect_health(mut self, enabled: bool) -> Self {
         self.config.auth.protect_health = enabled;

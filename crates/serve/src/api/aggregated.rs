@@ -7,7 +7,7 @@
 //! | Series | The statistics describe |
 //! |---|---|
 //! | floats | The samples in the window, selected as in `avg_over_time`. |
-//! | histograms | The values recorded in the window. The minimum and maximum are HDR bucket bounds, and are omitted for explicit buckets. |
+//! | histograms | The values recorded in the window. The minimum and maximum are the bounds of the outermost buckets. They are omitted if the application chose the bucket bounds (explicit buckets). |
 //! | counters (by metadata or a `_total` suffix) | The per-second rates between consecutive samples. `…_sum` is the total increase. |
 //!
 //! A decrease in a counter is a reset to zero. With `by=label`, series that have the same value of
@@ -57,6 +57,8 @@ pub(super) fn render(
     let counters = metadata.iter().filter(|entry| entry.kind == "counter");
     let counters: HashSet<&str> = counters.map(|entry| &*entry.metric).collect();
     let with_metadata: HashSet<&str> = metadata.iter().map(|entry| &*entry.metric).collect();
+    // Metadata may list a counter with or without its `_total` suffix. A metric with that suffix
+    // and no metadata under its full name is assumed to be a counter.
     let is_counter = |name: &str| {
         let family = name.strip_suffix("_total");
         counters.contains(name)
@@ -74,6 +76,7 @@ pub(super) fn render(
         let previous_len = groups.len();
         let group = groups.entry((name.to_owned(), labels)).or_default();
         reader.add(group, &*series, is_counter(name))?;
+        // If the group is new, count it towards the request's memory limit.
         request.charge((groups.len() - previous_len) * group_bytes)?;
     }
     let mut out = String::new();
@@ -88,13 +91,15 @@ pub(super) fn render(
 /// Reads the samples of a window, within the limits of a query.
 struct Reader<'a> {
     request: &'a Request,
+    /// The first and last millisecond of the window, since the Unix epoch.
     from: i64,
     to: i64,
-    /// Reused for each series.
+    /// A buffer for the times and values of one series, which is reused for each series.
     floats: Vec<(i64, f64)>,
 }
 
 impl Reader<'_> {
+    /// Adds the samples of `series` in the window to `group`. Fails if the request exceeds a limit.
     fn add(
         &mut self,
         group: &mut Group,
@@ -104,7 +109,7 @@ impl Reader<'_> {
         let previous_size = group.bytes();
         let floats = &mut self.floats;
         floats.clear();
-        // The only floats in a histogram series are staleness markers.
+        // Skip the floats of a histogram series, because they are all staleness markers.
         if series.content() != Content::Histograms {
             series.floats(self.from, self.to, floats);
             floats.retain(|(_, value)| !is_stale(*value));
@@ -116,7 +121,7 @@ impl Reader<'_> {
                 let [(old_time, old), (new_time, new)] = [pair[0], pair[1]];
                 let delta = if new < old { new } else { new - old };
                 group.values.push(delta / ((new_time - old_time) as f64 / 1000.0));
-                *group.sum.get_or_insert(0.0) += delta;
+                *group.counter_increase.get_or_insert(0.0) += delta;
             }
         } else {
             group.values.extend(floats.iter().map(|(_, value)| *value));
@@ -124,6 +129,7 @@ impl Reader<'_> {
         if series.content() != Content::Floats
             && let Some(increase) = series.increase(self.from, self.to)
         {
+            // Each bucket counts as one sample, and so does the histogram itself.
             samples_read += increase.delta.buckets().len() + 1;
             group.histogram.add(&increase.delta);
         }
@@ -136,9 +142,11 @@ impl Reader<'_> {
 /// Series that are aggregated together.
 #[derive(Default)]
 struct Group {
+    /// The float samples or, for counters, the per-second rates between consecutive samples.
     values: Vec<f64>,
-    /// The total increase of counters, whose `values` are rates.
-    sum: Option<f64>,
+    /// The total increase of the counters. `None` if the group has no counter rates.
+    counter_increase: Option<f64>,
+    /// The values that the histograms recorded in the window.
     histogram: Distribution,
 }
 
@@ -170,13 +178,16 @@ impl Group {
         let low = self.values.iter().copied().fold(f64::NAN, f64::min);
         let high = self.values.iter().copied().fold(f64::NAN, f64::max);
         let average = total / self.values.len() as f64;
-        Some([average, low, high, self.sum.unwrap_or(total), p50, p95, p99].map(Some))
+        let sum = self.counter_increase.unwrap_or(total);
+        Some([average, low, high, sum, p50, p95, p99].map(Some))
     }
 }
 
 /// A metric's name and labels, and its statistics.
 type Row<'a> = (&'a (String, Labels), [Option<f64>; 7]);
 
+/// Writes the gauges of one metric, and counts the text towards the request's memory limit. All
+/// `groups` must have the same metric name.
 fn write_metric(out: &mut String, groups: &[Row<'_>], window_ms: i64) -> Result<(), QueryError> {
     let Some(((name, _), _)) = groups.first() else { return Ok(()) };
     let label_texts: Vec<String> =

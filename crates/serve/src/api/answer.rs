@@ -17,6 +17,7 @@ use tachometer_query::{Request, ResponseLimit, current};
 use tachometer_support::limits::MAX_HTTP_QUERY_ANSWER_BYTES;
 
 impl Api {
+    /// Evaluates the query of a call to `/api/v1/query`.
     pub(super) fn instant(
         &self,
         source: &dyn Source,
@@ -29,6 +30,7 @@ impl Api {
         Ok(truncate(query(form)?.instant_in(source, time, &context)?, limit))
     }
 
+    /// Evaluates the query of a call to `/api/v1/query_range`.
     pub(super) fn range(
         &self,
         source: &dyn Source,
@@ -84,7 +86,7 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// Responses up to this size, in bytes, are buffered instead of streamed.
 const MAX_BUFFERED_BYTES: usize = 1 << 20;
 
-/// The start of a chunk within a result.
+/// The start of a chunk within a result, as the indices of a series and of a point in that series.
 #[derive(Clone, Copy, PartialEq)]
 struct Position {
     series: usize,
@@ -93,12 +95,13 @@ struct Position {
 
 const START: Position = Position { series: 0, point: 0 };
 
-/// Writes a query's `data` from `from`, without the closing brace. Stops once `out` has `size`
-/// bytes, and then returns the position to resume from.
+/// Writes the `data` object of a response, starting at the position `from`. The closing brace is
+/// left to the caller. Stops once `out` has at least `size` bytes, and returns the position to
+/// resume from. Returns `None` once the whole result is written.
 fn write_data(answer: &Answer, from: Position, size: usize, out: &mut Json) -> Option<Position> {
-    let mut begin = |kind: &str, result: &str| {
+    let mut begin = |kind: &str, opening_bracket: &str| {
         if from == START {
-            out.text.extend([r#"{"resultType":""#, kind, r#"","result":"#, result]);
+            out.text.extend([r#"{"resultType":""#, kind, r#"","result":"#, opening_bracket]);
         }
     };
     match answer {
@@ -148,8 +151,9 @@ fn write_sample(InstantSample { labels, time_ms, value }: &InstantSample, out: &
     out.text.push('}');
 }
 
-/// Writes a series from point `first`: its floats, then its histograms. Stops once `out` has `size`
-/// bytes, and then returns the point to resume from.
+/// Writes a series, starting at the point with index `first`. Points are numbered with the floats
+/// first, and then the histograms. Stops once `out` has at least `size` bytes, and returns the
+/// index to resume from. Returns `None` once the whole series is written.
 fn write_series(range: &SampleRange, first: usize, size: usize, out: &mut Json) -> Option<usize> {
     let float_count = range.floats.len();
     let total = float_count + range.histograms.len();
@@ -164,12 +168,14 @@ fn write_series(range: &SampleRange, first: usize, size: usize, out: &mut Json) 
             return Some(point);
         }
         if point == float_count {
+            // Close the list of floats, if there is one, and open the list of histograms.
             out.text.push_str(if float_count > 0 { "]" } else { "" });
             out.field("histograms", raw("["));
         } else if point == 0 {
             out.field("values", raw("["));
         }
         out.separate();
+        // Write as many floats as fit or, if no floats are left, one histogram.
         point += match &range.floats[point.min(float_count)..] {
             [] => {
                 let (time, value) = &range.histograms[point - float_count];
@@ -229,6 +235,7 @@ pub(super) fn body(
             return Err(response_too_large(MAX_HTTP_QUERY_ANSWER_BYTES).into());
         }
     }
+    // A small response was buffered completely, so it does not need to be streamed.
     if length == text.len() {
         return Ok((Body::Bytes(Arc::new(text)), length));
     }
@@ -236,7 +243,9 @@ pub(super) fn body(
     Ok((Body::Streaming { length, chunks: Box::new(chunks(answer, suffix)) }, bytes))
 }
 
+/// Estimates the memory that `answer` uses, in bytes.
 fn memory_size(answer: &Answer) -> usize {
+    // A histogram sample is a time and a pointer, plus the histogram itself.
     let histogram_bytes = |value: &Distribution| size_of::<(i64, usize)>() + value.bytes();
     let sample_bytes = |sample: &InstantSample| {
         let value = match &sample.value {
@@ -276,13 +285,13 @@ mod tests {
                 .collect(),
         };
         let ranges = [range("x", 3, 0), range("y", 0, 3), range("z", 2, 2), range("none", 0, 0)];
-        let instant = |at: usize| InstantSample {
-            labels: Labels::new([("a", &*at.to_string())]),
+        let instant = |index: usize| InstantSample {
+            labels: Labels::new([("a", &*index.to_string())]),
             time_ms: 1_500,
-            value: if at == 1 {
+            value: if index == 1 {
                 Sample::Histogram(histogram(2.0))
             } else {
-                Sample::Float(at as f64)
+                Sample::Float(index as f64)
             },
         };
         let answers = [
@@ -305,6 +314,7 @@ mod tests {
                     chunks += 1;
                 }
                 assert_eq!(text + "}", complete, "{size}");
+                // With a chunk size of 1, a result that has series must be split.
                 assert!(chunks > 1 || size > 1 || !complete.contains("metric"), "{complete}");
             }
         }

@@ -17,7 +17,7 @@
 //! All expressions of a panel share its unit, so a metric whose expressions have different units
 //! has several panels. A *target* is one expression of a panel, as in Grafana. The targets that
 //! have a threshold come first, in the order of the thresholds. In a target's expression, `$window`
-//! is a placeholder for the window of a rate. The query API accepts the placeholder.
+//! is a placeholder for the window of a rate. The query API replaces it with a suitable duration.
 
 use super::Api;
 use serde_json::{Value, json};
@@ -26,7 +26,7 @@ use tachometer_engine::Kind;
 use tachometer_engine::declare::{Alert, Bundle, Panel, PanelKind, PanelUnit, Series, WINDOW};
 
 impl Api {
-    /// Lists all bundles without duplicates, starting with those of the engine's registry.
+    /// Lists all bundles without duplicates, starting with the bundles in the engine's registry.
     pub(super) fn bundles(&self) -> Value {
         let registered = self.engine.registry().map(|registry| registry.bundles());
         let all = registered.iter().flatten().chain(&self.bundles);
@@ -59,6 +59,8 @@ fn panels(series: &Series) -> Vec<Value> {
     panels.map(|(index, declared)| panel_json(series, declared, index)).collect()
 }
 
+/// Serializes one panel of `series`. `index` is its position among the panels of the series, where
+/// 0 is the main panel.
 fn panel_json(series: &Series, panel: Panel, index: usize) -> Value {
     let Panel { title, question, kind, unit, targets, thresholds, states, histogram } = panel;
     let labels = series.labels().iter();

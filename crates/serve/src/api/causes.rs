@@ -5,8 +5,9 @@
 //!   "rules":[{"name":"RaftFollowerSilent","firing":334,"pending":0}],"alerts":[0,1,2]}]
 //! ```
 //!
-//! `alerts` holds positions in the update's list of alerts, worst first. A [`Listing`] can omit
-//! alerts, but the other fields always describe all alerts of the cause.
+//! `groups` is the number of affected consensus groups. `alerts` holds positions in the update's
+//! list of alerts, rule by rule, with each rule's worst alert first. A [`Listing`] can omit alerts
+//! from that list, but the other fields always describe all alerts of the cause.
 
 use super::write::to_json;
 use super::{ActiveAlerts, ApiError, Listing};
@@ -29,11 +30,12 @@ pub(super) struct Entry<'a> {
 /// The alerts of one rule within a cause.
 struct RuleAlerts<'a> {
     name: &'a str,
-    /// Indices of entries: the firing alerts first, and then by badness.
+    /// Indices of entries: the firing alerts first, and then by descending badness.
     alerts: Vec<usize>,
 }
 
-/// Groups `entries` by cause. `alert_json` writes the entry with the given index.
+/// Groups `entries` by cause, and serializes the causes and the alerts that `listing` selects.
+/// `alert_json` serializes the entry with the given index.
 pub(super) fn summarize<V: Value>(
     entries: &[Entry<'_>],
     listing: Listing<'_>,
@@ -54,6 +56,7 @@ pub(super) fn summarize<V: Value>(
         }
         let positions = start..listed.len();
         let groups = cause.group_count(&labels);
+        // The alerts of a cause are ordered with the firing and most severe ones first.
         let worst = &entries[cause.alerts[0]];
         let same_state =
             cause.alerts.iter().map(|index| &entries[*index]).filter(|e| e.state == worst.state);
@@ -124,7 +127,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn alerts_of_a_backend_are_grouped_too() {
+    fn alerts_in_prometheus_json_are_grouped_by_node() {
         let alert = |group: u32| {
             let labels = json!({ "alertname": "Lag", "follower": "3", "group": group.to_string() });
             let (since, value) = ("2023-11-14T22:13:20Z", format!("{group}e+00"));
@@ -134,6 +137,7 @@ mod tests {
         let listing = Listing { per_rule: 1, group: None };
         let Some(Ok(active)) = summarize_json(&text, listing) else { panic!("a summary") };
         let parse = |text: &str| serde_json::from_str::<Parsed>(text).unwrap();
+        // Only one alert is listed, and the last one has the highest value.
         assert_eq!(parse(&active.alerts), json!([alert(39)]));
         let causes = parse(&active.causes);
         assert_eq!((&causes[0]["node"], &causes[0]["groups"]), (&json!("node 3"), &json!(40)));

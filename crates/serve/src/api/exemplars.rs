@@ -17,6 +17,7 @@ impl Api {
             return Err(ApiError::bad_data("end timestamp must not be before start timestamp"));
         }
         let mut selectors: Vec<Vec<Matcher>> = Vec::new();
+        // Collect every selector: returning `false` makes `any_selector` visit the next one.
         query(form)?.any_selector(|matchers, _| {
             selectors.push(matchers.to_vec());
             false
@@ -27,7 +28,7 @@ impl Api {
             columns.layout.series().filter(|(definition, _)| is_histogram(definition.kind));
         let found = series.filter_map(|(definition, series)| {
             let exemplars = columns.exemplars[series.value].as_deref()?;
-            // Queries for a classic histogram select its `_bucket` series.
+            // Try both names, because a query for a classic histogram selects `NAME_bucket`.
             let name = &definition.name;
             let labels = [name.clone(), format!("{name}_bucket")].into_iter().find_map(|name| {
                 let pairs = series.labels.iter().map(|(name, value)| (&**name, &**value));

@@ -1,7 +1,8 @@
 //! Validates API calls, forwards them to a backend, and passes its responses through unchanged.
 //!
-//! Only standard API parameters are forwarded, and single-valued ones only once. Other parameters,
-//! such as a tenant or a data source, can be set only by the operator, not by clients. Queries are
+//! A backend is a remote server that implements the Prometheus API. Only the standard parameters of
+//! that API are forwarded, so clients cannot set a tenant or a data source; only the operator can.
+//! If a client repeats a single-valued parameter, only the first value is forwarded. Queries are
 //! not parsed here, because the backend may support a larger language.
 
 use super::parameters::{client_settings, limit, metadata_limits, parse_range, time, time_range};
@@ -91,20 +92,20 @@ pub(super) fn answer(
         let reason = format!("the query exceeds {MAX_QUERY_BYTES} bytes; split it");
         return Err(ApiError::parameter("query", reason));
     }
-    let mut limit = settings.time_limit;
+    let mut time_limit = settings.time_limit;
     let timeout;
     if shape == Shape::Result {
         // Make the backend time out when this request does.
-        limit = client_settings(settings, form)?.time_limit;
-        timeout = format!("{}ms", limit.as_millis().max(1));
+        time_limit = client_settings(settings, form)?.time_limit;
+        timeout = format!("{}ms", time_limit.as_millis().max(1));
         parameters.push(("timeout", &timeout));
     }
     let is_post = call.endpoint.accepts_post();
-    match backend.call(&call.path, &parameters, is_post, limit, |text| shape.check(text)) {
+    match backend.call(&call.path, &parameters, is_post, time_limit, |text| shape.check(text)) {
         Ok(body) => Ok(Some(Reply::json(Code::Ok, body))),
-        Err(failure) => match (failure.error, failure.text) {
-            (BackendError::Answered { status, .. }, Some(text)) => {
-                Ok(Some(Reply::json(closest_code(status), text)))
+        Err(failure) => match (failure.error, failure.body) {
+            (BackendError::Answered { status, .. }, Some(body)) => {
+                Ok(Some(Reply::json(closest_code(status), body)))
             }
             (error, _) => Err(ApiError::new(error.transport_kind(), error)),
         },

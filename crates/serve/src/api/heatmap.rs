@@ -3,10 +3,10 @@
 //! An expression that returns histograms, such as `increase(wait_seconds[5s])`, is evaluated like a
 //! range query. The series at each step are merged into one column.
 //!
-//! HDR histograms have more buckets than a screen can show, so each power-of-two range is divided
-//! into [`RESOLUTION`] rows: a value `v` is in row `floor(log2(v) * RESOLUTION)`. All responses use
-//! the same rows, so their columns can be aligned and added. If a bucket of a classic histogram is
-//! wider than a row, its count is spread evenly over the rows that it covers.
+//! HDR (high dynamic range) histograms have more buckets than a screen can show, so the buckets are
+//! merged into [`RESOLUTION`] rows for each power of two: a value `v` is in row
+//! `floor(log2(v) * RESOLUTION)`. All responses use the same rows, so their columns can be aligned
+//! and added. If a bucket is wider than a row, its count is spread evenly over the rows it covers.
 //!
 //! ```json
 //! {"resolution":4,"columns":[{"time":1700000000,"count":12,"zero":0,"quantiles":[0.0001],"first":-53,"counts":[3,0,9]}]}
@@ -14,7 +14,8 @@
 //!
 //! `first` is the row of `counts[0]`, and `zero` counts the values that are zero or negative.
 //! `quantiles` has one value for each `quantile` parameter, computed from the original buckets.
-//! Series that differ only in `le` are treated as a classic histogram.
+//! Float series that differ only in their `le` label are treated as the buckets of one classic
+//! Prometheus histogram.
 
 use super::parameters::{client_settings, parse_range, query};
 use super::write::{JsonResult, number, timestamp, to_json};
@@ -48,6 +49,7 @@ impl Api {
     }
 }
 
+/// Parses the `quantile` parameters.
 pub(super) fn quantiles(form: &Form) -> Result<Vec<f64>, ApiError> {
     let parse = |text: &str| match text.parse() {
         Ok(quantile @ 0.0..=1.0) => Ok(quantile),
@@ -56,7 +58,8 @@ pub(super) fn quantiles(form: &Form) -> Result<Vec<f64>, ApiError> {
     form.all("quantile").map(parse).collect()
 }
 
-/// Converts a query result to columns. Fails if it has floats that are not histogram buckets.
+/// Converts a query result to columns. Fails if the result is a scalar or a string, or has a float
+/// series without a numeric `le` label.
 pub(super) fn columns(answer: &Answer) -> Result<Columns, QueryError> {
     let (mut columns, mut classic) = (Columns::new(), ClassicHistograms::new());
     match answer {
@@ -66,7 +69,7 @@ pub(super) fn columns(answer: &Answer) -> Result<Columns, QueryError> {
                     columns.entry(*time).or_default().add(histogram);
                 }
                 if !range.floats.is_empty() {
-                    let bucket = split_bound(&range.labels)?;
+                    let bucket = split_off_bound(&range.labels)?;
                     for (time, value) in &range.floats {
                         add_bucket(&mut classic, *time, &bucket, *value)?;
                     }
@@ -78,7 +81,7 @@ pub(super) fn columns(answer: &Answer) -> Result<Columns, QueryError> {
                 match value {
                     Sample::Histogram(value) => columns.entry(*time_ms).or_default().add(value),
                     Sample::Float(value) => {
-                        add_bucket(&mut classic, *time_ms, &split_bound(labels)?, *value)?
+                        add_bucket(&mut classic, *time_ms, &split_off_bound(labels)?, *value)?
                     }
                 }
             }
@@ -104,19 +107,21 @@ fn no_buckets_error() -> QueryError {
 type ClassicHistograms = BTreeMap<(i64, Labels), Vec<(f64, f64)>>;
 
 /// Returns the upper bound of a classic histogram's bucket, and its other labels.
-fn split_bound(labels: &Labels) -> Result<(f64, Labels), QueryError> {
+fn split_off_bound(labels: &Labels) -> Result<(f64, Labels), QueryError> {
     let bound = labels.get("le").and_then(|bound| bound.parse::<f64>().ok());
-    let others = labels.iter().filter(|(name, _)| *name != "le");
-    Ok((bound.ok_or_else(no_buckets_error)?, Labels::new(others)))
+    let other_labels = labels.iter().filter(|(name, _)| *name != "le");
+    Ok((bound.ok_or_else(no_buckets_error)?, Labels::new(other_labels)))
 }
 
+/// Adds a bucket with the cumulative count `value` to its histogram, and counts the new memory
+/// towards the request's limit.
 fn add_bucket(
     classic: &mut ClassicHistograms,
     time: i64,
-    (bound, others): &(f64, Labels),
+    (bound, other_labels): &(f64, Labels),
     value: f64,
 ) -> Result<(), QueryError> {
-    let bounds = classic.entry((time, others.clone())).or_default();
+    let bounds = classic.entry((time, other_labels.clone())).or_default();
     let old_capacity = bounds.capacity();
     bounds.push((*bound, value));
     // The first bucket of a histogram also adds a map entry, of about 96 bytes.
@@ -133,26 +138,29 @@ fn from_cumulative(mut bounds: Vec<(f64, f64)>) -> Distribution {
     for (bound, count) in bounds {
         // The `+Inf` bucket has no known extent, so collapse it onto its lower bound.
         let upper = if bound.is_finite() { bound } else { lower };
-        let own_count = f64::max(count - previous_count, 0.0);
-        buckets.push(Bucket { lower: f64::min(lower, upper), upper, count: own_count });
+        let bucket_count = f64::max(count - previous_count, 0.0);
+        buckets.push(Bucket { lower: f64::min(lower, upper), upper, count: bucket_count });
         lower = upper;
         previous_count = f64::max(count, previous_count);
     }
+    // The buckets do not include the sum of the values, so it is NaN.
     Distribution::new(previous_count, f64::NAN, buckets)
 }
 
-/// Returns the count of non-positive values, the first row, and the counts from that row on.
+/// Distributes a column over rows. Returns the count of non-positive values, the number of the
+/// first row, and the count of each row from the first to the last.
 fn rows(column: &Distribution) -> (f64, i32, Vec<f64>) {
     let mut zero = 0.0;
     let mut rows: BTreeMap<i32, f64> = BTreeMap::new();
     for bucket in column.buckets().iter().filter(|bucket| bucket.count > 0.0) {
-        // The bucket above the last explicit bound is shown at that bound.
+        // A bucket that extends to infinity is shown at its lower bound.
         let upper = if bucket.upper.is_finite() { bucket.upper } else { bucket.lower };
         if upper <= 0.0 {
             zero += bucket.count;
             continue;
         }
-        // The first bucket of a classic histogram begins at zero, which has no logarithm.
+        // The first bucket of a classic histogram begins at zero, which has no logarithm. Show it
+        // from half of its upper bound instead.
         let lower = if bucket.lower > 0.0 { bucket.lower } else { upper / 2.0 };
         let row_of = |value: f64| value.log2() * RESOLUTION;
         let (from, to) = (row_of(lower), row_of(upper));
@@ -174,6 +182,7 @@ fn rows(column: &Distribution) -> (f64, i32, Vec<f64>) {
     (zero, first, (first..=last).map(count).collect())
 }
 
+/// Serializes `columns` in the format that the module documentation shows.
 pub(super) fn render(columns: &Columns, quantiles: &[f64]) -> JsonResult {
     let columns = columns.iter().map(|(time, column)| column_json(*time, column, quantiles));
     to_json(object! { "resolution": RESOLUTION, "columns": list(columns) })
@@ -220,6 +229,7 @@ mod tests {
         ];
         let (zero, first, counts) = rows(&Distribution::new(14.0, 0.0, fine));
         assert_eq!((zero, first), (2.0, 0));
+        // The values 1, 1.5 and 4 are in rows 0, 2 and 8.
         assert_eq!(counts, [3.0, 0.0, 4.0, 0.0, 0.0, 0.0, 0.0, 0.0, 5.0]);
     }
 
@@ -227,6 +237,7 @@ mod tests {
     fn wide_bucket_is_spread_without_losing_counts() {
         let (zero, first, counts) =
             rows(&Distribution::new(8.0, 0.0, vec![bucket(0.25, 1.0, 8.0)]));
+        // The bucket spans two powers of two, which are the eight rows from -8 to -1.
         assert_eq!((zero, first, &counts[..8]), (0.0, -8, &[1.0; 8][..]));
         assert_eq!(counts.iter().sum::<f64>(), 8.0);
         assert_eq!(rows(&Distribution::default()), (0.0, 0, Vec::new()));
@@ -235,6 +246,7 @@ mod tests {
     #[test]
     fn unbounded_buckets_are_shown_at_their_finite_end() {
         let column = Distribution::custom(6.0, 0.0, [-1.0, 4.0], [1.0, 0.0, 5.0]);
+        // One value is at most -1, and five are above 4, which is in row 8.
         assert_eq!(rows(&column), (1.0, 8, vec![5.0]));
     }
 
@@ -249,6 +261,7 @@ mod tests {
         let buckets = buckets.map(|(bound, count)| sample(&[("le", bound), ("a", "b")], count));
         let columns = columns(&Answer::Vector(buckets.into())).unwrap();
         let (_, first, counts) = rows(&columns[&1_500]);
+        // The first bucket is shown from 0.25, which is in row -8.
         assert_eq!((first, counts.iter().sum::<f64>()), (-8, 5.0));
         let text = render(&columns, &[0.4]).unwrap();
         let expected = r#"{"resolution":4,"columns":[{"time":1.500,"count":5,"zero":0,"quantiles":[0.5],"first":-8,"counts":["#;

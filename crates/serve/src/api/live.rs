@@ -9,17 +9,22 @@
 //! The response is called a *tick*:
 //!
 //! ```json
-//! {"time":1700000000.5,"generation":7,"age":0.01,"interval":1,"gap":null,"spacing":null,"run":"18bcfe56800","whose":"orders",
-//!  "health":{…},"alerts":[…],"notes":[["SlowCommits","there is no metric …"]],"values":[{"resultType":"vector","result":[…]},{"error":"…"}],"heatmaps":[{"resolution":4,"columns":[…]}]}
+//! {"time":1700000000.5,"now":1700000000.51,"generation":7,"age":0.01,"interval":1,"gap":null,"spacing":null,"run":"18bcfe56800","whose":"orders",
+//!  "health":{…},"alerts":[…],"causes":[…],"notes":[["SlowCommits","there is no metric …"]],"values":[{"resultType":"vector","result":[…]},{"error":"…"}],"heatmaps":[{"resolution":4,"columns":[…]}]}
 //! ```
+//!
+//! `time` is the evaluation time, and `now` the current time. `generation` is the snapshot's
+//! sequence number, `age` its age, and `interval` the time between snapshots. Times are in seconds.
+//! `run` changes when the listener restarts, and `whose` names the service and instance. `causes`
+//! groups the `alerts` by the node at fault, and `notes` warns of rules that may have no result.
 //!
 //! A listener streams one tick per snapshot as server-sent events (`event: tick`). A
 //! [`Responder`](crate::Responder) returns a single tick, so its clients poll.
 //!
 //! Viewers share the results for a snapshot, so two viewers of the same panels cost one evaluation.
-//! With a backend (a remote server that answers the queries), evaluation times are aligned so that
-//! viewers can share results too. `gap` is then the time between ticks, and `spacing` the time
-//! between the backend's samples, once it is known.
+//! With a backend (a remote server that answers the queries), evaluation times are rounded down to
+//! a common step, so that viewers can share results too. `gap` is then the minimum time between
+//! ticks, and `spacing` is the time between the backend's samples, or `null` until it is known.
 
 use super::heatmap::{self, quantiles};
 use super::parameters::limit;
@@ -36,7 +41,7 @@ use tachometer_support::limits::{
 };
 use tachometer_support::sync::Mutex;
 
-/// The work that viewers share.
+/// The results and parsed expressions that all viewers of the dashboard share.
 #[derive(Default)]
 pub(super) struct TickCache {
     results: Mutex<Results>,
@@ -61,7 +66,8 @@ enum CacheKey {
 
 impl TickCache {
     /// Returns the cached result for `key`, or computes and caches it. Errors are not cached.
-    fn result<E>(
+    /// Caching a result for a different `time_ms` discards the earlier results.
+    fn get_or_compute<E>(
         &self,
         time_ms: i64,
         key: CacheKey,
@@ -84,7 +90,8 @@ impl TickCache {
         Ok(text)
     }
 
-    fn query(&self, text: &str) -> Result<Arc<Query>, QueryError> {
+    /// Returns the parsed expression `text`, from the cache if possible.
+    fn get_or_parse(&self, text: &str) -> Result<Arc<Query>, QueryError> {
         if let Some(cached) = self.queries.lock().get(text) {
             return Ok(cached.clone());
         }
@@ -99,6 +106,7 @@ impl TickCache {
 }
 
 impl Api {
+    /// Returns one tick: the `data` of a response to `/api/v1/live`.
     pub(super) fn tick(&self, request: &Request, context: &Context, form: &Form) -> Data {
         if form.all("query").chain(form.all("heatmap")).count() > MAX_HTTP_LIVE_QUERIES {
             return Err(ApiError::bad_data(format!(
@@ -107,14 +115,17 @@ impl Api {
         }
         let quantiles = &quantiles(form)?;
         let latest = self.engine.if_alive().map(EngineHandle::latest);
+        // Generation 0 is the empty placeholder that precedes the first snapshot.
         let latest = latest.as_ref().filter(|latest| latest.generation() > 0);
         let now = self.now();
         let spacing = self.remote.as_ref().and_then(|remote| remote.spacing(&self.engine, now));
         let time_ms = if self.remote.is_some() {
-            // Align the time so that viewers share results, but use steps that are short enough for
-            // new samples to appear promptly.
-            let gap = HTTP_LIVE_BACKEND_GAP.max(spacing.unwrap_or_default() / 3).as_millis() as i64;
-            now.div_euclid(gap) * gap
+            // Round the time down to a multiple of `step`, so that viewers share results. The step
+            // is a third of the sample spacing, so that new samples appear promptly, but it is
+            // never shorter than the minimum time between ticks.
+            let step = HTTP_LIVE_BACKEND_GAP.max(spacing.unwrap_or_default() / 3);
+            let step_ms = step.as_millis() as i64;
+            now.div_euclid(step_ms) * step_ms
         } else {
             latest.and_then(|latest| latest.unix_time().as_millis().try_into().ok()).unwrap_or(now)
         };
@@ -133,11 +144,12 @@ impl Api {
                 }
             };
             let compute = || self.evaluate(text, quantiles, time_ms, request, context);
-            let json = self.tick_cache.result(time_ms, key, compute).unwrap_or_else(|error| {
+            let result = self.tick_cache.get_or_compute(time_ms, key, compute);
+            let json = result.unwrap_or_else(|error| {
                 json::to_string(object! { "error": error.to_string() }).into()
             });
-            // Only the JSON remains allocated, whether or not the evaluation succeeded, so return
-            // the rest to the request's memory limit.
+            // Only the JSON remains allocated, whether or not the evaluation succeeded, so stop
+            // counting the evaluation's other memory towards the request's limit.
             request.recover(bytes_before, json.len());
             raw(json)
         };
@@ -172,22 +184,24 @@ impl Api {
         request.check()?;
         let settings = Settings { time_limit: request.time_left(), ..context.settings().clone() };
         let context = context.with_settings(settings);
-        let answer = self.tick_cache.query(text)?.instant_in(&*self.source, time_ms, &context)?;
+        let query = self.tick_cache.get_or_parse(text)?;
+        let answer = query.instant_in(&*self.source, time_ms, &context)?;
         match quantiles {
             Some(quantiles) => heatmap::render(&heatmap::columns(&answer)?, quantiles),
             None => answer::data(&answer),
         }
     }
 
-    /// The backend's alerts, with their causes if this build can derive them. The alerts are `null`
-    /// if the request fails.
+    /// Returns the backend's alerts, or an empty list if there is no backend. The alerts are `null`
+    /// if the request to the backend fails. The causes are `null` in that case too, and whenever
+    /// the `history` or `rules` feature is disabled.
     #[cfg_attr(not(all(feature = "history", feature = "rules")), allow(unused_variables))]
     fn remote_alerts(&self, time_ms: i64, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError> {
         let alerts = match &self.remote {
             Some(remote) => {
                 let fetch = || remote.alerts().ok_or("null");
                 self.tick_cache
-                    .result(time_ms, CacheKey::BackendAlerts, fetch)
+                    .get_or_compute(time_ms, CacheKey::BackendAlerts, fetch)
                     .unwrap_or_else(Arc::from)
             }
             None => Arc::from("[]"),
@@ -199,8 +213,8 @@ impl Api {
         Ok(ActiveAlerts { alerts: alerts.to_string(), causes: "null".to_owned() })
     }
 
-    /// Returns the service and instance from the engine's labels, separated by a space, or an empty
-    /// string.
+    /// Returns the service and instance from the engine's labels, separated by a space. Missing
+    /// labels are left out, so the result can be empty.
     fn instance_name(&self) -> String {
         let labels = self.engine.labels();
         let label = |name: &str| labels.iter().find(|(label, _)| label == name);
@@ -209,10 +223,12 @@ impl Api {
         parts.collect::<Vec<_>>().join(" ")
     }
 
-    /// Returns the health report as JSON, or a substitute that describes only the engine.
+    /// Returns the health report as JSON. Without a health monitor, the report describes only the
+    /// engine.
     fn health(&self) -> String {
         if let Some(health) = &self.health {
-            return health.probe(Probe::Report).1;
+            let (_, report) = health.probe(Probe::Report);
+            return report;
         }
         let engine_status = self.engine.current_status();
         let degraded = self.engine.degradations();

@@ -20,9 +20,9 @@ impl Api {
         Ok(to_json(list(&found))?)
     }
 
-    /// Lists the values of `label`, or all label names if it is `None`.
+    /// Lists the values of `label`, or all label names if `label` is `None`.
     pub(super) fn labels(&self, request: &Request, label: Option<&str>, form: &Form) -> Data {
-        let label = label.map(label_name).transpose()?;
+        let label = label.map(decode_label_name).transpose()?;
         let (from, to) = time_range(form)?;
         let found = find_all(request, form, String::len, |matchers| match &label {
             None => self.source.label_names(matchers, from, to),
@@ -45,12 +45,13 @@ impl Api {
     }
 }
 
-/// Returns the first `limit` of the items that `find` returns for any `match[]` selector, or for
-/// all series if there is no selector. `size` is the heap memory of an item.
+/// Calls `find` for each `match[]` selector, or once without matchers if there is no selector.
+/// Returns the distinct items in order, truncated to the `limit` parameter. `heap_bytes` returns
+/// the heap memory of an item.
 fn find_all<T: Ord>(
     request: &Request,
     form: &Form,
-    size: fn(&T) -> usize,
+    heap_bytes: fn(&T) -> usize,
     find: impl Fn(&[Matcher]) -> Result<Vec<T>, QueryError>,
 ) -> Result<BTreeSet<T>, ApiError> {
     let mut selectors = selectors(form)?;
@@ -62,15 +63,16 @@ fn find_all<T: Ord>(
     for matchers in &selectors {
         request.check()?;
         let bytes_before = request.bytes();
-        // Only the new items stay allocated, not the series' data.
-        let mut retained = 0;
+        // `find` frees the series that it reads, so only the new items keep counting towards the
+        // request's memory limit.
+        let mut retained_bytes = 0;
         for item in find(matchers)? {
-            let bytes = size(&item) + SET_ENTRY_BYTES;
+            let bytes = heap_bytes(&item) + SET_ENTRY_BYTES;
             if all.insert(item) {
-                retained += bytes;
+                retained_bytes += bytes;
             }
         }
-        request.release_since(bytes_before, retained)?;
+        request.release_since(bytes_before, retained_bytes)?;
     }
     warn_if_truncated(all.len(), limit);
     while all.len() > limit {
@@ -80,7 +82,7 @@ fn find_all<T: Ord>(
 }
 
 /// Decodes a label name from a URL path, including Prometheus's `U__http_2e_status` escaping.
-fn label_name(path: &str) -> Result<String, ApiError> {
+fn decode_label_name(path: &str) -> Result<String, ApiError> {
     let invalid = || ApiError::bad_data(format!("invalid label name: {}", excerpt(path)));
     let name = crate::query::percent_decode(&path.replace('+', "%2B")).map_err(|_| invalid())?;
     let name = name.strip_prefix("U__").and_then(unescape).unwrap_or(name);
@@ -119,8 +121,8 @@ mod tests {
             ("U__a_zz_b", "U__a_zz_b"),
         ];
         for (path, expected) in cases {
-            assert_eq!(label_name(path).unwrap(), expected);
+            assert_eq!(decode_label_name(path).unwrap(), expected);
         }
-        assert!(label_name("").is_err() && label_name("%ff").is_err());
+        assert!(decode_label_name("").is_err() && decode_label_name("%ff").is_err());
     }
 }

@@ -5,27 +5,27 @@
 //! |---|---|---|
 //! | `/api/v1/query` | `query`, `time`, `limit`, `timeout`, `lookback_delta`, `stats` | an instant query |
 //! | `/api/v1/query_range` | `query`, `start`, `end`, `step`, `limit`, `timeout`, `lookback_delta`, `stats` | a range query |
-//! | `/api/v1/query_exemplars` | `query`, `start`, `end` | the latest exemplars of its histograms: see [`exemplars`] |
+//! | `/api/v1/query_exemplars` | `query`, `start`, `end` | the latest exemplars of the selected histograms: see [`exemplars`] |
 //! | `/api/v1/slowest` | `start`, `end`, `metric`, `match[]`, `limit` | the slowest operations: see [`slowest`] |
 //! | `/api/v1/format_query`, `/api/v1/parse_query` | `query` | the formatted expression, or its syntax tree |
 //! | `/api/v1/series` | `match[]` (at least one), `start`, `end`, `limit` | the matching series |
 //! | `/api/v1/labels` | `match[]`, `start`, `end`, `limit` | names of labels |
 //! | `/api/v1/label/<name>/values` | `match[]`, `start`, `end`, `limit` | values of a label |
-//! | `/api/v1/metadata` | `metric`, `limit` | type, help and unit of metrics |
+//! | `/api/v1/metadata` | `metric`, `limit`, `limit_per_metric` | type, help and unit of metrics |
 //! | `/api/v1/rules` | `type`, `rule_name[]`, `rule_group[]`, `file[]`, `match[]`, `exclude_alerts`, `group_limit`, `group_next_token` | groups, their rules and alerts, as of the last evaluation; with `ListenerBuilder::rules` |
 //! | `/api/v1/alerts` | | the alerts that are pending or firing; with `ListenerBuilder::rules` |
 //! | `/api/v1/status/buildinfo` | | [`PROMETHEUS_VERSION`], from which clients infer the supported features |
 //! | `/api/v1/status/config`, `…/flags`, `…/runtimeinfo`, `…/tsdb` | `limit` | the sample interval, limits, process information and cardinality |
-//! | `/api/v1/bundles` | | bundle declarations: see [`bundles`]; this and the next two require the `page` feature |
+//! | `/api/v1/bundles` | | bundle declarations: see [`bundles`]; this endpoint and the next two require the `page` feature |
 //! | `/api/v1/heatmap` | `query`, `start`, `end`, `step`, `quantile` (repeated), `timeout`, `lookback_delta` | a histogram over time: see [`heatmap`] |
 //! | `/api/v1/live` | `query`, `heatmap`, `quantile`, each repeated | a stream of the newest values: see [`live`] |
 //! | `/metrics/aggregated` | `window`, `by`, `time` | statistics of each series over a window, as Prometheus text: see [`aggregated`] |
 //!
-//! All endpoints accept `GET`, and those listed in `Endpoint::accepts_post` also accept a form by
+//! All endpoints accept `GET`, and the ones in `Endpoint::accepts_post` also accept a form by
 //! `POST`. Times are in seconds or RFC 3339, and durations in seconds or with units. Names, errors
 //! and annotations (`warnings`, `infos`) follow Prometheus 3. `tests/it/api.rs` compares responses
 //! with those of a real Prometheus, and `tests/it/grafana` checks them against Grafana's types. The
-//! differences are:
+//! differences from Prometheus are:
 //!
 //! - `$window` in a query is replaced by a duration that has enough samples for a rate: see
 //!   [`rate_window`](super::rate_window). The dashboard's panels use it.
@@ -36,8 +36,9 @@
 //! - `Access-Control-Allow-Origin` is not sent, so pages from other origins cannot read responses.
 //!
 //! Queries run on [`HTTP_QUERY_THREADS`](tachometer_support::limits::HTTP_QUERY_THREADS) dedicated
-//! threads, so they never delay scrapes or probes. `calls` passes each call to this module,
-//! `parameters` parses its form, and `answer` and `write` serialize the result.
+//! threads, so they never delay scrapes or probes. The `calls` module passes each API request (a
+//! *call*) to this module. `parameters` parses its form, and `answer` and `write` serialize the
+//! result.
 //!
 //! With the `backend` feature, `forward` can send calls to a remote server instead, on
 //! [`HTTP_BACKEND_THREADS`](tachometer_support::limits::HTTP_BACKEND_THREADS) threads.
@@ -107,7 +108,7 @@ enum Output {
 /// A listener's query API settings.
 #[derive(Clone, Default)]
 pub(super) struct QueryConfig {
-    /// The source that queries read, and their limits.
+    /// The source that queries read, and the settings (such as limits) of those queries.
     pub(super) source: Option<(Arc<dyn Source>, Settings)>,
     /// The memory limit for one call, if it overrides the default.
     pub(super) max_bytes: Option<usize>,
@@ -115,7 +116,7 @@ pub(super) struct QueryConfig {
     #[cfg(feature = "backend")]
     pub(super) backend: Option<Backend>,
     pub(super) rules: Option<Arc<dyn RulesProvider>>,
-    /// Bundles for the dashboard, in addition to those of the registry.
+    /// Bundles for the dashboard, in addition to the bundles in the engine's registry.
     pub(super) bundles: Vec<Arc<Bundle>>,
 }
 
@@ -135,12 +136,13 @@ pub(super) trait RulesProvider: Send + Sync {
     /// reads further back than the history's retention.
     fn notes(&self) -> Data;
 
+    /// The log of alert state changes, which `/api/v1/events` streams.
     fn events(&self) -> Arc<Events>;
 
     /// The series that the rules read and record. Queries use them if there is no other source.
     fn source(&self) -> Arc<dyn Source>;
 
-    /// Records the URL at which the rules are served.
+    /// Sets the listener's URL as the base for links to the rules.
     fn set_url(&self, url: &str);
 }
 
@@ -160,6 +162,7 @@ pub(super) struct Listing<'a> {
     group: Option<&'a str>,
 }
 
+/// The response of a remote server, or `None` if the call must be handled locally.
 type RemoteResult = Result<Option<Reply>, ApiError>;
 
 /// A remote server that handles calls for this process. The `remote` module implements it if the
@@ -180,6 +183,7 @@ struct Api {
     engine: EngineHandle,
     source: Arc<dyn Source>,
     settings: Settings,
+    /// The memory limit for one call.
     max_bytes: usize,
     rules: Option<Arc<dyn RulesProvider>>,
     remote: Option<Box<dyn Remote>>,
@@ -278,9 +282,14 @@ impl QueryHandler for Api {
         if call.endpoint != Endpoint::Live {
             context = context.collect_notes();
         }
+        // Until this function returns, code on this thread can reach the request and its warnings
+        // through the `current` module.
         let _entered = current::enter(&context);
-        let expanded = request.without_waiting(|| self.expand_windows(call, form)).0?;
-        // The memory that was used to expand `$window` does not count towards the query's limit.
+        // Expanding `$window` reads samples. Do not wait for the persisted history to load.
+        let (expanded, _) = request.without_waiting(|| self.expand_windows(call, form));
+        let expanded = expanded?;
+        // Reset the request's memory use to zero, so that the memory for expanding `$window` does
+        // not count towards the query's limit.
         request.recover(0, 0);
         let form = expanded.as_ref().unwrap_or(form);
         if call.endpoint == Endpoint::Aggregated {
@@ -312,23 +321,26 @@ impl QueryHandler for Api {
         let (body, bytes) = match output? {
             Output::Answer(answer) => {
                 let stats = counting.as_ref().map(|counting| counting.stats(started.elapsed()));
-                let suffix = stats.unwrap_or_default() + "}" + &suffix(&notes);
+                // `stats` is the last field of the `data` object, which the brace closes.
+                let suffix = stats.unwrap_or_default() + "}" + &response_end(&notes);
                 answer::body(answer, suffix, &request)?
             }
             Output::Data(mut text) => {
                 text.insert_str(0, answer::SUCCESS_PREFIX);
-                text += &suffix(&notes);
+                text += &response_end(&notes);
                 let bytes = text.len();
                 (Body::from(text), bytes)
             }
         };
+        // The body outlives `request`, so reserve its memory separately until it has been sent.
         let reservation = Some(Arc::new(request.reserve_response(bytes)?));
         Ok(Reply { reservation, ..Reply::json(Code::Ok, body) })
     }
 }
 
-/// Returns the text that follows the `data` of a successful response.
-fn suffix(notes: &Notes) -> String {
+/// Returns the text that follows the `data` of a successful response: the warnings, the infos and
+/// the closing brace.
+fn response_end(notes: &Notes) -> String {
     let lists = [("warnings", &notes.warnings), ("infos", &notes.infos)].map(|(name, texts)| {
         (name, optional((!texts.is_empty()).then(|| list(texts.iter().map(String::as_str)))))
     });
@@ -336,6 +348,7 @@ fn suffix(notes: &Notes) -> String {
 }
 
 impl Api {
+    /// Returns the `data` of an endpoint other than the instant and range queries.
     fn data(&self, call: &Call, request: &Request, context: &Context, form: &Form) -> Data {
         match (call.endpoint, &self.rules) {
             (Endpoint::Series, _) => self.series(request, form),
@@ -370,7 +383,8 @@ impl Api {
 
     /// Returns the current time, in milliseconds since the Unix epoch.
     fn now(&self) -> i64 {
-        // A backend's timestamps are unrelated to the engine's clock, which may be manual.
+        // With a backend, use the clock of the query settings. The backend's timestamps are
+        // unrelated to the engine's clock, which may be a manual one.
         let now = match self.remote {
             Some(_) => self.settings.clock.now(),
             None => self.engine.now(),

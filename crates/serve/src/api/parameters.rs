@@ -14,7 +14,8 @@ pub(super) fn time(form: &Form, name: &str) -> Result<Option<i64>, ApiError> {
     time.map_err(|reason| ApiError::parameter(name, reason))
 }
 
-/// Returns the optional `start` and `end` parameters. By default, the range is unbounded.
+/// Returns the optional `start` and `end` parameters, in milliseconds since the Unix epoch. By
+/// default, the range is unbounded.
 pub(super) fn time_range(form: &Form) -> Result<(i64, i64), ApiError> {
     let start = time(form, "start")?.unwrap_or(times::EARLIEST_MS);
     Ok((start, time(form, "end")?.unwrap_or(times::LATEST_MS)))
@@ -26,9 +27,10 @@ pub(super) fn duration_ns(form: &Form, name: &str) -> Result<Option<i64>, ApiErr
     duration.map_err(|reason| ApiError::parameter(name, reason))
 }
 
+/// Parses the `query` parameter.
 pub(super) fn query(form: &Form) -> Result<Query, ApiError> {
     let text = form.first("query").unwrap_or_default();
-    // Any parse error is a client error.
+    // Report every parse error as an invalid parameter, whatever its own error type.
     Query::parse(text).map_err(|error| ApiError::parameter("query", error))
 }
 
@@ -84,6 +86,7 @@ pub(super) fn selectors(form: &Form) -> Result<Vec<Vec<Matcher>>, ApiError> {
     selectors.map_err(|reason| ApiError::parameter("match[]", reason))
 }
 
+/// Parses one `match[]` value, which must be a plain series selector.
 fn selector(text: &str) -> Result<Vec<Matcher>, String> {
     let query = Query::parse(text).map_err(|error| error.to_string())?;
     let is_parenthesized = text.trim_start().starts_with('(');
@@ -115,7 +118,7 @@ pub(super) fn limit(form: &Form) -> Result<usize, ApiError> {
 
 /// Returns the maximum number of metrics, and of entries per metric.
 pub(super) fn metadata_limits(form: &Form) -> Result<(usize, usize), ApiError> {
-    // A negative limit means no limit, and so does a `limit_per_metric` of 0.
+    // A missing or negative value means no limit, and so does a `limit_per_metric` of 0.
     let parse = |name| match form.first(name).map_or(Ok(-1), str::parse::<i64>) {
         Ok(limit) => Ok(usize::try_from(limit).unwrap_or(usize::MAX)),
         Err(_) => Err(ApiError::bad_data(format!("{name} must be a number"))),

@@ -1,7 +1,8 @@
 //! Connects the query API and the dashboard to a remote backend.
 //!
-//! The backend's sample spacing is the time between two of its samples. A rate over a shorter
-//! window has no result, so the spacing is probed periodically and reported to the dashboard.
+//! The backend's sample spacing is the time between two consecutive samples of a series. A rate has
+//! no result if its window is shorter than the spacing. This module therefore measures the spacing
+//! with periodic queries (*probes*), for choosing windows and for reporting to the dashboard.
 
 use super::{Call, Form, Remote, RemoteResult, forward};
 use crate::backend::Backend;
@@ -19,6 +20,7 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(60);
 /// The time between probes while the spacing is unknown.
 const PROBE_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
+/// A backend, and its cached sample spacing.
 pub(super) struct RemoteBackend {
     backend: Backend,
     last_probe: Mutex<Probe>,
@@ -26,7 +28,9 @@ pub(super) struct RemoteBackend {
 
 #[derive(Default)]
 struct Probe {
+    /// When the latest probe started, or `None` before the first probe.
     started: Option<Instant>,
+    /// The result of the latest probe that the backend answered.
     spacing: Option<Duration>,
 }
 
@@ -47,7 +51,8 @@ impl Remote for RemoteBackend {
         if last.started.is_some_and(|started| started.elapsed() < interval) {
             return last.spacing;
         }
-        // Other threads use the cached value while this one probes.
+        // Record the start before unlocking, so that other threads return the cached spacing
+        // instead of probing too.
         last.started = Some(Instant::now());
         drop(last);
         let latest = engine.latest();

@@ -1,5 +1,5 @@
 //! `/api/v1/rules`, `/api/v1/alerts` and the serialization of alert events. Responses reflect the
-//! last evaluation and never wait for the next.
+//! last evaluation and never wait for the next evaluation.
 
 use super::causes::{Entry, summarize};
 use super::parameters::{matches_any, selectors, time_range};
@@ -18,19 +18,21 @@ use tachometer_rules::status::{
 };
 use tachometer_rules::{Alert, AlertState, Rule, RuleManager, Transition};
 
+/// Serves the rules, alerts and alert events of a [`RuleManager`].
 pub(crate) struct RulesApi {
-    rules: Arc<Evaluator>,
+    evaluator: Arc<Evaluator>,
     source: Arc<dyn Source>,
     events: Arc<Events>,
 }
 
 impl RulesApi {
     pub(crate) fn new(manager: &RuleManager) -> RulesApi {
-        let rules = evaluator(manager).clone();
+        let evaluator = evaluator(manager).clone();
         let events = Arc::new(Events::new());
+        // Subscribe the event log to the result of each evaluation.
         let follower: Arc<dyn Follower> = events.clone();
-        rules.follow(Arc::downgrade(&follower));
-        RulesApi { rules, source: manager.source(), events }
+        evaluator.follow(Arc::downgrade(&follower));
+        RulesApi { evaluator, source: manager.source(), events }
     }
 }
 
@@ -44,37 +46,38 @@ impl RulesProvider for RulesApi {
     }
 
     fn set_url(&self, url: &str) {
-        self.rules.served_at(url);
+        self.evaluator.served_at(url);
     }
 
     fn rules(&self, form: &Form) -> Data {
         let filter = RuleFilter::parse(form)?;
-        let view = self.rules.view();
+        let view = self.evaluator.view();
         let mut groups: Vec<&GroupState> =
             view.iter().filter(|group| filter.matches_group(group)).collect();
         groups.sort_by(|a, b| (&a.file, a.group.name()).cmp(&(&b.file, b.group.name())));
-        let next = filter.paginate(&mut groups)?;
+        let next_token = filter.paginate(&mut groups)?;
         let groups = list(groups.into_iter().map(|group| group_json(group, &filter)));
-        Ok(to_json(object! { "groups": groups, "groupNextToken": optional(next) })?)
+        Ok(to_json(object! { "groups": groups, "groupNextToken": optional(next_token) })?)
     }
 
     fn notes(&self) -> Data {
-        let view = self.rules.view();
+        let view = self.evaluator.view();
         let rules = view.iter().flat_map(rules_of);
         let notes = rules.filter_map(|(rule, state)| Some([rule.name(), state.note()?]));
         Ok(to_json(list(notes.map(list)))?)
     }
 
     fn alerts(&self) -> Data {
-        let view = self.rules.view();
+        let view = self.evaluator.view();
         let alerts = view.iter().flat_map(|group| &group.rules).flat_map(active_alerts);
         Ok(to_json(object! { "alerts": list(alerts.map(alert_json)) })?)
     }
 
     fn active(&self, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError> {
-        let view = self.rules.view();
+        let view = self.evaluator.view();
         let (mut alerts, mut entries) = (Vec::new(), Vec::new());
         for (rule, state) in view.iter().flat_map(rules_of) {
+            // If the rule fires below a threshold, its alert with the lowest value is the worst.
             let low_is_worse = matches!(rule.query().threshold(), Some(("<" | "<=", _)));
             for alert in active_alerts(state) {
                 alerts.push(alert);
@@ -91,6 +94,8 @@ impl RulesProvider for RulesApi {
 }
 
 impl Follower for Events {
+    /// Publishes an `alert` event for each state change in one evaluation of the rules, and a
+    /// `generation` event with the sequence number of the evaluated snapshot, if there was one.
     fn followed(&self, round: &Round<'_>) {
         let changes = round.evaluation.transitions.iter().map(alert_event).collect();
         let now_ms = round.now_ms;
@@ -123,7 +128,7 @@ fn alert_event(change: &Transition) -> String {
 
 /// The filters of a rules request. An empty list matches everything.
 struct RuleFilter<'a> {
-    /// Selects only alerting rules (`true`) or only recording rules (`false`).
+    /// Selects only alerting rules (`true`), only recording rules (`false`), or both (`None`).
     is_alert: Option<bool>,
     names: Vec<&'a str>,
     groups: Vec<&'a str>,
@@ -133,7 +138,7 @@ struct RuleFilter<'a> {
     exclude_alerts: bool,
     /// The page size, in groups.
     limit: usize,
-    /// The token of the page's first group.
+    /// Identifies the first group of the page, as `FILE;GROUP`.
     page_token: Option<&'a str>,
 }
 
@@ -165,6 +170,7 @@ impl<'a> RuleFilter<'a> {
             None => Ok(usize::MAX),
         };
         let limit = limit.map_err(|reason| ApiError::parameter("group_limit", reason))?;
+        // `start` and `end` are validated, but do not affect the response.
         time_range(form)?;
         let labels = selectors(form)?;
         let all = |name| form.all(name).collect();
@@ -202,6 +208,7 @@ impl<'a> RuleFilter<'a> {
     }
 }
 
+/// Returns each rule of `group` with its state.
 fn rules_of(group: &GroupState) -> impl Iterator<Item = (&Rule, &RuleState)> {
     group.group.rules().iter().zip(&group.rules)
 }
@@ -211,7 +218,8 @@ fn active_alerts(rule: &RuleState) -> impl Iterator<Item = &Alert> {
     alerts.filter(|alert| matches!(alert.state, AlertState::Pending | AlertState::Firing))
 }
 
-/// Prometheus reports Go's zero time if there has been no evaluation yet.
+/// Formats the time of the last evaluation. If there has been none, returns Go's zero time, as
+/// Prometheus does.
 fn evaluation_time(last_ms: Option<i64>) -> String {
     last_ms.map_or("0001-01-01T00:00:00Z".to_owned(), rfc3339)
 }
@@ -239,7 +247,8 @@ fn rule_json(rule: &Rule, state: &RuleState, filter: &RuleFilter<'_>) -> impl Va
     let status = &state.status;
     let health = match (status.last_ms, &status.last_error) {
         (Some(_), Some(_)) => "err",
-        // A rule that reads a missing metric may never fire, so it is not "ok".
+        // A note warns that the rule may have no result, for example because it reads a missing
+        // metric. Such a rule is "unknown" rather than "ok".
         (Some(_), None) if state.note().is_none() => "ok",
         _ => "unknown",
     };
@@ -266,7 +275,7 @@ fn alert_json(alert: &Alert) -> impl Value {
     object! { "state": alert.state.as_str(); ..alert_fields(alert) }
 }
 
-/// The fields of an alert except its state, which events write differently.
+/// Writes the fields of an alert except `state`, because an event has `from` and `to` instead.
 fn alert_fields(alert: &Alert) -> impl Value {
     let write = if alert.value.is_finite() { scientific } else { plain };
     move |out: &mut Json| {

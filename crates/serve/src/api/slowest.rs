@@ -13,7 +13,9 @@ use std::cmp::Reverse;
 use tachometer_engine::SlowOperation;
 use tachometer_query::{Labels, METRIC_NAME, Request};
 
+/// The length of the time range if there is no `start` parameter.
 const DEFAULT_RANGE_MS: i64 = 5 * 60 * 1_000;
+/// The maximum number of operations to list if there is no `limit` parameter.
 const DEFAULT_LIMIT: usize = 20;
 
 impl Api {

@@ -63,6 +63,7 @@ impl Source for CountingSource {
     }
 }
 
+/// A series that adds the number of samples read from it to its source's count.
 struct CountingSeries {
     series: Arc<dyn Series>,
     samples: Arc<AtomicU64>,
@@ -85,15 +86,15 @@ impl Series for CountingSeries {
     }
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        let before = out.len();
+        let previous_len = out.len();
         self.series.floats(from_ms, to_ms, out);
-        self.count(out.len() - before);
+        self.count(out.len() - previous_len);
     }
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
-        let before = out.len();
+        let previous_len = out.len();
         self.series.histograms(from_ms, to_ms, out);
-        self.count(out.len() - before);
+        self.count(out.len() - previous_len);
     }
 
     fn latest_histogram(&self, from_ms: i64, to_ms: i64) -> Option<(i64, Arc<Distribution>)> {

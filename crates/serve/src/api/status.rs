@@ -58,8 +58,8 @@ impl Api {
         }
     }
 
-    /// Returns the metrics and labels with the most series. Only the series within the lookback
-    /// window are counted.
+    /// Returns the `data` of `/api/v1/status/tsdb`: the metrics and labels with the most series.
+    /// Only series that have a sample within the query lookback period are counted.
     pub(super) fn cardinality(&self, request: &Request, form: &Form) -> Data {
         let max = match limit(form)? {
             usize::MAX => DEFAULT_LIMIT,
@@ -74,6 +74,7 @@ impl Api {
         for pair in series.iter().flat_map(|series| series.labels().iter()) {
             *pairs.entry(pair).or_default() += 1;
         }
+        // Count `pairs` towards the memory limit, in place of the memory that `select` counted.
         request.release_since(bytes_before, pairs.len() * SET_ENTRY_BYTES)?;
         let mut series_by_metric = Vec::new();
         let mut series_by_pair = Vec::new();

@@ -1,5 +1,5 @@
-//! `/api/v1/format_query` and `/api/v1/parse_query`: the first pretty-prints an expression, and the
-//! second returns its syntax tree. Both produce the same output as Prometheus 3.
+//! `/api/v1/format_query` and `/api/v1/parse_query`, which pretty-print an expression and return
+//! its syntax tree, respectively. Both produce the same output as Prometheus 3.
 
 use super::parameters::query;
 use super::write::{plain, to_json};
@@ -17,6 +17,7 @@ pub(super) fn parse(form: &Form) -> Data {
     Ok(to_json(tree(query(form)?.root()))?)
 }
 
+/// Converts `node` and its children to Prometheus's JSON syntax tree.
 fn tree(node: &Node) -> Value {
     match node {
         Node::Number(value) => {
@@ -94,6 +95,7 @@ fn grouping(grouping: &Grouping) -> (bool, &[String]) {
     }
 }
 
+/// Describes how a binary operator matches the series of its two operands.
 fn matching(Binary { op, matching, .. }: &Binary) -> Value {
     let cardinality = match matching.side {
         _ if ["and", "or", "unless"].contains(&op.name()) => "many-to-many",
@@ -112,17 +114,18 @@ fn matching(Binary { op, matching, .. }: &Binary) -> Value {
     })
 }
 
+/// Converts a selector to a node whose `type` is `kind`.
 fn selector(expr: &Selector, kind: &str) -> Value {
     let matcher =
         |m: &Matcher| json!({ "name": m.name(), "value": m.value(), "type": m.op().as_str() });
     // If the metric name precedes the braces, Prometheus lists its matcher last.
-    let (name, others) = expr.matchers.split_at(usize::from(expr.is_named));
+    let (name, label_matchers) = expr.matchers.split_at(usize::from(expr.is_named));
     let (timestamp, start_or_end) = at_modifier(&expr.shift);
     json!({
         "type": kind,
         "name": name.first().map_or("", |name| name.value()),
         "offset": expr.shift.offset_ms,
-        "matchers": others.iter().chain(name).map(matcher).collect::<Vec<_>>(),
+        "matchers": label_matchers.iter().chain(name).map(matcher).collect::<Vec<_>>(),
         "timestamp": timestamp,
         "startOrEnd": start_or_end,
         "anchored": expr.ends == Ends::Anchored,
@@ -130,7 +133,8 @@ fn selector(expr: &Selector, kind: &str) -> Value {
     })
 }
 
-/// Returns the argument of the `@` modifier: a time in milliseconds, or `start` or `end`.
+/// Returns the argument of the `@` modifier, either as a time in milliseconds or as the word
+/// `start` or `end`. At most one of the two is `Some`.
 fn at_modifier(shift: &Shift) -> (Option<i64>, Option<&'static str>) {
     match shift.at {
         Some(At::Start) => (None, Some("start")),

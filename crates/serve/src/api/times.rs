@@ -5,6 +5,7 @@ use tachometer_query::{calendar, duration as units};
 /// The start of the range of accepted times, in milliseconds since the Unix epoch. The range is
 /// wide enough for any clock, and narrow enough that adding a window cannot overflow.
 pub(super) const EARLIEST_MS: i64 = -(1 << 53);
+/// The end of the range of accepted times.
 pub(super) const LATEST_MS: i64 = 1 << 53;
 
 /// The values that Prometheus clients send for an unbounded start and end.
@@ -27,7 +28,8 @@ pub(super) fn time(text: &str) -> Result<i64, String> {
 }
 
 fn seconds_to_ms(seconds: f64) -> Option<i64> {
-    // Reject infinity and NaN. Values above 1e15 are out of range anyway.
+    // Reject infinity, NaN and values that could overflow the multiplication below. A magnitude
+    // above 1e15 seconds is outside the accepted range anyway.
     if !seconds.is_finite() || seconds.abs() > 1e15 {
         return None;
     }

@@ -34,6 +34,8 @@ impl Api {
             }
         };
         let step = Duration::from_millis(step_ms.unsigned_abs());
+        // The sample spacing of the engine's own series from the time `from` on. It is cached,
+        // because every query in the form needs it.
         let spacing_by_start = RefCell::new(HashMap::new());
         let engine_spacing = |from| {
             *spacing_by_start.borrow_mut().entry(from).or_insert_with(|| self.spacing((from, end)))
@@ -43,8 +45,9 @@ impl Api {
             if !value.contains(WINDOW) {
                 return value.to_owned();
             }
-            // The query is parsed only to find its selectors, so any duration can stand in for
-            // `$window`. Errors are reported when the query is evaluated.
+            // External series have their own spacing, so parse the query to find the series that it
+            // selects. Any duration can stand in for `$window` here. Parse errors are ignored,
+            // because they are reported when the query is evaluated.
             let mut query = None;
             if has_external_series {
                 query = Query::parse(&value.replace(WINDOW, "1m")).ok();
@@ -63,11 +66,13 @@ impl Api {
     }
 
     /// Whether the source has series that are not sampled with the engine's snapshots: scraped
-    /// series, or series from a stored history.
+    /// series, or series from a stored history. Returns `false` for a source that evaluates queries
+    /// itself, such as a remote backend, because examining its series would mean fetching them.
     fn has_external_series(&self, (from_ms, to_ms): (i64, i64)) -> bool {
         if self.source.evaluates() {
             return false;
         }
+        // Extend a short range, which might contain no scrape.
         let from_ms = from_ms.min(to_ms.saturating_sub(SCRAPE_LOOKBACK_MS));
         let scrapes = || {
             let name = Matcher::new(METRIC_NAME, MatchOp::Equal, SCRAPE_TIME)?;
@@ -77,14 +82,15 @@ impl Api {
         self.engine.latest().series().next().is_none() || scrapes().is_ok_and(|all| !all.is_empty())
     }
 
-    /// Returns the time between samples in a time range, estimated from a few of the engine's
-    /// series.
+    /// Returns the time between samples in `range` (milliseconds since the Unix epoch), estimated
+    /// from a few of the engine's series or by the remote backend. Falls back to the engine's
+    /// snapshot interval.
     fn spacing(&self, range: (i64, i64)) -> Duration {
         let found = if let Some(remote) = &self.remote {
             remote.spacing(&self.engine, self.now())
         } else {
             let latest = self.engine.latest();
-            // The series that were registered first have the longest history.
+            // Examine the series that were registered first, because they have the longest history.
             let scalars =
                 latest.series().filter(|series| !matches!(series.value, Value::Histogram(_)));
             scalars.take(PROBED_SERIES).find_map(|series| {

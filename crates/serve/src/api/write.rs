@@ -9,15 +9,19 @@ use tachometer_support::limits::MAX_HTTP_ANSWER_BYTES;
 
 pub(super) type JsonResult = Result<String, QueryError>;
 
-/// Serializes `value`, unless it exceeds the response limit or the request's memory limit. The text
-/// may use only half of the available memory, because a growing buffer can use twice its length.
+/// Serializes `value`, and counts the text towards the request's memory limit. Fails if the text
+/// exceeds that limit or the response size limit.
+///
+/// The text may use only half of the available memory, because a growing buffer can use twice its
+/// length.
 pub(super) fn to_json(value: impl Value) -> JsonResult {
     let available = current::request().map_or(usize::MAX, |request| request.bytes_left());
     let mut out = Json::new(MAX_HTTP_ANSWER_BYTES.min(available / 2));
     value.write(&mut out);
     let Json { text, is_truncated, .. } = out;
-    // If the memory limit caused the truncation, charging twice the length fails with the error for
-    // that limit. Otherwise, the response limit is reported below.
+    // Either limit can truncate the text. If the memory limit did, twice the length is more than
+    // the available memory, so `charge` returns that limit's error. If `charge` succeeds for
+    // truncated text, the response size limit was the cause.
     charge(if is_truncated { 2 * text.len() } else { text.capacity() })?;
     if is_truncated { Err(response_too_large(MAX_HTTP_ANSWER_BYTES)) } else { Ok(text) }
 }
@@ -30,7 +34,7 @@ pub(super) fn response_too_large(limit: usize) -> QueryError {
     }
 }
 
-/// Escapes a label value for double quotes, in PromQL or in the text format.
+/// Escapes a label value for use between double quotes, in PromQL or the Prometheus text format.
 pub(crate) fn escape_label(value: &str) -> String {
     value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }
@@ -98,7 +102,8 @@ impl Value for &Bucket {
 }
 
 /// Returns Prometheus's code for which bounds of a bucket are inclusive: 0 for the upper (positive
-/// buckets), 1 for the lower (negative buckets), and 3 for both (the bucket around zero).
+/// buckets), 1 for the lower (negative buckets), and 3 for both (the bucket around zero, or a
+/// bucket whose bounds are equal).
 fn boundary_rule(bucket: &Bucket) -> u64 {
     match (bucket.lower, bucket.upper) {
         (lower, upper) if lower == upper => 3,

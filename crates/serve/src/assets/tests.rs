@@ -19,12 +19,14 @@ fn dashboard_download_stays_within_its_size_limit() {
         replies.map(|reply| reply.body.length() + header_bytes(&reply) + 100).sum()
     };
     let (plain, gzip) = (size(Coding::Identity), size(Coding::Gzip));
+    // The lower bound checks that the files were counted at all.
     assert!(gzip > 10_000 && gzip < LIMIT_BYTES && gzip < plain, "{gzip} of {plain} bytes");
 }
 
 #[test]
 fn referenced_files_exist_and_none_are_external() {
-    let names = |text: &str| {
+    // Returns the names of the files that `text` refers to with a quoted relative path.
+    let referenced_files = |text: &str| {
         let paths = text
             .split(['"', '\''])
             .filter_map(|part| part.strip_prefix(ROOT).or(part.strip_prefix("./")));
@@ -33,16 +35,17 @@ fn referenced_files_exist_and_none_are_external() {
             .map(|path| path.trim_start_matches("page/").to_owned());
         names.collect::<Vec<String>>()
     };
-    let mut referenced = names(INDEX);
+    let mut referenced = referenced_files(INDEX);
     assert!(referenced.len() >= 4, "{referenced:?}");
     for (_, kind, content) in FILES {
         let text = std::str::from_utf8(content).unwrap();
         // Collect the imports of every script except the bundled uPlot library.
         if *kind == SCRIPT && !text.contains("uPlot (v") {
-            referenced
-                .extend(text.lines().filter(|line| line.contains(" from \"./")).flat_map(names));
+            let imports = text.lines().filter(|line| line.contains(" from \"./"));
+            referenced.extend(imports.flat_map(referenced_files));
         }
-        // XML namespaces are never fetched, and licence texts cite their origins.
+        // Allow the URLs that are never fetched: XML namespaces, and the links in uPlot's banner
+        // and in the licence texts.
         let is_external = |line: &&str| {
             line.contains("://") && !line.contains("www.w3.org") && !line.contains("uPlot")
         };
@@ -55,7 +58,8 @@ fn referenced_files_exist_and_none_are_external() {
     assert!(!INDEX.contains("://") && !INDEX.contains("style=") && !INDEX.contains("onclick"));
 }
 
-/// The relative luminance (WCAG 2.2) of a theme's colour.
+/// Returns the relative luminance of the colour `--name: #rrggbb` in the CSS block `theme`. The
+/// formula and its constants are from WCAG 2.2.
 fn luminance(theme: &str, name: &str) -> f64 {
     let (_, rest) = theme.split_once(&format!("--{name}: #")).unwrap_or_else(|| panic!("{name}"));
     let channel = |at: usize| f64::from(u8::from_str_radix(&rest[at..at + 2], 16).unwrap()) / 255.0;

@@ -1,4 +1,4 @@
-//! Streams events as the body of an axum response.
+//! Streams alert events (server-sent events) as the body of an axum response.
 
 use super::{route, to_response};
 use crate::events::{EventStream, PREAMBLE, ReadOutcome, Subscriber};
@@ -29,11 +29,13 @@ impl Subscriber for TaskWaker {
     }
 }
 
+/// A response body that yields each batch of new events. It ends if the client falls so far behind
+/// that it misses events.
 struct EventBody {
     events: EventStream,
     task: Arc<TaskWaker>,
     responder: Responder,
-    /// Sent with the first batch.
+    /// The first bytes of the stream, which set the reconnection delay. Empty once they are sent.
     preamble: Vec<u8>,
 }
 
@@ -61,6 +63,7 @@ pub(super) async fn handle_request(
     request: Request,
 ) -> Response {
     let (head, route) = route(&responder, &request.into_parts().0);
+    // If no stream is opened, the `Err` holds the route of an ordinary response, such as an error.
     let opened = match route {
         Route::Events(last_id) => responder.0.open_events(last_id.as_deref()).map_err(Route::Ready),
         other => Err(other),

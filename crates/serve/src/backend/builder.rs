@@ -54,8 +54,8 @@ impl BackendBuilder {
     /// Adds a parameter to every request, such as `dedup` for Thanos or `extra_label` for
     /// VictoriaMetrics.
     ///
-    /// Clients of the listener cannot override it, because only their standard Prometheus API
-    /// parameters are forwarded.
+    /// Clients of the listener cannot override such a parameter, because the listener forwards only
+    /// the standard parameters of the Prometheus API.
     pub fn parameter(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.parameters.push((name.into(), value.into()));
         self
@@ -83,14 +83,15 @@ impl BackendBuilder {
         if self.max_bytes == 0 {
             return Err(invalid("max_bytes", "the value must be greater than 0".into()));
         }
-        let (client, address) = self.client()?;
+        let (client, address) = self.build_client()?;
         let BackendBuilder { parameters, time_limit, max_bytes, .. } = self;
         let server = Server { client, address, parameters, time_limit, max_bytes };
         Ok(Backend { server: Arc::new(server), metrics: None })
     }
 
-    /// Returns the client, and the backend's address for use in messages.
-    fn client(&self) -> Result<(Client, String), Error> {
+    /// Validates the URL and creates the HTTP client. Also returns the backend's address, for use
+    /// in messages.
+    fn build_client(&self) -> Result<(Client, String), Error> {
         let invalid = |reason: &str| {
             // Do not quote the URL: a malformed one may contain a password.
             Err(Error::InvalidSetting { setting: "url", reason: reason.to_owned() })

@@ -17,6 +17,7 @@ pub(super) struct Server {
     /// Parameters that are added to every request.
     pub(super) parameters: Vec<(String, String)>,
     pub(super) time_limit: Duration,
+    /// The maximum size of a response.
     pub(super) max_bytes: usize,
 }
 
@@ -24,29 +25,29 @@ pub(super) struct Server {
 pub(crate) struct CallError {
     pub(crate) error: BackendError,
     /// The response body, if it is a Prometheus API error.
-    pub(crate) text: Option<String>,
+    pub(crate) body: Option<String>,
 }
 
 impl From<BackendError> for CallError {
     fn from(error: BackendError) -> CallError {
-        CallError { error, text: None }
+        CallError { error, body: None }
     }
 }
 
 impl Server {
-    /// Sends `pairs` by GET or as a POST form, and returns the response's status and body. `limit`
-    /// is the timeout.
+    /// Sends the parameters `pairs` in the query string of a GET, or as the form of a POST. Returns
+    /// the response's status and body.
     pub(super) fn send(
         &self,
         path: &str,
         pairs: &[(&str, &str)],
         is_post: bool,
-        limit: Duration,
+        timeout: Duration,
     ) -> Result<(u16, Vec<u8>), BackendError> {
         let to_backend_error = |Failure { kind, message: reason }| {
             let address = self.address.clone();
             match kind {
-                FailureKind::Timeout => BackendError::TimedOut { address, limit },
+                FailureKind::Timeout => BackendError::TimedOut { address, limit: timeout },
                 FailureKind::TooLarge => BackendError::TooLarge { limit: self.max_bytes },
                 FailureKind::Malformed => BackendError::Malformed { address, reason },
                 _ => BackendError::Unreachable { address, reason },
@@ -57,19 +58,20 @@ impl Server {
         let accept = ("accept", "application/json");
         let response = if is_post {
             let content_type = ("content-type", "application/x-www-form-urlencoded");
-            self.client.send(Method::POST, path, &[accept, content_type], form.as_bytes(), limit)
+            self.client.send(Method::POST, path, &[accept, content_type], form.as_bytes(), timeout)
         } else {
             let separator = if form.is_empty() { "" } else { "?" };
             let target = format!("{path}{separator}{form}");
-            self.client.send(Method::GET, &target, &[accept], &[], limit)
+            self.client.send(Method::GET, &target, &[accept], &[], timeout)
         };
         let mut response = response.map_err(to_backend_error)?;
         let status = response.status();
         let mut body = response.body(self.max_bytes).map_err(to_backend_error)?;
+        // An error response may repeat the credentials of the request, so remove them.
         if status != 200 {
             body = response.redactor().redact(&String::from_utf8_lossy(&body)).into_bytes();
         }
-        // Strip a byte order mark, which is invalid in JSON, because the body may be forwarded.
+        // Strip a byte order mark. It is invalid in JSON, and the body may be forwarded to clients.
         Ok((status, body.strip_prefix("\u{feff}".as_bytes()).map(<[u8]>::to_vec).unwrap_or(body)))
     }
 
@@ -88,12 +90,13 @@ impl Server {
         let address = &self.address;
         let denied = |advice| BackendError::Denied { address: address.clone(), status, advice };
         let error = match (status, read::error(&text)) {
-            // The backend rejected this process's credentials, not those of the listener's client.
+            // Do not pass these statuses on to the listener's client: the backend rejected this
+            // process's credentials, not the client's.
             (401 | 403, _) => denied("check the backend's credentials"),
             (300..=399, _) => denied("redirects are not followed; configure the final URL"),
             (_, Some((kind, reason))) => {
                 let error = BackendError::Answered { status, kind, reason };
-                return Err(CallError { error, text: Some(text) });
+                return Err(CallError { error, body: Some(text) });
             }
             (404 | 405, None) => {
                 denied("there is no such endpoint; check the part of the URL before /api/v1")
@@ -108,27 +111,28 @@ impl Server {
 
 impl Backend {
     /// Returns the backend's pending and firing alerts as a JSON array, or `None` if the request
-    /// fails. `limit` is the timeout.
-    pub(crate) fn alerts(&self, limit: Duration) -> Option<String> {
+    /// fails.
+    pub(crate) fn alerts(&self, timeout: Duration) -> Option<String> {
         let mut alerts = None;
         let read = |text: &str| read::alerts(text).map(|found| alerts = Some(found));
-        self.call("/api/v1/alerts", &[], false, limit, read).ok()?;
+        let is_post = false;
+        self.call("/api/v1/alerts", &[], is_post, timeout, read).ok()?;
         alerts
     }
 
-    /// Sends a request, validates a successful response with `check`, and records the outcome. The
-    /// timeout is `limit` or the backend's configured timeout, whichever is shorter.
+    /// Sends a request, validates a successful response with `check`, and returns its body. The
+    /// outcome is recorded in the metrics. `timeout` is capped at the backend's configured timeout.
     pub(crate) fn call(
         &self,
         path: &str,
         form: &[(&str, &str)],
         is_post: bool,
-        limit: Duration,
+        timeout: Duration,
         check: impl FnOnce(&str) -> Result<(), String>,
     ) -> Result<String, CallError> {
         let started = Instant::now();
-        let limit = limit.min(self.server.time_limit);
-        let sent = self.server.send(path, form, is_post, limit);
+        let timeout = timeout.min(self.server.time_limit);
+        let sent = self.server.send(path, form, is_post, timeout);
         let response = sent.map_err(CallError::from).and_then(|(status, body)| {
             let body = self.server.classify(status, body)?;
             let explain = |reason| format!("{reason}: {}", describe_body(&body));
@@ -151,6 +155,7 @@ fn excerpt(text: &str) -> String {
     escape(&words.chars().take(EXCERPT_CHARS).collect::<String>()).into_owned()
 }
 
+/// Describes an unexpected response body, as the end of an error message.
 fn describe_body(text: &str) -> String {
     match text.trim() {
         "" => "with an empty body".to_owned(),

@@ -70,7 +70,7 @@ impl BackendError {
         }
     }
 
-    /// Like `kind`, but ignores the error type that the backend reported.
+    /// Like `kind`, but returns `unavailable` instead of an error type that the backend reported.
     pub(crate) fn transport_kind(&self) -> &'static str {
         match self {
             BackendError::TimedOut { .. } => "timeout",

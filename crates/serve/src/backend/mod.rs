@@ -13,21 +13,22 @@
 //!
 //! Three things are evaluated locally, from fetched samples: `/metrics/aggregated`, expressions
 //! that also need the results of local recording rules, and expressions that the backend rejects as
-//! invalid (for example, a function from a later version). Selectors do not return staleness
-//! markers, so local evaluation can tell that a series is stale at the end of the fetched time
-//! range, but not whether it was temporarily stale earlier.
+//! invalid (for example, a function from a later PromQL version). The fetched samples do not
+//! include staleness markers. Local evaluation therefore detects that a series is stale at the end
+//! of the fetched time range, but not that it was temporarily stale earlier.
 //!
 //! A partial response, which lacks series because one of the backend's stores did not respond, is
 //! an error for the rules and queries of this process. Otherwise the missing series would appear to
 //! have ended.
 //!
-//! Metadata is limited to what the backend has, which is none for most series received through
-//! remote write.
+//! Metadata (type, help and unit) comes from the backend, which has no metadata for most series
+//! that it received through remote write.
 //!
 //! # Implementation
 //!
 //! `client` sends requests and enforces limits, `read` parses the JSON responses, `source`
-//! evaluates queries and selects series, and `metrics` records the backend's metrics.
+//! evaluates queries and selects series, `spacing` measures the time between samples, and `metrics`
+//! counts and times the requests.
 
 mod builder;
 mod client;
@@ -165,14 +166,13 @@ impl Backend {
         Ok(self.run_query(query, Some(times), self.time_limit(), None)?.0)
     }
 
-    /// Evaluates a query on the backend. `limit` is the timeout. `times` defaults to now, and
-    /// `lookback` to the backend's setting. If the result is partial, also returns the backend's
-    /// warning.
+    /// Evaluates a query on the backend. `times` defaults to now, and `lookback` to the backend's
+    /// setting. If the result is partial, also returns the backend's warning.
     fn run_query(
         &self,
         query: &str,
         times: Option<Times>,
-        limit: Duration,
+        timeout: Duration,
         lookback: Option<Duration>,
     ) -> Result<(Answer, Option<String>), BackendError> {
         let seconds = client::seconds;
@@ -184,15 +184,16 @@ impl Backend {
                 ("/api/v1/query_range", all.map(|(name, ms)| (name, seconds(ms))).into())
             }
         };
-        let limit = limit.min(self.time_limit());
+        let timeout = timeout.min(self.time_limit());
         // Make the backend time out when this request does.
-        form.push(("timeout", format!("{}ms", limit.as_millis().max(1))));
+        form.push(("timeout", format!("{}ms", timeout.as_millis().max(1))));
         let lookback = lookback.map(|lookback| format!("{}ms", lookback.as_millis()));
         form.extend(lookback.map(|text| ("lookback_delta", text)));
         let form = form.iter().map(|(name, value)| (*name, &**value));
         let form: Vec<_> = [("query", query)].into_iter().chain(form).collect();
-        let body =
-            self.call(path, &form, true, limit, |_| Ok(())).map_err(|failure| failure.error)?;
+        let is_post = true;
+        let response = self.call(path, &form, is_post, timeout, |_| Ok(()));
+        let body = response.map_err(|failure| failure.error)?;
         read::answer(&body).map_err(|reason| self.server.malformed(reason))
     }
 
@@ -215,12 +216,14 @@ impl Backend {
         path: &str,
         parameters: &[(&str, &str)],
     ) -> Result<(u16, String), BackendError> {
-        let (status, body) = self.server.send(path, parameters, false, self.time_limit())?;
+        let is_post = false;
+        let (status, body) = self.server.send(path, parameters, is_post, self.time_limit())?;
         let text = String::from_utf8(body);
         Ok((status, text.map_err(|_| self.server.malformed(format!("{path} is not UTF-8")))?))
     }
 
-    /// Records the calls of this client in the self-monitoring metrics of `registry`.
+    /// Returns a client that records its calls in `registry`, if the engine records its own
+    /// self-monitoring metrics there.
     pub(crate) fn with_metrics(self, registry: &Registry) -> Result<Backend, Error> {
         Ok(Backend { metrics: register_own_metrics(registry, Calls::register)?, ..self })
     }

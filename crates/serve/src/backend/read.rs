@@ -47,8 +47,9 @@ pub(super) fn alerts(text: &str) -> Result<String, String> {
     parse_success(text, read).map(|(alerts, _)| alerts)
 }
 
-/// Reads the `data` of a successful response. If the data is partial, also returns the reason. The
-/// response's warnings and infos are passed on to the current query.
+/// Parses a successful response, and converts its `data` with `read`. If the data is partial (some
+/// series may be missing), also returns the reason. The response's warnings and infos are passed on
+/// to the query that is running on this thread.
 fn parse_success<T>(
     text: &str,
     read: impl FnOnce(Json<'_>, &Allowance) -> Result<T, String>,
@@ -96,6 +97,7 @@ fn optional_field<'a>(object: Json<'a>, name: &str) -> Option<Json<'a>> {
     object.get(name).filter(|value| !value.is_null())
 }
 
+/// Returns `value` as a string. Here and below, `what` names the value in the error message.
 fn string<'a>(value: Json<'a>, what: &str) -> Result<&'a str, String> {
     value.as_str().ok_or_else(|| type_error(what, "a string"))
 }
@@ -115,7 +117,8 @@ fn optional_list<'a>(object: Json<'a>, name: &str) -> Result<Items<'a>, String> 
     optional_field(object, name).map_or(Ok(Items::default()), |value| list(value, name))
 }
 
-/// Reads all `items`, and charges their size to `allowance`.
+/// Converts each of `items` with `read`. First counts the memory of the resulting vector towards
+/// `allowance`.
 fn read_all<'a, T>(
     items: Items<'a>,
     allowance: &Allowance,
@@ -178,19 +181,20 @@ fn histogram_point(
     pair: Json<'_>,
     allowance: &Allowance,
 ) -> Result<(i64, Arc<Distribution>), String> {
-    let (time_ms, native) = point(list(pair, "a sample")?)?;
+    let (time_ms, histogram) = point(list(pair, "a sample")?)?;
     let bucket = |bucket| {
         let mut parts = list(bucket, "a bucket")?;
         match std::array::from_fn(|_| parts.next()) {
-            [Some(_boundaries), Some(lower), Some(upper), Some(count), None] => {
+            [Some(_boundary_rule), Some(lower), Some(upper), Some(count), None] => {
                 Ok(Bucket { lower: number(lower)?, upper: number(upper)?, count: number(count)? })
             }
             _ => Err(type_error("a bucket", "a list of four elements")),
         }
     };
     allowance.take(size_of::<Distribution>())?;
-    let buckets = read_all(optional_list(native, "buckets")?, allowance, bucket)?;
-    let (count, sum) = (number(field(native, "count")?)?, number(field(native, "sum")?)?);
+    let buckets = read_all(optional_list(histogram, "buckets")?, allowance, bucket)?;
+    let count = number(field(histogram, "count")?)?;
+    let sum = number(field(histogram, "sum")?)?;
     Ok((time_ms, Arc::new(Distribution::new(count, sum, buckets))))
 }
 
@@ -253,6 +257,7 @@ pub(super) fn metadata(text: &str) -> Result<Vec<Metadata>, String> {
         let mut all = Vec::new();
         for (metric, entries) in members(data, "data")? {
             all.extend(read_all(list(entries, "a metric's metadata")?, allowance, |entry| {
+                // Each entry gets its own copy of the metric's name.
                 allowance.take(metric.len())?;
                 let text =
                     |name| optional_field(entry, name).map_or(Ok(""), |text| string(text, name));

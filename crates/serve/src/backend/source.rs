@@ -12,9 +12,9 @@ use tachometer_query::{
 use tachometer_support::limits::MAX_BACKEND_WINDOW_MS;
 
 impl Source for Backend {
-    /// Fetches all samples of the matching series in the window, going back at most
-    /// [`MAX_BACKEND_WINDOW_MS`] from its end. Because selectors do not return staleness markers, a
-    /// second request determines which series are still present at the end.
+    /// Fetches all samples of the matching series from `from_ms` to `to_ms`, going back at most
+    /// [`MAX_BACKEND_WINDOW_MS`] from `to_ms`. The response has no staleness markers, which show
+    /// that a series has ended, so a second request finds the series that are present at `to_ms`.
     fn select(
         &self,
         matchers: &[Matcher],
@@ -48,7 +48,8 @@ impl Source for Backend {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<String>, QueryError> {
-        self.fetch_names("/api/v1/labels", true, matchers, (from_ms, to_ms))
+        let is_post = true;
+        self.fetch_names("/api/v1/labels", is_post, matchers, (from_ms, to_ms))
     }
 
     fn label_values(
@@ -60,20 +61,23 @@ impl Source for Backend {
     ) -> Result<Vec<String>, QueryError> {
         check_label_name(name)?;
         let path = format!("/api/v1/label/{name}/values");
-        self.fetch_names(&path, false, matchers, (from_ms, to_ms))
+        // The Prometheus API accepts only GET for this path.
+        let is_post = false;
+        self.fetch_names(&path, is_post, matchers, (from_ms, to_ms))
     }
 
     /// Returns the backend's metadata, or an empty list if the request fails.
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
         let form: Vec<_> = metric.map(|metric| ("metric", metric)).into_iter().collect();
-        let answer = self.call("/api/v1/metadata", &form, false, self.time_limit(), |_| Ok(()));
+        let is_post = false;
+        let answer = self.call("/api/v1/metadata", &form, is_post, self.time_limit(), |_| Ok(()));
         answer.ok().and_then(|body| read::metadata(&body).ok()).unwrap_or_default()
     }
 
     /// Evaluates the query on the backend, with the backend's own limits. The backend also uses its
-    /// own lookback, unless `settings` has one that differs from the default. A query that the
-    /// backend rejects as invalid, for example because it uses a function from a later version, is
-    /// left to local evaluation.
+    /// own lookback, unless `settings` has a non-default lookback. Returns `None` if the backend
+    /// rejects the query as invalid, for example because it uses a function from a later PromQL
+    /// version. The caller then evaluates the query locally.
     fn evaluate(
         &self,
         query: &Query,
@@ -100,6 +104,8 @@ impl Backend {
         self.reject_partial(self.run_query(query, times, self.time_limit(), None))
     }
 
+    /// Fails if the answer comes with a warning that it is partial, which means that series may be
+    /// missing.
     fn reject_partial(
         &self,
         answer: Result<(Answer, Option<String>), BackendError>,
@@ -117,6 +123,7 @@ impl Backend {
         QueryError::Source { reason: format!("{} did not return {expected}", self.address()) }
     }
 
+    /// Fetches a sorted list of label names or label values from `path`.
     fn fetch_names(
         &self,
         path: &str,
@@ -143,8 +150,8 @@ fn check_label_name(name: &str) -> Result<(), QueryError> {
     Ok(())
 }
 
-/// Formats matchers as a PromQL selector, which needs at least one matcher that does not match the
-/// empty string. Adds such a matcher if there is none.
+/// Formats matchers as a PromQL selector. PromQL rejects a selector if all of its matchers match
+/// the empty string, so `__name__!=""` is added in that case.
 pub(super) fn selector(matchers: &[Matcher]) -> Result<String, QueryError> {
     let mut parts = Vec::with_capacity(matchers.len() + 1);
     for matcher in matchers {
@@ -219,8 +226,9 @@ mod tests {
                 let Ok(matcher) = Matcher::new("label", op, value) else { continue };
                 let text = selector(&[matcher]).unwrap();
                 let query = Query::parse(&text).unwrap_or_else(|error| panic!("{text}: {error}"));
-                let read = &query.matchers().expect("a selector")[0];
-                assert_eq!((read.name(), read.op(), read.value()), ("label", op, value), "{text}");
+                let parsed = &query.matchers().expect("a selector")[0];
+                let actual = (parsed.name(), parsed.op(), parsed.value());
+                assert_eq!(actual, ("label", op, value), "{text}");
             }
         }
         assert_eq!(selector(&[]).unwrap(), "{__name__!=\"\"}");

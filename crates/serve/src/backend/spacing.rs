@@ -14,15 +14,16 @@ const UP: &str = "up";
 impl Backend {
     /// Returns the time between the samples of one of the metrics in `names`. If the backend has
     /// none of them, uses the `up` series of any target. Returns `None` if there are fewer than two
-    /// samples. `limit` is the timeout for each request.
+    /// samples. `timeout` applies to each request.
     pub(crate) fn spacing(
         &self,
         names: &[&str],
         time_ms: i64,
-        limit: Duration,
+        timeout: Duration,
     ) -> Result<Option<Duration>, BackendError> {
         let run_query =
-            |query: &str| self.run_query(query, Some(Times::Instant(time_ms)), limit, None);
+            |query: &str| self.run_query(query, Some(Times::Instant(time_ms)), timeout, None);
+        // First find one series, and then fetch its recent samples.
         let sample_query =
             format!("topk(1, {{__name__=~\"{}\"}}) or topk(1, {UP})", names.join("|"));
         let (Answer::Vector(mut found), _) = run_query(&sample_query)? else { return Ok(None) };

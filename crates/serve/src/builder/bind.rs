@@ -30,13 +30,13 @@ impl ListenerBuilder {
         engine: &Engine,
         address: impl ToSocketAddrs + fmt::Debug,
     ) -> Result<Listener, Error> {
-        self.check(engine)?;
+        self.validate(engine)?;
         let socket = TcpListener::bind(&address).map_err(|error| bind_error(&address, error))?;
         let to_error = |error| start_error(&format!("{address:?}"), error);
         socket.set_nonblocking(true).map_err(to_error)?;
-        let bound = Address::Tcp(socket.local_addr().map_err(to_error)?);
+        let local_address = Address::Tcp(socket.local_addr().map_err(to_error)?);
         let socket = Socket::Tcp(mio::net::TcpListener::from_std(socket), self.allowed.clone());
-        self.start(engine, socket, bound)
+        self.start(engine, socket, local_address)
     }
 
     /// Binds to a Unix domain socket at `path`.
@@ -53,7 +53,7 @@ impl ListenerBuilder {
     /// listener is using the socket, if a file of another kind exists at `path`, or if the
     /// directory is not writable.
     pub fn bind_unix(self, engine: &Engine, path: impl AsRef<Path>) -> Result<Listener, Error> {
-        self.check(engine)?;
+        self.validate(engine)?;
         let path = path.as_ref();
         #[cfg(unix)]
         {
@@ -84,12 +84,12 @@ impl ListenerBuilder {
     ///
     /// Returns the same errors as [`Responder::new`]. Also fails if a setting is invalid.
     pub fn responder(self, engine: &Engine) -> Result<Responder, Error> {
-        self.check(engine)?;
+        self.validate(engine)?;
         Ok(Responder(Arc::new(Service::new(engine, self)?)))
     }
 
     /// Reads the TLS certificate and key. Returns `None` if TLS is not configured.
-    pub(super) fn encryption(&self) -> Result<Option<Encryption>, Error> {
+    pub(super) fn load_encryption(&self) -> Result<Option<Encryption>, Error> {
         #[cfg(feature = "tls")]
         if let Some((certificate, key)) = &self.tls {
             return crate::tls::encryption(certificate, key).map(Some);
@@ -97,7 +97,9 @@ impl ListenerBuilder {
         Ok(None)
     }
 
-    fn check(&self, engine: &Engine) -> Result<(), Error> {
+    /// Fails if a setting is invalid, `engine` is not running, or the health monitor belongs to
+    /// another engine.
+    fn validate(&self, engine: &Engine) -> Result<(), Error> {
         check_settings(self)?;
         if !engine.is_running() {
             return Err(Error::NotRunning(
@@ -112,8 +114,9 @@ impl ListenerBuilder {
         Ok(())
     }
 
+    /// Starts the thread that serves `socket`, which is already bound to `address`.
     fn start(self, engine: &Engine, socket: Socket, address: Address) -> Result<Listener, Error> {
-        let encryption = self.encryption()?;
+        let encryption = self.load_encryption()?;
         #[cfg(feature = "promql")]
         if let (Some(rules), Address::Tcp(local)) = (&self.queries.rules, &address) {
             let scheme = if encryption.is_some() { "https" } else { "http" };
@@ -125,9 +128,11 @@ impl ListenerBuilder {
         let waker = worker.waker.clone();
         let attempt = format!("start the listener on {address}");
         let name = format!("the listener on {address}");
+        // Reports in the log and in health reports that the thread has stopped unexpectedly. The
+        // message given here is the one to log if the problem ends.
         let failure =
             Arc::new(engine.handle().condition(Part::Http, format!("{name} works again")));
-        let condition = failure.clone();
+        let thread_failure = failure.clone();
         let run = move |mailbox: &Mailbox| {
             // The panic hook reports the cause of a panic.
             let reason = match catch_unwind(AssertUnwindSafe(|| worker.run(mailbox))) {
@@ -138,7 +143,7 @@ impl ListenerBuilder {
                 Err(_) => "its thread panicked; see the panic message on standard error".to_owned(),
             };
             let problem = format!("{name} has stopped: {reason}; bind a new listener");
-            condition.raise(Level::Warn, problem);
+            thread_failure.raise(Level::Warn, problem);
         };
         let thread = Thread::spawn("tachometer-http", attempt, Mailbox::default(), run)
             .map_err(spawn_error)?;
@@ -146,7 +151,8 @@ impl ListenerBuilder {
     }
 }
 
-/// Returns an address for links, using the host name if the socket listens on all interfaces.
+/// Returns the `host:port` for links to this listener. If the socket listens on all interfaces, the
+/// host is the name of this machine.
 #[cfg(feature = "promql")]
 fn advertised_address(local: std::net::SocketAddr) -> String {
     let name = crate::api::host_name();
@@ -156,6 +162,7 @@ fn advertised_address(local: std::net::SocketAddr) -> String {
     local.to_string()
 }
 
+/// Converts an error from setting up a bound socket or its worker, and adds advice.
 fn start_error(address: &str, error: io::Error) -> Error {
     Error::Io {
         attempt: format!("start the listener on {address}"),

@@ -15,19 +15,20 @@ pub fn check_settings(builder: &ListenerBuilder) -> Result<(), Error> {
 
 /// Returns an error if `builder` has a TLS certificate and key that cannot be used.
 pub fn check_files(builder: &ListenerBuilder) -> Result<(), Error> {
-    builder.encryption().map(drop)
+    builder.load_encryption().map(drop)
 }
 
-/// Applies the [sums](ListenerBuilder::sum_over) of `builder` to all listeners that this process
-/// creates afterwards. If a setting of `builder` is invalid, returns the error and changes nothing.
+/// Applies the [`sum_over`](ListenerBuilder::sum_over) settings of `builder` to all listeners that
+/// this process creates afterwards. If a setting of `builder` is invalid, returns the error and
+/// changes nothing.
 pub fn sum_in_all_listeners(builder: ListenerBuilder) -> Result<(), Error> {
     check_settings(&builder)?;
     *process_sums() = builder.config.sum_over;
     Ok(())
 }
 
-/// The sums that apply to every listener created from now on, in addition to the listener's own
-/// sums.
+/// Locks the process-wide `sum_over` settings. Each new listener applies them in addition to its
+/// own settings.
 pub(crate) fn process_sums() -> MutexGuard<'static, SumOver> {
     static SUMS: Mutex<SumOver> = Mutex::new(SumOver::new());
     SUMS.lock()

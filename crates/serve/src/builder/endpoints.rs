@@ -59,7 +59,7 @@ impl ListenerBuilder {
 
     /// Sets the memory limit for one API request, in bytes. Requires the `promql` feature.
     ///
-    /// The limit covers all selectors, steps and parts of the request, and the response text. A
+    /// The limit covers the selected series, the intermediate results and the response text. A
     /// request that exceeds it receives an error that names the limit. Defaults to the value in the
     /// process-wide [`Bounds`](tachometer_query::Bounds).
     #[cfg(feature = "promql")]
@@ -78,8 +78,8 @@ impl ListenerBuilder {
     /// queries and other custom endpoints, but not scrapes or probes. Up to
     /// [`MAX_HTTP_QUERIES`](tachometer_support::limits::MAX_HTTP_QUERIES) queries and custom
     /// requests in total can be queued or running, and a client waits no longer than it would for a
-    /// query. A `router` or a [`Responder`] has no query threads, and runs the handler on the
-    /// thread that handles the request, as it does for queries.
+    /// query. An axum router or a [`Responder`] has no query threads, so it runs both queries and
+    /// handlers on the thread that handles the request.
     ///
     /// A panic in the handler results in status 500, and a response larger than
     /// [`MAX_HTTP_ANSWER_BYTES`](tachometer_support::limits::MAX_HTTP_ANSWER_BYTES) in status 422.
@@ -114,7 +114,7 @@ impl ListenerBuilder {
         + 'static,
     ) -> Self {
         let added = self.config.custom.add(path.into(), Arc::new(handler));
-        self.checked(added)
+        self.keep_first_error(added)
     }
 
     /// Serves the rules and alerts of `manager`. Requires the `rules` and `history` features.
@@ -135,18 +135,19 @@ impl ListenerBuilder {
     /// | `generation` | no | `generation` and `at`, sent after the rules were evaluated for that snapshot. A client that falls behind receives only the latest one. |
     /// | `missed` | no | `missed`: the number of changes that the client will not receive, or `null` if unknown, for example after a restart. |
     ///
-    /// A client that reconnects with `Last-Event-ID` receives the changes since that event, as far
-    /// as they are among the last [`MAX_RULE_EVENTS`](tachometer_support::limits::MAX_RULE_EVENTS)
-    /// changes. A client without that header receives only new changes, so it should connect first
-    /// and then fetch `/api/v1/alerts`.
+    /// A client that reconnects with `Last-Event-ID` receives the changes since that event. Only
+    /// the last [`MAX_RULE_EVENTS`](tachometer_support::limits::MAX_RULE_EVENTS) changes are
+    /// retained. A client without that header receives only new changes, so it should connect
+    /// first and then fetch `/api/v1/alerts`.
     ///
     /// The listener sends a heartbeat comment after
     /// [`HTTP_EVENT_HEARTBEAT`](tachometer_support::limits::HTTP_EVENT_HEARTBEAT) without an event;
-    /// a router sends none. At most
+    /// an axum router sends no heartbeats. At most
     /// [`MAX_HTTP_EVENT_STREAMS`](tachometer_support::limits::MAX_HTTP_EVENT_STREAMS) streams can
-    /// be open at a time. A client is disconnected and counted if it reads nothing for
+    /// be open at a time. A client is disconnected if it reads nothing for
     /// [`HTTP_WRITE_TIMEOUT`](tachometer_support::limits::HTTP_WRITE_TIMEOUT) or falls behind the
-    /// retained changes. Slow clients never block rule evaluation or the listener thread.
+    /// retained changes, and the listener's metrics count the disconnection. Slow clients never
+    /// block rule evaluation or the listener thread.
     ///
     /// ```
     /// use std::io::{BufRead, BufReader, Write};

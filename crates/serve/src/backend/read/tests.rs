@@ -7,7 +7,7 @@ fn success(data: &str) -> String {
 }
 
 #[test]
-fn parses_every_result_type() {
+fn parses_every_result_type_and_rejects_malformed_results() {
     let read = |kind: &str, result: &str| {
         answer(&success(&format!(r#"{{"resultType":"{kind}","result":{result}}}"#)))
             .map(|(answer, _)| answer)
@@ -42,7 +42,7 @@ fn parses_every_result_type() {
 }
 
 #[test]
-fn shape_check_rejects_other_shapes() {
+fn responses_of_the_wrong_shape_are_rejected() {
     let result = success(r#"{"resultType":"vector","result":[{"anything":[1]}]}"#);
     let (list, object) = (success(r#"["a"]"#), success(r#"{"a":{}}"#));
     assert!(Shape::Result.check(&result).is_ok() && Shape::List.check(&list).is_ok());
@@ -67,7 +67,8 @@ fn shape_check_rejects_other_shapes() {
 }
 
 #[test]
-fn rejects_a_response_that_expands_too_much() {
+fn rejects_a_response_that_needs_too_much_memory_to_parse() {
+    // Each of the 1,001 entries would copy the 100 kB metric name.
     let entries = r#"{"type":"gauge"},"#.repeat(1_000);
     let text = success(&format!(r#"{{"{}":[{entries}{{"type":"gauge"}}]}}"#, "x".repeat(100_000)));
     let error = metadata(&text).map(drop).unwrap_err();
