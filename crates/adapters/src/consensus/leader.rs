@@ -38,14 +38,15 @@ impl Leader<'_> {
         metrics: &RaftMetrics,
         followers: impl Iterator<Item = Follower<'f>>,
     ) {
-        let (mut largest_lag, mut in_sync) = (0, u32::from(self.is_voter));
+        let mut largest_lag = 0;
+        let mut in_sync = u32::from(self.is_voter);
         for Follower { peer, matched, is_voter, is_responsive } in followers {
             // A follower that has confirmed nothing is missing at least the entries appended since
             // the election. Older entries count as missing only if the election is no longer recent
             // and the follower has responded without confirming any, as a new member does.
             let is_progress_unknown = self.is_new || !peer.silence.has_answered();
-            let replicated =
-                matched.or(is_progress_unknown.then_some(self.last_index_at_election)).unwrap_or(0);
+            let assumed = if is_progress_unknown { self.last_index_at_election } else { 0 };
+            let replicated = matched.unwrap_or(assumed);
             let lag = self.last_index.saturating_sub(replicated);
             peer.publish_progress(matched, replicated + 1, lag, self.marks);
             largest_lag = largest_lag.max(lag);

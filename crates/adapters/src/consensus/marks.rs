@@ -33,11 +33,13 @@ const MARKS_AFTER_JOINING: usize = MAX_OPENRAFT_MARKS * 7 / 8;
 #[repr(C)]
 pub(crate) struct AppendHistory {
     list: VecDeque<Mark>,
-    /// `(count, total bytes)` of the entries appended since startup. While the count is zero, the
-    /// second element is instead the assumed size of one entry.
-    appended: (u64, u64),
-    /// The entries that were in the log at startup, and the time of the start.
-    preexisting: Option<(Range<u64>, Stamp)>,
+    /// The number of entries appended since startup.
+    appended_entries: u64,
+    /// The size of those entries or, while there are none, the assumed size of one entry.
+    appended_bytes: u64,
+    /// The entries that were in the log at startup.
+    preexisting: Range<u64>,
+    opened_at: Option<Stamp>,
     /// The last entry that was reported as committed.
     last_committed: u64,
     /// The number of committed entries that no latency sample represents yet.
@@ -92,9 +94,17 @@ impl AppendHistory {
             self.purge(purged);
         }
         if self.size().0 != entries.end.saturating_sub(entries.start) {
-            let appended = if self.appended.0 == 0 { (0, bytes) } else { self.appended };
-            let preexisting = (!entries.is_empty()).then_some((entries, now));
-            *self = Self { preexisting, appended, ..Self::default() };
+            *self = Self {
+                appended_entries: self.appended_entries,
+                appended_bytes: if self.appended_entries == 0 {
+                    bytes
+                } else {
+                    self.appended_bytes
+                },
+                preexisting: entries,
+                opened_at: Some(now),
+                ..Self::default()
+            };
         }
     }
 
@@ -102,8 +112,9 @@ impl AppendHistory {
     /// total size is `bytes`.
     #[inline]
     pub fn append(&mut self, first: u64, entries: u64, bytes: u64, now: Stamp) {
-        let bytes_before = if self.appended.0 == 0 { 0 } else { self.appended.1 };
-        self.appended = (self.appended.0 + entries, bytes_before + bytes);
+        let bytes_before = if self.appended_entries == 0 { 0 } else { self.appended_bytes };
+        self.appended_bytes = bytes_before + bytes;
+        self.appended_entries += entries;
         let mark = Mark { first, entries, bytes, first_at: now, last_at: now };
         if !self.list.back_mut().is_some_and(|last| last.join(&mark, RESOLUTION_NS - 1)) {
             self.push_mark(mark);
@@ -143,14 +154,15 @@ impl AppendHistory {
 
     /// Removes the entries from index `from` on.
     pub fn truncate(&mut self, from: u64) {
-        self.restrict_preexisting(0..from);
+        self.preexisting.end = self.preexisting.end.min(from);
         while let Some(last) = self.list.back_mut() {
             if last.end() <= from {
                 break;
             }
             if last.first < from {
                 let kept = from - last.first;
-                (last.bytes, last.entries) = (last.prefix_bytes(kept), kept);
+                last.bytes = last.prefix_bytes(kept);
+                last.entries = kept;
                 break;
             }
             self.list.pop_back();
@@ -160,50 +172,37 @@ impl AppendHistory {
 
     /// Removes the entries up to and including index `upto`.
     pub fn purge(&mut self, upto: u64) {
-        self.restrict_preexisting(upto + 1..u64::MAX);
+        self.preexisting.start = self.preexisting.start.max(upto + 1);
         while let Some(oldest) = self.list.front_mut() {
             if oldest.first > upto {
                 break;
             }
             if oldest.end() > upto + 1 {
                 let purged_entries = upto + 1 - oldest.first;
-                let bytes = oldest.bytes - oldest.prefix_bytes(purged_entries);
-                let (entries, first_at) = (oldest.entries - purged_entries, oldest.last_at);
-                *oldest = Mark { first: upto + 1, entries, bytes, first_at, ..*oldest };
+                oldest.bytes -= oldest.prefix_bytes(purged_entries);
+                oldest.entries -= purged_entries;
+                oldest.first = upto + 1;
+                oldest.first_at = oldest.last_at;
                 break;
             }
             self.list.pop_front();
         }
     }
 
-    /// Restricts the range of preexisting entries to `kept`.
-    fn restrict_preexisting(&mut self, kept: Range<u64>) {
-        self.preexisting = self.preexisting.take().and_then(|(preexisting, at)| {
-            let remaining = preexisting.start.max(kept.start)..preexisting.end.min(kept.end);
-            (!remaining.is_empty()).then_some((remaining, at))
-        });
-    }
-
     /// Returns the number of entries in the log, and their bytes.
     pub fn size(&self) -> (u64, u64) {
         let sum = |field: fn(&Mark) -> u64| self.list.iter().map(field).sum::<u64>();
-        let preexisting = self
-            .preexisting
-            .as_ref()
-            .map_or(0, |(preexisting, _)| preexisting.end - preexisting.start);
-        let (count, bytes) = self.appended;
-        let preexisting_bytes =
-            u128::from(preexisting) * u128::from(bytes) / u128::from(count.max(1));
+        let preexisting = self.preexisting.end.saturating_sub(self.preexisting.start);
+        let preexisting_bytes = u128::from(preexisting) * u128::from(self.appended_bytes)
+            / u128::from(self.appended_entries.max(1));
         (preexisting + sum(|mark| mark.entries), preexisting_bytes as u64 + sum(|mark| mark.bytes))
     }
 
     /// Returns when the entry at `index`, or else the next one in the log, was appended. For an
     /// entry inside a mark, returns the latest possible time.
     pub fn appended_at(&self, index: u64) -> Option<Stamp> {
-        if let Some((_, at)) =
-            self.preexisting.as_ref().filter(|(preexisting, _)| index < preexisting.end)
-        {
-            return Some(*at);
+        if !self.preexisting.is_empty() && index < self.preexisting.end {
+            return self.opened_at;
         }
         let at = self.list.partition_point(|mark| mark.end() <= index);
         self.list.get(at).map(|mark| if index <= mark.first { mark.first_at } else { mark.last_at })
@@ -214,9 +213,9 @@ impl AppendHistory {
     /// sample represents.
     pub fn committed(&mut self, upto: u64, now: Stamp, mut record: impl FnMut(u64, u64)) {
         // Skip preexisting entries, whose append times are unknown.
-        self.last_committed = self
-            .last_committed
-            .max(self.preexisting.as_ref().map_or(0, |(preexisting, _)| preexisting.end - 1));
+        if !self.preexisting.is_empty() {
+            self.last_committed = self.last_committed.max(self.preexisting.end - 1);
+        }
         let from = self.last_committed + 1;
         if upto < from {
             return;
@@ -241,7 +240,8 @@ impl AppendHistory {
     /// Like [`AppendHistory::committed`] without recording times, for a node that is not the
     /// leader.
     pub fn skip(&mut self, upto: u64) {
-        (self.last_committed, self.untimed_commits) = (self.last_committed.max(upto), 0);
+        self.last_committed = self.last_committed.max(upto);
+        self.untimed_commits = 0;
     }
 }
 

@@ -90,9 +90,11 @@ impl Peer {
         if let (Some(before), Some(now)) = (progress.matched, matched) {
             self.metrics.entries_replicated.add(now.saturating_sub(before));
         }
-        let remembered =
-            progress.missing.filter(|(index, _)| *index == first_missing).map(|(_, at)| at);
-        let since = remembered.or_else(|| marks.appended_at(first_missing)).filter(|_| lag > 0);
+        let since = match progress.missing {
+            _ if lag == 0 => None,
+            Some((index, at)) if index == first_missing => Some(at),
+            _ => marks.appended_at(first_missing),
+        };
         *progress = Progress { matched, missing: since.map(|at| (first_missing, at)) };
         let age = Duration::from_nanos(since.map_or(0, Stamp::elapsed_ns));
         self.publish(true, matched.unwrap_or(0), lag, age);

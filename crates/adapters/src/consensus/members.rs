@@ -1,9 +1,11 @@
 //! The metrics of each member of the group, from the first contact until it leaves the membership.
 
-use super::member::Member;
+use super::NO_LEADER;
+use super::leader::publish_no_followers;
+use super::member::{Member, Peer};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tachometer_catalogue::raft::{ConfigChange, RaftMetrics};
+use tachometer_catalogue::raft::{ConfigChange, NodeState, RaftMetrics};
 use tachometer_engine::Counter;
 use tachometer_engine::adapter::wall_time;
 use tachometer_support::sync::{Mutex, RwLock};
@@ -45,7 +47,11 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
     pub fn count_append_from(&self, metrics: &RaftMetrics, sender: &Id) {
         match &mut *self.last_sender.lock() {
             Some((id, requests)) if id == sender => requests.inc(),
-            last => last.insert((sender.clone(), self.appends_received(metrics, sender))).1.inc(),
+            last_sender => {
+                let requests = self.appends_received(metrics, sender);
+                requests.inc();
+                *last_sender = Some((sender.clone(), requests));
+            }
         }
     }
 
@@ -61,16 +67,33 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         self.list.read().clone()
     }
 
+    /// Calls `f` with each member that this node has had contact with.
+    pub fn for_each_peer(&self, f: impl Fn(&Peer)) {
+        for peer in self.list.read().iter().filter_map(|(_, member)| member.peer.get()) {
+            f(peer);
+        }
+    }
+
+    /// Sets the gauges of a node that is not running.
+    pub fn publish_stopped(&self, metrics: &RaftMetrics) {
+        metrics.running.set(0.0);
+        metrics.current_leader.set(NO_LEADER);
+        let members = self.all();
+        for (_, member) in &members {
+            member.publish(NodeState::None);
+        }
+        publish_no_followers(metrics, members.iter().filter_map(|(_, member)| member.peer.get()));
+        // The probe may be dropped before the next snapshot, and then its collector does not run.
+        self.publish_last_responses();
+    }
+
     /// Sets the time of each follower's last response. Called before each metrics snapshot.
     ///
     /// The exported time is the current time minus the time spent waiting for the follower. An idle
     /// node is not waiting, so the exported time advances even without new responses.
     pub fn publish_last_responses(&self) {
-        let (now, members) = (wall_time(), self.list.read());
-        let peers = members.iter().filter_map(|(_, member)| member.peer.get());
-        for peer in peers {
-            peer.publish_last_response(now);
-        }
+        let now = wall_time();
+        self.for_each_peer(|peer| peer.publish_last_response(now));
     }
 
     /// Removes each node for which `is_member` returns `false`, unless it has an open connection. A

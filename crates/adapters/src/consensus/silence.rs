@@ -35,9 +35,8 @@ pub(crate) struct Silence {
 
 impl Silence {
     pub fn new() -> Silence {
-        let counted_at = AtomicU64::new(Stamp::now().to_bits());
         Silence {
-            counted_at,
+            counted_at: AtomicU64::new(Stamp::now().to_bits()),
             waited_ns: AtomicU64::new(0),
             requested_at: AtomicU64::new(NO_REQUEST),
             has_answered: AtomicBool::new(false),
@@ -87,11 +86,8 @@ impl Silence {
     /// Called when a call fails. The time between two failures counts in full, however long the
     /// leader backs off.
     pub fn call_failed(&self) {
-        self.add_waiting_time(if self.waited_ns.load(Relaxed) == 0 {
-            self.max_uncounted_wait()
-        } else {
-            Duration::MAX
-        });
+        let is_first = self.waited_ns.load(Relaxed) == 0;
+        self.add_waiting_time(if is_first { self.max_uncounted_wait() } else { Duration::MAX });
         self.close_request();
     }
 

@@ -88,26 +88,26 @@ impl Batches {
             if is_full {
                 // Merge into the newest batch. The oldest batches hold the slowest writes, so their
                 // times must stay exact.
-                (last.number, last.indexes.end) = (number, indexes.end);
-                (last.durable, last.committed) = (None, None);
+                last.number = number;
+                last.indexes.end = indexes.end;
+                last.durable = None;
+                last.committed = None;
                 return;
             }
             last.indexes.end = last.indexes.end.min(indexes.start);
         }
         let durable = self.durable.filter(|(latest, _)| *latest >= number).map(|(_, at)| at);
-        let (claimed, log_ticks, committed, applied) = (0, self.log_ticks, None, None);
-        let batch = Batch {
+        self.list.push_back(Batch {
             indexes,
             number,
-            claimed,
+            claimed: 0,
             proposed,
             appended,
-            log_ticks,
+            log_ticks: self.log_ticks,
             durable,
-            committed,
-            applied,
-        };
-        self.list.push_back(batch);
+            committed: None,
+            applied: None,
+        });
         if let Some(durable) = durable {
             self.add_log_time(appended, durable);
         }
@@ -143,9 +143,10 @@ impl Batches {
     pub fn committed(&mut self, index: u64, now: Stamp) {
         let mut end = self.list.partition_point(|batch| batch.indexes.end <= index + 1);
         // Split a batch that is only partly committed, so that each part has its own time.
-        let has_capacity = self.list.len() < MAX_BATCHES;
-        let needs_split = |batch: &&mut Batch| batch.indexes.start <= index && has_capacity;
-        if let Some(batch) = self.list.get_mut(end).filter(needs_split) {
+        if self.list.len() < MAX_BATCHES
+            && let Some(batch) = self.list.get_mut(end)
+            && batch.indexes.start <= index
+        {
             let rest = Batch { indexes: index + 1..batch.indexes.end, ..batch.clone() };
             batch.indexes.end = index + 1;
             end += 1;

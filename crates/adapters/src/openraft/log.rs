@@ -1,10 +1,10 @@
 //! Wraps the log: records appends, votes, purges and commits.
 
 use super::contents::Contents;
-use super::translate::{self, index_of};
+use super::translate::{self, StorageResult, index_of};
 use crate::openraft_common::{LogHooks, debug_as};
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
-use openraft::{LogId, OptionalSend, RaftLogReader, RaftTypeConfig, StorageError, Vote};
+use openraft::{LogId, OptionalSend, RaftLogReader, RaftTypeConfig, Vote};
 use std::fmt::Debug;
 use std::ops::RangeBounds;
 
@@ -31,19 +31,7 @@ impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
 
 debug_as! { ProbedLog, log }
 
-impl<C, L, K> RaftLogReader<C> for ProbedLog<C, L, K>
-where
-    C: RaftTypeConfig,
-    L: RaftLogStorage<C>,
-    K: Contents<C>,
-{
-    async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
-        &mut self,
-        range: R,
-    ) -> Result<Vec<C::Entry>, StorageError<C::NodeId>> {
-        self.log.try_get_log_entries(range).await
-    }
-}
+impl_log_reader!(ProbedLog, RaftLogStorage, log);
 
 impl<C, L, K> RaftLogStorage<C> for ProbedLog<C, L, K>
 where
@@ -53,43 +41,9 @@ where
 {
     type LogReader = L::LogReader;
 
-    async fn get_log_state(&mut self) -> Result<LogState<C>, StorageError<C::NodeId>> {
-        self.log.get_log_state().await.inspect(|state| translate::log_state(&mut self.hooks, state))
-    }
+    log_methods!(log, hooks);
 
-    async fn get_log_reader(&mut self) -> Self::LogReader {
-        self.log.get_log_reader().await
-    }
-
-    async fn save_vote(&mut self, vote: &Vote<C::NodeId>) -> Result<(), StorageError<C::NodeId>> {
-        let _write = self.hooks.write();
-        self.log.save_vote(vote).await.inspect(|()| self.hooks.vote_saved(translate::vote(vote)))
-    }
-
-    async fn read_vote(&mut self) -> Result<Option<Vote<C::NodeId>>, StorageError<C::NodeId>> {
-        Ok(self.log.read_vote().await?.inspect(|vote| self.hooks.vote_read(translate::vote(vote))))
-    }
-
-    async fn save_committed(
-        &mut self,
-        committed: Option<LogId<C::NodeId>>,
-    ) -> Result<(), StorageError<C::NodeId>> {
-        self.hooks.committed(index_of(committed.as_ref()));
-        let _write = self.hooks.write();
-        self.log.save_committed(committed).await
-    }
-
-    async fn read_committed(
-        &mut self,
-    ) -> Result<Option<LogId<C::NodeId>>, StorageError<C::NodeId>> {
-        Ok(self.log.read_committed().await?.inspect(|id| self.hooks.committed_read(id.index)))
-    }
-
-    async fn append<I>(
-        &mut self,
-        entries: I,
-        callback: LogFlushed<C>,
-    ) -> Result<(), StorageError<C::NodeId>>
+    async fn append<I>(&mut self, entries: I, callback: LogFlushed<C>) -> StorageResult<C, ()>
     where
         I: IntoIterator<Item = C::Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
@@ -97,25 +51,19 @@ where
         let Some(mut append) = self.hooks.append() else {
             return self.log.append(entries, callback).await;
         };
-        self.log
-            .append(
-                entries
-                    .into_iter()
-                    .inspect(|entry| translate::appended::<C, K>(&mut append, entry)),
-                callback,
-            )
-            .await?;
+        let record = |entry: &C::Entry| translate::appended::<C, K>(&mut append, entry);
+        self.log.append(entries.into_iter().inspect(record), callback).await?;
         append.done();
         Ok(())
     }
 
-    async fn truncate(&mut self, from: LogId<C::NodeId>) -> Result<(), StorageError<C::NodeId>> {
+    async fn truncate(&mut self, from: LogId<C::NodeId>) -> StorageResult<C, ()> {
         self.hooks.truncated(from.index);
         let _write = self.hooks.write();
         self.log.truncate(from).await
     }
 
-    async fn purge(&mut self, upto: LogId<C::NodeId>) -> Result<(), StorageError<C::NodeId>> {
+    async fn purge(&mut self, upto: LogId<C::NodeId>) -> StorageResult<C, ()> {
         let index = upto.index;
         let _write = self.hooks.write();
         self.log.purge(upto).await.inspect(|()| self.hooks.purged(index))

@@ -1,4 +1,5 @@
-//! Records the metrics of an `openraft` 0.9 node in [`RaftMetrics`].
+//! Records the metrics of an `openraft` 0.9 node in
+//! [`RaftMetrics`](tachometer_catalogue::raft::RaftMetrics).
 //!
 //! ```ignore
 //! let probe = Probe::<TypeConfig>::register(&registry.scope([("group", "orders/0")])?, node_id)?;
@@ -46,11 +47,17 @@
 //! hook looks up labels. An append takes a per-node lock and reads the clock twice. A probe that is
 //! [`off`](Probe::off) costs one branch per hook.
 
+#[macro_use]
+mod methods;
+
 mod contents;
 #[cfg(feature = "openraft")]
 mod log;
 mod network;
 mod node;
+#[path = "../openraft_common/probe.rs"]
+#[allow(clippy::duplicate_mod, reason = "it is compiled once for each version of openraft")]
+mod probe;
 mod snapshot;
 #[cfg(feature = "openraft")]
 mod state_machine;
@@ -63,98 +70,16 @@ pub use contents::Contents;
 pub use log::ProbedLog;
 pub use network::{ProbedLink, ProbedNetwork};
 pub use node::ProbedRaft;
+pub use probe::Probe;
 pub use snapshot::ProbedSnapshotBuilder;
 #[cfg(feature = "openraft")]
 pub use state_machine::ProbedStateMachine;
 pub use storage::ProbedStorage;
 
-use crate::openraft_common::{LogHooks, MachineHooks, ProbeState, recording};
-use openraft::{Raft, RaftTypeConfig};
-use std::fmt;
-use std::sync::Arc;
-use tachometer_catalogue::raft::RaftMetrics;
-use tachometer_engine::{Error, Registry};
-
-/// The instrumentation hooks for one node. See the [module documentation](self).
-///
-/// Clones refer to the same probe. A probe can be reused after its node restarts.
-#[must_use = "the probe's metrics stop when its last clone is dropped"]
-pub struct Probe<C: RaftTypeConfig, K = Plain> {
-    /// `None` if the probe is off.
-    shared: Option<Arc<ProbeState<C::NodeId, K>>>,
-}
-
-impl<C: RaftTypeConfig> Probe<C> {
-    /// Creates a probe for `node` and registers its series in `registry`.
-    ///
-    /// If there are several Raft groups, use a [scope](tachometer_engine::Registry::scope) with the
-    /// group as a constant label.
-    ///
-    /// Probes in the same scope record into the same series. If several follow one `Raft`, each
-    /// committed entry is counted once.
-    ///
-    /// # Errors
-    /// See [`RaftMetrics::register`].
-    pub fn register(registry: &Registry, node: C::NodeId) -> Result<Self, Error> {
-        Self::with_contents(registry, node, Plain)
-    }
-}
+use crate::openraft_common::{LogHooks, MachineHooks};
+use openraft::{self as api, Raft, RaftTypeConfig};
 
 impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
-    /// Creates and registers a probe that uses `contents` to inspect entries.
-    ///
-    /// # Errors
-    /// See [`RaftMetrics::register`].
-    pub fn with_contents(registry: &Registry, node: C::NodeId, contents: K) -> Result<Self, Error> {
-        let shared = Arc::new(ProbeState::register(registry, node, contents, K::STAMPED)?);
-        Ok(Self { shared: Some(shared) })
-    }
-
-    /// Creates a probe that records nothing, for applications in which metrics are optional.
-    pub fn off() -> Self {
-        Self { shared: None }
-    }
-
-    /// Returns `true` if the probe is recording.
-    #[inline]
-    pub fn is_on(&self) -> bool {
-        recording(&self.shared).is_some()
-    }
-
-    /// Pauses or resumes the hooks for entries and RPCs, so that a running cluster can be measured
-    /// with and without them.
-    ///
-    /// While the probe is paused, gauges are not updated. Entries appended during that time are
-    /// missing from the log size.
-    pub fn pause(&self, is_paused: bool) {
-        if let Some(shared) = &self.shared {
-            shared.pause(is_paused);
-        }
-    }
-
-    /// Unregisters the probe's series, for example when its group moves to another node.
-    ///
-    /// The gauges are updated one last time, and the series end as described for
-    /// [`Registry::unregister`]. That includes the series of other probes in the same scope. The
-    /// probe's wrappers keep working, but their updates are no longer exported. Register a new
-    /// probe if the group returns.
-    pub fn unregister(&self) {
-        if let Some(shared) = &self.shared {
-            shared.unregister();
-        }
-    }
-
-    /// Returns the metric handles, so that the application can record events that the hooks cannot
-    /// see. Returns `None` if the probe is off.
-    pub fn metrics(&self) -> Option<&RaftMetrics> {
-        Some(&self.shared.as_ref()?.metrics)
-    }
-
-    /// Wraps a network to record its RPCs.
-    pub fn network<N>(&self, network: N) -> ProbedNetwork<C, N, K> {
-        ProbedNetwork { network, shared: self.shared.clone() }
-    }
-
     /// Wraps a log to record its appends, votes and purges.
     #[cfg(feature = "openraft")]
     pub fn log<L>(&self, log: L) -> ProbedLog<C, L, K> {
@@ -164,14 +89,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// Wraps a `RaftStorage`, which is both the log and the state machine. Pass the result to
     /// openraft's `Adaptor::new`.
     pub fn storage<S>(&self, storage: S) -> ProbedStorage<C, S, K> {
-        let (log, machine) = (self.shared.clone(), self.shared.clone());
-        ProbedStorage { storage, log: LogHooks::new(log), machine: MachineHooks::new(machine) }
-    }
-
-    /// Returns a timer for a log that makes entries durable after `append` has returned. See
-    /// [`ProbedLog::times_itself`].
-    pub fn append_timer(&self) -> AppendTimer {
-        AppendTimer::new(self.shared.as_deref())
+        let log = LogHooks::new(self.shared.clone());
+        ProbedStorage { storage, log, machine: MachineHooks::new(self.shared.clone()) }
     }
 
     /// Wraps a state machine to record applied entries and Raft snapshots.
@@ -194,18 +113,5 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
             translate::follow(shared, &raft);
         }
         ProbedRaft { raft, shared: self.shared.clone() }
-    }
-}
-
-impl<C: RaftTypeConfig, K> Clone for Probe<C, K> {
-    fn clone(&self) -> Self {
-        Self { shared: self.shared.clone() }
-    }
-}
-
-impl<C: RaftTypeConfig, K> fmt::Debug for Probe<C, K> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let node = self.shared.as_ref().map(|shared| &shared.node);
-        f.debug_struct("Probe").field("node", &node).finish()
     }
 }

@@ -71,9 +71,8 @@ where
         request: AppendEntriesRequest<C>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<C::NodeId>, CallError<C, Infallible>> {
-        let Some(connection) =
-            self.connection.as_ref().filter(|connection| !connection.state.is_paused())
-        else {
+        let recording = self.connection.as_ref().filter(|link| !link.state.is_paused());
+        let Some(connection) = recording else {
             return self.link.append_entries(request, option).await;
         };
         // A weight of 0 means that this call is not timed. Other RPCs are rare, so each is timed,

@@ -3,10 +3,11 @@
 
 use super::contents::Contents;
 use super::snapshot::ProbedSnapshotBuilder;
-use super::translate::{self, AppliedState};
+use super::translate::{self, AppliedState, StorageResult, index_of};
 use crate::openraft_common::{MachineHooks, debug_as};
 use openraft::storage::RaftStateMachine;
-use openraft::{OptionalSend, RaftTypeConfig, Snapshot, SnapshotMeta, StorageError};
+use openraft::{OptionalSend, RaftTypeConfig, Snapshot, SnapshotMeta};
+use tachometer_engine::Stamp;
 
 /// A state machine wrapper that records applied entries and Raft snapshots. Created by
 /// [`Probe::state_machine`](super::Probe::state_machine).
@@ -25,14 +26,15 @@ where
 {
     type SnapshotBuilder = ProbedSnapshotBuilder<C, M::SnapshotBuilder, K>;
 
-    async fn applied_state(&mut self) -> Result<AppliedState<C>, StorageError<C::NodeId>> {
-        self.machine
-            .applied_state()
-            .await
-            .inspect(|state| translate::applied_state::<C, K>(&self.hooks, state))
+    snapshot_methods!(machine, hooks);
+
+    async fn applied_state(&mut self) -> StorageResult<C, AppliedState<C>> {
+        let state = self.machine.applied_state().await?;
+        translate::applied_state::<C, K>(&self.hooks, &state);
+        Ok(state)
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<C::R>, StorageError<C::NodeId>>
+    async fn apply<I>(&mut self, entries: I) -> StorageResult<C, Vec<C::R>>
     where
         I: IntoIterator<Item = C::Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
@@ -45,32 +47,5 @@ where
         let responses = self.machine.apply(entries).await?;
         apply.done();
         Ok(responses)
-    }
-
-    async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
-        ProbedSnapshotBuilder::new(&self.hooks, self.machine.get_snapshot_builder()).await
-    }
-
-    async fn begin_receiving_snapshot(
-        &mut self,
-    ) -> Result<Box<C::SnapshotData>, StorageError<C::NodeId>> {
-        self.machine.begin_receiving_snapshot().await
-    }
-
-    async fn install_snapshot(
-        &mut self,
-        meta: &SnapshotMeta<C::NodeId, C::Node>,
-        snapshot: Box<C::SnapshotData>,
-    ) -> Result<(), StorageError<C::NodeId>> {
-        let install = self.hooks.install();
-        let installed = self.machine.install_snapshot(meta, snapshot).await;
-        translate::installed::<C, K>(&self.hooks, meta, install, installed.is_ok());
-        installed
-    }
-
-    async fn get_current_snapshot(
-        &mut self,
-    ) -> Result<Option<Snapshot<C>>, StorageError<C::NodeId>> {
-        self.machine.get_current_snapshot().await
     }
 }

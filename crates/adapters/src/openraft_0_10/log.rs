@@ -60,10 +60,9 @@ where
 
     async fn save_vote(&mut self, vote: &C::Vote) -> io::Result<()> {
         let _write = self.hooks.write();
-        self.log
-            .save_vote(vote)
-            .await
-            .inspect(|()| self.hooks.vote_saved(translate::vote::<C>(vote)))
+        self.log.save_vote(vote).await?;
+        self.hooks.vote_saved(translate::vote::<C>(vote));
+        Ok(())
     }
 
     async fn save_committed(&mut self, committed: Option<LogIdOf<C>>) -> io::Result<()> {

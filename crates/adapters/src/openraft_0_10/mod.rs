@@ -1,4 +1,5 @@
-//! Records the metrics of an `openraft` 0.10 node in [`RaftMetrics`].
+//! Records the metrics of an `openraft` 0.10 node in
+//! [`RaftMetrics`](tachometer_catalogue::raft::RaftMetrics).
 //!
 //! ```ignore
 //! let probe = Probe::<TypeConfig>::register(&registry.scope([("group", "orders/0")])?, node_id)?;
@@ -53,6 +54,9 @@ mod contents;
 mod log;
 mod network;
 mod node;
+#[path = "../openraft_common/probe.rs"]
+#[allow(clippy::duplicate_mod, reason = "it is compiled once for each version of openraft")]
+mod probe;
 mod releases;
 mod state_machine;
 mod stream;
@@ -63,105 +67,17 @@ pub use contents::Contents;
 pub use log::ProbedLog;
 pub use network::{ProbedLink, ProbedNetwork};
 pub use node::ProbedRaft;
+pub use probe::Probe;
 pub use state_machine::{ProbedSnapshotBuilder, ProbedStateMachine};
 
-use crate::openraft_common::{LogHooks, MachineHooks, ProbeState, recording};
+use crate::openraft_common::{LogHooks, MachineHooks};
 use openraft_0_10::storage::RaftStateMachine;
-use openraft_0_10::{Raft, RaftTypeConfig};
-use std::fmt;
-use std::sync::Arc;
-use tachometer_catalogue::raft::RaftMetrics;
-use tachometer_engine::{Error, Registry};
-
-/// The instrumentation hooks for one node. See the [module documentation](self).
-///
-/// Clones refer to the same probe. A probe can be reused after its node restarts.
-#[must_use = "the probe's metrics stop when its last clone is dropped"]
-pub struct Probe<C: RaftTypeConfig, K = Plain> {
-    /// `None` if the probe is off.
-    shared: Option<Arc<ProbeState<C::NodeId, K>>>,
-}
-
-impl<C: RaftTypeConfig> Probe<C> {
-    /// Creates a probe for `node` and registers its series in `registry`.
-    ///
-    /// If there are several Raft groups, use a [scope](tachometer_engine::Registry::scope) with the
-    /// group as a constant label.
-    ///
-    /// Probes in the same scope record into the same series. If several follow one `Raft`, each
-    /// committed entry is counted once.
-    ///
-    /// # Errors
-    /// See [`RaftMetrics::register`].
-    pub fn register(registry: &Registry, node: C::NodeId) -> Result<Self, Error> {
-        Self::with_contents(registry, node, Plain)
-    }
-}
+use openraft_0_10::{self as api, Raft, RaftTypeConfig};
 
 impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
-    /// Creates and registers a probe that uses `contents` to inspect entries.
-    ///
-    /// # Errors
-    /// See [`RaftMetrics::register`].
-    pub fn with_contents(registry: &Registry, node: C::NodeId, contents: K) -> Result<Self, Error> {
-        let shared = Arc::new(ProbeState::register(registry, node, contents, K::STAMPED)?);
-        Ok(Self { shared: Some(shared) })
-    }
-
-    /// Creates a probe that records nothing, for applications in which metrics are optional.
-    pub fn off() -> Self {
-        Self { shared: None }
-    }
-
-    /// Returns `true` if the probe is recording.
-    #[inline]
-    pub fn is_on(&self) -> bool {
-        recording(&self.shared).is_some()
-    }
-
-    /// Pauses or resumes the hooks for entries and RPCs, so that a running cluster can be measured
-    /// with and without them.
-    ///
-    /// While the probe is paused, gauges are not updated. Entries appended during that time are
-    /// missing from the log size.
-    pub fn pause(&self, is_paused: bool) {
-        if let Some(shared) = &self.shared {
-            shared.pause(is_paused);
-        }
-    }
-
-    /// Unregisters the probe's series, for example when its group moves to another node.
-    ///
-    /// The gauges are updated one last time, and the series end as described for
-    /// [`Registry::unregister`]. That includes the series of other probes in the same scope. The
-    /// probe's wrappers keep working, but their updates are no longer exported. Register a new
-    /// probe if the group returns.
-    pub fn unregister(&self) {
-        if let Some(shared) = &self.shared {
-            shared.unregister();
-        }
-    }
-
-    /// Returns the metric handles, so that the application can record events that the hooks cannot
-    /// see. Returns `None` if the probe is off.
-    pub fn metrics(&self) -> Option<&RaftMetrics> {
-        Some(&self.shared.as_ref()?.metrics)
-    }
-
-    /// Wraps a network to record its RPCs.
-    pub fn network<N>(&self, network: N) -> ProbedNetwork<C, N, K> {
-        ProbedNetwork { network, shared: self.shared.clone() }
-    }
-
     /// Wraps a log to record its appends, votes and purges.
     pub fn log<L>(&self, log: L) -> ProbedLog<C, L, K> {
         ProbedLog { log, hooks: LogHooks::new(self.shared.clone()) }
-    }
-
-    /// Returns a timer for a log that makes entries durable after `append` has returned. See
-    /// [`ProbedLog::times_itself`].
-    pub fn append_timer(&self) -> AppendTimer {
-        AppendTimer::new(self.shared.as_deref())
     }
 
     /// Wraps a state machine to record applied entries and Raft snapshots.
@@ -186,18 +102,5 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
             translate::follow(shared, &raft);
         }
         ProbedRaft { raft, shared: self.shared.clone() }
-    }
-}
-
-impl<C: RaftTypeConfig, K> Clone for Probe<C, K> {
-    fn clone(&self) -> Self {
-        Self { shared: self.shared.clone() }
-    }
-}
-
-impl<C: RaftTypeConfig, K> fmt::Debug for Probe<C, K> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let node = self.shared.as_ref().map(|shared| &shared.node);
-        f.debug_struct("Probe").field("node", &node).finish()
     }
 }

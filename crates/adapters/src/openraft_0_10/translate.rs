@@ -1,25 +1,19 @@
 //! Translates the types of openraft 0.10 for the shared hooks.
 
 use super::contents::Contents;
+use super::probe::{node_state, update_gauges_from};
 use crate::consensus::members::Roles;
-#[allow(unused_imports, reason = "only used with openraft's `single-threaded` feature")]
-use crate::openraft_common::ThreadBound as _;
-use crate::openraft_common::{MaybeSend, ProbeState, Report, Status, Vote};
+use crate::openraft_common::{ProbeState, Report, Status, Vote};
 use futures_util::FutureExt as _;
 use openraft_0_10::async_runtime::WatchReceiver as _;
-use openraft_0_10::errors::Fatal;
-use openraft_0_10::errors::RPCError;
+use openraft_0_10::errors::{Fatal, RPCError};
 use openraft_0_10::storage::RaftStateMachine;
 use openraft_0_10::type_config::alias::{LogIdOf, StoredMembershipOf};
 use openraft_0_10::vote::{RaftLeaderId as _, RaftTerm as _, RaftVote as _};
-use openraft_0_10::{
-    AsyncRuntime as _, Membership, OptionalSend, OptionalSync, Raft, RaftMetrics, RaftTypeConfig,
-    ServerState,
-};
+use openraft_0_10::{Membership, Raft, RaftMetrics, RaftTypeConfig};
 use std::any::Any;
 use std::sync::Arc;
-use std::time::Duration;
-use tachometer_catalogue::raft::{NodeState, RpcError};
+use tachometer_catalogue::raft::RpcError;
 
 pub(super) fn index_of<C: RaftTypeConfig>(id: &Option<LogIdOf<C>>) -> Option<u64> {
     id.as_ref().map(|id| id.index())
@@ -67,22 +61,12 @@ fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeI
     let index = |id| index_of::<C>(id).unwrap_or(0);
     let mut roles = roles::<C>(stored);
     // With a custom membership type, the replication state is the only source of learners.
-    for id in metrics
-        .replication
-        .iter()
-        .flat_map(|followers| followers.keys())
-        .filter(|id| **id != metrics.id)
-    {
+    let replicated_to = metrics.replication.iter().flat_map(|followers| followers.keys());
+    for id in replicated_to.filter(|id| **id != metrics.id) {
         roles.entry(id.clone()).or_insert(false);
     }
     metrics.running_state.is_ok().then(|| Status {
-        state: match metrics.state {
-            ServerState::Leader => NodeState::Leader,
-            ServerState::Candidate => NodeState::Candidate,
-            ServerState::Follower => NodeState::Follower,
-            ServerState::Learner => NodeState::Learner,
-            ServerState::Shutdown => NodeState::None,
-        },
+        state: node_state(metrics.state),
         term: metrics.current_term.as_u64().unwrap_or(0),
         leader: metrics.current_leader.clone(),
         last_log_index: metrics.last_log_index.unwrap_or(0),
@@ -95,17 +79,11 @@ fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeI
             Some(membership) => membership.get_joint_config().clone(),
             None => vec![stored.voter_ids().collect()],
         },
-        replication: (metrics.replication.as_ref()).map(|followers| {
+        replication: metrics.replication.as_ref().map(|followers| {
             followers.iter().map(|(id, last)| (id.clone(), index_of::<C>(last))).collect()
         }),
     })
 }
-
-/// A function that updates the gauges, and returns `false` once the node has stopped. It is
-/// `Send + Sync` unless openraft is single-threaded.
-trait Updater: Fn() -> bool + OptionalSend + OptionalSync {}
-
-impl<F: Fn() -> bool + OptionalSend + OptionalSync> Updater for F {}
 
 /// Keeps the gauges up to date with the metrics of `raft`, until that node stops or the probe
 /// follows another node.
@@ -126,17 +104,5 @@ pub(super) fn follow<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>>(
         let has_failed = !matches!(metrics.running_state, Ok(()) | Err(Fatal::Stopped));
         Report { has_failed, status: if is_closed { None } else { status::<C>(&metrics) } }
     };
-    let config = raft.config();
-    let [heartbeat, election_timeout] =
-        [config.heartbeat_interval, config.election_timeout_max].map(Duration::from_millis);
-    let updater: Arc<dyn Updater> =
-        Arc::new(state.updater(heartbeat, election_timeout, identity, read));
-    match MaybeSend(&updater).for_any_thread() {
-        Some(update) => state.followed.start(update),
-        None => {
-            let task = state.followed.start_on_this_thread(updater, C::AsyncRuntime::sleep);
-            drop(C::AsyncRuntime::spawn(task));
-        }
-    }
-    state.metrics.running.set(1.0);
+    update_gauges_from::<C, K>(state, raft.config(), identity, read);
 }

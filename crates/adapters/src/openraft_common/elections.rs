@@ -7,9 +7,10 @@
 
 use super::NodeId;
 use super::state::{ProbeState, gauge_value};
+use crate::consensus::member::Peer;
+use crate::consensus::record_election;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
-use tachometer_catalogue::raft::ElectionResult;
 use tachometer_engine::Stamp;
 use tachometer_support::sync::Mutex;
 
@@ -118,11 +119,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let (is_for_this_node, term) = (self.is_for_this_node(&vote), vote.term);
         if let Some(campaign) = progress.campaign.take() {
             let is_won = is_for_this_node && vote.is_committed && campaign.term == term;
-            let result = if is_won { ElectionResult::Won } else { ElectionResult::Lost };
-            let duration = campaign.started.elapsed_ns();
-            let group = tachometer_engine::group();
-            group.add(self.metrics.elections.at(result), 1);
-            group.record(&self.metrics.election_duration, duration);
+            record_election(&self.metrics, campaign.started, is_won);
         }
         if vote.is_committed {
             if progress.leader.as_ref() != Some(&vote) {
@@ -141,7 +138,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Called when a peer votes for this node in `term`.
     pub fn vote_granted(&self, term: u64) {
         let mut progress = self.elections.progress.lock();
-        if let Some(campaign) = progress.campaign.as_mut().filter(|campaign| campaign.term == term)
+        if let Some(campaign) = &mut progress.campaign
+            && campaign.term == term
         {
             campaign.votes += 1;
             self.metrics.votes_received.set(campaign.votes as f64);
@@ -156,9 +154,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         // Relaxed: see `Elections::is_leader`.
         self.elections.is_leader.store(self.is_for_this_node(&vote), Ordering::Relaxed);
         if self.is_for_this_node(&vote) {
-            for peer in self.members.all().iter().filter_map(|(_, member)| member.peer.get()) {
-                peer.reset_for_new_leader();
-            }
+            self.members.for_each_peer(Peer::reset_for_new_leader);
         }
         if progress.leader.as_ref() != Some(&vote) {
             self.metrics.current_term.set(vote.term as f64);

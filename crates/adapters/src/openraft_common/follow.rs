@@ -62,24 +62,28 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         read: R,
     ) -> impl Fn() -> bool + use<Id, K, R> {
         let silence_limit = MIN_SILENCE_LIMIT.max(heartbeat.saturating_mul(SILENT_HEARTBEATS));
-        let (state, counted_index) = (Arc::downgrade(self), self.shared_counted_index(identity));
+        let counted_index = self.shared_counted_index(identity);
+        let state = Arc::downgrade(self);
         let pre_vote_limit = election_timeout.saturating_mul(PRE_VOTE_TIMEOUTS);
         move || {
             let Some(state) = state.upgrade() else { return false };
             let report = read();
             state.operations.set_failed(report.has_failed);
+            let Some(mut status) = report.status else {
+                state.publish_stopped();
+                return false;
+            };
             // During a pre-vote, openraft still reports a follower with a leader. Export the node
             // as a candidate without one.
-            let status = report.status.map(|status| {
-                if status.state == NodeState::Follower
-                    && state.elections.is_pre_voting(pre_vote_limit)
-                {
-                    Status { state: NodeState::Candidate, leader: None, ..status }
-                } else {
-                    status
-                }
-            });
-            state.update(status, silence_limit, &counted_index)
+            if status.state == NodeState::Follower && state.elections.is_pre_voting(pre_vote_limit)
+            {
+                status.state = NodeState::Candidate;
+                status.leader = None;
+            }
+            if !state.is_paused() {
+                state.publish(&status, silence_limit, &counted_index);
+            }
+            true
         }
     }
 
@@ -88,34 +92,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.followed.stop(|| self.publish_stopped());
     }
 
-    /// Updates the gauges. `running` is the node's status, or `None` if the node has stopped, in
-    /// which case this returns `false`.
-    fn update(
-        &self,
-        running: Option<Status<Id>>,
-        silence_limit: Duration,
-        counted_index: &AtomicU64,
-    ) -> bool {
-        match &running {
-            Some(_) if self.is_paused() => {}
-            Some(status) => self.publish(status, silence_limit, counted_index),
-            None => self.publish_stopped(),
-        }
-        running.is_some()
-    }
-
     fn publish_stopped(&self) {
         self.elections.stopped();
-        self.metrics.running.set(0.0);
-        self.metrics.current_leader.set(NO_LEADER);
-        for (_, member) in self.members.all() {
-            member.publish(NodeState::None);
-        }
-        publish_no_followers(
-            &self.metrics,
-            self.members.all().iter().filter_map(|(_, member)| member.peer.get()),
-        );
-        self.members.publish_last_responses();
+        self.members.publish_stopped(&self.metrics);
     }
 
     fn publish(&self, status: &Status<Id>, silence_limit: Duration, counted_index: &AtomicU64) {
@@ -134,9 +113,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         metrics.purged_index.set(status.purged_index as f64);
         metrics.log_entries.set(log_entries as f64);
         metrics.log_bytes.set(log_bytes as f64);
-        metrics
-            .cluster_size
-            .set(status.roles.values().filter(|is_voter| **is_voter).count() as f64);
+        let voters = status.roles.values().filter(|is_voter| **is_voter).count();
+        metrics.cluster_size.set(voters as f64);
         self.publish_members(status, silence_limit);
         self.publish_followers(status, silence_limit);
         self.members.publish_last_responses();

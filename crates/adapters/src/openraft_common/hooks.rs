@@ -98,16 +98,13 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     #[inline]
     pub fn append(&mut self) -> Option<Append<'_, Id, K>> {
         let shared = recording(&self.shared)?;
-        let weight_if_timed = self.sampler.as_mut().and_then(Sampler::draw);
-        let (write, started) = (shared.log_writes.start(), Stamp::now());
-        let (number, is_durable) = (shared.writes.next_append(), self.sampler.is_some());
         Some(Append {
             shared,
-            weight_if_timed,
-            write,
-            started,
-            number,
-            is_durable,
+            weight_if_timed: self.sampler.as_mut().and_then(Sampler::draw),
+            write: shared.log_writes.start(),
+            started: Stamp::now(),
+            number: shared.writes.next_append(),
+            is_durable: self.sampler.is_some(),
             first: None,
             count: 0,
             bytes: 0,
@@ -156,26 +153,15 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
 
     #[inline]
     pub fn done(self) {
-        let Append {
-            shared,
-            weight_if_timed,
-            write,
-            started,
-            number,
-            is_durable,
-            first,
-            count,
-            bytes,
-        } = self;
-        drop(write);
-        if let Some(weight) = weight_if_timed {
+        let Append { shared, started, count, .. } = self;
+        drop(self.write);
+        if let Some(weight) = self.weight_if_timed {
             shared.metrics.log_append_duration.record_n(started.elapsed_ns(), weight.get().into());
         }
-        if let Some(first) = first {
-            shared.marks.lock().append(first, count, bytes, started);
-            if let Some(number) = number {
-                shared.writes.appended(number, first..first + count, started, is_durable);
-            }
+        let Some(first) = self.first else { return };
+        shared.marks.lock().append(first, count, self.bytes, started);
+        if let Some(number) = self.number {
+            shared.writes.appended(number, first..first + count, started, self.is_durable);
         }
     }
 }
@@ -184,20 +170,24 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
 /// `Probe::append_timer`.
 #[derive(Debug)]
 pub struct AppendTimer {
-    /// The histogram of append durations, the tracker of log writes in progress, and the node's
-    /// client writes. `None` if the probe is off.
-    metrics: Option<(Histogram, Operations, Arc<Writes>)>,
+    /// `None` if the probe is off.
+    metrics: Option<AppendMetrics>,
     sampler: Sampler,
+}
+
+#[derive(Debug)]
+struct AppendMetrics {
+    durations: Histogram,
+    log_writes: Operations,
+    client_writes: Arc<Writes>,
 }
 
 impl AppendTimer {
     pub(crate) fn new<Id, K>(state: Option<&ProbeState<Id, K>>) -> AppendTimer {
-        let metrics = state.map(|state| {
-            (
-                state.metrics.log_append_duration.clone(),
-                state.log_writes.clone(),
-                state.writes.clone(),
-            )
+        let metrics = state.map(|state| AppendMetrics {
+            durations: state.metrics.log_append_duration.clone(),
+            log_writes: state.log_writes.clone(),
+            client_writes: state.writes.clone(),
         });
         AppendTimer { metrics, sampler: Sampler::one_in(SAMPLE_EVERY) }
     }
@@ -206,9 +196,12 @@ impl AppendTimer {
     /// appends is timed.
     #[inline]
     pub fn start(&mut self) -> Appending {
-        Appending(self.metrics.as_ref().map(|(histogram, log_writes, writes)| BackgroundAppend {
-            weight_if_timed: self.sampler.draw().map(|weight| (histogram.clone(), weight)),
-            tracked_append: writes.current_append().map(|number| (writes.clone(), number)),
+        let Some(AppendMetrics { durations, log_writes, client_writes }) = &self.metrics else {
+            return Appending(None);
+        };
+        Appending(Some(BackgroundAppend {
+            weight_if_timed: self.sampler.draw().map(|weight| (durations.clone(), weight)),
+            tracked_append: client_writes.current_append().map(|n| (client_writes.clone(), n)),
             write: log_writes.start().into_owned(),
         }))
     }
@@ -365,10 +358,8 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             shared.metrics.commit_batch.record(commands);
         }
         if let Some(weight) = weight_if_timed {
-            shared
-                .metrics
-                .apply_duration
-                .record_n(apply.stop().as_nanos() as u64, weight.get().into());
+            let duration = apply.stop().as_nanos() as u64;
+            shared.metrics.apply_duration.record_n(duration, weight.get().into());
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The logic shared by the adapters for openraft 0.9 and 0.10. This module uses no openraft types;
-//! each adapter translates its version's types into the ones defined here.
+//! each adapter translates its version's types into the ones defined here. The file `probe.rs` does
+//! use them, and is therefore a submodule of each adapter instead.
 
 #![cfg_attr(
     not(all(feature = "openraft-base", feature = "openraft-0-10")),

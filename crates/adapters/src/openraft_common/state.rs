@@ -123,11 +123,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
         // Responses and commits are not observed during a pause, so that time must not count as
         // waiting.
-        for (_, member) in self.members.all() {
-            if let Some(peer) = member.peer.get() {
-                peer.silence.answered();
-            }
-        }
+        self.members.for_each_peer(|peer| peer.silence.answered());
         self.marks.lock().skip(self.commit_index());
         // Relaxed: see `is_paused`.
         self.is_paused.store(is_paused, Ordering::Relaxed);
@@ -187,12 +183,14 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// a term records the current time and `last`, the last index of the log.
     pub fn leadership(&self, term: u64, last: u64) -> Leadership {
         let mut leadership = self.leadership.lock();
-        let current = leadership.filter(|leadership| leadership.term == term);
-        *leadership.insert(current.unwrap_or_else(|| Leadership {
-            term,
-            initial_last_index: last,
-            began: Stamp::now(),
-        }))
+        match *leadership {
+            Some(current) if current.term == term => current,
+            _ => *leadership.insert(Leadership {
+                term,
+                initial_last_index: last,
+                began: Stamp::now(),
+            }),
+        }
     }
 
     /// Sets the trigger of the next Raft snapshot. The default is the log size.

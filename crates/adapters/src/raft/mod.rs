@@ -121,11 +121,11 @@ impl Probe {
         metrics.current_leader.set(crate::consensus::NO_LEADER);
         let (operations, [readies, log_writes, applies, snapshot_installs]) =
             NodeOperations::register(registry, [READY, LOG_WRITE, APPLY, SNAPSHOT_INSTALL])?;
-        let (retained, members) = (Mutex::default(), Arc::<Members<u64>>::default());
+        let members = Arc::<Members<u64>>::default();
         let collector = add_weak_collector(registry, &members, Members::publish_last_responses);
         let shared = Shared {
             write_stages: operations.write_stages()?,
-            retained,
+            retained: Mutex::default(),
             members,
             collector,
             operations,

@@ -1,6 +1,7 @@
 //! Derives the events of a node from the messages, `Ready`s and changes of state that pass through
 //! its wrapper.
 
+mod elections;
 mod gauges;
 
 use super::Probe;
@@ -10,15 +11,14 @@ use crate::consensus::marks::AppendHistory;
 use crate::consensus::member::{Member, Peer};
 use crate::consensus::members::{Roles, count_changes};
 use crate::consensus::writes::Batches;
+use elections::{Campaign, ElectionState, Leadership};
 use raft::eraftpb::{Entry, Message, MessageType};
 use raft::util::entry_approximate_size;
 use raft::{INVALID_ID, LightReady, Raft, Ready, SnapshotStatus, StateRole, Storage};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
-use tachometer_catalogue::raft::{
-    Direction, ElectionResult, Outcome, RaftMetrics, Rejection, Rpc, RpcError,
-};
+use tachometer_catalogue::raft::{Direction, Outcome, RaftMetrics, Rejection, Rpc, RpcError};
 use tachometer_engine::{Operation, Stamp};
 
 /// The default proposal timeout, in election timeouts.
@@ -54,14 +54,6 @@ impl Contact {
     }
 }
 
-/// An election in which this node is a candidate.
-struct Campaign {
-    term: u64,
-    /// The members that have voted for this node, including itself.
-    voters: BTreeSet<u64>,
-    started: Stamp,
-}
-
 /// A `Ready` that is not persisted yet.
 struct Unpersisted {
     number: u64,
@@ -80,11 +72,9 @@ pub(super) struct Observer {
     tick: u64,
     contacts: BTreeMap<u64, Contact>,
     members: Roles<u64>,
-    /// The term, role and leader that were last seen.
-    state: (u64, StateRole, u64),
+    last_seen: ElectionState,
     campaign: Option<Campaign>,
-    /// While this node leads: the tick of its election, and its last index before the election.
-    leadership: Option<(u64, u64)>,
+    leadership: Option<Leadership>,
     proposals: Proposals,
     /// The entries that this node appended as the leader and that are not committed yet, with the
     /// time of their proposal.
@@ -143,7 +133,8 @@ impl Observer {
             let mut retained = probe.shared.retained.lock();
             if retained.nodes_started == 0 {
                 // Commits and leader changes from before the process started are not counted.
-                (retained.last_counted_commit, retained.last_leader_term) = (last, raft.term);
+                retained.last_counted_commit = last;
+                retained.last_leader_term = raft.term;
             }
             retained.marks.open(first..last + 1, size_of::<Entry>() as u64, Stamp::now());
             retained.nodes_started += 1;
@@ -156,7 +147,11 @@ impl Observer {
             tick: 0,
             contacts: BTreeMap::new(),
             members: members_of(raft),
-            state: (raft.term, StateRole::Follower, INVALID_ID),
+            last_seen: ElectionState {
+                term: raft.term,
+                role: StateRole::Follower,
+                leader: INVALID_ID,
+            },
             campaign: None,
             leadership: None,
             proposals: Proposals::default(),
@@ -229,52 +224,6 @@ impl Observer {
         }
     }
 
-    fn count_elections<T: Storage>(&mut self, raft: &mut Raft<T>) {
-        let (term, role, leader) = (raft.term, raft.state, raft.leader_id);
-        if std::mem::replace(&mut self.state, (term, role, leader)) == (term, role, leader) {
-            return;
-        }
-        let has_campaigned = self.campaign.as_ref().is_some_and(|campaign| campaign.term == term);
-        self.end_campaign(term, role);
-        if matches!(role, StateRole::Candidate | StateRole::Leader) && !has_campaigned {
-            let voters = BTreeSet::from([self.id]);
-            self.campaign = Some(Campaign { term, voters, started: Stamp::now() });
-            self.metrics().votes_received.set(1.0);
-            // A sole voter wins within the call that starts its campaign.
-            self.end_campaign(term, role);
-        }
-        if leader != INVALID_ID
-            && std::mem::replace(&mut self.probe.shared.retained.lock().last_leader_term, term)
-                != term
-        {
-            self.metrics().leader_changes.inc();
-        }
-        // A new leader has already appended an empty entry for its term.
-        let last_index_at_election = raft.raft_log.last_index().saturating_sub(1);
-        self.leadership =
-            (role == StateRole::Leader).then_some((self.tick, last_index_at_election));
-        if self.leadership.is_some() {
-            for peer in self.contacts.values().filter_map(|contact| contact.member.peer.get()) {
-                peer.reset_for_new_leader();
-            }
-        }
-        self.uncommitted.clear();
-        self.batches.clear();
-        self.publish(raft);
-    }
-
-    /// Ends the campaign, unless the node is still a candidate in the campaign's term.
-    fn end_campaign(&mut self, term: u64, role: StateRole) {
-        let is_over =
-            |campaign: &mut Campaign| (campaign.term, StateRole::Candidate) != (term, role);
-        let Some(campaign) = self.campaign.take_if(is_over) else { return };
-        let is_won = (campaign.term, StateRole::Leader) == (term, role);
-        let result = if is_won { ElectionResult::Won } else { ElectionResult::Lost };
-        let group = tachometer_engine::group();
-        group.add(self.metrics().elections.at(result), 1);
-        group.record(&self.metrics().election_duration, campaign.started.elapsed_ns());
-    }
-
     /// Called before `message` is passed to `RawNode::step`.
     pub(super) fn received<T: Storage>(&mut self, raft: &Raft<T>, message: &Message) {
         let (metrics, kind, from) = (&self.probe.metrics, message.get_msg_type(), message.from);
@@ -301,7 +250,8 @@ impl Observer {
         requests.received(message, metrics, &peer.metrics);
         if let Some(campaign) = &mut self.campaign
             && kind == MessageType::MsgRequestVoteResponse
-            && (message.term, message.reject) == (campaign.term, false)
+            && message.term == campaign.term
+            && !message.reject
         {
             campaign.voters.insert(from);
             metrics.votes_received.set(campaign.voters.len() as f64);
@@ -492,7 +442,7 @@ impl Drop for Observer {
         self.proposals.expire(&self.probe.metrics, u64::MAX);
         // If the probe already follows a newer node, the gauges belong to that node.
         if self.probe.shared.retained.lock().nodes_started == self.start_number {
-            self.publish_stopped();
+            self.probe.shared.members.publish_stopped(&self.probe.metrics);
         }
     }
 }

@@ -104,11 +104,8 @@ impl Requests {
             MessageType::MsgRequestPreVoteResponse => (self.newest(Key::PreVote), true),
             _ => return,
         };
-        let Some((number, request)) =
-            number.and_then(|number| Some((number, self.remove(number)?)))
-        else {
-            return;
-        };
+        let Some(number) = number else { return };
+        let Some(request) = self.remove(number) else { return };
         peer.requests(request.key.rpc()).ok.inc();
         if is_timed {
             self.last_answered = self.last_answered.max(number);
@@ -162,9 +159,9 @@ impl Requests {
     }
 
     fn remove(&mut self, number: u64) -> Option<Request> {
-        self.pending
-            .remove(&number)
-            .inspect(|request| _ = self.by_key.remove(&(request.key, number)))
+        let request = self.pending.remove(&number)?;
+        self.by_key.remove(&(request.key, number));
+        Some(request)
     }
 
     fn fail(&mut self, number: Option<u64>, peer: &PeerMetrics, error: RpcError) {
@@ -180,8 +177,8 @@ impl Requests {
 
     /// Counts the requests that were sent before `tick` as timed out.
     pub(super) fn expire(&mut self, peer: &PeerMetrics, tick: u64) {
-        while let Some((&number, _)) =
-            self.pending.first_key_value().filter(|(_, request)| request.tick < tick)
+        while let Some((&number, oldest)) = self.pending.first_key_value()
+            && oldest.tick < tick
         {
             self.fail(Some(number), peer, RpcError::Timeout);
         }

@@ -1,6 +1,6 @@
 //! Sets the gauges from the state of a node.
 
-use super::{Observer, get_or_insert_contact};
+use super::{Leadership, Observer, get_or_insert_contact};
 use crate::consensus::NO_LEADER;
 use crate::consensus::leader::{Follower, Leader, publish_no_followers};
 use raft::{INVALID_ID, Raft, StateRole, Storage};
@@ -80,10 +80,11 @@ impl Observer {
         let others = others.map(|(id, contact)| {
             (*id, contact.last_response_tick, contact.member.peer(metrics, id))
         });
-        let Some((elected_tick, last_index_at_election)) = self.leadership else {
+        let Some(Leadership { elected_tick, last_index_at_election }) = self.leadership else {
             return publish_no_followers(metrics, others.map(|(.., peer)| peer));
         };
-        let (acked, raft) = (raft.mut_prs().maximal_committed_index().0, &*raft);
+        let (acked, _) = raft.mut_prs().maximal_committed_index();
+        let raft = &*raft;
         let (last_index, voters) = (raft.raft_log.last_index(), raft.prs().conf().voters());
         let leader = Leader {
             marks: &self.probe.shared.retained.lock().marks,
@@ -100,21 +101,5 @@ impl Observer {
             is_responsive: self.is_recent(raft, last_response_tick),
         });
         leader.publish(metrics, followers);
-    }
-
-    pub(super) fn publish_stopped(&self) {
-        let (metrics, members) = (&self.probe.metrics, &self.probe.shared.members);
-        metrics.running.set(0.0);
-        metrics.current_leader.set(NO_LEADER);
-        for contact in self.contacts.values() {
-            contact.member.publish(NodeState::None);
-        }
-        publish_no_followers(
-            metrics,
-            self.contacts.values().filter_map(|contact| contact.member.peer.get()),
-        );
-        // The observer may be the last owner of the probe, in which case the collector will not run
-        // again.
-        members.publish_last_responses();
     }
 }

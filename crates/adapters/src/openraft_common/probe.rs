@@ -1,0 +1,155 @@
+//! The part of `Probe` that is the same for openraft 0.9 and 0.10.
+//!
+//! The versions have different traits of the same names, so each adapter compiles this file as its
+//! own submodule, with its version of openraft imported as `api`.
+
+use super::api::{
+    AsyncRuntime as _, Config, OptionalSend, OptionalSync, RaftTypeConfig, ServerState,
+};
+use super::{AppendTimer, Contents, Plain, ProbedNetwork};
+#[allow(unused_imports, reason = "only used in a single-threaded build of openraft")]
+use crate::openraft_common::ThreadBound as _;
+use crate::openraft_common::{MaybeSend, ProbeState, Report, recording};
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_catalogue::raft::{NodeState, RaftMetrics};
+use tachometer_engine::{Error, Registry};
+
+/// The instrumentation hooks for one node. See the documentation of this module.
+///
+/// Clones refer to the same probe. A probe can be reused after its node restarts.
+#[must_use = "the probe's metrics stop when its last clone is dropped"]
+pub struct Probe<C: RaftTypeConfig, K = Plain> {
+    /// `None` if the probe is off.
+    pub(super) shared: Option<Arc<ProbeState<C::NodeId, K>>>,
+}
+
+impl<C: RaftTypeConfig> Probe<C> {
+    /// Creates a probe for `node` and registers its series in `registry`.
+    ///
+    /// If there are several Raft groups, use a [scope](tachometer_engine::Registry::scope) with the
+    /// group as a constant label.
+    ///
+    /// Probes in the same scope record into the same series. If several follow one `Raft`, each
+    /// committed entry is counted once.
+    ///
+    /// # Errors
+    /// See [`RaftMetrics::register`].
+    pub fn register(registry: &Registry, node: C::NodeId) -> Result<Self, Error> {
+        Self::with_contents(registry, node, Plain)
+    }
+}
+
+impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
+    /// Creates and registers a probe that uses `contents` to inspect entries.
+    ///
+    /// # Errors
+    /// See [`RaftMetrics::register`].
+    pub fn with_contents(registry: &Registry, node: C::NodeId, contents: K) -> Result<Self, Error> {
+        let shared = Arc::new(ProbeState::register(registry, node, contents, K::STAMPED)?);
+        Ok(Self { shared: Some(shared) })
+    }
+
+    /// Creates a probe that records nothing, for applications in which metrics are optional.
+    pub fn off() -> Self {
+        Self { shared: None }
+    }
+
+    /// Returns `true` if the probe is recording.
+    #[inline]
+    pub fn is_on(&self) -> bool {
+        recording(&self.shared).is_some()
+    }
+
+    /// Pauses or resumes the hooks for entries and RPCs, so that a running cluster can be measured
+    /// with and without them.
+    ///
+    /// While the probe is paused, gauges are not updated. Entries appended during that time are
+    /// missing from the log size.
+    pub fn pause(&self, is_paused: bool) {
+        if let Some(shared) = &self.shared {
+            shared.pause(is_paused);
+        }
+    }
+
+    /// Unregisters the probe's series, for example when its group moves to another node.
+    ///
+    /// The gauges are updated one last time, and the series end as described for
+    /// [`Registry::unregister`]. That includes the series of other probes in the same scope. The
+    /// probe's wrappers keep working, but their updates are no longer exported. Register a new
+    /// probe if the group returns.
+    pub fn unregister(&self) {
+        if let Some(shared) = &self.shared {
+            shared.unregister();
+        }
+    }
+
+    /// Returns the metric handles, so that the application can record events that the hooks cannot
+    /// see. Returns `None` if the probe is off.
+    pub fn metrics(&self) -> Option<&RaftMetrics> {
+        Some(&self.shared.as_ref()?.metrics)
+    }
+
+    /// Wraps a network to record its RPCs.
+    pub fn network<N>(&self, network: N) -> ProbedNetwork<C, N, K> {
+        ProbedNetwork { network, shared: self.shared.clone() }
+    }
+
+    /// Returns a timer for a log that makes entries durable after `append` has returned. See
+    /// [`ProbedLog::times_itself`](super::ProbedLog::times_itself).
+    pub fn append_timer(&self) -> AppendTimer {
+        AppendTimer::new(self.shared.as_deref())
+    }
+}
+
+impl<C: RaftTypeConfig, K> Clone for Probe<C, K> {
+    fn clone(&self) -> Self {
+        Self { shared: self.shared.clone() }
+    }
+}
+
+impl<C: RaftTypeConfig, K> fmt::Debug for Probe<C, K> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let node = self.shared.as_ref().map(|shared| &shared.node);
+        f.debug_struct("Probe").field("node", &node).finish()
+    }
+}
+
+pub(super) fn node_state(state: ServerState) -> NodeState {
+    match state {
+        ServerState::Leader => NodeState::Leader,
+        ServerState::Candidate => NodeState::Candidate,
+        ServerState::Follower => NodeState::Follower,
+        ServerState::Learner => NodeState::Learner,
+        ServerState::Shutdown => NodeState::None,
+    }
+}
+
+/// A function that updates the gauges, and returns `false` once the node has stopped. It is
+/// `Send + Sync` unless openraft is single-threaded.
+trait Updater: Fn() -> bool + OptionalSend + OptionalSync {}
+
+impl<F: Fn() -> bool + OptionalSend + OptionalSync> Updater for F {}
+
+/// Keeps the gauges up to date with what `read` reports, until the node stops or the probe follows
+/// another node. `identity` distinguishes the node from all other running nodes.
+pub(super) fn update_gauges_from<C: RaftTypeConfig, K: Contents<C>>(
+    state: &Arc<ProbeState<C::NodeId, K>>,
+    config: &Config,
+    identity: usize,
+    read: impl Fn() -> Report<C::NodeId> + OptionalSend + OptionalSync + 'static,
+) {
+    let heartbeat = Duration::from_millis(config.heartbeat_interval);
+    let election_timeout = Duration::from_millis(config.election_timeout_max);
+    let updater: Arc<dyn Updater> =
+        Arc::new(state.updater(heartbeat, election_timeout, identity, read));
+    match MaybeSend(&updater).for_any_thread() {
+        Some(update) => state.followed.start(update),
+        None => {
+            let task = state.followed.start_on_this_thread(updater, C::AsyncRuntime::sleep);
+            drop(C::AsyncRuntime::spawn(task));
+        }
+    }
+    state.metrics.running.set(1.0);
+}
