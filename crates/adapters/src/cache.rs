@@ -123,9 +123,7 @@ impl<K: Clone, V: Clone> Cache<K, V> {
         let (value, key) = create()?;
         let result = read(&value);
         if let Some(key) = key {
-            self.update_partition(hash, |partition| {
-                partition.entry(hash).or_default().push((key, value))
-            });
+            self.update(hash, |entries| entries.push((key, value)));
         }
         Some(result)
     }
@@ -134,9 +132,7 @@ impl<K: Clone, V: Clone> Cache<K, V> {
     #[cold]
     pub(crate) fn insert(&self, hash: u64, key: K, value: V) {
         let _guard = self.write_lock.lock();
-        self.update_partition(hash, |partition| {
-            partition.entry(hash).or_default().push((key, value))
-        });
+        self.update(hash, |entries| entries.push((key, value)));
     }
 
     /// Removes a value. Concurrent readers may still hold it.
@@ -146,26 +142,21 @@ impl<K: Clone, V: Clone> Cache<K, V> {
         K: PartialEq,
     {
         let _guard = self.write_lock.lock();
-        self.update_partition(hash, |partition| {
-            if let Some(entries) = partition.get_mut(&hash) {
-                entries.retain(|(other, _)| other != key);
-                if entries.is_empty() {
-                    partition.remove(&hash);
-                }
-            }
-        });
+        self.update(hash, |entries| entries.retain(|(other, _)| other != key));
     }
 
     /// Replaces a partition with a copy in which the entries of `hash` are changed. The caller
     /// holds the lock.
-    fn update_partition(&self, hash: u64, change: impl FnOnce(&mut Partition<K, V>)) {
+    fn update(&self, hash: u64, change: impl FnOnce(&mut Vec<(K, V)>)) {
         let partition = self.partition(hash);
         let mut changed = Partition::clone(&partition.load());
-        let count_with_hash =
-            |partition: &Partition<K, V>| partition.get(&hash).map_or(0, Vec::len);
-        let other_entries = self.len() - count_with_hash(&changed);
-        change(&mut changed);
-        self.len.store(other_entries + count_with_hash(&changed), Ordering::Relaxed);
+        let mut entries = changed.remove(&hash).unwrap_or_default();
+        let other_entries = self.len() - entries.len();
+        change(&mut entries);
+        self.len.store(other_entries + entries.len(), Ordering::Relaxed);
+        if !entries.is_empty() {
+            changed.insert(hash, entries);
+        }
         partition.store(Arc::new(changed));
     }
 }

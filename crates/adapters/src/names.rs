@@ -8,9 +8,11 @@
 )]
 
 mod measure;
+pub(crate) mod sanitize;
 
 pub(crate) use measure::Measure;
 
+use sanitize::{clean_labels, clean_name, exporter_name, fingerprint, without_unit};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -21,9 +23,7 @@ use tachometer_engine::adapter::{
 use tachometer_engine::columns::is_histogram;
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::external::is_process_metric;
-use tachometer_engine::limits::{
-    DEFAULT_FAMILY_LIMIT, MAX_HELP_BYTES, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_NAME_BYTES,
-};
+use tachometer_engine::limits::{DEFAULT_FAMILY_LIMIT, MAX_HELP_BYTES, MAX_NAME_BYTES};
 use tachometer_engine::naming::check_buckets;
 use tachometer_engine::runtime::is_registered;
 use tachometer_engine::{
@@ -146,23 +146,18 @@ impl Names {
             let metric = registry.metric(ADAPTER_REFUSALS, help);
             metric.label("facade", facade).label("reason", reason).counter()
         };
-        let refused = Refused {
-            conflict: refused("conflict")?,
-            limit: refused("limit")?,
-            value: refused("value")?,
-        };
-        let table = attached(registry, facade, Mutex::default);
-        let scope = registry.constant_labels().to_vec();
-        let (registry, limit) = (registry.downgrade(), AtomicUsize::new(UNSET_LIMIT));
-        let ignores_case = facade == "opentelemetry";
         Ok(Names {
-            registry,
-            scope,
-            limit,
+            registry: registry.downgrade(),
+            scope: registry.constant_labels().to_vec(),
+            limit: AtomicUsize::new(UNSET_LIMIT),
             like_exporter: AtomicBool::new(false),
-            ignores_case,
-            refused,
-            table,
+            ignores_case: facade == "opentelemetry",
+            refused: Refused {
+                conflict: refused("conflict")?,
+                limit: refused("limit")?,
+                value: refused("value")?,
+            },
+            table: attached(registry, facade, Mutex::default),
         })
     }
 
@@ -172,13 +167,11 @@ impl Names {
     }
 
     pub(crate) fn limit(&self) -> usize {
-        match self.limit.load(Ordering::Relaxed) {
-            UNSET_LIMIT => self
-                .registry
-                .upgrade()
-                .map_or(DEFAULT_FAMILY_LIMIT, |registry| configured_family_limit(&registry)),
-            limit => limit,
+        let limit = self.limit.load(Ordering::Relaxed);
+        if limit != UNSET_LIMIT {
+            return limit;
         }
+        self.registry.upgrade().as_ref().map_or(DEFAULT_FAMILY_LIMIT, configured_family_limit)
     }
 
     /// Gives metrics the names that `metrics-exporter-prometheus` gives them.
@@ -274,15 +267,16 @@ impl Names {
         bounds: Option<&[f64]>,
     ) -> Option<ResolvedSeries<HeldSlot>> {
         let registry = self.registry.upgrade()?;
-        let (mut table, key) = (self.table.lock(), self.key(name));
-        let info =
-            table.find_or_derive(kind, if self.is_like_exporter() { &key } else { name }, &key)?;
-        let (labels, series) = (self.labels(kind, labels), table.series.get(&key));
+        let key = self.key(name);
+        let name = if self.is_like_exporter() { &key } else { name };
+        let mut table = self.table.lock();
+        let info = table.find_or_derive(kind, name, &key)?;
+        let labels = self.labels(kind, labels);
+        let series = table.series.get(&key);
         let is_known = series.is_some_and(|series| series.contains(&labels));
         let overflow = !is_known && series.map_or(0, HashSet::len) >= self.limit();
         let unit = if kind == Kind::Histogram { info.measure.unit } else { Unit::None };
-        let labels =
-            if overflow { vec![("overflow".to_owned(), "true".to_owned())] } else { labels };
+        let labels = if overflow { overflow_labels() } else { labels };
         let scope = overridden_scope(&registry, &labels);
         let buckets = bounds.map_or(info.buckets, Buckets::computed);
         let builder = scope.metric(&info.exported, &info.help).unit(unit).buckets(buckets);
@@ -301,7 +295,8 @@ impl Names {
     /// Returns the definition of a metric whose values the adapter publishes itself instead of
     /// recording them through handles. Returns `None` if the name is registered with another type.
     pub(crate) fn definition(&self, kind: Kind, name: &str) -> Option<Definition> {
-        let (mut table, key) = (self.table.lock(), self.key(name));
+        let key = self.key(name);
+        let mut table = self.table.lock();
         let info = table.find_or_derive(kind, name, &key)?;
         table.exported_names.insert(info.exported.clone());
         table.names.entry(key).or_insert(info.clone());
@@ -369,11 +364,11 @@ impl Table {
         // Leave space for an underscore and the eight digits of the hash.
         let short = truncate(stem, MAX_NAME_BYTES - suffix.len() - 9);
         let mut exported = format!("{short}{suffix}");
-        let (mut is_truncated, mut hash) = (short.len() < stem.len(), fingerprint(raw));
-        while is_truncated || self.exported_names.contains(&exported) {
-            exported = format!("{short}_{hash:08x}{suffix}");
-            // Another metric may already be exported under this name.
-            (is_truncated, hash) = (false, hash.wrapping_add(1));
+        if short.len() < stem.len() || self.exported_names.contains(&exported) {
+            // Another metric may already be exported under the name with the hash.
+            let hashes = (0..).map(|attempt| fingerprint(raw).wrapping_add(attempt));
+            let mut names = hashes.map(|hash| format!("{short}_{hash:08x}{suffix}"));
+            exported = names.find(|name| !self.exported_names.contains(name)).expect("a free name");
         }
         let help = if help.is_empty() { raw.to_owned() } else { help };
         let help = truncate(&help, MAX_HELP_BYTES).to_owned();
@@ -381,6 +376,11 @@ impl Table {
         let buckets = buckets.map_or(Buckets::Auto, |bounds| buckets_of(raw, bounds, measure.unit));
         MetricInfo { exported, help, kind, measure, buckets }
     }
+}
+
+/// The labels of the series that takes the updates of all series beyond a metric's limit.
+pub(crate) fn overflow_labels() -> Labels {
+    vec![("overflow".to_owned(), "true".to_owned())]
 }
 
 /// Converts `bounds` from recorded units to buckets in the exported unit. Negative bounds are left
@@ -400,81 +400,9 @@ fn buckets_of(name: &str, bounds: &[f64], unit: Unit) -> Buckets {
     })
 }
 
-/// Sanitizes a metric name as `metrics-exporter-prometheus` does. Unlike `clean_name`, this
-/// replaces a leading digit with an underscore.
-pub(crate) fn exporter_name(raw: &str) -> String {
-    let mut name = clean_name(raw, true);
-    if raw.starts_with(|first: char| first.is_ascii_digit()) {
-        // `clean_name` has put an underscore before the digit.
-        name.remove(1);
-    }
-    name
-}
-
-/// Returns `name` without its unit suffix, which the engine replaces with its own.
-fn without_unit(name: &str, unit: Unit) -> &str {
-    let Some((stem, end)) = name.rsplit_once('_').filter(|(stem, _)| !stem.is_empty()) else {
-        return name;
-    };
-    match (unit, end) {
-        (Unit::Bytes, "bytes") => stem,
-        (Unit::Bytes, _) => name,
-        (_, "seconds" | "secs" | "s" | "milliseconds" | "millis" | "ms") => stem,
-        (_, "microseconds" | "micros" | "us" | "nanoseconds" | "ns") => stem,
-        _ => name,
-    }
-}
-
-/// Replaces each character that Prometheus does not allow with `_`, and prepends `_` to a name that
-/// is empty or starts with a digit. Colons are valid in metric names, but not in label names.
-fn clean_name(raw: &str, allow_colons: bool) -> String {
-    let is_valid = |c: char| c.is_ascii_alphanumeric() || c == '_' || (allow_colons && c == ':');
-    let mut clean: String = raw.chars().map(|c| if is_valid(c) { c } else { '_' }).collect();
-    if clean.chars().next().is_none_or(|first| first.is_ascii_digit()) {
-        clean.insert(0, '_');
-    }
-    clean
-}
-
-/// The labels that identify a series: valid, within the limits, sorted by name, and without those
-/// whose value is empty.
-fn clean_labels<'a>(kind: Kind, labels: impl Iterator<Item = (&'a str, &'a str)>) -> Labels {
-    let mut clean = Labels::new();
-    for (key, value) in labels.filter(|(_, value)| !value.is_empty()) {
-        let mut key = clean_name(key, false);
-        if key.starts_with("__") {
-            key = format!("_{}", key.trim_start_matches('_'));
-        }
-        if key == "le" && is_histogram(kind) {
-            key = "exported_le".to_owned();
-        }
-        let key = truncate(&key, MAX_NAME_BYTES);
-        let value = truncate(value, MAX_LABEL_VALUE_BYTES).to_owned();
-        match clean.iter().position(|(other, _)| other == key) {
-            Some(at) => clean[at].1 = value,
-            None if clean.len() < MAX_LABELS => clean.push((key.to_owned(), value)),
-            None => {}
-        }
-    }
-    clean.sort_unstable();
-    clean
-}
-
-/// FNV-1a of 32 bits: the same in every process, so that exported names are stable.
-fn fingerprint(text: &str) -> u32 {
-    text.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn unit_suffixes_are_removed() {
-        assert_eq!(without_unit("latency_ms", Unit::Nanoseconds), "latency");
-        assert_eq!(without_unit("_s", Unit::Nanoseconds), "_s");
-        assert_eq!(without_unit("latency_ms", Unit::Bytes), "latency_ms");
-    }
 
     #[test]
     fn a_name_that_equals_the_hashed_name_of_another_stays_distinct() {

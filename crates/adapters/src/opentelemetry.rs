@@ -232,19 +232,17 @@ impl<M: NativeMetric, F> Instrument<M, F> {
             let mut resolved = self.names.series::<M>(&self.name, labels)?;
             // Instruments with the same name may have different units, such as seconds and
             // milliseconds.
-            let own_measure =
-                self.measure.filter(|own_measure| own_measure.unit == resolved.measure.unit);
-            resolved.measure = own_measure.unwrap_or(resolved.measure);
+            if let Some(measure) = self.measure
+                && measure.unit == resolved.measure.unit
+            {
+                resolved.measure = measure;
+            }
             let key = self.names.may_cache(&resolved, self.series.len()).then(|| attributes.into());
             Some((Arc::new(resolved), key))
         };
         let hash = HASHER.hash_one(attributes);
-        self.series.with_or_insert(
-            hash,
-            |key| **key == *attributes,
-            |resolved| read(resolved),
-            create,
-        )
+        let is_key = |key: &Arc<[KeyValue]>| **key == *attributes;
+        self.series.with_or_insert(hash, is_key, |resolved| read(resolved), create)
     }
 }
 

@@ -57,6 +57,21 @@ const NETWORK_INTERVAL: Duration = Duration::from_secs(5);
 /// clock is assumed to have been set.
 const CLOCK_STEP: Duration = Duration::from_millis(500);
 
+/// The numbers of the fields of `stat`.
+mod field {
+    pub const PID: usize = 1;
+    pub const NAME: usize = 2;
+    pub const MINOR_FAULTS: usize = 10;
+    pub const MAJOR_FAULTS: usize = 12;
+    pub const USER_TICKS: usize = 14;
+    pub const SYSTEM_TICKS: usize = 15;
+    pub const THREADS: usize = 20;
+    /// The start time, since the machine booted.
+    pub const START_TICKS: usize = 22;
+    pub const VIRTUAL_BYTES: usize = 23;
+    pub const LEN: usize = 24;
+}
+
 /// Registers the metrics of this process. Registering them again in the same scope does nothing.
 ///
 /// # Errors
@@ -186,7 +201,8 @@ struct Procfs {
 impl Procfs {
     fn new(directory: &Path) -> Procfs {
         let is_self = directory == Path::new(PROC_SELF);
-        let (directory, buffer) = (directory.to_owned(), Vec::with_capacity(INITIAL_BUFFER_BYTES));
+        let directory = directory.to_owned();
+        let buffer = Vec::with_capacity(INITIAL_BUFFER_BYTES);
         Procfs { directory, is_self, boot: None, last: None, network: None, buffer }
     }
 
@@ -200,13 +216,25 @@ impl Procfs {
         read.map_or(Cow::Borrowed(""), |_| String::from_utf8_lossy(&self.buffer))
     }
 
-    /// The process's id and start time, which together identify it.
-    fn identity(&mut self) -> Option<(u64, u64)> {
-        let stat = self.text("stat");
-        let id = stat.split_whitespace().next()?.parse().ok()?;
-        // The start time is field 22 in proc_pid_stat(5). The first field after the name is field
-        // 3.
-        Some((id, stat.rsplit_once(')')?.1.split_whitespace().nth(22 - 3)?.parse().ok()?))
+    /// Returns the numbers in `stat`, indexed by their field numbers in proc_pid_stat(5).
+    fn stat(&mut self) -> [Option<f64>; field::LEN] {
+        let text = self.text("stat");
+        let mut numbers = [None; field::LEN];
+        numbers[field::PID] = text.split_whitespace().next().and_then(|pid| pid.parse().ok());
+        // The name, in parentheses, may contain anything, so split at the last parenthesis.
+        let after_name = text.rsplit_once(')').map_or("", |(_, rest)| rest);
+        for (number, word) in
+            numbers[field::NAME + 1..].iter_mut().zip(after_name.split_whitespace())
+        {
+            *number = word.parse().ok();
+        }
+        numbers
+    }
+
+    /// The process's ID and start time, which together identify it.
+    fn identity(&mut self) -> Option<(f64, f64)> {
+        let stat = self.stat();
+        stat[field::PID].zip(stat[field::START_TICKS])
     }
 
     fn read(&mut self) -> Reading {
@@ -225,52 +253,33 @@ impl Procfs {
             return reading;
         }
         let ticks_per_second = clock_ticks_per_second() as f64;
-        let stat = {
-            let stat = self.text("stat");
-            // The name, in parentheses, may contain anything, so the numbers begin after the last
-            // parenthesis. The first is field 3.
-            let fields = stat.rsplit_once(')').map_or("", |(_, rest)| rest).split_whitespace();
-            // Fields 3 to 24, as numbered in proc_pid_stat(5).
-            let mut numbers = [None; 22];
-            for (number, field) in numbers.iter_mut().zip(fields) {
-                *number = field.parse().ok();
-            }
-            numbers
-        };
-        let field = |n: usize| -> Option<f64> { stat[n - 3] };
-        // Fields 14 and 15 are the user time and the system time.
-        let cpu_ns_from_ticks = || {
-            Some(
-                ((field(14)? + field(15)?) / ticks_per_second * Unit::Nanoseconds.divisor() as f64)
-                    .floor(),
-            )
-        };
+        let stat = self.stat();
+        let cpu_ns = rusage.map(|rusage| rusage.cpu_ns).or_else(|| {
+            let ticks = stat[field::USER_TICKS]? + stat[field::SYSTEM_TICKS]?;
+            Some((ticks / ticks_per_second * Unit::Nanoseconds.divisor() as f64).floor())
+        });
         let io = self.text("io");
         let disk = [number_after(&io, "read_bytes:"), number_after(&io, "write_bytes:")];
         let resident_pages =
             self.text("statm").split_whitespace().nth(1).and_then(|n| n.parse::<f64>().ok());
         let [received, sent] = self.network();
         let [max_files, max_address_space] = self.limits();
-        // Field 22 is the start time, in clock ticks since boot.
-        let start = field(22).and_then(|started| Some(self.boot()? + started / ticks_per_second));
+        let since_boot = stat[field::START_TICKS].map(|ticks| ticks / ticks_per_second);
+        let start = since_boot.and_then(|seconds| Some(self.boot()? + seconds));
         let switches = "context_switches_total";
         let reading = [
-            (
-                "cpu_seconds_total",
-                None,
-                rusage.map(|rusage| rusage.cpu_ns).or_else(cpu_ns_from_ticks),
-            ),
+            ("cpu_seconds_total", None, cpu_ns),
             (switches, Some("voluntary"), rusage.map(|rusage| rusage.voluntary_switches)),
             (switches, Some("involuntary"), rusage.map(|rusage| rusage.involuntary_switches)),
-            ("minor_page_faults_total", None, field(10)),
-            ("major_page_faults_total", None, field(12)),
+            ("minor_page_faults_total", None, stat[field::MINOR_FAULTS]),
+            ("major_page_faults_total", None, stat[field::MAJOR_FAULTS]),
             ("disk_read_bytes_total", None, disk[0]),
             ("disk_written_bytes_total", None, disk[1]),
             ("network_receive_bytes_total", None, received),
             ("network_transmit_bytes_total", None, sent),
-            ("threads", None, field(20)),
+            ("threads", None, stat[field::THREADS]),
             ("start_time_seconds", None, start),
-            ("virtual_memory_bytes", None, field(23)),
+            ("virtual_memory_bytes", None, stat[field::VIRTUAL_BYTES]),
             ("resident_memory_bytes", None, resident_pages.map(|pages| pages * page_size() as f64)),
             ("max_fds", None, max_files),
             ("virtual_memory_max_bytes", None, max_address_space),

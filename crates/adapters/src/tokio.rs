@@ -47,6 +47,19 @@ pub fn register(registry: &Registry, handle: &Handle) -> Result<(), Error> {
 #[derive(Default)]
 struct RegisteredRuntimes(Mutex<Vec<Id>>);
 
+/// A counter that follows a total of the runtime.
+struct Total {
+    counter: Counter,
+    recorded: u64,
+}
+
+impl Total {
+    fn advance_to(&mut self, total: u64) {
+        self.counter.add(total.saturating_sub(self.recorded));
+        self.recorded = total;
+    }
+}
+
 fn add_collector(registry: &Registry, handle: &Handle) -> Result<(), Error> {
     let workers = registry.gauge("tokio_workers", "Worker threads.")?;
     let tasks =
@@ -54,28 +67,24 @@ fn add_collector(registry: &Registry, handle: &Handle) -> Result<(), Error> {
     let queued = registry
         .gauge("tokio_global_queue_depth", "Tasks waiting in the queue that all workers share.")?;
     let metrics = handle.metrics();
-    // Two counters per worker, each with the total that it has recorded.
-    let mut worker_counters = Vec::new();
+    let mut totals = Vec::new();
     for worker in 0..metrics.num_workers() {
         let metric = |name, help| registry.metric(name, help).label("worker", worker.to_string());
         let busy =
             metric("tokio_worker_busy_seconds_total", "Time that a worker spent running tasks.");
         let parks = metric("tokio_worker_parks_total", "Times that a worker parked.");
-        worker_counters.push(((busy.unit(Unit::Nanoseconds).counter()?, 0), (parks.counter()?, 0)));
+        let counters = [busy.unit(Unit::Nanoseconds).counter()?, parks.counter()?];
+        totals.push(counters.map(|counter| Total { counter, recorded: 0 }));
     }
-    let worker_counters = Mutex::new(worker_counters);
-    let advance = |(counter, last): &mut (Counter, u64), now: u64| {
-        counter.add(now.saturating_sub(std::mem::replace(last, now)));
-    };
+    let totals = Mutex::new(totals);
     registry.before_snapshots(move || {
         workers.set(metrics.num_workers() as f64);
         tasks.set(metrics.num_alive_tasks() as f64);
         queued.set(metrics.global_queue_depth() as f64);
-        let mut worker_counters = worker_counters.lock();
-        for (worker, (busy, parks)) in worker_counters.iter_mut().enumerate() {
+        for (worker, [busy, parks]) in totals.lock().iter_mut().enumerate() {
             let nanoseconds = metrics.worker_total_busy_duration(worker).as_nanos();
-            advance(busy, u64::try_from(nanoseconds).unwrap_or(u64::MAX));
-            advance(parks, metrics.worker_park_count(worker));
+            busy.advance_to(u64::try_from(nanoseconds).unwrap_or(u64::MAX));
+            parks.advance_to(metrics.worker_park_count(worker));
         }
     });
     Ok(())

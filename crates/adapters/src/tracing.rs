@@ -157,23 +157,17 @@ impl Builder {
             names.set_limit(limit);
         }
         let nanoseconds = Some(Measure::time(1.0));
-        names.describe(
-            Kind::Histogram,
-            DURATION,
-            "Time from a span's creation until it closes.",
-            nanoseconds,
-        );
+        let help = "Time from a span's creation until it closes.";
+        names.describe(Kind::Histogram, DURATION, help, nanoseconds);
         names.describe(Kind::Histogram, BUSY, "Time during which a span was entered.", nanoseconds);
         let help = "Events, by level.";
         names.describe(Kind::Counter, EVENTS, help, None);
-        let levels = if self.targets {
-            Vec::new()
-        } else {
-            LEVELS
-                .iter()
-                .map(|level| registry.metric(EVENTS, help).label("level", *level).counter())
-                .collect::<Result<_, _>>()?
-        };
+        let mut levels = Vec::new();
+        if !self.targets {
+            for level in LEVELS {
+                levels.push(registry.metric(EVENTS, help).label("level", level).counter()?);
+            }
+        }
         Ok(MetricsLayer {
             settings: self,
             dispatch: OnceLock::new(),
@@ -334,9 +328,10 @@ impl MetricsLayer {
         span: &SpanRef<'a, R>,
     ) -> Option<TraceContext> {
         let trace_callback = self.settings.trace_callback?;
-        let known_trace = span.extensions().get::<Timing>()?.trace;
-        let dispatch = self.dispatch.get()?;
-        if known_trace.is_some() { None } else { trace_callback(&span.id(), &dispatch.upgrade()?) }
+        if span.extensions().get::<Timing>()?.trace.is_some() {
+            return None;
+        }
+        trace_callback(&span.id(), &self.dispatch.get()?.upgrade()?)
     }
 
     /// Returns the trace of a closing span: the one that the [`Builder::exemplars_from`] callback
@@ -388,14 +383,17 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
         let mut values = vec![String::new(); self.settings.fields.len()].into_boxed_slice();
         let mut trace_fields = TraceFields::default();
         let trace = self.settings.exemplars.then_some(&mut trace_fields);
-        attributes.record(&mut FieldVisitor {
-            fields: &self.settings.fields,
-            values: &mut values,
-            trace,
-        });
-        let key = SpanKey { name: attributes.metadata().name(), values };
-        let (began, entered, depth, busy) = (TimerInstant::now(), None, 0, Duration::ZERO);
-        let timing = Timing { key, began, entered, depth, busy, trace: None, trace_fields };
+        let fields = &self.settings.fields;
+        attributes.record(&mut FieldVisitor { fields, values: &mut values, trace });
+        let timing = Timing {
+            key: SpanKey { name: attributes.metadata().name(), values },
+            began: TimerInstant::now(),
+            entered: None,
+            depth: 0,
+            busy: Duration::ZERO,
+            trace: None,
+            trace_fields,
+        };
         span.extensions_mut().replace(timing);
     }
 
@@ -424,9 +422,10 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
         if let Some(timing) = span.extensions_mut().get_mut::<Timing>() {
             timing.trace = timing.trace.or(new_trace);
             timing.depth = timing.depth.saturating_sub(u32::from(self.settings.busy));
-            if timing.depth == 0 {
-                timing.busy +=
-                    timing.entered.take().map_or(Duration::ZERO, |since| since.elapsed());
+            if timing.depth == 0
+                && let Some(entered) = timing.entered.take()
+            {
+                timing.busy += entered.elapsed();
             }
         }
     }

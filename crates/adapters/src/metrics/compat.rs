@@ -1,6 +1,6 @@
 //! The settings with which the recorder exports the series of `metrics-exporter-prometheus`.
 
-use crate::names::exporter_name;
+use crate::names::sanitize::exporter_name;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_engine::adapter::configured_buckets;

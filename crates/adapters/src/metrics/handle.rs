@@ -7,8 +7,8 @@
 //! before recording, either with the same slot or with a new one that starts at zero, so no update
 //! is lost. Gauges do not expire.
 
-use super::super::names::{Measure, Names, NativeMetric, ResolvedSeries};
 use super::key::AnyKey;
+use crate::names::{Measure, Names, NativeMetric, ResolvedSeries};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -187,11 +187,8 @@ impl Handle<Gauge> {
 impl Handle<Histogram> {
     #[inline(always)]
     pub(super) fn record_n(&self, value: f64, n: u64) {
-        if !self
-            .measure
-            .recorded_fast(value)
-            .is_some_and(|recorded| self.lease.record_fast(recorded, n))
-        {
+        let recorded = self.measure.recorded_fast(value);
+        if !recorded.is_some_and(|recorded| self.lease.record_fast(recorded, n)) {
             self.record_slow(value, n);
         }
     }

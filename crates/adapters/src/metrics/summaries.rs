@@ -3,7 +3,7 @@
 use super::PrometheusCompat;
 use super::key::{AnyKey, Key};
 use crate::cache::Cache;
-use crate::names::{CACHE_ENTRIES_PER_SERIES, Names};
+use crate::names::{CACHE_ENTRIES_PER_SERIES, Names, overflow_labels};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::adapter::{Summaries, has_expired};
@@ -70,8 +70,8 @@ impl CompatSummaries {
         let handle = |series| Arc::new(Handle { series, refused: names.refused.value.clone() });
         let Some((series, is_new)) = family.series(labels, names.limit()).ok()? else {
             names.refused.limit.inc();
-            let overflow = vec![("overflow".to_owned(), "true".to_owned())];
-            return family.series(overflow, usize::MAX).ok()?.map(|(series, _)| handle(series));
+            let (overflow, _) = family.series(overflow_labels(), usize::MAX).ok()??;
+            return Some(handle(overflow));
         };
         let handle = handle(series);
         // Several keys can name one series. Always cache the key that created the series, but limit

@@ -1,6 +1,6 @@
 //! Converts the floats of other libraries to the integers of a histogram.
 
-use super::clean_name;
+use super::sanitize::clean_name;
 use tachometer_engine::Unit;
 
 /// How a histogram of floats is recorded in integers.

@@ -4,7 +4,7 @@
 //! Building an instrument again adds its callbacks to the existing one. If several observe the same
 //! attributes, the newest wins.
 
-use super::super::names::{Labels, Names};
+use crate::names::{Labels, Names};
 use opentelemetry::KeyValue;
 use opentelemetry::metrics::{AsyncInstrument, Callback};
 use std::borrow::Cow;
@@ -124,8 +124,8 @@ impl ObservableInstrument {
     /// an instrument that is built repeatedly.
     fn drop_replaced(&self, callbacks: &mut Vec<AnyCallback>, live_counts: &[Option<usize>]) {
         let before = callbacks.len();
-        let (mut excess, mut live_counts) =
-            (before.saturating_sub(RETAINED_CALLBACKS), live_counts.iter());
+        let mut excess = before.saturating_sub(RETAINED_CALLBACKS);
+        let mut live_counts = live_counts.iter();
         callbacks.retain(|_| {
             let is_dropped = live_counts.next() == Some(&Some(0)) && excess > 0;
             excess -= usize::from(is_dropped);
@@ -134,20 +134,20 @@ impl ObservableInstrument {
         if callbacks.len() < before {
             self.warned.call_once(|| {
                 let message = format!(
-                    "the observable instrument {:?} has more than {RETAINED_CALLBACKS} callbacks; dropping those whose \
-                     observations newer ones replace. Build an observable instrument once",
+                    "the observable instrument {:?} has more than {RETAINED_CALLBACKS} callbacks, \
+                     so those that newer callbacks have superseded are dropped; build the \
+                     instrument only once",
                     self.name
                 );
-                log_message(Level::Warn, format_args!("{message}"));
+                log_message(Level::Warn, message);
             });
         }
     }
 
     fn publish(&self, observations: &HashMap<Labels, (f64, usize)>) {
         // An instrument reserves its name only when it has a series.
-        let definition =
-            (!observations.is_empty()).then(|| self.names.definition(self.kind, &self.name));
-        let definition = definition.flatten();
+        let is_empty = observations.is_empty();
+        let definition = if is_empty { None } else { self.names.definition(self.kind, &self.name) };
         let refusals = self.table.lock().update(|update| {
             let Some(definition) = &definition else { return };
             for (labels, (value, _)) in observations {

@@ -50,14 +50,13 @@ impl InFlightRequest {
         if let Some(in_flight) = &metrics.in_flight {
             in_flight.inc();
         }
-        let (method, began) = (method_of(request.method()), TimerInstant::now());
         InFlightRequest {
             metrics,
-            method,
+            method: method_of(request.method()),
+            began: TimerInstant::now(),
             route: route.into(),
             is_grpc_path,
             trace,
-            began,
             phase: Phase::InService,
         }
     }
@@ -160,9 +159,7 @@ impl Streaming {
     /// Counts `bytes` of the body. Returns `true` if the body is now complete, in which case a
     /// server drops it without polling again.
     pub(super) fn read(&mut self, bytes: usize) -> bool {
-        self.remaining_bytes = self
-            .remaining_bytes
-            .map(|remaining_bytes| remaining_bytes.saturating_sub(bytes as u64));
+        self.remaining_bytes = self.remaining_bytes.map(|rest| rest.saturating_sub(bytes as u64));
         self.remaining_bytes == Some(0) && !self.is_grpc
     }
 
@@ -172,9 +169,7 @@ impl Streaming {
             Some(code) if self.status.is_success() => self.in_flight.end_grpc_call(code),
             // Clients report a call without a status as failed.
             _ if self.is_grpc => self.in_flight.end_grpc_call(Code::UNKNOWN),
-            _ if self.remaining_bytes.is_some_and(|remaining_bytes| remaining_bytes > 0) => {
-                self.in_flight.end("error")
-            }
+            _ if self.remaining_bytes.is_some_and(|rest| rest > 0) => self.in_flight.end("error"),
             _ => self.in_flight.end(self.status.as_str()),
         }
     }

@@ -1,0 +1,87 @@
+//! Makes the names and labels of other libraries valid in Prometheus.
+
+use super::Labels;
+use tachometer_engine::columns::is_histogram;
+use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_NAME_BYTES};
+use tachometer_engine::{Kind, Unit};
+use tachometer_support::input::text::truncate;
+
+/// Sanitizes a metric name as `metrics-exporter-prometheus` does. Unlike `clean_name`, this
+/// replaces a leading digit with an underscore.
+pub(crate) fn exporter_name(raw: &str) -> String {
+    let mut name = clean_name(raw, true);
+    if raw.starts_with(|first: char| first.is_ascii_digit()) {
+        // `clean_name` has put an underscore before the digit.
+        name.remove(1);
+    }
+    name
+}
+
+/// Returns `name` without its unit suffix, which the engine replaces with its own.
+pub(super) fn without_unit(name: &str, unit: Unit) -> &str {
+    let Some((stem, end)) = name.rsplit_once('_').filter(|(stem, _)| !stem.is_empty()) else {
+        return name;
+    };
+    match (unit, end) {
+        (Unit::Bytes, "bytes") => stem,
+        (Unit::Bytes, _) => name,
+        (_, "seconds" | "secs" | "s" | "milliseconds" | "millis" | "ms") => stem,
+        (_, "microseconds" | "micros" | "us" | "nanoseconds" | "ns") => stem,
+        _ => name,
+    }
+}
+
+/// Replaces each character that Prometheus does not allow with `_`, and prepends `_` to a name that
+/// is empty or starts with a digit. Colons are valid in metric names, but not in label names.
+pub(super) fn clean_name(raw: &str, allow_colons: bool) -> String {
+    let is_valid = |c: char| c.is_ascii_alphanumeric() || c == '_' || (allow_colons && c == ':');
+    let mut clean: String = raw.chars().map(|c| if is_valid(c) { c } else { '_' }).collect();
+    if clean.chars().next().is_none_or(|first| first.is_ascii_digit()) {
+        clean.insert(0, '_');
+    }
+    clean
+}
+
+/// The labels that identify a series: valid, within the limits, sorted by name, and without those
+/// whose value is empty.
+pub(super) fn clean_labels<'a>(
+    kind: Kind,
+    labels: impl Iterator<Item = (&'a str, &'a str)>,
+) -> Labels {
+    let mut clean = Labels::new();
+    for (key, value) in labels.filter(|(_, value)| !value.is_empty()) {
+        let mut key = clean_name(key, false);
+        if key.starts_with("__") {
+            key = format!("_{}", key.trim_start_matches('_'));
+        }
+        if key == "le" && is_histogram(kind) {
+            key = "exported_le".to_owned();
+        }
+        let key = truncate(&key, MAX_NAME_BYTES);
+        let value = truncate(value, MAX_LABEL_VALUE_BYTES).to_owned();
+        match clean.iter().position(|(other, _)| other == key) {
+            Some(at) => clean[at].1 = value,
+            None if clean.len() < MAX_LABELS => clean.push((key.to_owned(), value)),
+            None => {}
+        }
+    }
+    clean.sort_unstable();
+    clean
+}
+
+/// FNV-1a of 32 bits: the same in every process, so that exported names are stable.
+pub(super) fn fingerprint(text: &str) -> u32 {
+    text.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unit_suffixes_are_removed() {
+        assert_eq!(without_unit("latency_ms", Unit::Nanoseconds), "latency");
+        assert_eq!(without_unit("_s", Unit::Nanoseconds), "_s");
+        assert_eq!(without_unit("latency_ms", Unit::Bytes), "latency_ms");
+    }
+}
