@@ -1,11 +1,11 @@
 //! Comma-separated values (RFC 4180): one row for each statistic of each series.
 
+use super::escape::prometheus_labels;
 use super::quantiles::{Quantiles, Statistic, with_quantiles};
 use super::rows::{Rows, SeriesName, bound_texts, for_each_rejected};
 use super::{Encoder, KINDS, Sink, name_of, number};
 use std::io;
-use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::is_histogram;
+use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
 use tachometer_engine::{Kind, Snapshot, Unit};
 
 /// Encodes snapshots as comma-separated values.
@@ -96,8 +96,7 @@ impl Encoder for CsvEncoder {
         for (identity, row) in self.rows.parts() {
             let out = &mut *sink.buffer;
             let begin_row = |out: &mut Vec<u8>, statistic: &str| {
-                let parts = [&self.time[..], identity, statistic.as_bytes(), b","];
-                for part in parts {
+                for part in [&self.time[..], identity, statistic.as_bytes(), b","] {
                     out.extend_from_slice(part);
                 }
             };
@@ -132,7 +131,7 @@ impl Encoder for CsvEncoder {
             }
             sink.pause()?;
         }
-        for_each_rejected(snapshot.rejected_records(), |series, _, count| {
+        for_each_rejected(snapshot, |series, _, count| {
             sink.buffer.extend_from_slice(&self.time);
             write_identity(sink.buffer, series);
             sink.buffer.extend_from_slice(b"value,");
@@ -152,24 +151,17 @@ fn write_identity(out: &mut Vec<u8>, series: SeriesName<'_>) {
         out.extend_from_slice(text.as_bytes());
         out.push(b',');
     }
-    let mut separator = &b"\""[..];
-    for (name, value) in series.labels() {
-        out.extend_from_slice(separator);
-        out.extend_from_slice(name.as_bytes());
-        // Quotes are doubled, since the whole field is quoted.
-        out.extend_from_slice(b"=\"\"");
-        for &byte in value.as_bytes() {
-            match byte {
-                b'\\' => out.extend_from_slice(b"\\\\"),
-                b'\n' => out.extend_from_slice(b"\\n"),
-                b'"' => out.extend_from_slice(b"\\\"\""),
-                byte => out.push(byte),
+    let mut labels = Vec::new();
+    prometheus_labels(&mut labels, series.labels());
+    if !labels.is_empty() {
+        out.push(b'"');
+        for byte in labels {
+            out.push(byte);
+            // A quote within a quoted field is doubled.
+            if byte == b'"' {
+                out.push(byte);
             }
         }
-        out.extend_from_slice(b"\"\"");
-        separator = b",";
-    }
-    if separator == b"," {
         out.push(b'"');
     }
     out.push(b',');

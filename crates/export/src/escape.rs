@@ -1,4 +1,5 @@
-//! Escaping for JSON strings and Prometheus text, and hexadecimal encoding.
+//! The syntax that several formats share: JSON strings and lists, Prometheus labels, and
+//! hexadecimal numbers.
 
 /// Writes `text` as a JSON string, quotes included, piece by piece by calling `push`.
 pub fn json_string(text: &str, mut push: impl FnMut(&str)) {
@@ -27,6 +28,34 @@ pub fn json_string(text: &str, mut push: impl FnMut(&str)) {
 /// Appends `text` as a JSON string.
 pub(crate) fn json(out: &mut Vec<u8>, text: &str) {
     json_string(text, |part| out.extend_from_slice(part.as_bytes()));
+}
+
+/// Writes `items`, separated by commas.
+#[inline]
+pub(crate) fn comma_separated<T>(
+    out: &mut Vec<u8>,
+    items: impl IntoIterator<Item = T>,
+    mut write: impl FnMut(&mut Vec<u8>, T),
+) {
+    for (index, item) in items.into_iter().enumerate() {
+        if index > 0 {
+            out.push(b',');
+        }
+        write(out, item);
+    }
+}
+
+/// Writes `name="value",name="value"`, as in Prometheus text.
+pub(crate) fn prometheus_labels<'a>(
+    out: &mut Vec<u8>,
+    labels: impl Iterator<Item = (&'a str, &'a str)>,
+) {
+    comma_separated(out, labels, |out, (name, value)| {
+        out.extend_from_slice(name.as_bytes());
+        out.extend_from_slice(b"=\"");
+        prometheus(out, value, true);
+        out.push(b'"');
+    });
 }
 
 /// Escapes backslashes and newlines, as in Prometheus help text. If `quotes` is set, also escapes

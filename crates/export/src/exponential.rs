@@ -12,9 +12,7 @@
 //! that contains the bound.
 
 use once_cell::race::OnceBox;
-use tachometer_engine::columns::Cells;
-use tachometer_engine::columns::HistogramExt as _;
-use tachometer_engine::columns::shape_of;
+use tachometer_engine::columns::{Cells, HistogramExt as _, shape_of};
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 
 /// Returns the schema for a precision: 8, 64 or 256 buckets per power of two, where HDR has 16, 128
@@ -28,37 +26,27 @@ pub(crate) const fn schema(precision: Precision) -> i32 {
 }
 
 /// An integer type for cumulative counts. Arithmetic on `u32` wraps.
-pub(crate) trait WrappingCount: Copy + Default + PartialEq {
-    fn plus(self, count: u64) -> Self;
-    fn minus(self, before: Self) -> Self;
-    fn count(self) -> u64;
+pub(crate) trait WrappingCount: Copy + Default + Into<u64> {
+    fn truncate(count: u64) -> Self;
+
+    fn plus(self, count: u64) -> Self {
+        Self::truncate(self.into().wrapping_add(count))
+    }
+
+    fn minus(self, before: Self) -> u64 {
+        Self::truncate(self.into().wrapping_sub(before.into())).into()
+    }
 }
 
 impl WrappingCount for u64 {
-    fn plus(self, count: u64) -> Self {
-        self + count
-    }
-
-    fn minus(self, before: Self) -> Self {
-        self - before
-    }
-
-    fn count(self) -> u64 {
-        self
+    fn truncate(count: u64) -> u64 {
+        count
     }
 }
 
 impl WrappingCount for u32 {
-    fn plus(self, count: u64) -> Self {
-        self.wrapping_add(count as u32)
-    }
-
-    fn minus(self, before: Self) -> Self {
-        self.wrapping_sub(before)
-    }
-
-    fn count(self) -> u64 {
-        self.into()
+    fn truncate(count: u64) -> u32 {
+        count as u32
     }
 }
 
@@ -93,7 +81,8 @@ impl<T: WrappingCount> Cumulative<T> {
             let end = (2 * index - self.first + 1) as usize;
             self.sums[offset] = self.sums[end.min(self.buckets)];
         }
-        (self.first, self.buckets) = (first, (last - first + 1) as usize);
+        self.first = first;
+        self.buckets = (last - first + 1) as usize;
     }
 
     fn reserve(&mut self, len: usize) {
@@ -108,7 +97,9 @@ impl<T: WrappingCount> Cumulative<T> {
     /// overwriting any earlier total. This avoids branching on how many HDR buckets map to each.
     pub(crate) fn fill(&mut self, histogram: &HistogramSnapshot) {
         let table = Table::get(histogram.precision(), histogram.unit());
-        (self.zeros, self.first, self.buckets) = (0, 0, 0);
+        self.zeros = 0;
+        self.first = 0;
+        self.buckets = 0;
         self.reserve(1);
         self.sums[0] = T::default();
         let mut total = T::default();
@@ -138,8 +129,8 @@ impl<T: WrappingCount> Cumulative<T> {
             return self.fill_first_octave(&table.indexes, cells);
         }
         for (chunk, at) in cells.chunks(CHUNK).zip((ordinal..).step_by(CHUNK)) {
-            let (first_index, last_index) =
-                (table.indexes[at], table.indexes[at + chunk.len() - 1]);
+            let first_index = table.indexes[at];
+            let last_index = table.indexes[at + chunk.len() - 1];
             let further_buckets = (last_index - first_index) as usize;
             let from = self.advance_to(first_index, total);
             self.buckets = from + further_buckets;
@@ -212,13 +203,17 @@ pub(crate) fn indexes(precision: Precision, unit: Unit) -> &'static [i16] {
     &Table::get(precision, unit).indexes
 }
 
+/// There is a table for each of three precisions, with and without a scaled unit.
+pub(crate) const TABLE_KINDS: usize = 6;
+
+pub(crate) fn table_kind(precision: Precision, unit: Unit) -> usize {
+    usize::from(precision.figures() - 1) * 2 + usize::from(unit.divisor() != 1)
+}
+
 impl Table {
     fn get(precision: Precision, unit: Unit) -> &'static Table {
-        // One table for each of three precisions, with and without a scaled unit.
-        static TABLES: [OnceBox<Table>; 6] = [const { OnceBox::new() }; 6];
-        let scaled = unit.divisor() != 1;
-        let at = usize::from(precision.figures() - 1) * 2 + usize::from(scaled);
-        TABLES[at].get_or_init(|| Box::new(Table::new(precision, unit)))
+        static TABLES: [OnceBox<Table>; TABLE_KINDS] = [const { OnceBox::new() }; TABLE_KINDS];
+        TABLES[table_kind(precision, unit)].get_or_init(|| Box::new(Table::new(precision, unit)))
     }
 
     fn new(precision: Precision, unit: Unit) -> Table {

@@ -5,8 +5,7 @@ use super::rows::{Rows, SeriesName, bound_texts, for_each_rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::MAX_GRAPHITE_PATH_BYTES;
 use std::io::{self, Write as _};
-use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::is_histogram;
+use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
 use tachometer_engine::{Kind, Snapshot};
 
 /// Encodes snapshots in Graphite's tagged plaintext format, such as
@@ -137,7 +136,7 @@ impl Encoder for GraphiteEncoder {
             sink.pause()?;
         }
         self.previous.advance(snapshot);
-        for_each_rejected(snapshot.rejected_records(), |series, _, count| {
+        for_each_rejected(snapshot, |series, _, count| {
             write_identity(sink.buffer, series);
             sink.buffer.push(b' ');
             number::integer(sink.buffer, count);
@@ -155,13 +154,13 @@ fn write_identity(out: &mut Vec<u8>, series: SeriesName<'_>) {
         out.extend_from_slice(series.unreserved_name(name, &["name"]).as_bytes());
         out.push(b'=');
         for (at, byte) in value.bytes().enumerate() {
-            // Writing to a `Vec` cannot fail.
-            let _ = match byte {
-                b'~' if at > 0 => out.write_all(b"~"),
-                _ if b"_.-:/@+=,#!$".contains(&byte) => out.write_all(&[byte]),
-                _ if byte.is_ascii_alphanumeric() => out.write_all(&[byte]),
-                _ => write!(out, "%{byte:02X}"),
-            };
+            let is_plain = byte.is_ascii_alphanumeric() || b"_.-:/@+=,#!$".contains(&byte);
+            if is_plain || (byte == b'~' && at > 0) {
+                out.push(byte);
+            } else {
+                // Writing to a `Vec` cannot fail.
+                let _ = write!(out, "%{byte:02X}");
+            }
         }
     }
 }

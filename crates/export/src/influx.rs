@@ -2,14 +2,13 @@
 //! (<https://docs.influxdata.com/influxdb/v1/write_protocols/line_protocol_reference/>), which
 //! InfluxDB 1.x accepts at `/write`, 2.x at `/api/v2/write`, and VictoriaMetrics at both.
 
-use super::quantiles::{PreviousPush, Quantiles, with_quantiles};
+use super::quantiles::{PreviousPush, Quantiles, Statistic, with_quantiles};
 use super::rows::{Row, Rows, SeriesName, bound_texts, for_each_rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::MAX_INFLUX_KEY_BYTES;
 use std::io;
-use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::is_histogram;
-use tachometer_engine::{HistogramSnapshot, Kind, Snapshot};
+use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
+use tachometer_engine::{Kind, Snapshot};
 
 /// Encodes snapshots in the InfluxDB line protocol.
 ///
@@ -89,38 +88,6 @@ impl InfluxEncoder {
         self.rows.invalidate();
         self
     }
-
-    /// Writes the fields of a series; returns `false` if its value cannot be written. `earlier` is
-    /// the series' histogram at the previous push.
-    fn write_fields(
-        quantiles: &Quantiles,
-        bucket_keys: &[String],
-        out: &mut Vec<u8>,
-        snapshot: &Snapshot,
-        row: &Row,
-        earlier: Option<&HistogramSnapshot>,
-    ) -> bool {
-        if !is_histogram(row.kind) {
-            out.extend_from_slice(b"value=");
-            return write_scalar(out, snapshot.columns().scalars[row.at], row);
-        }
-        let histogram = &*snapshot.columns().histograms[row.at];
-        out.extend_from_slice(b"count=");
-        write_unsigned(out, histogram.count());
-        quantiles.write_statistics(histogram, earlier, |name, value| {
-            if value.is_finite() {
-                out.push(b',');
-                out.extend_from_slice(name.as_bytes());
-                out.push(b'=');
-                value.write(out);
-            }
-        });
-        for (key, &count) in bucket_keys.iter().zip(snapshot.columns().cumulative(row.at)) {
-            out.extend_from_slice(key.as_bytes());
-            write_unsigned(out, count);
-        }
-        true
-    }
 }
 
 with_quantiles!(InfluxEncoder, "p999");
@@ -154,20 +121,31 @@ impl Encoder for InfluxEncoder {
         self.line_end.push(b'\n');
         let diff = self.previous.diff(snapshot);
         for (identity, row) in self.rows.parts() {
-            let from = sink.buffer.len();
-            sink.buffer.extend_from_slice(identity);
-            let diff = diff.filter(|_| is_histogram(row.kind));
-            let earlier = diff.and_then(|diff| diff.earlier_histogram(row.at));
-            let keys = &self.bucket_keys[row.family];
-            if Self::write_fields(&self.quantiles, keys, sink.buffer, snapshot, &row, earlier) {
-                sink.buffer.extend_from_slice(&self.line_end);
-            } else {
-                sink.buffer.truncate(from);
+            let out = &mut *sink.buffer;
+            let from = out.len();
+            out.extend_from_slice(identity);
+            if is_histogram(row.kind) {
+                let histogram = &*snapshot.columns().histograms[row.at];
+                out.extend_from_slice(b"count=");
+                write_unsigned(out, histogram.count());
+                let earlier = diff.and_then(|diff| diff.earlier_histogram(row.at));
+                self.quantiles.write_statistics(histogram, earlier, |name, value| {
+                    write_statistic(out, name, value);
+                });
+                let counts = snapshot.columns().cumulative(row.at);
+                for (key, &count) in self.bucket_keys[row.family].iter().zip(counts) {
+                    out.extend_from_slice(key.as_bytes());
+                    write_unsigned(out, count);
+                }
+            } else if !write_scalar(out, snapshot.columns().scalars[row.at], &row) {
+                out.truncate(from);
+                continue;
             }
+            out.extend_from_slice(&self.line_end);
             sink.pause()?;
         }
         self.previous.advance(snapshot);
-        for_each_rejected(snapshot.rejected_records(), |series, _, count| {
+        for_each_rejected(snapshot, |series, _, count| {
             write_identity(sink.buffer, series);
             sink.buffer.extend_from_slice(b"value=");
             write_unsigned(sink.buffer, count);
@@ -217,8 +195,18 @@ fn write_unsigned(out: &mut Vec<u8>, value: u64) {
     }
 }
 
-/// Writes a scalar's value. Returns `false` if the value is not finite.
+fn write_statistic(out: &mut Vec<u8>, name: &str, value: Statistic) {
+    if value.is_finite() {
+        out.push(b',');
+        out.extend_from_slice(name.as_bytes());
+        out.push(b'=');
+        value.write(out);
+    }
+}
+
+/// Writes the field of a scalar. Returns `false` if the value is not finite.
 fn write_scalar(out: &mut Vec<u8>, bits: u64, row: &Row) -> bool {
+    out.extend_from_slice(b"value=");
     match row.kind {
         Kind::Counter if row.unit.divisor() == 1 => write_unsigned(out, bits),
         Kind::UpDownCounter if row.unit.divisor() == 1 => {

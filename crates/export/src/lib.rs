@@ -29,6 +29,7 @@ mod openmetrics;
 mod otlp;
 mod protobuf;
 mod quantiles;
+mod rejected;
 #[cfg(feature = "remote-write")]
 pub mod remote_write;
 mod rows;
@@ -56,7 +57,6 @@ pub use text::TextEncoder;
 use std::fmt;
 use std::io;
 use std::sync::Arc;
-use tachometer_engine::diagnostics::REJECTED_RECORDS as REJECTED;
 use tachometer_engine::{Kind, Snapshot};
 
 /// The names of metric types in CSV and JSON.
@@ -76,10 +76,6 @@ const KINDS: [(&str, Kind); 9] = [
 fn name_of<T: PartialEq>(names: &[(&'static str, T)], value: T) -> &'static str {
     names.iter().find(|(_, other)| *other == value).map_or("", |(name, _)| name)
 }
-
-/// The OpenMetrics family name of [`REJECTED`], which omits the `_total` suffix.
-const REJECTED_FAMILY: &str = "tachometer_rejected_records";
-const REJECTED_HELP: &str = "Updates of static handles that could not be registered.";
 
 /// Encodes snapshots in one format.
 ///

@@ -134,11 +134,8 @@ impl Workspace {
         for (at, short) in (0..buckets).step_by(BLOCK).zip(self.short.chunks_mut(BLOCK)) {
             // `counts[0]` keeps the last count of the previous block, for the first delta.
             let mut counts = [last; BLOCK + 1];
-            subtract(
-                &mut counts[1..],
-                &cumulative[at + 1..at + 1 + BLOCK],
-                &cumulative[at..at + BLOCK],
-            );
+            let block = &cumulative[at..=at + BLOCK];
+            subtract(&mut counts[1..], &block[1..], &block[..BLOCK]);
             last = counts[BLOCK];
             let is_short = short_deltas(short, &counts[1..], &counts[..BLOCK]);
             self.blocks.push(Block { is_short, bitmap: nonzero_bitmap(&counts[1..]) });
@@ -181,7 +178,7 @@ impl Workspace {
     ) {
         let Workspace { short, blocks, deltas } = self;
         deltas.clear();
-        let count = |at: usize| cumulative[at + 1].minus(cumulative[at]).count();
+        let count = |at: usize| cumulative[at + 1].minus(cumulative[at]);
         let (mut previous_end, mut at, mut previous_count) = (0, 0, 0);
         while let Some(from) = find_bucket(blocks, at, |bitmap| bitmap) {
             let to = find_bucket(blocks, from, |bitmap| !bitmap).unwrap_or(cumulative.len() - 1);
@@ -192,7 +189,8 @@ impl Workspace {
                 out.sint(1, (run_start - previous_end).into());
                 out.uint(2, (to - from) as u64);
             });
-            (previous_end, at) = (run_start + (to - from) as i32, to);
+            previous_end = first + to as i32;
+            at = to;
             // The first delta is relative to the last bucket of the previous run, not to the gap.
             deltas.varint(zigzag(count(from).wrapping_sub(previous_count) as i64));
             previous_count = count(to - 1);

@@ -8,15 +8,16 @@ mod names;
 
 use super::escape::{hex, prometheus as escape};
 use super::exemplars::latest_in_bucket;
-use super::number::{canonical, decimal, seconds};
+use super::number::{decimal, seconds};
 use super::summaries::{Role, Scalar, Summaries, Summary};
 use super::template::{Number, Template, write_rejected};
-use super::{Encoder, REJECTED_HELP, Sink};
+use super::{Encoder, Sink, rejected};
 use names::{HISTOGRAM_SUFFIXES, Header, Headers, UNKNOWN};
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{FamilyLayout, Layout, SeriesLayout, is_histogram};
+use tachometer_engine::columns::{
+    FamilyLayout, Layout, SeriesLayout, SnapshotExt as _, is_histogram,
+};
 use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 
 /// Encodes snapshots in the OpenMetrics 1.0 text format.
@@ -147,7 +148,7 @@ impl Encoder for OpenMetricsEncoder {
             write_rejected(
                 sink.buffer,
                 snapshot,
-                format_args!("# TYPE {name} {kind}\n# HELP {name} {REJECTED_HELP}"),
+                format_args!("# TYPE {name} {kind}\n# HELP {name} {}", rejected::HELP),
             );
         }
         sink.buffer.extend_from_slice(b"# EOF\n");
@@ -158,7 +159,8 @@ impl Encoder for OpenMetricsEncoder {
 impl OpenMetricsEncoder {
     fn render(&mut self, layout: &Layout) {
         let headers = Headers::choose(layout, &self.summaries, &self.untyped);
-        (self.families, self.rejected) = (vec![None; layout.histograms], headers.rejected);
+        self.families = vec![None; layout.histograms];
+        self.rejected = headers.rejected;
         let mut renderer = Renderer { template: &mut self.template, created: self.created };
         for (at, (family, header)) in layout.families.iter().zip(headers.families).enumerate() {
             let Some(header) = header else { continue };
@@ -175,7 +177,7 @@ impl OpenMetricsEncoder {
                     for series in &family.series {
                         self.families[series.value] = Some(at);
                         for suffix in HISTOGRAM_SUFFIXES {
-                            renderer.histogram_samples(&family.definition, series, suffix);
+                            renderer.template.histogram_lines(&family.definition, series, suffix);
                         }
                         renderer.created_line(&header.name, series);
                     }
@@ -224,29 +226,13 @@ impl Renderer<'_> {
         }
     }
 
-    /// Renders the samples of a histogram whose names end in `suffix`.
-    fn histogram_samples(&mut self, definition: &Definition, series: &SeriesLayout, suffix: &str) {
-        let (name, at) = ((definition.name.as_str(), suffix), series.value);
-        match suffix {
-            "_count" => self.template.line(name, series, None, Number::Count(at)),
-            "_sum" => self.template.line(name, series, None, Number::Sum(at)),
-            _ => {
-                let bounds = definition.buckets.bounds(definition.unit).iter().copied();
-                for (index, bound) in bounds.chain([f64::INFINITY]).enumerate() {
-                    let bucket = Number::Bucket(at, index);
-                    self.template.line(name, series, Some(&canonical(bound)), bucket);
-                }
-            }
-        }
-    }
-
     /// Renders a histogram family as three families of type `unknown`.
     fn untyped_histograms(&mut self, FamilyLayout { definition, series, .. }: &FamilyLayout) {
         for suffix in HISTOGRAM_SUFFIXES {
             let header = Header::new(&format!("{}{suffix}", definition.name), UNKNOWN);
             write_header(&mut self.template.fixed, definition, &header);
             for series in series {
-                self.histogram_samples(definition, series, suffix);
+                self.template.histogram_lines(definition, series, suffix);
             }
         }
     }
@@ -279,15 +265,11 @@ fn write_header(out: &mut Vec<u8>, definition: &Definition, Header { name, kind 
 fn in_output_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
     let mut all: Vec<&SeriesLayout> = family.series.iter().collect();
     if family.definition.kind == Kind::StateSet {
-        let other_labels = |series: &SeriesLayout| -> Vec<(String, String)> {
-            series
-                .labels
-                .iter()
-                .filter(|label| label.0 != family.definition.name)
-                .cloned()
-                .collect()
-        };
-        all.sort_by_cached_key(|series| other_labels(series));
+        all.sort_by_cached_key(|series| {
+            let other_labels =
+                series.labels.iter().filter(|label| label.0 != family.definition.name);
+            other_labels.cloned().collect::<Vec<_>>()
+        });
     }
     all
 }

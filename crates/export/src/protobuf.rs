@@ -13,12 +13,14 @@ use super::cache::HistogramCache;
 use super::summaries::{Role, Summaries, SummaryPoint};
 use super::template::Template;
 use super::wire::Wire;
-use super::{Encoder, REJECTED, REJECTED_HELP, Sink, number};
+use super::{Encoder, Sink, number, rejected};
 use histogram::Writer;
 use std::io;
 use std::time::Duration;
-use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{FamilyLayout, SeriesLayout, is_counter, is_histogram};
+use tachometer_engine::columns::{
+    FamilyLayout, SeriesLayout, SnapshotExt as _, is_counter, is_histogram,
+};
+use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 
 /// Encodes snapshots in the Prometheus protobuf format, with both native and classic histograms.
@@ -134,9 +136,8 @@ impl Encoder for ProtobufEncoder {
             for (at, family) in layout.families.iter().enumerate() {
                 match summaries.role(at) {
                     Role::Quantiles(summary) => {
-                        template
-                            .fixed
-                            .extend(family_header(&family.definition, metric_type::SUMMARY));
+                        let header = family_header(&family.definition, metric_type::SUMMARY);
+                        template.fixed.extend(header);
                         template.mark(Mark::Summary(summary));
                     }
                     Role::Total(_) => {}
@@ -160,28 +161,27 @@ impl Encoder for ProtobufEncoder {
                 }
                 Mark::Family(at) => {
                     let family = &layout.families[at];
-                    family_lengths[at] =
-                        sink.buffer.delimited_with_hint(family_lengths[at], |out| {
-                            out.extend_from_slice(fixed);
-                            for &SeriesLayout { value, .. } in &family.series {
-                                let mut part = || parts.next().map_or(&[][..], |(fixed, _)| fixed);
-                                let labels_and_created = [part(), part()];
-                                cache.append(snapshot, value, out, |out| {
-                                    writer.write(out, labels_and_created, family, value, snapshot);
-                                });
-                            }
-                        });
+                    let length = &mut family_lengths[at];
+                    *length = sink.buffer.delimited_with_hint(*length, |out| {
+                        out.extend_from_slice(fixed);
+                        for &SeriesLayout { value, .. } in &family.series {
+                            let mut part = || parts.next().map_or(&[][..], |(fixed, _)| fixed);
+                            let labels_and_created = [part(), part()];
+                            cache.append(snapshot, value, out, |out| {
+                                writer.write(out, labels_and_created, family, value, snapshot);
+                            });
+                        }
+                    });
                 }
                 Mark::Summary(summary) => {
                     let summary = &summaries.all[summary];
-                    let (at, points) = (summary.family, &summary.points);
-                    family_lengths[at] =
-                        sink.buffer.delimited_with_hint(family_lengths[at], |out| {
-                            out.extend_from_slice(fixed);
-                            for point in points {
-                                write_summary(out, point, snapshot);
-                            }
-                        });
+                    let length = &mut family_lengths[summary.family];
+                    *length = sink.buffer.delimited_with_hint(*length, |out| {
+                        out.extend_from_slice(fixed);
+                        for point in &summary.points {
+                            write_summary(out, point, snapshot);
+                        }
+                    });
                 }
                 Mark::Histogram => unreachable!("histogram marks are consumed with their family"),
             }
@@ -199,8 +199,7 @@ fn render_scalar_family(template: &mut Template<Mark>, family: &FamilyLayout) {
     let mut encoded = family_header(&family.definition, metric_type);
     let mut ends = Vec::with_capacity(family.series.len());
     for series in &family.series {
-        let labels = series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
-        write_scalar(&mut encoded, labels, kind, series.created(), 0.0);
+        write_scalar(&mut encoded, &series.labels, kind, series.created(), 0.0);
         ends.push(encoded.len());
     }
     template.fixed.varint(encoded.len() as u64);
@@ -218,9 +217,7 @@ fn render_histogram_family(template: &mut Template<Mark>, at: usize, family: &Fa
     template.fixed.extend_from_slice(&family_header(&family.definition, metric_type::HISTOGRAM));
     template.mark(Mark::Family(at));
     for series in &family.series {
-        for (key, value) in series.labels.iter() {
-            template.fixed.pair(metric::LABEL, key.as_bytes(), value.as_bytes());
-        }
+        write_labels(&mut template.fixed, &series.labels);
         template.mark(Mark::Histogram);
         template.fixed.message(histogram::CREATED, |out| timestamp(out, series.created()));
         template.mark(Mark::Histogram);
@@ -240,20 +237,18 @@ fn family_header(definition: &Definition, metric_type: u64) -> Vec<u8> {
     out
 }
 
+fn write_labels(out: &mut Vec<u8>, labels: &Labels) {
+    for (name, value) in labels.iter() {
+        out.pair(metric::LABEL, name.as_bytes(), value.as_bytes());
+    }
+}
+
 /// Writes a scalar `Metric`. Its last eight bytes are the value.
-fn write_scalar<'a>(
-    out: &mut Vec<u8>,
-    labels: impl Iterator<Item = (&'a str, &'a str)>,
-    kind: Kind,
-    created: Duration,
-    value: f64,
-) {
+fn write_scalar(out: &mut Vec<u8>, labels: &Labels, kind: Kind, created: Duration, value: f64) {
     // A field of `Counter`. In both `Counter` and `Gauge`, the value is field 1.
     const CREATED: u32 = 3;
     out.message(family::METRIC, |out| {
-        for (k, v) in labels {
-            out.pair(metric::LABEL, k.as_bytes(), v.as_bytes());
-        }
+        write_labels(out, labels);
         match kind {
             kind if is_counter(kind) => out.message(metric::COUNTER, |out| {
                 out.message(CREATED, |out| timestamp(out, created));
@@ -271,9 +266,7 @@ fn write_summary(out: &mut Vec<u8>, point: &SummaryPoint, snapshot: &Snapshot) {
     const QUANTILE: u32 = 3;
     const CREATED: u32 = 4;
     out.message(family::METRIC, |out| {
-        for (name, value) in point.labels() {
-            out.pair(metric::LABEL, name.as_bytes(), value.as_bytes());
-        }
+        write_labels(out, point.labels());
         out.message(metric::SUMMARY, |out| {
             out.uint_always(COUNT, point.count(snapshot));
             out.double(SUM, point.sum.value(snapshot));
@@ -297,17 +290,11 @@ fn timestamp(out: &mut Vec<u8>, time: Duration) {
 
 /// Writes the family that counts updates through rejected `static` handles, if there are any.
 fn write_rejected(out: &mut Vec<u8>, snapshot: &Snapshot) {
-    if snapshot.rejected_records().is_empty() {
-        return;
-    }
+    let Some(definition) = rejected::definition(snapshot) else { return };
     out.delimited_with_hint(0, |out| {
-        out.bytes(family::NAME, REJECTED.as_bytes());
-        out.bytes(family::HELP, REJECTED_HELP.as_bytes());
-        out.uint_always(family::TYPE, metric_type::COUNTER);
-        for (index, (name, count)) in snapshot.rejected_records().iter().enumerate() {
-            let index = index.to_string();
-            let labels = [("index", &*index), ("metric", name)];
-            write_scalar(out, labels.into_iter(), Kind::Counter, Duration::ZERO, *count as f64);
+        out.extend(family_header(&definition, metric_type::COUNTER));
+        for (labels, count) in rejected::series(snapshot) {
+            write_scalar(out, &labels, Kind::Counter, Duration::ZERO, count as f64);
         }
     });
 }

@@ -5,12 +5,13 @@
 //! label with a hash of its real name and labels, which is stable across processes. If a series'
 //! labels are too long for the receiver, the `collision` label replaces them.
 
+use super::rejected;
 use super::template::Template;
 use std::collections::HashSet;
 use std::hash::BuildHasher as _;
 use tachometer_engine::columns::Layout;
 use tachometer_engine::naming::Labels;
-use tachometer_engine::{Definition, Kind, Unit};
+use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 
 /// The label that distinguishes series that would otherwise render identically.
 const COLLISION: &str = "collision";
@@ -136,15 +137,11 @@ pub(super) fn bound_texts(
 
 /// Calls `write` with the name, index and count of each rejected `static` handle.
 pub(super) fn for_each_rejected(
-    all: &[(String, u64)],
+    snapshot: &Snapshot,
     mut write: impl FnMut(SeriesName<'_>, usize, u64),
 ) {
-    for (index, (metric, count)) in all.iter().enumerate() {
-        let labels = [("index", index.to_string()), ("metric", metric.clone())];
-        let labels = Labels::from(labels.map(|(name, value)| (name.to_owned(), value)));
-        let (kind, unit) = (Kind::Counter, Unit::None);
-        let series_name =
-            SeriesName { kind, unit, name: super::REJECTED, labels: &labels, collision: None };
-        write(series_name, index, *count);
+    let Some(definition) = rejected::definition(snapshot) else { return };
+    for (index, (labels, count)) in rejected::series(snapshot).enumerate() {
+        write(SeriesName::new(&definition, &labels), index, count);
     }
 }

@@ -7,8 +7,9 @@
 
 use crate::number::exported;
 use std::collections::BTreeMap;
-use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{FamilyLayout, Layout, SeriesLayout, is_histogram, is_summary};
+use tachometer_engine::columns::{
+    FamilyLayout, Layout, SeriesLayout, SnapshotExt as _, is_histogram, is_summary,
+};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Kind, Snapshot, Unit};
 
@@ -65,24 +66,14 @@ impl Summaries {
     pub(crate) fn from_layout(layout: &Layout) -> Summaries {
         let mut summaries = Summaries::default();
         let families = &layout.families;
-        for (at, family) in
-            families.iter().enumerate().filter(|(_, family)| is_summary(&family.definition))
-        {
-            let find_total = |suffix| {
-                let name = format!("{}{suffix}", family.definition.name);
-                let at =
-                    families.binary_search_by(|other| other.definition.name.cmp(&name)).ok()?;
-                is_total(&families[at]).then_some(at)
-            };
-            let Some((sums, counts)) = find_total("_sum").zip(find_total("_count")) else {
-                continue;
-            };
+        for (at, family) in families.iter().enumerate() {
+            let [Some(sums), Some(counts)] = find_totals(families, family) else { continue };
             let Some(points) = group_points(family, &families[sums], &families[counts]) else {
                 continue;
             };
-            summaries
-                .members
-                .extend([at, sums, counts].map(|member| (member, summaries.all.len())));
+            for member in [at, sums, counts] {
+                summaries.members.insert(member, summaries.all.len());
+            }
             summaries.all.push(Summary { family: at, counts, points });
         }
         summaries
@@ -97,9 +88,18 @@ impl Summaries {
     }
 }
 
-/// Whether a family can hold the sums or the counts of a summary.
-pub(crate) fn is_total(family: &FamilyLayout) -> bool {
-    !is_histogram(family.definition.kind) && !is_summary(&family.definition)
+/// Returns the indexes of the families with the sums and the counts of `family`, if it is a
+/// summary. `families` is sorted by name.
+pub(crate) fn find_totals(families: &[FamilyLayout], family: &FamilyLayout) -> [Option<usize>; 2] {
+    if !is_summary(&family.definition) {
+        return [None; 2];
+    }
+    ["_sum", "_count"].map(|suffix| {
+        let name = format!("{}{suffix}", family.definition.name);
+        let at = families.binary_search_by(|other| other.definition.name.cmp(&name)).ok()?;
+        let total = &families[at].definition;
+        (!is_histogram(total.kind) && !is_summary(total)).then_some(at)
+    })
 }
 
 /// Groups the series by label set. Returns `None` if they do not form a valid summary.

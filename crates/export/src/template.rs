@@ -5,13 +5,11 @@
 //! buffer of fixed bytes, with a mark wherever a value belongs. Encoding a snapshot then only
 //! copies bytes and formats numbers.
 
-use super::escape::prometheus as escape;
-use super::number;
-use super::{REJECTED, Sink};
+use super::escape::{prometheus as escape, prometheus_labels};
+use super::{Sink, number, rejected};
 use std::io::{self, Write as _};
-use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{Layout, SeriesLayout};
-use tachometer_engine::{Kind, Snapshot, Unit};
+use tachometer_engine::columns::{Layout, SeriesLayout, SnapshotExt as _};
+use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 
 /// Fixed bytes, with a mark of type `M` wherever a value belongs.
 #[derive(Debug)]
@@ -118,6 +116,28 @@ impl Template<Number> {
         self.fixed.push(b'\n');
     }
 
+    /// Adds the lines of a histogram whose names end in `suffix`: `_bucket`, `_count` or `_sum`.
+    pub(crate) fn histogram_lines(
+        &mut self,
+        definition: &Definition,
+        series: &SeriesLayout,
+        suffix: &str,
+    ) {
+        let name = (definition.name.as_str(), suffix);
+        let at = series.value;
+        match suffix {
+            "_count" => self.line(name, series, None, Number::Count(at)),
+            "_sum" => self.line(name, series, None, Number::Sum(at)),
+            _ => {
+                let bounds = definition.buckets.bounds(definition.unit).iter().copied();
+                for (index, bound) in bounds.chain([f64::INFINITY]).enumerate() {
+                    let le = number::canonical(bound);
+                    self.line(name, series, Some(&le), Number::Bucket(at, index));
+                }
+            }
+        }
+    }
+
     /// Adds `name_suffix{labels,le="…"} `.
     pub(crate) fn series(
         &mut self,
@@ -128,16 +148,10 @@ impl Template<Number> {
         self.fixed.extend_from_slice(name.as_bytes());
         self.fixed.extend_from_slice(suffix.as_bytes());
         let labels = series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
-        let mut separator = b'{';
-        for (key, value) in labels.chain(le.map(|bound| ("le", bound))) {
-            self.fixed.push(separator);
-            self.fixed.extend_from_slice(key.as_bytes());
-            self.fixed.extend_from_slice(b"=\"");
-            escape(&mut self.fixed, value, true);
-            self.fixed.push(b'"');
-            separator = b',';
-        }
-        if separator == b',' {
+        let mut labels = labels.chain(le.map(|bound| ("le", bound))).peekable();
+        if labels.peek().is_some() {
+            self.fixed.push(b'{');
+            prometheus_labels(&mut self.fixed, labels);
             self.fixed.push(b'}');
         }
         self.fixed.push(b' ');
@@ -175,7 +189,7 @@ pub(crate) fn write_rejected(
     // Writing to a `Vec` cannot fail.
     let _ = writeln!(out, "{header}");
     for (index, (name, count)) in snapshot.rejected_records().iter().enumerate() {
-        let _ = write!(out, "{REJECTED}{{index=\"{index}\",metric=\"");
+        let _ = write!(out, "{}{{index=\"{index}\",metric=\"", rejected::NAME);
         escape(out, name, true);
         let _ = writeln!(out, "\"}} {count}");
     }

@@ -2,15 +2,14 @@
 //! (<https://prometheus.io/docs/instrumenting/exposition_formats/#text-based-format>).
 
 use super::escape::prometheus as escape;
-use super::number::canonical;
-use super::summaries::is_total;
+use super::rejected::{HELP as REJECTED_HELP, NAME as REJECTED};
+use super::summaries::find_totals;
 use super::template::{Number, Template, write_rejected};
-use super::{Encoder, REJECTED, REJECTED_HELP, Sink};
-use std::collections::HashMap;
+use super::{Encoder, Sink};
+use std::collections::HashSet;
 use std::io;
-use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::columns::{
-    FamilyLayout, SeriesLayout, is_counter, is_histogram, is_summary,
+    FamilyLayout, SnapshotExt as _, is_counter, is_histogram, is_summary,
 };
 use tachometer_engine::{Definition, Snapshot};
 
@@ -76,27 +75,16 @@ impl Encoder for TextEncoder {
 /// Renders the families in order, except that the sum and the count of a summary follow its
 /// quantiles.
 fn render_all(template: &mut Template<Number>, families: &[FamilyLayout]) {
-    let total_names = |summary: &FamilyLayout| {
-        ["_sum", "_count"].map(|suffix| summary.definition.name.clone() + suffix)
-    };
-    let summaries = families.iter().filter(|family| is_summary(&family.definition));
-    let mut totals_by_name: HashMap<_, _> =
-        summaries.flat_map(total_names).map(|name| (name, None)).collect();
-    let mut others = Vec::new();
-    for family in families {
-        match totals_by_name.get_mut(&family.definition.name) {
-            Some(total) if is_total(family) => *total = Some(family),
-            _ => others.push(family),
+    let totals_of = |family| find_totals(families, family).into_iter().flatten();
+    let totals: HashSet<usize> = families.iter().flat_map(totals_of).collect();
+    for (at, family) in families.iter().enumerate() {
+        if totals.contains(&at) {
+            continue;
         }
-    }
-    for family in others {
         render_header(template, &family.definition);
         render_samples(template, family);
-        if is_summary(&family.definition) {
-            let totals = total_names(family).into_iter().filter_map(|name| totals_by_name[&name]);
-            for total in totals {
-                render_samples(template, total);
-            }
+        for total in totals_of(family) {
+            render_samples(template, &families[total]);
         }
     }
 }
@@ -117,27 +105,13 @@ fn render_header(template: &mut Template<Number>, definition: &Definition) {
 fn render_samples(template: &mut Template<Number>, family: &FamilyLayout) {
     let definition = &family.definition;
     for series in &family.series {
-        match definition.kind {
-            kind if is_histogram(kind) => render_histogram(template, definition, series),
-            kind => {
-                let value = Number::Scalar(series.value, kind, definition.unit);
-                template.line((&definition.name, ""), series, None, value);
+        if is_histogram(definition.kind) {
+            for suffix in ["_bucket", "_sum", "_count"] {
+                template.histogram_lines(definition, series, suffix);
             }
+        } else {
+            let value = Number::Scalar(series.value, definition.kind, definition.unit);
+            template.line((&definition.name, ""), series, None, value);
         }
     }
-}
-
-fn render_histogram(
-    template: &mut Template<Number>,
-    definition: &Definition,
-    series: &SeriesLayout,
-) {
-    let (name, at) = (&definition.name, series.value);
-    for (index, bound) in definition.buckets.bounds(definition.unit).iter().enumerate() {
-        let le = canonical(*bound);
-        template.line((name, "_bucket"), series, Some(&le), Number::Bucket(at, index));
-    }
-    template.line((name, "_bucket"), series, Some("+Inf"), Number::Count(at));
-    template.line((name, "_sum"), series, None, Number::Sum(at));
-    template.line((name, "_count"), series, None, Number::Count(at));
 }

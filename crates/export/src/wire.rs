@@ -6,8 +6,8 @@
 
 // The protobuf wire types.
 const VARINT: u32 = 0;
-const I64: u32 = 1;
-const LEN: u32 = 2;
+pub(crate) const I64: u32 = 1;
+pub(crate) const LEN: u32 = 2;
 
 /// Appends protobuf fields to a buffer.
 pub trait Wire {
@@ -165,18 +165,27 @@ pub(crate) fn varints(out: &mut Vec<u8>, values: &[u64]) {
 
 /// Writes `len` as a varint into the `reserved` bytes at `at`. If the varint has a different size,
 /// this moves the payload that follows.
-#[cold]
+#[inline(never)]
 fn put_length(buffer: &mut Vec<u8>, at: usize, reserved: usize, len: usize) {
-    let end = buffer.len();
-    buffer.varint(len as u64);
-    let mut length = [0; 10];
-    let needed = buffer.len() - end;
-    length[..needed].copy_from_slice(&buffer[end..]);
+    let needed = varint_len(len as u64);
     if needed != reserved {
+        let end = buffer.len();
+        buffer.resize(end + needed, 0);
         buffer.copy_within(at + reserved..end, at + needed);
+        buffer.truncate(end + needed - reserved);
     }
-    buffer.truncate(end + needed - reserved);
-    buffer[at..at + needed].copy_from_slice(&length[..needed]);
+    fill_with_varint(&mut buffer[at..at + needed], len);
+}
+
+/// Writes `value` as a varint of exactly `bytes.len()` bytes. Decoders accept the padding.
+#[inline]
+pub(crate) fn fill_with_varint(bytes: &mut [u8], mut value: usize) {
+    for byte in &mut *bytes {
+        *byte = value as u8 | 0x80;
+        value >>= 7;
+    }
+    debug_assert_eq!(value, 0, "the value needs more than {} bytes", bytes.len());
+    bytes[bytes.len() - 1] &= 0x7F;
 }
 
 /// A reusable buffer that is written in whole words, to avoid branching on the length of a value.

@@ -23,7 +23,7 @@ fn snapshot(precision: Precision, unit: Unit, values: &[u64]) -> Arc<HistogramSn
 /// Returns the index and count of each non-empty bucket, in ascending order.
 fn buckets<T: WrappingCount>(cumulative: &mut Cumulative<T>, block: usize) -> Vec<(i32, u64)> {
     let first = cumulative.first;
-    let counts = cumulative.padded(block).windows(2).map(|pair| pair[1].minus(pair[0]).count());
+    let counts = cumulative.padded(block).windows(2).map(|pair| pair[1].minus(pair[0]));
     (first..).zip(counts).filter(|(_, count)| *count > 0).collect()
 }
 

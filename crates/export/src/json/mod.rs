@@ -5,16 +5,13 @@ mod read;
 
 pub use read::{JsonFamily, JsonSeries, JsonSnapshot, JsonValue, decoded_bytes, read_snapshot};
 
-use super::escape::json as write_string;
+use super::escape::{comma_separated, json as write_string};
 use super::template::Template;
 use super::{Encoder, KINDS, Sink, name_of, number};
 use std::io::{self, Write as _};
-use tachometer_engine::columns::FamilyLayout;
-use tachometer_engine::columns::HistogramExt as _;
-use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::columns::hdr_v2::HdrV2;
-use tachometer_engine::columns::is_histogram;
-use tachometer_engine::{Buckets, ExplicitBuckets, HistogramSnapshot, Kind, Snapshot, Unit};
+use tachometer_engine::columns::{FamilyLayout, HistogramExt as _, SnapshotExt as _, is_histogram};
+use tachometer_engine::{Buckets, HistogramSnapshot, Kind, Snapshot, Unit};
 
 /// Encodes snapshots as lossless JSON. Requires the `json` feature.
 ///
@@ -120,13 +117,7 @@ impl Encoder for JsonEncoder {
                     write_integer(out, value < 0, value.unsigned_abs());
                 }
                 kind if is_histogram(kind) => {
-                    let values = &snapshot.columns().histograms[at];
-                    match values.explicit() {
-                        Some(buckets) => {
-                            write_float_histogram(out, buckets, &values.detail(), &mut self.hdr)
-                        }
-                        None => write_histogram(out, values, &mut self.hdr),
-                    }
+                    write_histogram(out, &snapshot.columns().histograms[at], &mut self.hdr);
                 }
                 _ => write_float(out, f64::from_bits(snapshot.columns().scalars[at])),
             }
@@ -134,17 +125,13 @@ impl Encoder for JsonEncoder {
         }
         sink.buffer.extend_from_slice(self.template.end());
         sink.buffer.extend_from_slice(b"],\n\"rejected\":[");
-        for (index, (metric, count)) in snapshot.rejected_records().iter().enumerate() {
-            sink.buffer.extend_from_slice(if index == 0 {
-                b"{\"metric\":"
-            } else {
-                b",{\"metric\":"
-            });
-            write_string(sink.buffer, metric);
-            sink.buffer.extend_from_slice(b",\"records\":");
-            write_integer(sink.buffer, false, *count);
-            sink.buffer.push(b'}');
-        }
+        comma_separated(sink.buffer, snapshot.rejected_records(), |out, (metric, count)| {
+            out.extend_from_slice(b"{\"metric\":");
+            write_string(out, metric);
+            out.extend_from_slice(b",\"records\":");
+            write_integer(out, false, *count);
+            out.push(b'}');
+        });
         sink.buffer.extend_from_slice(b"]}\n");
         Ok(())
     }
@@ -181,12 +168,7 @@ fn render_family(
     {
         let bounds = definition.buckets.bounds(definition.unit);
         template.fixed.extend_from_slice(b",\"bounds\":[");
-        for (at, bound) in bounds.iter().enumerate() {
-            if at > 0 {
-                template.fixed.push(b',');
-            }
-            number::float(&mut template.fixed, *bound);
-        }
+        comma_separated(&mut template.fixed, bounds.iter().copied(), number::float);
         template.fixed.push(b']');
     }
     template.fixed.extend_from_slice(b",\"series\":[");
@@ -194,14 +176,11 @@ fn render_family(
         let fixed = &mut template.fixed;
         fixed.extend_from_slice(if index == 0 { b"\n" } else { b",\n" });
         fixed.extend_from_slice(b"{\"labels\":{");
-        for (at, (name, value)) in entry.labels.iter().enumerate() {
-            if at > 0 {
-                fixed.push(b',');
-            }
-            write_string(fixed, name);
-            fixed.push(b':');
-            write_string(fixed, value);
-        }
+        comma_separated(fixed, entry.labels.iter(), |out, (name, value)| {
+            write_string(out, name);
+            out.push(b':');
+            write_string(out, value);
+        });
         // Writing to a `Vec` cannot fail.
         let _ = write!(fixed, "}},\"created_ns\":\"{}\",\"value\":", entry.created().as_nanos());
         template.mark((definition.kind, entry.value));
@@ -242,29 +221,22 @@ fn write_float(out: &mut Vec<u8>, value: f64) {
     }
 }
 
-fn write_float_histogram(
-    out: &mut Vec<u8>,
-    buckets: &ExplicitBuckets,
-    detail: &HistogramSnapshot,
-    hdr: &mut HdrV2,
-) {
+fn write_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut HdrV2) {
+    let Some(buckets) = histogram.explicit() else {
+        return write_hdr_histogram(out, histogram, hdr);
+    };
     out.extend_from_slice(b"{\"count\":");
     write_integer(out, false, buckets.count());
     out.extend_from_slice(b",\"sum\":");
     write_float(out, buckets.sum());
     out.extend_from_slice(b",\"cumulative\":[");
-    for (index, count) in buckets.cumulative().iter().enumerate() {
-        if index > 0 {
-            out.push(b',');
-        }
-        write_integer(out, false, *count);
-    }
+    comma_separated(out, buckets.cumulative(), |out, count| write_integer(out, false, *count));
     out.extend_from_slice(b"],\"detail\":");
-    write_histogram(out, detail, hdr);
+    write_hdr_histogram(out, &histogram.detail(), hdr);
     out.push(b'}');
 }
 
-fn write_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut HdrV2) {
+fn write_hdr_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut HdrV2) {
     let write_optional = |out: &mut Vec<u8>, value: Option<u64>| match value {
         Some(value) => write_integer(out, false, value),
         None => out.extend_from_slice(b"null"),
@@ -278,11 +250,11 @@ fn write_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut H
     out.extend_from_slice(b",\"max\":");
     write_optional(out, histogram.max());
     out.extend_from_slice(b",\"octave_sums\":[");
-    for (index, sum) in histogram.cells().octave_sums().enumerate() {
-        out.extend_from_slice(if index == 0 { b"\"" } else { b",\"" });
+    comma_separated(out, histogram.cells().octave_sums(), |out, sum| {
+        out.push(b'"');
         number::decimal(out, sum, 1);
         out.push(b'"');
-    }
+    });
     out.extend_from_slice(b"],\"hdr\":\"");
     hdr.write_base64(histogram, out);
     out.extend_from_slice(b"\"}");

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
+use std::str::FromStr;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::diagnostics::escape;
@@ -72,6 +73,10 @@ impl<'a> Node<'a> {
 }
 
 impl Node<'_> {
+    fn child<'b>(&'b self, segment: PathSegment<'b>, value: Json<'b>) -> Node<'b> {
+        Node { value, parent: Some(self), segment, what: self.what }
+    }
+
     /// Creates an error at this node's path.
     pub fn error(&self, reason: impl Into<String>) -> Error {
         Error::Unreadable { what: self.what, at: self.to_string(), reason: reason.into() }
@@ -89,7 +94,7 @@ impl Node<'_> {
         let object = self.value.as_object().ok_or_else(|| self.expected("an object"))?;
         let value =
             object.get(name).ok_or_else(|| self.error(format!("the field {name:?} is missing")))?;
-        Ok(Node { value, parent: Some(self), segment: PathSegment::Field(name), what: self.what })
+        Ok(self.child(PathSegment::Field(name), value))
     }
 
     /// Returns a member of an object, or `None` if it is absent or `null`.
@@ -100,12 +105,7 @@ impl Node<'_> {
     /// Returns the elements of an array.
     pub(crate) fn items(&self) -> Result<impl Iterator<Item = Node<'_>>, Error> {
         let items = self.value.as_array().ok_or_else(|| self.expected("a list"))?;
-        Ok(items.enumerate().map(|(index, value)| Node {
-            value,
-            parent: Some(self),
-            segment: PathSegment::Item(index),
-            what: self.what,
-        }))
+        Ok(items.enumerate().map(|(index, value)| self.child(PathSegment::Item(index), value)))
     }
 
     /// Reads each element of an array.
@@ -130,11 +130,7 @@ impl Node<'_> {
     /// Reads an integer that is written as a number or as a string of digits. `number` is this
     /// node's value if it is a JSON number that fits in `T`. `what` describes the expected value in
     /// errors.
-    pub(crate) fn digits<T: std::str::FromStr>(
-        &self,
-        number: Option<T>,
-        what: &str,
-    ) -> Result<T, Error> {
+    fn digits<T: FromStr>(&self, number: Option<T>, what: &str) -> Result<T, Error> {
         let text = || self.value.as_str().and_then(|text| text.parse().ok());
         number.or_else(text).ok_or_else(|| self.expected(what))
     }
@@ -145,33 +141,26 @@ impl Node<'_> {
     }
 
     pub(crate) fn signed(&self) -> Result<i64, Error> {
-        self.digits(
-            self.value.as_number().and_then(|number| number.as_i64()),
-            "an integer from -2^63 to 2^63-1 (as a number or a string)",
-        )
+        let number = self.value.as_number().and_then(|number| number.as_i64());
+        self.digits(number, "an integer from -2^63 to 2^63-1 (as a number or a string)")
     }
 
     /// Returns a number, which may be written as `"NaN"`, `"+Inf"` or `"-Inf"`.
     pub fn float(&self) -> Result<f64, Error> {
+        let number = self.value.as_number().and_then(|number| number.as_f64());
         match self.value.as_str() {
             Some("NaN") => Ok(f64::NAN),
             Some("+Inf") => Ok(f64::INFINITY),
             Some("-Inf") => Ok(f64::NEG_INFINITY),
             Some(_) => Err(self.expected("a number, \"NaN\", \"+Inf\" or \"-Inf\"")),
-            None => self
-                .value
-                .as_number()
-                .and_then(|number| number.as_f64())
-                .ok_or_else(|| self.expected("a number")),
+            None => number.ok_or_else(|| self.expected("a number")),
         }
     }
 
     /// Returns a histogram's sum, which is bounded by the maximum count times the maximum value.
     pub(crate) fn sum(&self) -> Result<u128, Error> {
-        let sum = self.digits(
-            self.as_u64().map(u128::from),
-            "a non-negative integer (as a number or a string)",
-        )?;
+        let number = self.as_u64().map(u128::from);
+        let sum = self.digits(number, "a non-negative integer (as a number or a string)")?;
         let max = u128::from(MAX_JSON_COUNT) << 64;
         if sum > max { Err(self.error(format!("the value exceeds {max}"))) } else { Ok(sum) }
     }
@@ -194,13 +183,7 @@ impl Node<'_> {
             return Err(self.error(format!("the value has more than {MAX_JSON_MEMBERS} members")));
         }
         let entry = |(name, value): (&str, Json<'_>)| {
-            let node = Node {
-                value,
-                parent: Some(self),
-                segment: PathSegment::Field(name),
-                what: self.what,
-            };
-            Ok((name.to_owned(), read(node)?))
+            Ok((name.to_owned(), read(self.child(PathSegment::Field(name), value))?))
         };
         object.members().map(entry).collect()
     }

@@ -11,9 +11,9 @@ use super::node::{self, Node};
 use super::{LATEST_VERSION, UNITS};
 use crate::KINDS;
 use std::time::Duration;
-use tachometer_engine::columns::HistogramExt as _;
-use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{Parts, Sums, hdr_v2, is_histogram, octaves_of};
+use tachometer_engine::columns::{
+    HistogramExt as _, Parts, SnapshotExt as _, Sums, hdr_v2, is_histogram, octaves_of,
+};
 use tachometer_engine::limits::{MAX_ADAPTER_BUCKETS, MAX_BUCKETS, MAX_JSON_COUNT};
 use tachometer_engine::{Error, ExplicitBuckets, HistogramSnapshot, Kind, Snapshot, Unit};
 use tachometer_support::input::Allowance;

@@ -7,8 +7,8 @@
 //! as `unknown`, without a `_created` line. The same happens to a counter whose name does not end
 //! in `_total`.
 
+use crate::rejected;
 use crate::summaries::{Role, Summaries};
-use crate::{REJECTED, REJECTED_FAMILY};
 use std::collections::HashSet;
 use tachometer_engine::columns::{Layout, is_counter, is_histogram};
 use tachometer_engine::{Definition, Kind};
@@ -73,7 +73,7 @@ pub(super) struct Headers {
     /// In the order of the layout. The entry for a summary's sum or count is `None` if it is
     /// written as part of that summary.
     pub(super) families: Vec<Option<Header>>,
-    /// The header of [`REJECTED`], or `None` if the application has a metric with that name.
+    /// The header of [`rejected::NAME`], or `None` if the application has a metric with that name.
     pub(super) rejected: Option<Header>,
 }
 
@@ -87,13 +87,13 @@ impl Headers {
             let suffixes: &[&str] = if is_histogram(*kind) { &HISTOGRAM_SUFFIXES } else { &[""] };
             taken.extend(suffixes.iter().map(|suffix| format!("{name}{suffix}")));
         }
-        let is_rejected_name_free = taken.insert(REJECTED.to_owned());
+        let is_rejected_name_free = taken.insert(rejected::NAME.to_owned());
         let mut choose = |candidate: Header, name: &str, is_allowed: bool| {
             let is_typed = is_allowed && candidate.reserve(name, &mut taken);
             if is_typed { candidate } else { Header::new(name, UNKNOWN) }
         };
-        let rejected = Header::new(REJECTED_FAMILY, "counter");
-        let rejected = is_rejected_name_free.then(|| choose(rejected, REJECTED, true));
+        let rejected = Header::new(rejected::FAMILY, "counter");
+        let rejected = is_rejected_name_free.then(|| choose(rejected, rejected::NAME, true));
 
         // Histograms reserve their names first and counters last, because a histogram loses the
         // most information as `unknown`. A summary's quantiles are handled before its sum and

@@ -7,10 +7,9 @@
 //! *ordinal* is its position among all cells. The count of each OTLP bucket is the sum of a range
 //! of cells, and a table for the scale gives that range.
 
-use crate::exponential;
+use crate::exponential::{self, TABLE_KINDS, table_kind};
 use once_cell::race::OnceBox;
-use tachometer_engine::columns::shape_of;
-use tachometer_engine::columns::{Extremes, bucket_bounds};
+use tachometer_engine::columns::{Extremes, bucket_bounds, shape_of};
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 
 /// The buckets of one data point. Reuse it to avoid allocations.
@@ -35,7 +34,9 @@ impl Buckets {
         octaves: impl DoubleEndedIterator<Item = (usize, &'a [u64])> + Clone,
         limit: usize,
     ) -> Option<(Cell, Cell)> {
-        (self.scale, self.offset, self.zero_count) = (exponential::schema(precision), 0, 0);
+        self.scale = exponential::schema(precision);
+        self.offset = 0;
+        self.zero_count = 0;
         self.counts.clear();
         let (first, last) = occupied_ends(octaves.clone())?;
         // The cell `(0, 0)` counts the values that are zero.
@@ -92,15 +93,24 @@ pub(super) fn extremes_between(
     interval_extremes: Option<Extremes>,
 ) -> Option<(u64, u64)> {
     let bounds = |(octave, index): Cell| bucket_bounds(shape_of(now.precision()), octave, index);
-    let ((first_low, first_high), (last_low, last_high)) =
-        ends.map(|(a, b)| (bounds(a), bounds(b)))?;
-    let (all_min, all_max) = now.min().zip(now.max())?;
-    let exact = interval_extremes
-        .filter(|interval_extremes| !interval_extremes.is_empty())
-        .map(|interval_extremes| (!interval_extremes.not_min, interval_extremes.max));
-    let min = exact.map(|exact| exact.0).filter(|min| (first_low..=first_high).contains(min));
-    let max = exact.map(|exact| exact.1).filter(|max| (last_low..=last_high).contains(max));
-    Some((min.unwrap_or(first_low.max(all_min)), max.unwrap_or(last_high.min(all_max))))
+    let (first, last) = ends?;
+    let (first_low, first_high) = bounds(first);
+    let (last_low, last_high) = bounds(last);
+    let mut min = first_low.max(now.min()?);
+    let mut max = last_high.min(now.max()?);
+    if let Some(exact) = interval_extremes
+        && !exact.is_empty()
+    {
+        // The minimum is stored with its bits inverted.
+        let exact_min = !exact.not_min;
+        if (first_low..=first_high).contains(&exact_min) {
+            min = exact_min;
+        }
+        if (last_low..=last_high).contains(&exact.max) {
+            max = exact.max;
+        }
+    }
+    Some((min, max))
 }
 
 /// Maps HDR cells to buckets at one scale.
@@ -116,9 +126,6 @@ struct Table {
 
 /// The number of scales, from 256 buckets per power of two down to two buckets that split at 1.
 const SHIFTS: usize = 16;
-/// The number of tables per scale: three precisions, each recorded either in the exported unit or
-/// in nanoseconds.
-const TABLE_KINDS: usize = 6;
 
 impl Table {
     /// Returns the finest table that `fits`, or the coarsest if none does.
@@ -129,19 +136,11 @@ impl Table {
     ) -> &'static Table {
         static TABLES: [[OnceBox<Table>; SHIFTS]; TABLE_KINDS] =
             [const { [const { OnceBox::new() }; SHIFTS] }; TABLE_KINDS];
-        let is_scaled = unit.divisor() != 1;
-        let kind = usize::from(precision.figures() - 1) * 2 + usize::from(is_scaled);
-        let tables = (0..SHIFTS).map(|shift| {
-            TABLES[kind][shift].get_or_init(|| Box::new(Table::new(precision, unit, shift as i32)))
-        });
-        let mut last = None;
-        for table in tables {
-            last = Some(table);
-            if fits(table) {
-                break;
-            }
-        }
-        last.expect("`SHIFTS` is not zero")
+        let tables = &TABLES[table_kind(precision, unit)];
+        let table = |shift: usize| {
+            tables[shift].get_or_init(|| Box::new(Table::new(precision, unit, shift as i32)))
+        };
+        (0..SHIFTS).map(table).find(|table| fits(table)).unwrap_or_else(|| table(SHIFTS - 1))
     }
 
     fn new(precision: Precision, unit: Unit, shift: i32) -> Table {
@@ -188,7 +187,8 @@ impl Table {
             }
             let (in_bucket, remaining) = cells.split_at(bucket_end - at);
             *count += sum(in_bucket);
-            (at, cells) = (bucket_end, remaining);
+            at = bucket_end;
+            cells = remaining;
         }
     }
 }

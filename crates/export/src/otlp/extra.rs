@@ -7,12 +7,12 @@
 
 use super::plan::{SummaryMetric, nanoseconds, split_into_metrics};
 use super::{Settings, Temporality};
+use crate::rejected;
 use crate::summaries::{Role, Summaries};
-use crate::{REJECTED, REJECTED_HELP};
 use std::sync::Arc;
 use tachometer_engine::columns::{Diff, Position, is_gauge};
 use tachometer_engine::naming::Labels;
-use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
+use tachometer_engine::{Definition, Snapshot};
 
 /// The flag of an end marker, which OTLP calls `DATA_POINT_FLAGS_NO_RECORDED_VALUE_MASK`.
 pub(super) const NO_RECORDED_VALUE: u64 = 1;
@@ -46,26 +46,25 @@ impl EndMarkers {
     pub(super) fn from_diff(diff: Diff<'_>, settings: &Settings) -> EndMarkers {
         let ended = diff.ended().iter().filter(|ended| !ended.is_replaced);
         let ended: Vec<Position> = ended.map(|ended| ended.position).collect();
-        let (mut markers, layout) = (EndMarkers::default(), diff.earlier_layout());
+        let mut markers = EndMarkers::default();
+        let layout = diff.earlier_layout();
         if ended.is_empty() {
             return markers;
         }
         let summaries = Summaries::from_layout(layout);
         for positions in ended.chunk_by(|a, b| a.family == b.family) {
             let index = positions[0].family;
-            let (family, definition) =
-                (&layout.families[index], &layout.families[index].definition);
+            let family = &layout.families[index];
+            let definition = &family.definition;
             match summaries.role(index) {
                 Role::Independent => {}
                 // A summary's data point has ended if its `_count` series has.
                 Role::Total(at) if summaries.all[at].counts == index => {
                     let summary = &summaries.all[at];
-                    let points =
-                        positions.iter().map(|position| summary.points[position.at].clone());
+                    let points: Vec<_> =
+                        positions.iter().map(|ended| summary.points[ended.at].clone()).collect();
                     let definition = &layout.families[summary.family].definition;
-                    markers
-                        .summaries
-                        .extend(SummaryMetric::split(definition, &Vec::from_iter(points)));
+                    markers.summaries.extend(SummaryMetric::split(definition, &points));
                     continue;
                 }
                 _ => continue,
@@ -90,21 +89,12 @@ impl EndMarkers {
     }
 }
 
-/// Builds the metric that counts updates through rejected `static` handles.
-pub(super) fn rejected(rejected: &[(String, u64)]) -> ExtraMetric {
-    let points = rejected.iter().enumerate().map(|(index, (name, count))| {
-        let labels = [("index", index.to_string()), ("metric", name.clone())];
-        let labels = labels.map(|(name, value)| (name.to_owned(), value));
-        ExtraPoint { labels: labels.into(), created: None, count: Some(*count) }
-    });
-    let definition = Definition {
-        name: REJECTED.to_owned(),
-        help: REJECTED_HELP.to_owned(),
-        kind: Kind::Counter,
-        unit: Unit::None,
-        precision: Precision::Two,
-        buckets: Buckets::Auto,
-    };
-    let (definition, temporality) = (Arc::new(definition), Temporality::Cumulative);
-    ExtraMetric { definition, temporality, points: points.collect() }
+/// Returns the metric that counts updates through rejected `static` handles, if there are any.
+pub(super) fn rejected_handles(snapshot: &Snapshot) -> Option<ExtraMetric> {
+    let point = |(labels, count)| ExtraPoint { labels, created: None, count: Some(count) };
+    Some(ExtraMetric {
+        definition: Arc::new(rejected::definition(snapshot)?),
+        temporality: Temporality::Cumulative,
+        points: rejected::series(snapshot).map(point).collect(),
+    })
 }

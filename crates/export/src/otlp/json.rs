@@ -9,13 +9,13 @@ use super::extra::{ExtraMetric, NO_RECORDED_VALUE};
 use super::plan::{Format, Metric, SummaryMetric, nanoseconds, temporality_number, ucum_unit};
 use super::walk::{Explicit, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
+use crate::escape::comma_separated;
 use crate::exemplars::ids;
 use crate::summaries::Scalar;
 use crate::{escape, number};
 use std::io::Write as _;
 use std::ops::Range;
-use tachometer_engine::columns::{Layout, SeriesLayout};
-use tachometer_engine::columns::{is_counter, is_gauge};
+use tachometer_engine::columns::{Layout, SeriesLayout, is_counter, is_gauge};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Exemplar, Kind, Snapshot};
 
@@ -94,8 +94,7 @@ impl Format for Json {
     fn histogram(&mut self, out: &mut Vec<u8>, first: bool, point: &HistogramPoint<'_>) {
         write_separator(out, first);
         out.extend_from_slice(&self.metrics[point.text.clone()]);
-        write_quoted_integer(out, b"\"startTimeUnixNano\":\"", point.start);
-        write_quoted_integer(out, b",\"timeUnixNano\":\"", point.time);
+        write_times(out, Some(point.start), point.time);
         write_quoted_integer(out, b",\"count\":\"", point.count);
         write_float(out, b",\"sum\":", point.sum);
         match point.buckets {
@@ -104,10 +103,9 @@ impl Format for Json {
         }
         if let Some(exemplars) = point.exemplars() {
             out.extend_from_slice(b",\"exemplars\":[");
-            for (index, (time, value, recorded)) in exemplars.enumerate() {
-                write_separator(out, index == 0);
-                write_exemplar(out, time, value, recorded);
-            }
+            comma_separated(out, exemplars, |out, (time, value, exemplar)| {
+                write_exemplar(out, time, value, exemplar);
+            });
             out.push(b']');
         }
         if let Some((min, max)) = point.extremes {
@@ -129,39 +127,31 @@ impl Format for Json {
         write_separator(out, first);
         write_metadata(out, &metric.definition);
         out.extend_from_slice(b",\"summary\":{\"dataPoints\":[");
-        for (index, point) in metric.points.iter().enumerate() {
-            write_separator(out, index == 0);
+        comma_separated(out, &metric.points, |out, point| {
             open_point(out, point.labels());
-            let start = nanoseconds(point.count.series.created()).min(time);
-            write_quoted_integer(out, b"\"startTimeUnixNano\":\"", start);
-            write_quoted_integer(out, b",\"timeUnixNano\":\"", time);
-            write_quoted_integer(
-                out,
-                b",\"count\":\"",
-                snapshot.map_or(0, |snapshot| point.count(snapshot)),
-            );
+            write_times(out, Some(nanoseconds(point.count.series.created()).min(time)), time);
+            let count = snapshot.map_or(0, |snapshot| point.count(snapshot));
+            write_quoted_integer(out, b",\"count\":\"", count);
             write_float(out, b",\"sum\":", value(&point.sum));
             out.extend_from_slice(b",\"quantileValues\":[");
-            for (index, (quantile, series)) in point.quantiles.iter().enumerate() {
-                write_separator(out, index == 0);
+            comma_separated(out, &point.quantiles, |out, (quantile, series)| {
                 write_float(out, b"{\"quantile\":", *quantile);
                 write_float(out, b",\"value\":", value(series));
                 out.push(b'}');
-            }
+            });
             out.push(b']');
             if snapshot.is_none() {
                 write_int32(out, b",\"flags\":", NO_RECORDED_VALUE as i32);
             }
             out.push(b'}');
-        }
+        });
         out.extend_from_slice(b"]}}");
     }
 
     fn extra(&self, out: &mut Vec<u8>, first: bool, time: u64, metric: &ExtraMetric) {
         write_separator(out, first);
         write_metric_prefix(out, &metric.definition, metric.temporality);
-        for (index, point) in metric.points.iter().enumerate() {
-            write_separator(out, index == 0);
+        comma_separated(out, &metric.points, |out, point| {
             open_point(out, &point.labels);
             if metric.definition.kind == Kind::FloatHistogram {
                 out.extend_from_slice(b"\"count\":\"0\",\"sum\":0.0");
@@ -170,7 +160,7 @@ impl Format for Json {
             }
             let start = point.created.map(|created| created.min(time));
             end_point(out, start, time, point.count.map(Number::from));
-        }
+        });
         out.extend_from_slice(b"]}}");
     }
 }
@@ -180,24 +170,15 @@ fn write_exponential(out: &mut Vec<u8>, buckets: &Buckets) {
     write_quoted_integer(out, b",\"zeroCount\":\"", buckets.zero_count);
     write_int32(out, b",\"positive\":{\"offset\":", buckets.offset);
     out.extend_from_slice(b",\"bucketCounts\":[");
-    for (index, &count) in buckets.counts.iter().enumerate() {
-        write_separator(out, index == 0);
-        write_quoted_integer(out, b"\"", count);
-    }
+    comma_separated(out, &buckets.counts, |out, &count| write_quoted_integer(out, b"\"", count));
     out.extend_from_slice(b"]}");
 }
 
 fn write_explicit(out: &mut Vec<u8>, buckets: Explicit<'_>) {
     out.extend_from_slice(b",\"bucketCounts\":[");
-    for (index, count) in buckets.counts().enumerate() {
-        write_separator(out, index == 0);
-        write_quoted_integer(out, b"\"", count);
-    }
+    comma_separated(out, buckets.counts(), |out, count| write_quoted_integer(out, b"\"", count));
     out.extend_from_slice(b"],\"explicitBounds\":[");
-    for (index, bound) in buckets.bounds.iter().enumerate() {
-        write_separator(out, index == 0);
-        write_float(out, b"", *bound);
-    }
+    comma_separated(out, buckets.bounds, |out, &bound| write_float(out, b"", bound));
     out.push(b']');
 }
 
@@ -243,13 +224,17 @@ fn open_point(out: &mut Vec<u8>, labels: &Labels) {
     }
 }
 
-/// Writes a scalar point's timestamps and its value, or the no-value flag, and closes the point.
-fn end_point(out: &mut Vec<u8>, start: Option<u64>, time: u64, number: Option<Number>) {
+fn write_times(out: &mut Vec<u8>, start: Option<u64>, time: u64) {
     if let Some(start) = start {
         write_quoted_integer(out, b"\"startTimeUnixNano\":\"", start);
         out.push(b',');
     }
     write_quoted_integer(out, b"\"timeUnixNano\":\"", time);
+}
+
+/// Writes a scalar point's timestamps and its value, or the no-value flag, and closes the point.
+fn end_point(out: &mut Vec<u8>, start: Option<u64>, time: u64, number: Option<Number>) {
+    write_times(out, start, time);
     match number {
         Some(number) => write_value(out, number),
         None => write_int32(out, b",\"flags\":", NO_RECORDED_VALUE as i32),
@@ -280,14 +265,13 @@ fn write_separator(out: &mut Vec<u8>, first: bool) {
 /// Writes `"attributes":[…]`.
 fn write_attributes(out: &mut Vec<u8>, attributes: &[(String, String)]) {
     out.extend_from_slice(b"\"attributes\":[");
-    for (index, (key, value)) in attributes.iter().enumerate() {
-        write_separator(out, index == 0);
+    comma_separated(out, attributes, |out, (key, value)| {
         out.push(b'{');
         write_string_field(out, b"key", key);
         out.extend_from_slice(b",\"value\":{");
         write_string_field(out, b"stringValue", value);
         out.extend_from_slice(b"}}");
-    }
+    });
     out.push(b']');
 }
 

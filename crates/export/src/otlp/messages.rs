@@ -1,6 +1,7 @@
 //! Shared writers for OTLP protobuf messages: metrics, attributes and exemplars.
 
 use super::Temporality;
+use super::buckets::Buckets;
 use super::plan::{temporality_number, ucum_unit};
 use super::walk::{Explicit, Number};
 use crate::wire::Wire;
@@ -97,10 +98,8 @@ pub(super) fn attributes_field(kind: Kind) -> u32 {
     }
 }
 
-/// Writes the count, sum, bucket counts and bounds of a `HistogramDataPoint`.
-pub(super) fn explicit_buckets(out: &mut Vec<u8>, buckets: Explicit<'_>, sum: f64) {
-    out.fixed64(field::COUNT, buckets.count);
-    out.double(field::HISTOGRAM_SUM, sum);
+/// Writes the bucket counts and bounds of a `HistogramDataPoint`.
+pub(super) fn explicit_buckets(out: &mut Vec<u8>, buckets: Explicit<'_>) {
     out.length(field::EXPLICIT_COUNTS, size_of::<u64>() + size_of_val(buckets.bounds));
     out.extend(buckets.counts().flat_map(u64::to_le_bytes));
     if !buckets.bounds.is_empty() {
@@ -146,24 +145,31 @@ pub(super) fn attributes<'a>(
     }
 }
 
-/// Returns the encoded length of an exemplar: time, value, trace ID and optional span ID.
-pub(super) fn exemplar_len(exemplar: &Exemplar) -> usize {
-    // The tag and the length of each ID take two bytes.
-    let span = if exemplar.span_id == [0; 8] { 0 } else { 2 + exemplar.span_id.len() };
-    2 * FIXED64_LEN + 2 + exemplar.trace_id.len() + span
+/// Writes the scale, the zero bucket and the other buckets of an `ExponentialHistogramDataPoint`.
+/// `packed_counts` holds `buckets.counts` as varints.
+pub(super) fn exponential_buckets(out: &mut Vec<u8>, buckets: &Buckets, packed_counts: &[u8]) {
+    out.sint(field::SCALE, buckets.scale.into());
+    if buckets.zero_count > 0 {
+        out.fixed64(field::ZERO_COUNT, buckets.zero_count);
+    }
+    if !packed_counts.is_empty() {
+        out.message_with_hint(field::POSITIVE, packed_counts.len(), |out| {
+            out.sint(field::OFFSET, buckets.offset.into());
+            out.bytes(field::BUCKET_COUNTS, packed_counts);
+        });
+    }
 }
 
 pub(super) fn exemplar(out: &mut Vec<u8>, time: u64, value: Number, exemplar: &Exemplar) {
-    // The tag of a length-delimited field, which has wire type 2.
-    out.varint((field::EXEMPLARS << 3 | 2).into());
-    out.varint(exemplar_len(exemplar) as u64);
-    out.fixed64(field::EXEMPLAR_TIME, time);
-    match value {
-        Number::Int(value) => out.fixed64(field::EXEMPLAR_AS_INT, value as u64),
-        Number::Double(value) => out.double(field::EXEMPLAR_AS_DOUBLE, value),
-    }
-    if exemplar.span_id != [0; 8] {
-        out.bytes(field::EXEMPLAR_SPAN, &exemplar.span_id);
-    }
-    out.bytes(field::EXEMPLAR_TRACE, &exemplar.trace_id);
+    out.message(field::EXEMPLARS, |out| {
+        out.fixed64(field::EXEMPLAR_TIME, time);
+        match value {
+            Number::Int(value) => out.fixed64(field::EXEMPLAR_AS_INT, value as u64),
+            Number::Double(value) => out.double(field::EXEMPLAR_AS_DOUBLE, value),
+        }
+        if exemplar.span_id != [0; 8] {
+            out.bytes(field::EXEMPLAR_SPAN, &exemplar.span_id);
+        }
+        out.bytes(field::EXEMPLAR_TRACE, &exemplar.trace_id);
+    });
 }

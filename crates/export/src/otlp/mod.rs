@@ -27,18 +27,16 @@ pub use requests::OtlpRequests;
 
 use super::{Encoder, Sink};
 use crate::limits::{DEFAULT_OTLP_BUCKETS, MAX_OTLP_ATTRIBUTES, MIN_OTLP_BUCKETS};
-use buckets::Buckets;
-use extra::EndMarkers;
 use json::Json;
 use plan::RequestPlan;
 use protobuf::Protobuf;
 use std::io;
 use std::sync::Arc;
-use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{Cursor, HistogramIncrease, Tracked};
+use tachometer_engine::columns::{Cursor, SnapshotExt as _, Tracked};
 use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use tachometer_engine::{Error, Kind, Snapshot};
-use walk::Walk;
+use tachometer_support::input::text::truncate;
+use walk::{Scratch, Walk};
 
 /// The aggregation temporality of OTLP counters and histograms: the time span that each value
 /// covers.
@@ -115,10 +113,7 @@ pub struct OtlpEncoder {
     plan: RequestPlan,
     /// Positioned at the last delivered snapshot.
     cursor: Cursor,
-    /// Scratch space for the current histogram.
-    scratch: (Buckets, HistogramIncrease),
-    /// See [`Walk::part_ends`].
-    part_ends: Vec<(usize, usize)>,
+    scratch: Scratch,
 }
 
 /// The encoder's configuration.
@@ -183,8 +178,7 @@ impl OtlpEncoder {
             layout_id: 0,
             plan: RequestPlan::default(),
             cursor: Cursor::new(Tracked::Series),
-            scratch: Default::default(),
-            part_ends: Vec::new(),
+            scratch: Scratch::default(),
         }
     }
 
@@ -337,17 +331,14 @@ impl Encoder for OtlpEncoder {
             };
             self.layout_id = layout.id;
         }
-        let OtlpEncoder { settings, plan, cursor, scratch, part_ends, .. } = self;
+        let OtlpEncoder { settings, plan, cursor, scratch, .. } = self;
         let diff = cursor.diff(snapshot);
-        let ended = &EndMarkers::from_diff(diff, settings);
         match &mut self.encoding {
             Encoding::Protobuf(format) => {
-                Walk { format, snapshot, plan, diff, ended, settings, scratch, part_ends }
-                    .write(sink)?;
+                Walk { format, snapshot, plan, diff, settings, scratch }.write(sink)?;
             }
             Encoding::Json(format) => {
-                Walk { format, snapshot, plan, diff, ended, settings, scratch, part_ends }
-                    .write(sink)?;
+                Walk { format, snapshot, plan, diff, settings, scratch }.write(sink)?;
             }
         }
         self.cursor.stage(snapshot);
@@ -399,11 +390,8 @@ fn unknown_service() -> String {
     let path = std::env::current_exe().ok();
     match path.as_deref().and_then(std::path::Path::file_name) {
         Some(name) => {
-            let mut name = format!("unknown_service:{}", name.to_string_lossy());
-            name.truncate(
-                tachometer_support::input::text::truncate(&name, MAX_LABEL_VALUE_BYTES).len(),
-            );
-            name
+            let name = format!("unknown_service:{}", name.to_string_lossy());
+            truncate(&name, MAX_LABEL_VALUE_BYTES).to_owned()
         }
         None => "unknown_service".to_owned(),
     }

@@ -167,7 +167,8 @@ impl RequestPlan {
             let temporality = settings.temporality_of(kind);
             let all = Vec::from_iter(&family.series);
             for series in split_into_metrics(&family.definition, &all, settings) {
-                let (from, mut texts) = (points.len(), Vec::with_capacity(series.len()));
+                let from = points.len();
+                let mut texts = Vec::with_capacity(series.len());
                 let text =
                     format.render_metric(&family.definition, temporality, series, &mut texts);
                 points.extend(series.iter().zip(texts).map(|(series, text)| Point {

@@ -5,25 +5,22 @@
 //! metric is therefore rendered once, including its lengths, and then copied and patched for each
 //! snapshot.
 //!
-//! A histogram point's length is computed before the point is written. Histogram metrics and parts
-//! (`ResourceMetrics`) reserve four bytes for their length and fill them in when they are closed,
-//! which works because decoders accept zero-padded varints.
+//! Histogram metrics and parts (`ResourceMetrics`) reserve four bytes for their length and fill
+//! them in when they are closed, which works because decoders accept zero-padded varints.
 
-use super::buckets::Buckets;
 use super::extra::{ExtraMetric, NO_RECORDED_VALUE};
 use super::messages::{
-    FIXED64_LEN, attributes, attributes_field, data_field, exemplar, exemplar_len,
-    explicit_buckets, field, metadata, metric,
+    FIXED64_LEN, attributes, attributes_field, data_field, exemplar, explicit_buckets,
+    exponential_buckets, field, metadata, metric,
 };
 use super::plan::{Format, Metric, Point, SummaryMetric, nanoseconds, temporality_number};
 use super::walk::{Explicit, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
 use crate::cache::HistogramCache;
 use crate::summaries::{Scalar, SummaryPoint};
-use crate::wire::{Wire, varint_len, varints, zigzag};
+use crate::wire::{I64, LEN, Wire, fill_with_varint, varints};
 use std::ops::Range;
-use tachometer_engine::columns::{Layout, SeriesLayout};
-use tachometer_engine::columns::{is_gauge, is_histogram};
+use tachometer_engine::columns::{Layout, SeriesLayout, is_gauge, is_histogram};
 use tachometer_engine::{Definition, Kind, Snapshot};
 
 /// Pre-rendered bytes and cached histograms.
@@ -39,10 +36,9 @@ pub(super) struct Protobuf {
     cache: HistogramCache,
 }
 
-/// Returns the one-byte tag of a 64-bit field, which has wire type 1. The tags of the form
-/// `field << 3 | 2` in this module are those of length-delimited fields.
+/// Returns the one-byte tag of a 64-bit field.
 const fn tag64(field: u32) -> u8 {
-    (field << 3 | 1) as u8
+    (field << 3 | I64) as u8
 }
 
 /// The number of bytes reserved for a length that is not known yet.
@@ -74,8 +70,7 @@ impl Format for Protobuf {
         let from = self.metrics.len();
         if is_histogram(definition.kind) {
             metadata(&mut self.metrics, definition);
-            self.metrics.varint((data_field(definition.kind) << 3 | 2).into());
-            self.metrics.extend_from_slice(&[0; PADDED_LEN]);
+            open_padded(&mut self.metrics, data_field(definition.kind));
             self.metrics.uint(field::TEMPORALITY, temporality_number(temporality));
             let head = from..self.metrics.len();
             for item in series {
@@ -85,11 +80,11 @@ impl Format for Protobuf {
             }
             return head;
         }
-        let (mut rendered, has_start) = (Vec::new(), !is_gauge(definition.kind));
+        let mut rendered = Vec::new();
         for item in series {
             rendered.message(field::POINTS, |out| {
                 attributes(out, field::NUMBER_ATTRIBUTES, &item.labels);
-                if has_start {
+                if !is_gauge(definition.kind) {
                     out.fixed64(field::START, 0);
                 }
                 out.fixed64(field::TIME, 0);
@@ -108,11 +103,9 @@ impl Format for Protobuf {
     }
 
     fn open_part(&self, out: &mut Vec<u8>, _: bool) {
-        out.varint((field::REQUEST_RESOURCE_METRICS << 3 | 2).into());
-        out.extend_from_slice(&[0; PADDED_LEN]);
+        open_padded(out, field::REQUEST_RESOURCE_METRICS);
         out.extend_from_slice(&self.resource);
-        out.varint((field::SCOPE_METRICS << 3 | 2).into());
-        out.extend_from_slice(&[0; PADDED_LEN]);
+        open_padded(out, field::SCOPE_METRICS);
         out.extend_from_slice(&self.scope);
     }
 
@@ -126,8 +119,7 @@ impl Format for Protobuf {
     #[inline]
     fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric, _: bool) {
         if is_histogram(metric.kind) {
-            out.varint((field::METRICS << 3 | 2).into());
-            out.extend_from_slice(&[0; PADDED_LEN]);
+            open_padded(out, field::METRICS);
         }
         out.extend_from_slice(&self.metrics[metric.text.clone()]);
     }
@@ -182,10 +174,39 @@ impl Format for Protobuf {
 
     fn histogram(&mut self, out: &mut Vec<u8>, _: bool, point: &HistogramPoint<'_>) {
         let begin = out.len();
-        match point.buckets {
-            PointBuckets::Exponential(buckets) => self.exponential(out, point, buckets),
-            PointBuckets::Explicit(buckets) => self.explicit(out, point, buckets),
-        }
+        let bucket_bytes = match point.buckets {
+            PointBuckets::Exponential(buckets) => {
+                self.packed.clear();
+                varints(&mut self.packed, &buckets.counts);
+                self.packed.len()
+            }
+            PointBuckets::Explicit(buckets) => 2 * size_of_val(buckets.bounds),
+        };
+        let estimated_len = point.text.len() + bucket_bytes + 7 * FIXED64_LEN;
+        out.message_with_hint(field::POINTS, estimated_len, |out| {
+            out.extend_from_slice(&self.metrics[point.text.clone()]);
+            out.fixed64(field::START, point.start);
+            out.fixed64(field::TIME, point.time);
+            out.fixed64(field::COUNT, point.count);
+            out.double(field::HISTOGRAM_SUM, point.sum);
+            let (min_field, max_field) = match point.buckets {
+                PointBuckets::Exponential(buckets) => {
+                    exponential_buckets(out, buckets, &self.packed);
+                    for (time, value, item) in point.exemplars().into_iter().flatten() {
+                        exemplar(out, time, value, item);
+                    }
+                    (field::MIN, field::MAX)
+                }
+                PointBuckets::Explicit(buckets) => {
+                    explicit_buckets(out, buckets);
+                    (field::EXPLICIT_MIN, field::EXPLICIT_MAX)
+                }
+            };
+            if let Some((min, max)) = point.extremes {
+                out.double(min_field, min);
+                out.double(max_field, max);
+            }
+        });
         if point.is_cumulative {
             self.cache.insert(point.snapshot, point.at, &out[begin..]);
         }
@@ -236,7 +257,9 @@ impl Format for Protobuf {
                 }
                 out.fixed64(field::TIME, time);
                 if kind == Kind::FloatHistogram {
-                    explicit_buckets(out, Explicit::ended(&extra.definition), 0.0);
+                    out.fixed64(field::COUNT, 0);
+                    out.double(field::HISTOGRAM_SUM, 0.0);
+                    explicit_buckets(out, Explicit::ended(&extra.definition));
                 }
                 match point.count.map(Number::from) {
                     Some(Number::Int(count)) => out.fixed64(field::NUMBER_AS_INT, count as u64),
@@ -249,79 +272,11 @@ impl Format for Protobuf {
     }
 }
 
-impl Protobuf {
-    fn exponential(&mut self, out: &mut Vec<u8>, point: &HistogramPoint<'_>, buckets: &Buckets) {
-        let attributes = &self.metrics[point.text.clone()];
-        self.packed.clear();
-        varints(&mut self.packed, &buckets.counts);
-        let packed_len = self.packed.len();
-        let offset_len = uint_len(zigzag(buckets.offset.into()));
-        let positive_len = match packed_len {
-            0 => 0,
-            packed_len => offset_len + 1 + varint_len(packed_len as u64) + packed_len,
-        };
-        // Start, time, count and sum are always written. Other fields are omitted if unset.
-        let extremes_len = point.extremes.map_or(0, |_| 2 * FIXED64_LEN);
-        let zero_count_len = if buckets.zero_count == 0 { 0 } else { FIXED64_LEN };
-        let scale_len = uint_len(zigzag(buckets.scale.into()));
-        let positive_field_len =
-            if packed_len == 0 { 0 } else { 1 + varint_len(positive_len as u64) + positive_len };
-        let exemplars = point.exemplars().into_iter().flatten();
-        // The tag and the length of each exemplar take one byte each.
-        let exemplar_bytes: usize =
-            exemplars.clone().map(|(_, _, item)| 2 + exemplar_len(item)).sum();
-        let len = attributes.len()
-            + 4 * FIXED64_LEN
-            + scale_len
-            + zero_count_len
-            + positive_field_len
-            + exemplar_bytes
-            + extremes_len;
-
-        out.length(field::POINTS, len);
-        let from = out.len();
-        out.extend_from_slice(attributes);
-        out.fixed64(field::START, point.start);
-        out.fixed64(field::TIME, point.time);
-        out.fixed64(field::COUNT, point.count);
-        out.double(field::HISTOGRAM_SUM, point.sum);
-        out.sint(field::SCALE, buckets.scale.into());
-        if zero_count_len > 0 {
-            out.fixed64(field::ZERO_COUNT, buckets.zero_count);
-        }
-        if packed_len > 0 {
-            out.length(field::POSITIVE, positive_len);
-            out.sint(field::OFFSET, buckets.offset.into());
-            out.bytes(field::BUCKET_COUNTS, &self.packed);
-        }
-        for (time, value, item) in exemplars {
-            exemplar(out, time, value, item);
-        }
-        if let Some((min, max)) = point.extremes {
-            out.double(field::MIN, min);
-            out.double(field::MAX, max);
-        }
-        debug_assert_eq!(out.len() - from, len, "the length prefix must match the point");
-    }
-
-    fn explicit(&self, out: &mut Vec<u8>, point: &HistogramPoint<'_>, buckets: Explicit<'_>) {
-        let estimated_len = point.text.len() + 2 * size_of_val(buckets.bounds) + 6 * FIXED64_LEN;
-        out.message_with_hint(field::POINTS, estimated_len, |out| {
-            out.extend_from_slice(&self.metrics[point.text.clone()]);
-            out.fixed64(field::START, point.start);
-            out.fixed64(field::TIME, point.time);
-            explicit_buckets(out, buckets, point.sum);
-            if let Some((min, max)) = point.extremes {
-                out.double(field::EXPLICIT_MIN, min);
-                out.double(field::EXPLICIT_MAX, max);
-            }
-        });
-    }
-}
-
-/// Returns the length of an integer field numbered below 16. A zero is omitted.
-fn uint_len(value: u64) -> usize {
-    if value == 0 { 0 } else { 1 + varint_len(value) }
+/// Writes the tag of a message, and reserves space for [`set_length`].
+#[inline]
+fn open_padded(out: &mut Vec<u8>, field: u32) {
+    out.varint((field << 3 | LEN).into());
+    out.extend_from_slice(&[0; PADDED_LEN]);
 }
 
 /// Fills in the four-byte length at `at` with the number of bytes that follow it.
@@ -332,11 +287,7 @@ fn uint_len(value: u64) -> usize {
 #[inline]
 fn set_length(out: &mut [u8], at: usize) {
     let len = out.len() - at - PADDED_LEN;
-    debug_assert!(len < 1 << (7 * PADDED_LEN), "{len} bytes of one part");
-    for byte in 0..PADDED_LEN {
-        let continuation_bit = if byte + 1 < PADDED_LEN { 0x80 } else { 0 };
-        out[at + byte] = (len >> (7 * byte)) as u8 & 0x7F | continuation_bit;
-    }
+    fill_with_varint(&mut out[at..at + PADDED_LEN], len);
 }
 
 #[cfg(test)]

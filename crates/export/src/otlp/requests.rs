@@ -1,19 +1,27 @@
 //! Splits a snapshot into requests of a limited size, and tracks which of them were delivered.
 
 use super::plan::Format as _;
+use super::walk::PartEnd;
 use super::{Encoding, Json, OtlpEncoder, Protobuf};
 use crate::Encoder as _;
+use std::ops::Range;
 use tachometer_engine::Snapshot;
 
 /// Encodes the OTLP requests for one receiver, which may accept some and reject others.
 #[derive(Debug)]
 pub struct OtlpRequests {
     encoder: OtlpEncoder,
-    /// For each request of the last snapshot: where its metrics end in `RequestPlan::metrics`, and
-    /// whether it was delivered.
-    requests: Vec<(usize, bool)>,
+    /// The requests of the last snapshot.
+    requests: Vec<SentRequest>,
     /// The number of those requests whose outcome has not been [reported](Self::settle) yet.
     unsettled: usize,
+}
+
+#[derive(Debug)]
+struct SentRequest {
+    /// The range of `RequestPlan::metrics` that the request contains.
+    metrics: Range<usize>,
+    is_delivered: bool,
 }
 
 impl OtlpRequests {
@@ -49,20 +57,22 @@ impl OtlpRequests {
             Encoding::Protobuf(_) => (Protobuf::OPEN, Protobuf::CLOSE),
             Encoding::Json(_) => (Json::OPEN, Json::CLOSE),
         };
-        let part_ends = &self.encoder.part_ends;
-        let (mut bodies, mut from) = (Vec::new(), open.len());
+        let parts = &self.encoder.scratch.parts;
+        let mut bodies = Vec::new();
+        let mut from = PartEnd { offset: open.len(), metrics: 0 };
         self.requests.clear();
-        for (at, &(end, metrics_end)) in part_ends.iter().enumerate() {
-            // The size of this request if the next part were added to it.
-            let extended_len =
-                part_ends.get(at + 1).map(|next| next.0 - from + open.len() + close.len());
-            if from < end && extended_len.is_none_or(|len| len > max_bytes) {
-                let parts = &encoded[from..end];
-                // In JSON, remove the comma that separated these parts from the previous ones.
-                bodies.push([open, parts.strip_prefix(b",").unwrap_or(parts), close].concat());
-                self.requests.push((metrics_end, false));
-                from = end;
+        for (at, &end) in parts.iter().enumerate() {
+            let fits =
+                |next: &PartEnd| open.len() + next.offset - from.offset + close.len() <= max_bytes;
+            if parts.get(at + 1).is_some_and(fits) {
+                continue;
             }
+            let body = &encoded[from.offset..end.offset];
+            // In JSON, remove the comma that separated these parts from the previous ones.
+            bodies.push([open, body.strip_prefix(b",").unwrap_or(body), close].concat());
+            self.requests
+                .push(SentRequest { metrics: from.metrics..end.metrics, is_delivered: false });
+            from = end;
         }
         self.unsettled = bodies.len();
         bodies
@@ -76,7 +86,7 @@ impl OtlpRequests {
             return if delivered { self.encoder.commit() } else { self.encoder.rollback() };
         }
         if let Some(request) = self.requests.get_mut(index) {
-            request.1 = delivered;
+            request.is_delivered = delivered;
         }
         self.unsettled = self.unsettled.saturating_sub(1);
         if self.unsettled == 0 {
@@ -87,18 +97,15 @@ impl OtlpRequests {
     /// Commits the series of the delivered requests, and rolls back those of the lost ones.
     fn commit_delivered(&mut self) {
         let OtlpEncoder { plan, cursor, .. } = &mut self.encoder;
-        if !self.requests.iter().any(|&(_, delivered)| delivered) {
+        if !self.requests.iter().any(|request| request.is_delivered) {
             return cursor.rollback();
         }
-        let mut from = 0;
-        for &(to, delivered) in &self.requests {
-            for metric in plan.metrics[from..to].iter().filter(|_| !delivered) {
-                let points = &plan.points[metric.points.clone()];
-                for point in points {
+        for lost in self.requests.iter().filter(|request| !request.is_delivered) {
+            for metric in &plan.metrics[lost.metrics.clone()] {
+                for point in &plan.points[metric.points.clone()] {
                     cursor.rollback_series(metric.kind, point.value);
                 }
             }
-            from = to;
         }
         cursor.commit();
     }

@@ -1,15 +1,15 @@
 //! Walks a snapshot in the order of its [plan](super::plan) and computes every point.
 
 use super::buckets::{Buckets, extremes_between, occupied_ends};
-use super::extra::{EndMarkers, rejected};
+use super::extra::{EndMarkers, rejected_handles};
 use super::plan::{Format, Metric, Point, RequestPlan, nanoseconds};
 use super::{Settings, Sink, Temporality};
 use crate::number::normalize_nan;
 use std::io;
 use std::ops::Range;
-use tachometer_engine::columns::HistogramExt as _;
-use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{Change, Diff, HistogramIncrease, is_histogram};
+use tachometer_engine::columns::{
+    Change, Diff, HistogramExt as _, HistogramIncrease, SnapshotExt as _, is_histogram,
+};
 use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -96,18 +96,13 @@ impl Explicit<'_> {
 impl HistogramPoint<'_> {
     /// Returns the point's exemplars with their times and values, or `None` if the histogram has no
     /// exemplars.
-    pub(super) fn exemplars(
-        &self,
-    ) -> Option<impl Iterator<Item = (u64, Number, &Exemplar)> + Clone> {
+    pub(super) fn exemplars(&self) -> Option<impl Iterator<Item = (u64, Number, &Exemplar)>> {
         let all = self.snapshot.columns().exemplars[self.at].as_ref()?;
-        let timed = all.iter().map(|exemplar| (nanoseconds(exemplar.unix_time), exemplar));
-        let in_range =
-            timed.filter(|(time, _)| self.exemplars_after.is_none_or(|after| *time > after));
-        Some(
-            in_range.map(|(time, exemplar)| {
-                (time, exported_count(exemplar.value, self.unit), exemplar)
-            }),
-        )
+        Some(all.iter().filter_map(|exemplar| {
+            let time = nanoseconds(exemplar.unix_time);
+            let is_in_range = self.exemplars_after.is_none_or(|after| time > after);
+            is_in_range.then(|| (time, exported_count(exemplar.value, self.unit), exemplar))
+        }))
     }
 }
 
@@ -117,50 +112,85 @@ pub(super) struct Walk<'a, F> {
     pub(super) snapshot: &'a Snapshot,
     pub(super) plan: &'a RequestPlan,
     pub(super) diff: Diff<'a>,
-    pub(super) ended: &'a EndMarkers,
     pub(super) settings: &'a Settings,
-    /// Reusable buffers for the histogram that is being written.
-    pub(super) scratch: &'a mut (Buckets, HistogramIncrease),
-    /// For each part: its end offset in the buffer, and the number of `RequestPlan::metrics`
-    /// written up to that offset.
-    pub(super) part_ends: &'a mut Vec<(usize, usize)>,
+    pub(super) scratch: &'a mut Scratch,
+}
+
+/// The buffers that an encoder reuses from one request to the next.
+#[derive(Debug, Default)]
+pub(super) struct Scratch {
+    buckets: Buckets,
+    increase: HistogramIncrease,
+    /// The offset of the open part.
+    part_start: Option<usize>,
+    /// The closed parts of the latest request.
+    pub(super) parts: Vec<PartEnd>,
+}
+
+/// The end of a part (a `ResourceMetrics`).
+#[derive(Clone, Copy, Debug)]
+pub(super) struct PartEnd {
+    /// The offset in the sink's buffer.
+    pub(super) offset: usize,
+    /// The number of `RequestPlan::metrics` in this part and the earlier ones.
+    pub(super) metrics: usize,
 }
 
 impl<F: Format> Walk<'_, F> {
     pub(super) fn write(&mut self, sink: &mut Sink<'_>) -> io::Result<()> {
-        let (plan, ended) = (self.plan, self.ended);
-        let time = nanoseconds(self.snapshot.unix_time());
+        let Walk { plan, snapshot, .. } = *self;
+        let ended = EndMarkers::from_diff(self.diff, self.settings);
+        let time = nanoseconds(snapshot.unix_time());
         sink.buffer.extend_from_slice(F::OPEN);
-        let mut parts = Parts::default();
-        self.part_ends.clear();
+        self.scratch.part_start = None;
+        self.scratch.parts.clear();
         for (index, metric) in plan.metrics.iter().enumerate() {
-            let first = parts.ensure_open(self.format, sink.buffer);
+            let first = self.open_part(sink.buffer);
             self.metric(sink.buffer, metric, time, first);
-            if parts.close_if_full(self.format, sink)? {
-                self.part_ends.push((sink.buffer.len(), index + 1));
-            }
+            self.close_part(sink, Sink::FULL, index + 1)?;
         }
-        let live = plan.summaries.iter().map(|metric| (metric, Some(self.snapshot)));
-        for (metric, snapshot) in live.chain(ended.summaries.iter().map(|metric| (metric, None))) {
-            let first = parts.ensure_open(self.format, sink.buffer);
+        let live = plan.summaries.iter().map(|metric| (metric, Some(snapshot)));
+        let summaries = live.chain(ended.summaries.iter().map(|metric| (metric, None)));
+        for (metric, snapshot) in summaries {
+            let first = self.open_part(sink.buffer);
             self.format.summary(sink.buffer, first, time, metric, snapshot);
-            if parts.close_if_full(self.format, sink)? {
-                self.part_ends.push((sink.buffer.len(), plan.metrics.len()));
-            }
+            self.close_part(sink, Sink::FULL, plan.metrics.len())?;
         }
-        let rejections = self.snapshot.rejected_records();
-        let rejections = (!rejections.is_empty()).then(|| rejected(rejections));
-        for metric in ended.metrics.iter().chain(&rejections) {
-            let first = parts.ensure_open(self.format, sink.buffer);
+        for metric in ended.metrics.iter().chain(&rejected_handles(snapshot)) {
+            let first = self.open_part(sink.buffer);
             self.format.extra(sink.buffer, first, time, metric);
-            if parts.close_if_full(self.format, sink)? {
-                self.part_ends.push((sink.buffer.len(), plan.metrics.len()));
-            }
+            self.close_part(sink, Sink::FULL, plan.metrics.len())?;
         }
-        parts.close(self.format, sink.buffer);
-        self.part_ends.push((sink.buffer.len(), plan.metrics.len()));
+        self.close_part(sink, 0, plan.metrics.len())?;
         sink.buffer.extend_from_slice(F::CLOSE);
         Ok(())
+    }
+
+    /// Opens a part unless one is open. Returns `true` if the part is new.
+    #[inline]
+    fn open_part(&mut self, out: &mut Vec<u8>) -> bool {
+        if self.scratch.part_start.is_some() {
+            return false;
+        }
+        self.scratch.part_start = Some(out.len());
+        self.format.open_part(out, self.scratch.parts.is_empty());
+        true
+    }
+
+    /// Closes the open part if it has at least `min_bytes` bytes, so that the sink can flush it.
+    /// `metrics` is the number of the plan's metrics that have been written.
+    #[inline]
+    fn close_part(
+        &mut self,
+        sink: &mut Sink<'_>,
+        min_bytes: usize,
+        metrics: usize,
+    ) -> io::Result<()> {
+        let is_large_enough = |start: &mut usize| sink.buffer.len() - *start >= min_bytes;
+        let Some(start) = self.scratch.part_start.take_if(is_large_enough) else { return Ok(()) };
+        self.format.close_part(sink.buffer, start);
+        self.scratch.parts.push(PartEnd { offset: sink.buffer.len(), metrics });
+        sink.pause()
     }
 
     #[inline]
@@ -169,14 +199,13 @@ impl<F: Format> Walk<'_, F> {
         self.format.open_metric(out, metric, first);
         let points = &self.plan.points[metric.points.clone()];
         for (index, point) in points.iter().enumerate() {
-            match metric.kind {
-                kind if is_histogram(kind) => self.histogram(out, metric, point, index == 0),
-                _ => {
-                    let (start, number) = self.number(metric, point);
-                    let start = start.map(|start| start.min(time));
-                    let point = NumberPoint { text: &point.text, start, time, number };
-                    self.format.number(out, (at, index == 0), point);
-                }
+            if is_histogram(metric.kind) {
+                self.histogram(out, metric, point, index == 0);
+            } else {
+                let (start, number) = self.number(metric, point);
+                let start = start.map(|start| start.min(time));
+                let point = NumberPoint { text: &point.text, start, time, number };
+                self.format.number(out, (at, index == 0), point);
             }
         }
         self.format.close_metric(out, metric, at);
@@ -190,17 +219,13 @@ impl<F: Format> Walk<'_, F> {
         match metric.kind {
             Kind::Counter => {
                 let increase = self.diff.counter(point.value);
-                (
-                    Some(self.start_time(increase.change, point)),
-                    exported_count(increase.amount(), metric.unit),
-                )
+                let number = exported_count(increase.amount(), metric.unit);
+                (Some(self.start_time(increase.change, point)), number)
             }
             Kind::FloatCounter => {
                 let increase = self.diff.float_counter(point.value);
-                (
-                    Some(self.start_time(increase.change, point)),
-                    Number::Double(normalize_nan(increase.amount())),
-                )
+                let number = Number::Double(normalize_nan(increase.amount()));
+                (Some(self.start_time(increase.change, point)), number)
             }
             Kind::UpDownCounter => {
                 let value = bits as i64;
@@ -230,9 +255,9 @@ impl<F: Format> Walk<'_, F> {
         if is_cumulative && self.format.copy_unchanged(out, snapshot, point, times) {
             return;
         }
-        let change = diff.histogram(point.value, &mut self.scratch.1);
+        let change = diff.histogram(point.value, &mut self.scratch.increase);
         let start = self.start_time(change, point);
-        let (exponential, increase) = &mut *self.scratch;
+        let Scratch { buckets: exponential, increase, .. } = &mut *self.scratch;
         let (count, octaves) = (increase.count(), increase.octaves());
         let (ends, buckets) = match now.explicit() {
             Some(explicit) => {
@@ -270,47 +295,6 @@ impl<F: Format> Walk<'_, F> {
             unit: metric.unit,
         };
         self.format.histogram(out, first, &point);
-    }
-}
-
-/// The parts of a request, each a `ResourceMetrics`.
-#[derive(Debug, Default)]
-struct Parts {
-    /// The start offset of the open part.
-    open_at: Option<usize>,
-    /// The number of closed parts.
-    closed: usize,
-}
-
-impl Parts {
-    /// Opens a part unless one is open. Returns `true` if the part is new.
-    #[inline]
-    fn ensure_open<F: Format>(&mut self, format: &F, out: &mut Vec<u8>) -> bool {
-        if self.open_at.is_some() {
-            return false;
-        }
-        self.open_at = Some(out.len());
-        format.open_part(out, self.closed == 0);
-        true
-    }
-
-    /// Closes the current part if it is full, so that the sink can flush it. Call this after each
-    /// metric. Returns `true` if the part was closed.
-    #[inline]
-    fn close_if_full<F: Format>(&mut self, format: &F, sink: &mut Sink<'_>) -> io::Result<bool> {
-        let open_at = self.open_at.unwrap_or(sink.buffer.len());
-        if sink.buffer.len() - open_at < Sink::FULL {
-            return Ok(false);
-        }
-        self.close(format, sink.buffer);
-        sink.pause().map(|()| true)
-    }
-
-    fn close<F: Format>(&mut self, format: &F, out: &mut Vec<u8>) {
-        if let Some(open_at) = self.open_at.take() {
-            format.close_part(out, open_at);
-            self.closed += 1;
-        }
     }
 }
 

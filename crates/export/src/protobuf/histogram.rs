@@ -5,8 +5,7 @@ use crate::exemplars::{SPAN_ID, TRACE_ID, ids, latest_in_bucket};
 use crate::native::{FieldNumbers, NativeWriter};
 use crate::number::{exported, normalize_nan};
 use crate::wire::{Scratch, Wire, short_varint};
-use tachometer_engine::columns::FamilyLayout;
-use tachometer_engine::columns::SnapshotExt as _;
+use tachometer_engine::columns::{FamilyLayout, SnapshotExt as _};
 use tachometer_engine::{Exemplar, Kind, Snapshot, Unit};
 
 // Fields of `Histogram`, except those of native histograms.

@@ -24,7 +24,8 @@ pub fn fall_back_to_classic(
     let (layout, is_v2) = (&encoder.messages.layout, version == RemoteWriteVersion::V2);
     let message = downgrade::decompress(body)?;
     let v1_request = if is_v2 { downgrade::message(&message)? } else { message };
-    let (mut out, mut has_native) = (Vec::with_capacity(v1_request.len() * 2), false);
+    let mut out = Vec::with_capacity(v1_request.len() * 2);
+    let mut has_native = false;
     // Field 1 of a request is a series. In a series, field 2 is a sample and field 4 a histogram.
     for field in Fields::of(&v1_request) {
         let series = field.bytes(1);
@@ -44,7 +45,7 @@ pub fn fall_back_to_classic(
             _ => out.extend_from_slice(field.raw),
         }
     }
-    has_native.then(|| snap::raw::Encoder::new().compress_vec(&out).ok()).flatten()
+    if has_native { snap::raw::Encoder::new().compress_vec(&out).ok() } else { None }
 }
 
 /// The name and labels of a native histogram's series.
@@ -79,12 +80,10 @@ impl<'a> Series<'a> {
                 (4, value) => schema = value.sint().ok()?,
                 (6, value) => zeros = value.uint().ok()?,
                 (11, Value::Bytes(span)) => {
-                    let span_field = |at| Fields::of(span).find(|field| field.number == at);
-                    let offset = span_field(1).map_or(Ok(0), |field| field.value.sint()).ok()?;
-                    spans.push((
-                        offset,
-                        span_field(2).map_or(Ok(0), |field| field.value.uint()).ok()?,
-                    ));
+                    let value = |at| Fields::of(span).find(|field| field.number == at);
+                    let offset = value(1).map_or(Ok(0), |field| field.value.sint()).ok()?;
+                    let length = value(2).map_or(Ok(0), |field| field.value.uint()).ok()?;
+                    spans.push((offset, length));
                 }
                 (12, value) => value.sints(&mut deltas).ok()?,
                 (15, value) => time = value.uint().ok()?,
@@ -92,7 +91,9 @@ impl<'a> Series<'a> {
             }
         }
         // The upper bound and cumulative count of each bucket.
-        let (mut cumulative, mut index, mut in_bucket) = (vec![(0.0, zeros)], 0i64, 0i64);
+        let mut cumulative = vec![(0.0, zeros)];
+        let mut index = 0i64;
+        let mut in_bucket = 0i64;
         let mut deltas = deltas.into_iter();
         for (offset, length) in spans {
             index += offset;

@@ -98,10 +98,8 @@ impl<'a> Converter<'a> {
         mut on_label: impl FnMut(&'a [u8], &'a [u8]),
     ) -> Option<()> {
         while !label_refs.is_empty() {
-            let [name, value] = [
-                self.symbol(varint(&mut label_refs).ok()?)?,
-                self.symbol(varint(&mut label_refs).ok()?)?,
-            ];
+            let name = self.symbol(varint(&mut label_refs).ok()?)?;
+            let value = self.symbol(varint(&mut label_refs).ok()?)?;
             on_label(name, value);
             out.pair(1, name, value);
         }

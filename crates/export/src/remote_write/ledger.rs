@@ -5,11 +5,10 @@
 //! exemplars of a snapshot have the same timestamp, so each is assigned the next unused
 //! millisecond, and keeps that timestamp if it is resent.
 
-use super::MAX_CLOCK_STEP_MS;
+use super::later_than;
 use std::mem;
 use std::sync::Arc;
-use tachometer_engine::columns::Diff;
-use tachometer_engine::columns::SnapshotExt as _;
+use tachometer_engine::columns::{Diff, SnapshotExt as _};
 use tachometer_engine::{Exemplar, Snapshot};
 
 #[derive(Debug, Default)]
@@ -89,20 +88,19 @@ impl Series {
         let retained = self.entries.len();
         for exemplar in exemplars.iter() {
             if self.entries[..retained].iter().all(|entry| entry.exemplar != *exemplar) {
-                let (exemplar, time) = (*exemplar, exemplar.unix_time.as_millis() as u64);
-                let (is_due, is_lost) = (true, false);
-                self.entries.push(SentExemplar { exemplar, time, generation, is_due, is_lost });
+                self.entries.push(SentExemplar {
+                    exemplar: *exemplar,
+                    time: exemplar.unix_time.as_millis() as u64,
+                    generation,
+                    is_due: true,
+                    is_lost: false,
+                });
             }
         }
         let added = &mut self.entries[retained..];
         added.sort_unstable_by_key(|entry| (entry.time, entry.exemplar.value));
         for entry in added {
-            if let Some(last) = self.last_time
-                && entry.time <= last
-                && last - entry.time < MAX_CLOCK_STEP_MS
-            {
-                entry.time = last + 1;
-            }
+            entry.time = later_than(self.last_time, entry.time);
             self.last_time = Some(entry.time);
         }
         self.exemplars = Some(exemplars.clone());

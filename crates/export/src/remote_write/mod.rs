@@ -28,8 +28,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Snapshot;
-use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{Cursor, Layout, Tracked};
+use tachometer_engine::columns::{Cursor, Layout, SnapshotExt as _, Tracked};
 
 use crate::limits::{
     DEFAULT_REMOTE_WRITE_BUCKETS, DEFAULT_REMOTE_WRITE_BYTES, DEFAULT_REMOTE_WRITE_SERIES,
@@ -42,6 +41,15 @@ const METADATA_INTERVAL: Duration = Duration::from_secs(60);
 /// If the clock steps back by less than this many milliseconds, timestamps keep increasing: each is
 /// set to 1 ms after the previous one.
 const MAX_CLOCK_STEP_MS: u64 = 1_000;
+
+/// Moves the timestamp `time` past `previous` if necessary, because a receiver accepts only one
+/// value per timestamp. Both are in Unix milliseconds.
+fn later_than(previous: Option<u64>, time: u64) -> u64 {
+    match previous {
+        Some(previous) if time <= previous && previous - time < MAX_CLOCK_STEP_MS => previous + 1,
+        _ => time,
+    }
+}
 
 /// Encodes snapshots as Snappy-compressed bodies of Prometheus remote write requests.
 ///
@@ -269,33 +277,33 @@ impl MessageEncoder {
     /// Updates the plan, the timestamp and the staleness markers for `snapshot`. If it is the same
     /// snapshot as last time, the timestamp and the markers stay the same.
     fn prepare(&mut self, snapshot: &Snapshot) {
-        let key = (snapshot.columns().layout.id, snapshot.generation());
+        let layout = &snapshot.columns().layout;
+        let key = (layout.id, snapshot.generation());
         if self.last.is_none_or(|last| last.snapshot != key) {
             self.advance(snapshot);
-            if self.last.is_none_or(|last| last.snapshot.0 != key.0) {
-                self.request.begin_layout(&snapshot.columns().layout);
+            if self.last.is_none_or(|last| last.snapshot.0 != layout.id) {
+                self.request.begin_layout(layout);
             }
             let now = snapshot.unix_time();
             let is_metadata_due =
                 self.metadata_sent_at.is_none_or(|at| at + METADATA_INTERVAL <= now);
-            let has_metadata =
-                is_metadata_due || !self.plan.has_families_of(&snapshot.columns().layout);
+            let has_metadata = is_metadata_due || !self.plan.has_families_of(layout);
             if has_metadata {
                 self.metadata_sent_at = Some(now);
             }
-            self.last =
-                Some(LastRequests { snapshot: key, time: self.timestamp_ms(now), has_metadata });
-            self.layout.clone_from(&snapshot.columns().layout);
+            let time = self.timestamp_ms(now);
+            self.last = Some(LastRequests { snapshot: key, time, has_metadata });
+            self.layout.clone_from(layout);
         }
-        if !self.plan.matches(&snapshot.columns().layout, self.format) {
-            self.plan = SeriesPlan::new(&snapshot.columns().layout, self.format, &self.ended);
+        if !self.plan.matches(layout, self.format) {
+            self.plan = SeriesPlan::new(layout, self.format, &self.ended);
         }
     }
 
     /// Moves the cursor to `snapshot`, and finds the series that have ended.
     fn advance(&mut self, snapshot: &Snapshot) {
-        let (diff, sent_format) =
-            (self.cursor.diff(snapshot), self.plan.format.unwrap_or(self.format));
+        let diff = self.cursor.diff(snapshot);
+        let sent_format = self.plan.format.unwrap_or(self.format);
         self.ended = ends::ended(diff, &snapshot.columns().layout, sent_format, self.format);
         self.ended.append(&mut self.pending_markers);
         self.ledger.advance(snapshot, diff);
@@ -318,16 +326,8 @@ impl MessageEncoder {
         self.last = Some(LastRequests { snapshot: (0, 0), time, has_metadata: false });
     }
 
-    /// Returns the timestamp in milliseconds, moved after that of the last request if necessary,
-    /// because a receiver accepts only one value per timestamp.
     fn timestamp_ms(&self, unix_time: Duration) -> u64 {
-        let time = unix_time.as_millis() as u64;
-        match self.last {
-            Some(last) if time <= last.time && last.time - time < MAX_CLOCK_STEP_MS => {
-                last.time + 1
-            }
-            _ => time,
-        }
+        later_than(self.last.map(|last| last.time), unix_time.as_millis() as u64)
     }
 
     fn write(&mut self, snapshot: &Snapshot, send: &mut dyn FnMut(&[u8])) {
@@ -366,7 +366,7 @@ impl Bodies {
 impl fmt::Debug for RemoteWriteEncoder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RemoteWriteEncoder")
-            .field("form", &self.messages.format)
+            .field("format", &self.messages.format)
             .field("limits", &self.messages.limits)
             .field("last", &self.messages.last)
             .finish_non_exhaustive()

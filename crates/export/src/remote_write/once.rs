@@ -18,7 +18,7 @@ impl SentOnce {
     pub fn of(encoder: &RemoteWriteEncoder) -> SentOnce {
         let has_metadata = encoder.messages.last.is_some_and(|last| last.has_metadata);
         let has_metadata = has_metadata && encoder.version() == RemoteWriteVersion::V1;
-        SentOnce { ended: encoder.messages.plan.ended(), has_metadata }
+        SentOnce { ended: encoder.messages.plan.markers.clone(), has_metadata }
     }
 
     /// Returns whether there is nothing to send again.

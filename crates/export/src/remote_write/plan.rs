@@ -8,7 +8,6 @@ use crate::number::canonical;
 use crate::summaries::{Role, Summaries};
 use crate::wire::Wire as _;
 use std::collections::{HashMap, HashSet};
-use std::ops::Range;
 use tachometer_engine::columns::{FamilyLayout, Layout, SeriesLayout, is_counter, is_histogram};
 use tachometer_engine::{Definition, Kind, Unit};
 
@@ -23,8 +22,8 @@ pub(super) struct SeriesPlan {
     pub(super) symbols: SymbolTable,
     pub(super) families: Vec<Family>,
     pub(super) items: Vec<Item>,
-    /// The number of live items. The staleness markers follow them.
-    live_items: usize,
+    /// The series that get staleness markers. They are the last of `items`.
+    pub(super) markers: Vec<Ended>,
     series: Vec<Series>,
     /// Name and value of each label, as indexes of symbols.
     label_refs: Vec<u32>,
@@ -166,13 +165,11 @@ impl Part {
     }
 }
 
-/// The end offsets of a series' labels in the plan's `label_refs` and `v1_labels`, and whether the
-/// series holds native histograms.
-#[derive(Clone, Copy, Debug)]
+/// The end offsets of a series' labels in the plan's `label_refs` and `v1_labels`.
+#[derive(Clone, Copy, Debug, Default)]
 struct Series {
     label_refs_end: usize,
     v1_labels_end: usize,
-    native: bool,
 }
 
 impl Item {
@@ -201,7 +198,6 @@ impl SeriesPlan {
         for (at, family) in layout.families.iter().enumerate() {
             builder.push_family(family, summaries.role(at), format);
         }
-        builder.plan.live_items = builder.plan.items.len();
         let unreplaced = std::mem::take(&mut builder.ended);
         let mut unreplaced: Vec<usize> =
             unreplaced.into_iter().flat_map(HashMap::into_values).collect();
@@ -222,38 +218,13 @@ impl SeriesPlan {
 
     /// Removes staleness markers and reset hints, which are sent with only one snapshot.
     pub(super) fn clear_markers_and_resets(&mut self) {
-        self.items.truncate(self.live_items);
-        let first_stale = self.items.last().map_or(0, |item| item.series + item.len());
-        self.series.truncate(first_stale);
-        let (label_refs, v1_labels) =
-            self.series.last().map_or((0, 0), |last| (last.label_refs_end, last.v1_labels_end));
-        self.label_refs.truncate(label_refs);
-        self.v1_labels.truncate(v1_labels);
+        self.items.truncate(self.items.len() - self.markers.len());
+        self.markers = Vec::new();
         for item in &mut self.items {
             if let ItemKind::Native { reset } = &mut item.kind {
                 *reset = false;
             }
         }
-    }
-
-    /// Returns the series for which the plan has staleness markers.
-    pub(super) fn ended(&self) -> Vec<Ended> {
-        let markers = self.items[self.live_items..].iter();
-        markers
-            .map(|item| Ended {
-                labels: self
-                    .labels(item.series)
-                    .map(|(k, v)| (k.to_owned(), v.to_owned()))
-                    .collect(),
-                native: self.series[item.series].native,
-            })
-            .collect()
-    }
-
-    /// Name and value of each label of a series.
-    fn labels(&self, series: usize) -> impl Iterator<Item = (&str, &str)> {
-        let pairs = self.label_refs(series).chunks_exact(2);
-        pairs.map(|pair| (self.symbols.text(pair[0]), self.symbols.text(pair[1])))
     }
 
     /// Returns the symbol of a hexadecimal trace or span ID, if the plan has it.
@@ -264,25 +235,18 @@ impl SeriesPlan {
         self.id_symbols.get(std::str::from_utf8(text).ok()?).copied()
     }
 
-    /// Returns the ranges of a series' labels in `label_refs` and in `v1_labels`.
-    fn ranges(&self, series: usize) -> (Range<usize>, Range<usize>) {
-        let previous = series.checked_sub(1).map(|at| self.series[at]);
-        let (label_refs, v1_labels) =
-            previous.map_or((0, 0), |ends| (ends.label_refs_end, ends.v1_labels_end));
-        (
-            label_refs..self.series[series].label_refs_end,
-            v1_labels..self.series[series].v1_labels_end,
-        )
+    fn before(&self, series: usize) -> Series {
+        series.checked_sub(1).map_or(Series::default(), |at| self.series[at])
     }
 
     /// Returns the labels of a series, encoded as 1.0 messages.
     pub(super) fn v1_labels(&self, series: usize) -> &[u8] {
-        &self.v1_labels[self.ranges(series).1]
+        &self.v1_labels[self.before(series).v1_labels_end..self.series[series].v1_labels_end]
     }
 
     /// The labels of a series, as indexes of symbols.
     pub(super) fn label_refs(&self, series: usize) -> &[u32] {
-        &self.label_refs[self.ranges(series).0]
+        &self.label_refs[self.before(series).label_refs_end..self.series[series].label_refs_end]
     }
 }
 
@@ -357,19 +321,14 @@ impl PlanBuilder {
                 None => ItemKind::Scalar(definition.kind, definition.unit),
             };
             for part in &parts {
-                self.push_series(part.labels(series).into_iter(), part.native);
+                self.push_series(part.labels(series).into_iter());
             }
             // Two series may be identical once empty labels are removed. Only the first is sent.
             if !self.seen_labels.insert(self.plan.v1_labels(first).to_vec()) {
-                let (label_refs, v1_labels) = self.plan.ranges(first);
-                self.plan.label_refs.truncate(label_refs.start);
-                self.plan.v1_labels.truncate(v1_labels.start);
-                self.plan.series.truncate(first);
                 continue;
             }
-            for at in first..self.plan.series.len() {
-                let native = self.plan.series[at].native;
-                let replaced = self.ended[usize::from(native)].remove(self.plan.v1_labels(at));
+            for (at, part) in (first..).zip(&parts) {
+                let replaced = self.ended[usize::from(part.native)].remove(self.plan.v1_labels(at));
                 if let ItemKind::Native { reset } = &mut kind {
                     *reset = replaced.is_some();
                 }
@@ -380,21 +339,22 @@ impl PlanBuilder {
         }
     }
 
-    fn push_series<'a>(&mut self, labels: impl Iterator<Item = (&'a str, &'a str)>, native: bool) {
+    fn push_series<'a>(&mut self, labels: impl Iterator<Item = (&'a str, &'a str)>) {
         for (key, value) in labels {
             let label_refs = [self.intern(key), self.intern(value)];
             self.plan.label_refs.extend(label_refs);
             self.plan.v1_labels.pair(1, key.as_bytes(), value.as_bytes());
         }
-        let (label_refs_end, v1_labels_end) =
-            (self.plan.label_refs.len(), self.plan.v1_labels.len());
-        self.plan.series.push(Series { label_refs_end, v1_labels_end, native });
+        let label_refs_end = self.plan.label_refs.len();
+        self.plan.series.push(Series { label_refs_end, v1_labels_end: self.plan.v1_labels.len() });
     }
 
     /// Adds a staleness marker.
-    fn push_marker(&mut self, Ended { labels, native }: &Ended) {
-        let (series, kind) = (self.plan.series.len(), ItemKind::Stale { native: *native });
-        self.push_series(labels.iter().map(|(k, v)| (k.as_str(), v.as_str())), *native);
+    fn push_marker(&mut self, ended: &Ended) {
+        let series = self.plan.series.len();
+        self.push_series(ended.labels.iter().map(|(k, v)| (k.as_str(), v.as_str())));
+        let kind = ItemKind::Stale { native: ended.native };
         self.plan.items.push(Item { series, kind, at: 0, family: None, created: 0 });
+        self.plan.markers.push(ended.clone());
     }
 }

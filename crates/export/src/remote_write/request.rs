@@ -12,8 +12,7 @@ use crate::number::{exported, normalize_nan};
 use crate::wire::{Scratch, Wire, varint_len};
 use std::iter;
 use std::ops::Range;
-use tachometer_engine::columns::Layout;
-use tachometer_engine::columns::SnapshotExt as _;
+use tachometer_engine::columns::{Layout, SnapshotExt as _};
 use tachometer_engine::{Kind, Snapshot, Unit};
 
 /// The staleness marker: a special NaN that ends a series.
@@ -178,12 +177,12 @@ impl Request {
         match item.kind {
             ItemKind::Scalar(kind, unit) => {
                 let value = exported(context.snapshot.columns().scalars[item.at], kind, unit);
-                self.write_sample_series(context, item, item.series, value, iter::empty());
+                self.write_sample_series(context, item, item.series, value);
             }
             ItemKind::Classic { bounds } => self.write_classic(context, item, bounds),
             ItemKind::Native { reset } => self.write_native(context, item, reset),
             ItemKind::Stale { native: false } => {
-                self.write_sample_series(context, item, item.series, STALE, iter::empty());
+                self.write_sample_series(context, item, item.series, STALE);
             }
             ItemKind::Stale { native: true } => {
                 self.histogram.clear();
@@ -197,59 +196,34 @@ impl Request {
 
     fn write_classic(&mut self, context: &Context<'_>, item: &Item, bounds: usize) {
         let columns = context.snapshot.columns();
-        let (mut series, values) = (item.series, &columns.histograms[item.at]);
-        let (count, unit) = (values.count(), values.unit());
+        let values = &columns.histograms[item.at];
+        let count = values.count();
         let cumulative = columns.cumulative(item.at).iter().take(bounds);
         // The bounds in the recorded unit, which is also the unit of the exemplars' values.
         let raw_bounds = item.family.map(|family| &*columns.layout.families[family].bounds);
         let raw_bounds = raw_bounds.unwrap_or_default();
+        let bucket_of = |value: u64| raw_bounds.partition_point(|&bound| bound < value);
+        let mut series = item.series;
         for (bucket, &cumulative_count) in cumulative.chain([&count]).enumerate() {
-            let lower_bound = bucket.checked_sub(1).map(|before| raw_bounds[before]);
-            let is_in_bucket = |value: u64| {
-                lower_bound.is_none_or(|lower_bound| value > lower_bound)
-                    && raw_bounds.get(bucket).is_none_or(|&bound| value <= bound)
-            };
-            let due =
-                context.ledger.due(item.at).filter(|entry| is_in_bucket(entry.exemplar.value));
-            self.write_sample_series(
-                context,
-                item,
-                series,
-                cumulative_count as f64,
-                due.map(|entry| (entry, unit)),
-            );
+            let value = cumulative_count as f64;
+            let due = context.ledger.due(item.at);
+            let mut due = due.filter(|entry| bucket_of(entry.exemplar.value) == bucket).peekable();
+            if due.peek().is_none() {
+                self.write_sample_series(context, item, series, value);
+            } else {
+                self.write_series(context, item, series, 0, due, |out, _| {
+                    write_sample(out, value, context.time, context.start_time(item));
+                });
+            }
             series += 1;
         }
-        self.write_sample_series(
-            context,
-            item,
-            series,
-            normalize_nan(values.sum_exported()),
-            iter::empty(),
-        );
-        self.write_sample_series(context, item, series + 1, count as f64, iter::empty());
-    }
-
-    fn write_sample_series<'a>(
-        &mut self,
-        context: &Context<'_>,
-        item: &Item,
-        series: usize,
-        value: f64,
-        exemplars: impl Iterator<Item = (&'a SentExemplar, Unit)>,
-    ) {
-        let mut exemplars = exemplars.peekable();
-        if exemplars.peek().is_none() {
-            return self.write_plain_sample_series(context, item, series, value);
-        }
-        self.write_series(context, item, series, 0, exemplars, |out, _| {
-            write_sample(out, value, context.time, context.start_time(item));
-        });
+        self.write_sample_series(context, item, series, normalize_nan(values.sum_exported()));
+        self.write_sample_series(context, item, series + 1, count as f64);
     }
 
     /// Writes a series with one sample and no exemplars. This is the common case, so it uses the
     /// [`SampleTemplate`].
-    fn write_plain_sample_series(
+    fn write_sample_series(
         &mut self,
         context: &Context<'_>,
         item: &Item,
@@ -302,8 +276,7 @@ impl Request {
             native.write(out, values, &FieldNumbers::REMOTE_WRITE, context.limits.buckets);
         });
         histogram.uint(14, if reset { RESET_YES } else { 0 });
-        let due = context.ledger.due(item.at);
-        self.write_native_series(context, item, due.map(|entry| (entry, values.unit())));
+        self.write_native_series(context, item, context.ledger.due(item.at));
     }
 
     /// Writes the series of the histogram in `self.histogram`.
@@ -311,7 +284,7 @@ impl Request {
         &mut self,
         context: &Context<'_>,
         item: &Item,
-        exemplars: impl Iterator<Item = (&'a SentExemplar, Unit)>,
+        exemplars: impl Iterator<Item = &'a SentExemplar>,
     ) {
         // Field 15 is the timestamp, and field 17 the start time.
         self.histogram.uint(15, context.time);
@@ -330,14 +303,16 @@ impl Request {
     /// bytes. The second argument of `write` is `self.histogram`.
     fn write_series<'a>(
         &mut self,
-        &Context { plan, format, .. }: &Context<'_>,
+        &Context { plan, format, snapshot, .. }: &Context<'_>,
         item: &Item,
         series: usize,
         size_hint: usize,
-        exemplars: impl Iterator<Item = (&'a SentExemplar, Unit)>,
+        exemplars: impl Iterator<Item = &'a SentExemplar>,
         write: impl FnOnce(&mut Vec<u8>, &[u8]),
     ) {
         let Request { body, symbols, histogram, .. } = self;
+        // Only a histogram has exemplars.
+        let unit = || snapshot.columns().histograms[item.at].unit();
         match format.version {
             RemoteWriteVersion::V1 => {
                 let labels = plan.v1_labels(series);
@@ -347,8 +322,8 @@ impl Request {
                     out.extend_from_slice(labels);
                     write(out, histogram);
                     if !matches!(item.kind, ItemKind::Native { .. }) {
-                        for (entry, unit) in exemplars.by_ref() {
-                            write_v1_exemplar(out, entry, unit);
+                        for entry in exemplars.by_ref() {
+                            write_v1_exemplar(out, entry, unit());
                         }
                     }
                 });
@@ -358,8 +333,8 @@ impl Request {
                 if exemplars.peek().is_some() {
                     body.message(v1::TIMESERIES, |out| {
                         out.extend_from_slice(labels);
-                        for (entry, unit) in exemplars {
-                            write_v1_exemplar(out, entry, unit);
+                        for entry in exemplars {
+                            write_v1_exemplar(out, entry, unit());
                         }
                     });
                 }
@@ -371,7 +346,7 @@ impl Request {
                     }
                 });
                 write(out, histogram);
-                for (entry, unit) in exemplars {
+                for entry in exemplars {
                     let labels = symbols.exemplar(plan, &entry.exemplar);
                     out.message(v2::EXEMPLARS, |out| {
                         out.message(1, |out| {
@@ -379,7 +354,7 @@ impl Request {
                                 out.varint(label);
                             }
                         });
-                        write_exemplar_tail(out, entry, unit);
+                        write_exemplar_tail(out, entry, unit());
                     });
                 }
                 write_series_tail(out, plan, symbols, item);

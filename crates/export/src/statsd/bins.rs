@@ -5,8 +5,7 @@ use crate::limits::MAX_STATSD_LINES;
 use once_cell::race::OnceBox;
 use std::io::Write as _;
 use tachometer_engine::Precision;
-use tachometer_engine::columns::bucket_bounds;
-use tachometer_engine::columns::shape_of;
+use tachometer_engine::columns::{bucket_bounds, shape_of};
 
 /// Calls `line` with each bucket's midpoint, in the recorded unit, and its count. If there are more
 /// than [`MAX_STATSD_LINES`] buckets, adjacent ones are merged and use the mean of their midpoints.
@@ -45,12 +44,14 @@ pub(super) fn by_rank<'a>(
     // The number of observations in lines `0..=key`.
     let cumulative_count =
         |key: usize| (u128::from(total) * (key as u128 + 1) / u128::from(lines)) as u64;
-    let (mut bin, mut assigned) = (Bin { key: 0, count: 0, sum: 0 }, 0);
+    let mut bin = Bin { key: 0, count: 0, sum: 0 };
+    let mut assigned = 0;
     for (_, midpoint, mut count) in midpoints(precision, octaves, extremes) {
         while count > 0 {
             let taken = count.min(cumulative_count(bin.key) - assigned);
             bin.add(midpoint, taken);
-            (count, assigned) = (count - taken, assigned + taken);
+            count -= taken;
+            assigned += taken;
             if assigned == cumulative_count(bin.key) {
                 bin.write(&mut line);
                 bin = Bin { key: bin.key + 1, count: 0, sum: 0 };
@@ -146,10 +147,12 @@ fn merge_shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &
 /// so the rate is rounded down until its reciprocal is at least `count`. There is no exponent,
 /// because some receivers cannot parse one.
 pub(super) fn write_rate(out: &mut Vec<u8>, count: u64) {
-    match Rates::shared().get(count) {
-        Some(rate) => out.extend_from_slice(rate),
-        None => format_rate(out, count),
+    if !(2..Rates::CACHED_COUNTS).contains(&count) {
+        return format_rate(out, count);
     }
+    let Rates { text, ends } = Rates::shared();
+    let at = count as usize;
+    out.extend_from_slice(&text[ends[at - 1]..ends[at]]);
 }
 
 /// Pre-rendered rates for small counts. Formatting a float takes much longer than writing the rest
@@ -175,14 +178,6 @@ impl Rates {
             }
             Box::new(rates)
         })
-    }
-
-    fn get(&self, count: u64) -> Option<&[u8]> {
-        if !(2..Self::CACHED_COUNTS).contains(&count) {
-            return None;
-        }
-        let at = count as usize;
-        Some(&self.text[self.ends[at - 1]..self.ends[at]])
     }
 }
 

@@ -16,9 +16,8 @@ use super::{Encoder, Sink, number};
 use crate::limits::{MAX_STATSD_LINES, MIN_STATSD_DATAGRAM_BYTES, STATSD_DATAGRAM_BYTES};
 use std::io;
 use std::sync::Arc;
-use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::columns::{
-    Cursor, Diff, HistogramExt as _, HistogramIncrease, Tracked, is_histogram,
+    Cursor, Diff, HistogramExt as _, HistogramIncrease, SnapshotExt as _, Tracked, is_histogram,
 };
 use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
 
@@ -194,11 +193,8 @@ impl StatsdEncoder {
         // Bytes reserved for the value, type and sample rate, or for a suffix and a bound.
         const RESERVED_BYTES: usize = 96;
         let (layout, dialect) = (&snapshot.columns().layout, self.dialect);
-        if self.rows.render_layout(
-            layout,
-            self.datagram_bytes - RESERVED_BYTES,
-            dialect.identity_writer(),
-        ) {
+        let max_bytes = self.datagram_bytes - RESERVED_BYTES;
+        if self.rows.render_layout(layout, max_bytes, dialect.identity_writer()) {
             let families = layout.families.iter();
             self.bucket_labels =
                 families.map(|family| dialect.bucket_labels(&family.definition)).collect();
@@ -238,9 +234,8 @@ impl Dialect {
             }
             Kind::FloatCounter => {
                 let increase = diff.float_counter(row.at);
-                if let Some(delta) =
-                    self.float_amount(increase.amount(), increase.from, increase.to)
-                {
+                let delta = self.float_amount(increase.amount(), increase.from, increase.to);
+                if let Some(delta) = delta {
                     line.write("c", |out| number::float(out, delta));
                 }
             }
@@ -256,21 +251,15 @@ impl Dialect {
     }
 
     fn write_gauge(&self, bits: u64, row: &Row, line: &mut Line<'_>) {
-        let from = line.out.len();
-        line.begin();
-        let value_start = line.out.len();
-        if !number::finite(line.out, bits, row.kind, row.unit) {
-            line.out.truncate(from);
+        let value = number::exported(bits, row.kind, row.unit);
+        if !value.is_finite() {
             return;
         }
         // A receiver treats a signed value as a relative change, so set the gauge to zero first.
-        if line.out[value_start..].starts_with(b"-") {
-            line.out.truncate(from);
+        if value.is_sign_negative() {
             line.write("g", |out| out.push(b'0'));
-            line.begin();
-            number::finite(line.out, bits, row.kind, row.unit);
         }
-        line.end("g", 1);
+        line.write("g", |out| _ = number::finite(out, bits, row.kind, row.unit));
     }
 
     /// Writes the lines for a histogram's increase. `octaves` holds the increase, and `now` is the
@@ -288,7 +277,8 @@ impl Dialect {
             Unit::Nanoseconds if self.plain => 1_000_000,
             unit => unit.divisor(),
         };
-        let (mut lines, mut len) = ([(0, 0); MAX_STATSD_LINES], 0);
+        let mut lines = [(0, 0); MAX_STATSD_LINES];
+        let mut len = 0;
         let keep = |value: u64, count| {
             lines[len] = (value, count);
             len += 1;
@@ -334,12 +324,8 @@ impl Encoder for StatsdEncoder {
                     dialect.write_histogram(now, increase.octaves(), line);
                 }
                 if let Some(explicit) = now.explicit() {
-                    dialect.write_explicit(
-                        increase,
-                        explicit.sum(),
-                        &self.bucket_labels[row.family],
-                        line,
-                    );
+                    let labels = &self.bucket_labels[row.family];
+                    dialect.write_explicit(increase, explicit.sum(), labels, line);
                 }
             } else {
                 dialect.write_scalar(snapshot, diff, &row, line);
@@ -347,7 +333,7 @@ impl Encoder for StatsdEncoder {
             sink.pause()?;
         }
         let sent = &self.sent_rejected;
-        for_each_rejected(snapshot.rejected_records(), |series, index, count| {
+        for_each_rejected(snapshot, |series, index, count| {
             let previous =
                 sent.get(index).filter(|sent| sent.0 == snapshot.rejected_records()[index].0);
             let delta = count.saturating_sub(previous.map_or(0, |sent| sent.1));
