@@ -34,6 +34,9 @@ use tachometer_support::worker::{Mailbox, Worker};
 /// or [`stop`](Artifact::stop), the run fails. If the thread that created it panics, the run fails
 /// immediately with the panic message, even if the panic is caught. For panics on other threads,
 /// see [`ArtifactBuilder::watch_process`].
+///
+/// The file belongs to the process that created the artifact. In a forked child, neither a drop nor
+/// a panic writes to it.
 #[derive(Debug)]
 #[must_use = "the run ends when the artifact is dropped"]
 pub struct Artifact {
@@ -60,6 +63,8 @@ pub struct ArtifactBuilder {
 pub(super) struct LiveRun {
     path: PathBuf,
     clock: Arc<dyn Clock>,
+    /// The ID of the process that created the artifact.
+    process: u32,
     /// The thread whose panic fails the run.
     owner: ThreadId,
     /// Whether panics of other threads are reported too.
@@ -130,6 +135,7 @@ impl ArtifactBuilder {
         let shared = Arc::new(LiveRun {
             path,
             clock,
+            process: std::process::id(),
             owner: std::thread::current().id(),
             whole_process: self.whole_process,
             state: Mutex::new(state),
@@ -270,6 +276,12 @@ impl Drop for Artifact {
         if self.stop.is_none() {
             return;
         }
+        if self.shared.is_in_forked_child() {
+            // Dropping the sender would lock the channel, which the writer may have held at the
+            // time of the fork.
+            std::mem::forget(self.stop.take());
+            return;
+        }
         self.stop_writer();
         {
             let mut state = self.shared.state.lock();
@@ -288,6 +300,10 @@ impl Drop for Artifact {
 }
 
 impl LiveRun {
+    fn is_in_forked_child(&self) -> bool {
+        std::process::id() != self.process
+    }
+
     /// Updates the contents and wakes the writer. `apply` receives the time since the run started.
     fn update(&self, apply: impl FnOnce(&mut Contents, Duration)) {
         let now = self.clock.now();
@@ -340,7 +356,7 @@ impl LiveRun {
     /// Records a panic, on the panicking thread. That thread may hold one of this artifact's locks,
     /// so the locks are acquired with a timeout.
     pub(super) fn record_panic(&self, thread: ThreadId, text: &str) {
-        if thread != self.owner && !self.whole_process {
+        if self.is_in_forked_child() || (thread != self.owner && !self.whole_process) {
             return;
         }
         let write_lock = panics::lock_with_timeout(&self.write_lock);

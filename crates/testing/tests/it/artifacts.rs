@@ -7,6 +7,7 @@ use tachometer::testing::artifact::{Artifact, Fact, Run, Status};
 use tachometer::testing::{Collector, ProcessMemory};
 use tachometer::{JsonValue, ManualClock};
 use test_support::disks::with_disks;
+use test_support::forked::{End, in_child};
 use test_support::loopback::{PATIENCE, wait_until};
 use test_support::process::{limit_files, own_process};
 
@@ -280,4 +281,19 @@ fn only_float_metrics_need_version_2() {
     assert_eq!(write().matches("\"version\":2,").count(), 2);
     let metrics = Run::read(dir.file()).unwrap().metrics.unwrap();
     assert_eq!(metrics.families[0].series[0].value, JsonValue::FloatCounter(0.5));
+}
+
+#[test]
+fn a_forked_child_does_not_overwrite_the_file_of_its_parent() {
+    own_process(|| {
+        let dir = TempDir::new();
+        let mut artifact = Some(Artifact::builder("parent").create(dir.file()).unwrap());
+        let status = || Run::read(dir.file()).unwrap().status;
+        assert_eq!(in_child(|| drop(artifact.take())), End::Returned);
+        assert_eq!(status(), Status::Running, "after a drop in the child");
+        assert_eq!(in_child(|| panic!("only the child fails")), End::Panicked);
+        assert_eq!(status(), Status::Running, "after a panic in the child");
+        artifact.unwrap().pass().unwrap();
+        assert_eq!(status(), Status::Passed);
+    });
 }
