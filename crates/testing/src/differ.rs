@@ -6,30 +6,11 @@ use tachometer_engine::{HistogramSnapshot, SeriesView, Snapshot, Value};
 use tachometer_support::limits::MAX_TEST_LINES;
 
 /// The change of one series between two snapshots.
-#[derive(Clone, Debug, PartialEq)]
 pub(super) struct SeriesChange {
     pub(super) name: String,
     pub(super) labels: Vec<(String, String)>,
-    change: Change,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-enum Change {
-    Unchanged,
-    /// A counter increased.
-    Increased(Increase),
-    /// A gauge or up-down counter has a new value. `from` is `None` for a new series.
-    Set {
-        from: Option<String>,
-        to: String,
-    },
-    /// A histogram recorded values.
-    Recorded {
-        count: u64,
-        sum: String,
-    },
-    /// The series no longer exists.
-    Removed,
+    /// The end of a sentence, such as "increased by 3", or `None` if the series did not change.
+    change: Option<String>,
 }
 
 /// The increase of a counter.
@@ -71,100 +52,63 @@ pub(super) fn sum_text(histogram: &HistogramSnapshot) -> String {
 
 impl SeriesChange {
     pub(super) fn new(earlier: &Snapshot, series: &SeriesView<'_>) -> SeriesChange {
-        let change = match (series.value, earlier.same(series)) {
-            (Value::Counter(current), previous) => {
-                let previous = if let Some(Value::Counter(value)) = previous { value } else { 0 };
-                match current.checked_sub(previous).unwrap_or(current) {
-                    0 => Change::Unchanged,
-                    increase => Change::Increased(Increase::Integer(increase)),
-                }
-            }
-            (Value::FloatCounter(current), previous) => {
-                let previous =
-                    if let Some(Value::FloatCounter(value)) = previous { value } else { 0.0 };
-                let increase = if current >= previous { current - previous } else { current };
-                let is_same = increase == 0.0 || current.to_bits() == previous.to_bits();
-                if is_same {
-                    Change::Unchanged
-                } else {
-                    Change::Increased(Increase::Float(increase))
-                }
-            }
-            (Value::Histogram(current), previous) => {
-                let since = match previous {
-                    Some(Value::Histogram(previous)) => current.since(previous).ok(),
-                    _ => None,
-                };
-                let since = since.as_ref().unwrap_or(current);
-                match since.count() {
-                    0 => Change::Unchanged,
-                    count => Change::Recorded { count, sum: sum_text(since) },
-                }
-            }
-            (Value::UpDownCounter(current), previous) => {
-                let previous = if let Some(Value::UpDownCounter(value)) = previous {
-                    Some(value)
-                } else {
-                    None
-                };
-                value_change(
-                    previous.unwrap_or(0) == current,
-                    previous.map(|value| value.to_string()),
-                    current.to_string(),
-                )
-            }
-            (Value::Gauge(current), previous) => {
-                let previous =
-                    if let Some(Value::Gauge(value)) = previous { Some(value) } else { None };
-                let before = previous.unwrap_or(0.0);
-                let is_same = before == current || (before.is_nan() && current.is_nan());
-                value_change(is_same, previous.map(|value| value.to_string()), current.to_string())
-            }
-            _ => Change::Unchanged,
-        };
-        SeriesChange {
-            name: series.definition.name.clone(),
-            labels: series.labels.to_vec(),
-            change,
-        }
+        Self::described(series, describe_change(earlier.same(series), series.value))
+    }
+
+    fn described(series: &SeriesView<'_>, change: Option<String>) -> SeriesChange {
+        let name = series.definition.name.clone();
+        SeriesChange { name, labels: series.labels.to_vec(), change }
     }
 }
 
-fn value_change(is_same: bool, from: Option<String>, to: String) -> Change {
-    if is_same { Change::Unchanged } else { Change::Set { from, to } }
+/// Describes how a series changed, if it did. `before` is `None` for a new series.
+fn describe_change(before: Option<Value<'_>>, now: Value<'_>) -> Option<String> {
+    use Value::{Counter, FloatCounter, Gauge, Histogram, UpDownCounter};
+    let increased = |by: Increase| (!by.equals(0)).then(|| format!("increased by {by}"));
+    let recorded = |values: &HistogramSnapshot| {
+        let count = values.count();
+        (count > 0).then(|| format!("recorded {count} values with a sum of {}", sum_text(values)))
+    };
+    match (before, now) {
+        // A counter that decreased was reset, and counts like a new one.
+        (Some(Counter(from)), Counter(to)) if to >= from => increased(Increase::Integer(to - from)),
+        (_, Counter(to)) => increased(Increase::Integer(to)),
+        (Some(FloatCounter(from)), FloatCounter(to)) if to.to_bits() == from.to_bits() => None,
+        (Some(FloatCounter(from)), FloatCounter(to)) if to >= from => {
+            increased(Increase::Float(to - from))
+        }
+        (_, FloatCounter(to)) => increased(Increase::Float(to)),
+        (Some(Histogram(from)), Histogram(to)) => recorded(to.since(from).as_ref().unwrap_or(to)),
+        (_, Histogram(to)) => recorded(to),
+        (Some(UpDownCounter(from)), UpDownCounter(to)) => {
+            (from != to).then(|| format!("went from {from} to {to}"))
+        }
+        (_, UpDownCounter(to)) => (to != 0).then(|| format!("is new, at {to}")),
+        (Some(Gauge(from)), Gauge(to)) if from == to || (from.is_nan() && to.is_nan()) => None,
+        (Some(Gauge(from)), Gauge(to)) => Some(format!("went from {from} to {to}")),
+        (_, Gauge(to)) => (to != 0.0).then(|| format!("is new, at {to}")),
+        _ => None,
+    }
 }
 
 impl fmt::Display for SeriesChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let labels: Vec<_> = self.labels.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
-        f.write_str(&series_text(&self.name, &labels))?;
-        match &self.change {
-            Change::Unchanged => f.write_str(" did not change"),
-            Change::Increased(by) => write!(f, " increased by {by}"),
-            Change::Set { from: Some(from), to } => write!(f, " went from {from} to {to}"),
-            Change::Set { from: None, to } => write!(f, " is new, at {to}"),
-            Change::Recorded { count, sum } => {
-                write!(f, " recorded {count} values with a sum of {sum}")
-            }
-            Change::Removed => f.write_str(" was removed"),
-        }
+        let change = self.change.as_deref().unwrap_or("did not change");
+        write!(f, "{} {change}", series_text(&self.name, &labels))
     }
 }
 
 /// Returns all series that changed: first those in `later`, then the removed ones.
 pub(super) fn changed_series(earlier: &Snapshot, later: &Snapshot) -> Vec<SeriesChange> {
     let present = later.series().map(|series| SeriesChange::new(earlier, &series));
-    let mut all: Vec<SeriesChange> =
-        present.filter(|series| series.change != Change::Unchanged).collect();
     let removed = earlier.series().filter(|series| {
         let mut family = later.select(&series.definition.name, &[]);
         !family.any(|other| other.labels == series.labels)
     });
-    all.extend(removed.map(|series| {
-        let (name, labels) = (series.definition.name.clone(), series.labels.to_vec());
-        SeriesChange { name, labels, change: Change::Removed }
-    }));
-    all
+    let removed =
+        removed.map(|series| SeriesChange::described(&series, Some("was removed".to_owned())));
+    present.filter(|series| series.change.is_some()).chain(removed).collect()
 }
 
 /// Formats a series as `name{key="value"}`.
@@ -186,15 +130,6 @@ pub(super) fn format_list(lines: impl Iterator<Item = String>) -> String {
     text
 }
 
-/// An existing series to suggest for a missing one, with the similarity of their names.
-struct Suggestion {
-    /// Whether the name is the requested one, so that only the labels differ.
-    is_exact: bool,
-    similarity: f64,
-    name: String,
-    line: String,
-}
-
 /// Returns the message for a series that does not exist. It lists the existing series, with the
 /// most similar name first.
 pub(super) fn missing_series_message(
@@ -204,24 +139,23 @@ pub(super) fn missing_series_message(
     labels: &[(&str, &str)],
 ) -> String {
     let series_name = series_text(name, labels);
-    let describe = |series: SeriesView<'_>| {
-        let (other, kind) = (&series.definition.name, series.definition.kind.name());
-        let similarity = strsim::normalized_damerau_levenshtein(name, other);
-        let line = format!("{} ({kind})", SeriesChange::new(earlier, &series));
-        Suggestion { is_exact: other == name, similarity, name: other.clone(), line }
+    let similarity = |series: &SeriesView<'_>| {
+        strsim::normalized_damerau_levenshtein(name, &series.definition.name)
     };
-    let mut all: Vec<Suggestion> = later.series().map(describe).collect();
+    let mut all: Vec<_> = later.series().map(|series| (similarity(&series), series)).collect();
     // The sort is stable, so the series of one metric stay in label order.
-    all.sort_by(|a, b| b.is_exact.cmp(&a.is_exact).then(b.similarity.total_cmp(&a.similarity)));
+    all.sort_by(|(a, _), (b, _)| b.total_cmp(a));
     let advice = match all.first() {
         None => return format!("there is no {series_name}: no metrics are registered"),
-        Some(best) if best.is_exact => {
+        Some((_, best)) if best.definition.name == name => {
             "the metric exists, but none of its series has these labels.".to_owned()
         }
         // A name that is less than 50% similar is unlikely to be a typo.
-        Some(best) if best.similarity >= 0.5 => format!("did you mean {}?", best.name),
+        Some((0.5.., best)) => format!("did you mean {}?", best.definition.name),
         Some(_) => "no metric has a similar name.".to_owned(),
     };
-    let lines = all.into_iter().map(|suggestion| suggestion.line);
+    let lines = all.iter().map(|(_, series)| {
+        format!("{} ({})", SeriesChange::new(earlier, series), series.definition.kind.name())
+    });
     format!("there is no {series_name}: {advice} Available series:{}", format_list(lines))
 }

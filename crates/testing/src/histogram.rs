@@ -5,8 +5,7 @@ use super::differ::sum_text;
 use std::fmt::Debug;
 use std::ops::RangeBounds;
 use tachometer_engine::HistogramSnapshot;
-use tachometer_engine::columns::shape_of;
-use tachometer_engine::columns::{HistogramExt as _, bucket_bounds};
+use tachometer_engine::columns::{HistogramExt as _, bucket_bounds, shape_of};
 
 /// The values that a histogram recorded between two snapshots. Returned by
 /// [`Recorded::assert_histogram`](super::Recorded::assert_histogram).
@@ -159,13 +158,14 @@ impl RecordedHistogram {
         let (series, count, sum) = (&self.series, histogram.count(), sum_text(histogram));
         let actual = actual.as_ref().map_or("nothing".to_owned(), |actual| format!("{actual:?}"));
         let quantiles = [("min", 0.0), ("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("max", 1.0)];
-        let quantiles = quantiles.map(|(name, q)| {
-            histogram
-                .quantile(q)
-                .filter(|_| histogram.has_detail())
-                .map_or(String::new(), |value| format!(", {name} {value}"))
-        });
-        let summary = quantiles.concat();
+        let mut summary = String::new();
+        for (name, q) in quantiles {
+            if histogram.has_detail()
+                && let Some(value) = histogram.quantile(q)
+            {
+                summary += &format!(", {name} {value}");
+            }
+        }
         format!(
             "{series} recorded {count} values, sum {sum}{summary}: the {statistic} is {actual}, not {expected:?}"
         )

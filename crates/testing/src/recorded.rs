@@ -5,8 +5,7 @@ use super::histogram::RecordedHistogram;
 use std::fmt::{Debug, Display};
 use std::ops::RangeBounds;
 use std::sync::Arc;
-use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{is_counter, is_gauge, is_histogram};
+use tachometer_engine::columns::{SnapshotExt as _, is_counter, is_gauge, is_histogram};
 use tachometer_engine::naming::has_labels;
 use tachometer_engine::{Delta, Kind, SeriesView, Snapshot, Value};
 
@@ -230,14 +229,15 @@ impl Recorded {
             |series: &&SeriesChange| !expected.iter().any(|entry| selects(series, entry));
         let unexpected: Vec<String> =
             changed.iter().filter(is_unexpected).map(ToString::to_string).collect();
-        let problems: Vec<String> = [
+        let mut problems = Vec::new();
+        for (text, series) in [
             ("these series changed unexpectedly:", unexpected),
             ("these series were expected to change, but did not:", unchanged),
-        ]
-        .into_iter()
-        .filter(|(_, series)| !series.is_empty())
-        .map(|(text, series)| format!("{text}{}", format_list(series.into_iter())))
-        .collect();
+        ] {
+            if !series.is_empty() {
+                problems.push(format!("{text}{}", format_list(series.into_iter())));
+            }
+        }
         if !problems.is_empty() {
             panic!("{}", problems.join("\n"));
         }
@@ -287,7 +287,7 @@ fn has_same_assertions(left: Kind, right: Kind) -> bool {
 
 /// Returns the value, or panics with the error message at the caller's location.
 #[track_caller]
-pub(super) fn or_panic<T>(checked: Result<T, String>) -> T {
+fn or_panic<T>(checked: Result<T, String>) -> T {
     match checked {
         Ok(value) => value,
         Err(message) => panic!("{message}"),

@@ -12,6 +12,7 @@ use tachometer_export::json::{decoded_bytes, version_of};
 use tachometer_export::limits::MAX_JSON_BYTES;
 use tachometer_export::{Encoder, JsonEncoder};
 use tachometer_support::input::limits::MAX_DECODED_BYTES;
+use tachometer_support::input::text::truncate;
 use tachometer_support::limits::{
     MAX_ARTIFACT_EVENTS, MAX_ARTIFACT_FACTS, MAX_ARTIFACT_READINGS, MAX_ARTIFACT_TEXT_BYTES,
 };
@@ -203,7 +204,13 @@ impl Contents {
         let version = self.metrics.as_deref().map_or(1, version_of);
         bytes.extend_from_slice(version.to_string().as_bytes());
         let duration = now.elapsed.saturating_sub(self.started.elapsed);
-        let event = |Event { at, name, text }: &Event| json!({"at_ns": nanos_json(*at), "name": name, "text": text});
+        let event = |Event { at, name, text }: &Event| {
+            json!({
+                "at_ns": nanos_json(*at),
+                "name": name,
+                "text": text,
+            })
+        };
         let reading = |(at, memory): &(Duration, ProcessMemory)| {
             json!({
                 "at_ns": nanos_json(*at),
@@ -265,19 +272,12 @@ fn integer_json(value: u64) -> Value {
 }
 
 /// Truncates `text` to `MAX_ARTIFACT_TEXT_BYTES`, including an ellipsis.
-fn truncate_text(mut text: String) -> String {
+fn truncate_text(text: String) -> String {
     const ELLIPSIS: &str = "…";
-    if text.len() > MAX_ARTIFACT_TEXT_BYTES {
-        text.truncate(
-            tachometer_support::input::text::truncate(
-                &text,
-                MAX_ARTIFACT_TEXT_BYTES - ELLIPSIS.len(),
-            )
-            .len(),
-        );
-        text.push_str(ELLIPSIS);
+    if text.len() <= MAX_ARTIFACT_TEXT_BYTES {
+        return text;
     }
-    text
+    [truncate(&text, MAX_ARTIFACT_TEXT_BYTES - ELLIPSIS.len()), ELLIPSIS].concat()
 }
 
 #[cfg(test)]
