@@ -46,7 +46,7 @@ bundle! {
             => asks("What is the address space limit?"), titled("Virtual memory limit");
         /// Page faults served from memory.
         pub minor_page_faults: Counter = "minor_page_faults_total"
-            => asks("Is memory touched for the first time?"), titled("Minor page faults");
+            => asks("How often does the process access a new page of memory?"), titled("Minor page faults");
         /// Page faults that required reading from a device.
         pub major_page_faults: Counter = "major_page_faults_total"
             => asks("Does the process wait for memory that was paged out?"), titled("Major page faults");
