@@ -158,12 +158,14 @@ impl Check<'_> {
 
     pub fn matches_tally(&mut self, tally: &Tally, name: &'static str, labels: &[&str]) {
         for labels in labels {
-            self.within(name, labels, tally.get(name, labels), tally.get(name, labels));
+            let expected = tally.get(name, labels);
+            self.within(name, labels, expected, expected);
         }
     }
 
     pub fn unchanged(&mut self, name: &'static str, labels: &str) {
-        self.within(name, labels, self.previous.get(name, labels), self.previous.get(name, labels));
+        let before = self.previous.get(name, labels);
+        self.within(name, labels, before, before);
     }
 
     /// Checks the counters that all libraries let the simulation count exactly.

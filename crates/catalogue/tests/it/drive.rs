@@ -142,11 +142,8 @@ impl<M: Metric + DriveOne, const N: usize> Drive for Family<M, N> {
                     .zip(values)
                     .map(|(label, value)| ((*label).to_owned(), value.to_owned()))
                     .collect();
-                if N > 1
-                    || !recording.samples.iter().any(|(_, key, _)| {
-                        *key == (series.full_name().to_owned(), pairs.iter().cloned().collect())
-                    })
-                {
+                let key: Key = (series.full_name().to_owned(), pairs.iter().cloned().collect());
+                if N > 1 || !recording.samples.iter().any(|(_, other, _)| *other == key) {
                     self.handle(values).drive_one(series, &pairs, recording);
                 }
             }

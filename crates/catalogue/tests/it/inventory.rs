@@ -1,6 +1,7 @@
 //! Parses `inventory.txt`, which lists the metrics that the bundles must provide, one per line.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 use tachometer::Kind;
 
 pub struct Line {
@@ -41,8 +42,8 @@ pub fn lines() -> Vec<Line> {
 
 /// Returns the fixed values that the inventory lists for a label of a series.
 pub fn listed_values(name: &str, label: &str) -> Vec<String> {
-    let lines = lines();
-    let line = lines.iter().find(|line| line.name == name);
+    static LINES: LazyLock<Vec<Line>> = LazyLock::new(lines);
+    let line = LINES.iter().find(|line| line.name == name);
     let values = line.and_then(|line| line.labels.get(label));
     values.into_iter().flatten().map(|value| (*value).to_owned()).collect()
 }
