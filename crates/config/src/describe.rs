@@ -1,6 +1,9 @@
 //! Describes a configuration in one line per component, without secrets.
 
-use super::{Config, Figures, ListenerConfig, SharedConfig, TargetConfig, service_variables};
+use super::{
+    Config, Figures, ListenerConfig, QueriesConfig, SharedConfig, TargetConfig, WorstConfig,
+    service_variables,
+};
 use std::fmt::Write as _;
 
 impl Config {
@@ -33,9 +36,7 @@ impl Config {
             lines.push(format!("push: the last flush takes at most {}", self.push.flush_within));
         }
         lines.extend(self.targets.iter().map(|(name, target)| target.summary(name)));
-        if let Some(process) = self.process_line() {
-            lines.push(process);
-        }
+        lines.extend(self.process_line());
         lines.extend(shared.lines());
         if !variables.is_empty() {
             lines.push(format!("overridden by the environment: {}", variables.join(", ")));
@@ -136,17 +137,69 @@ impl TargetConfig {
         if let Some(user) = &self.user {
             let _ = write!(line, ", as {user}");
         }
-        let secrets =
-            [("password", &self.password), ("token", &self.bearer_token), ("token", &self.token)];
-        let secrets =
-            secrets.into_iter().filter_map(|(what, secret)| Some((what, secret.as_ref()?)));
+        let secrets = self.password.iter().map(|password| ("password", password));
+        let tokens = self.bearer_token.iter().chain(&self.token).map(|token| ("token", token));
         let headers = self.headers.iter().map(|(header, value)| (header.as_str(), value));
-        for (what, secret) in secrets.chain(headers) {
+        for (what, secret) in secrets.chain(tokens).chain(headers) {
             let _ = write!(line, ", {what} {}", secret.location());
         }
         if let Some(file) = &self.spool_file {
             let _ = write!(line, ", spool in {}", file.display());
         }
         line
+    }
+}
+
+impl SharedConfig {
+    /// Describes the sections that differ from their defaults, one per line.
+    fn lines(&self) -> Vec<String> {
+        let SharedConfig { queries, budget, formats, scrape, worst, peaks, external_labels } = self;
+        let mut lines = Vec::new();
+        lines.extend(budget.memory.map(|bytes| format!("budget: at most {bytes} bytes of memory")));
+        lines.extend(budget.processor.map(|share| format!("budget: at most {share} of one CPU")));
+        if *queries != QueriesConfig::default() {
+            let QueriesConfig { max_bytes, max_samples, time_limit, .. } = queries;
+            let version = if queries.prometheus_2 { 2 } else { 3 };
+            let experimental_note =
+                if queries.experimental { " with experimental features" } else { "" };
+            lines.push(format!(
+                "queries: at most {max_bytes} bytes, {max_samples} samples and {time_limit} each, \
+                 as in Prometheus {version}{experimental_note}"
+            ));
+        }
+        if !formats.created {
+            lines.push("formats: OpenMetrics without `_created` lines".to_owned());
+        }
+        for (name, value) in external_labels {
+            lines.push(format!("rules: alerts get the label {name}={value:?}"));
+        }
+        for (label, metrics) in &scrape.sum_over {
+            lines.push(format!("scrape: {} summed over {label}", metrics.join(", ")));
+        }
+        if let WorstConfig { label: Some(label), count, .. } = worst {
+            lines.push(format!("worst: exports the worst {count} by {label}, and a remainder"));
+        }
+        let window = peaks.window.map_or(String::new(), |window| format!(" over {window}"));
+        if !peaks.histograms.is_empty() {
+            lines.push(format!("peaks: the maximum of {}{window}", peaks.histograms.join(", ")));
+        } else if peaks.window.is_some() {
+            lines.push(format!("peaks: the extremes{window}"));
+        }
+        lines
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{PeaksConfig, Span};
+    use std::time::Duration;
+
+    #[test]
+    fn a_peak_window_is_described_without_histograms() {
+        let window = Span(Duration::from_secs(30));
+        let peaks = PeaksConfig { window: Some(window), histograms: Vec::new() };
+        let shared = SharedConfig { peaks, ..SharedConfig::default() };
+        assert_eq!(shared.lines(), [format!("peaks: the extremes over {window}")]);
     }
 }

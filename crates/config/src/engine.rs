@@ -1,8 +1,8 @@
 //! The `[process]` and `[engine]` sections.
 
 use super::Span;
-use super::error::{KeyError, set_if_some};
-use super::tables::settings;
+use super::error::KeyError;
+use super::schema::{set_if_some, settings};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tachometer_engine::Kind;
@@ -108,7 +108,7 @@ impl EngineConfig {
             // The label is also added to histograms, which reserve the most label names.
             let checked = check_label_name(name, Kind::Histogram);
             let checked = checked.and_then(|()| check_label_value(name, value));
-            checked.map_err(|error| KeyError::at_key(&["engine", "labels", name], error))?;
+            checked.map_err(|error| KeyError::from_error(&["engine", "labels", name], error))?;
         }
         Ok(())
     }

@@ -1,9 +1,11 @@
 //! Configuration errors. They give the key, the line and the expected value, but never a secret.
 
-use super::keys::{KEYS, SECRET_KEYS};
+use super::schema::Setting as _;
+use super::{EXAMPLE, Schema};
 use std::fmt;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
+use tachometer_engine::Error;
 use tachometer_support::input::text::find_typographic_char;
 use toml::de::{DeTable, DeValue};
 
@@ -30,66 +32,47 @@ impl KeyError {
         KeyError { path: path.iter().map(|&key| key.to_owned()).collect(), reason: reason.into() }
     }
 
+    pub(super) fn in_table(table: &[&str], key: &str, reason: impl Into<String>) -> KeyError {
+        KeyError::at(&[table, &[key]].concat(), reason)
+    }
+
     /// Converts to an error without a position, for a configuration that was built in code.
-    pub(super) fn without_position(&self) -> ConfigError {
+    pub(super) fn without_position(self) -> ConfigError {
         ConfigError::new(format!("`{}`: {}", self.path.join("."), self.reason))
     }
 
     /// Attributes a component's error to the key at `path`, regardless of which setting the error
     /// names.
-    pub(super) fn at_key(path: &[&str], error: tachometer_engine::Error) -> KeyError {
+    pub(super) fn from_error(path: &[&str], error: Error) -> KeyError {
         match error {
-            tachometer_engine::Error::InvalidSetting { reason, .. } => KeyError::at(path, reason),
+            Error::InvalidSetting { reason, .. } => KeyError::at(path, reason),
             other => KeyError::at(path, other.to_string()),
         }
     }
 
     /// Attributes a component's error about a setting to that setting's key in the table at `path`.
     /// `renamed` has a `(setting, key)` pair for each setting whose key has a different name.
-    pub(super) fn for_setting(
-        path: &[&str],
-        error: tachometer_engine::Error,
-        renamed: &[(&str, &str)],
-    ) -> KeyError {
-        let tachometer_engine::Error::InvalidSetting { setting, reason } = error else {
+    pub(super) fn for_setting(path: &[&str], error: Error, renamed: &[(&str, &str)]) -> KeyError {
+        let Error::InvalidSetting { setting, reason } = error else {
             return KeyError::at(path, error.to_string());
         };
         let key = renamed.iter().find(|(name, _)| *name == setting).map_or(setting, |(_, key)| key);
-        KeyError::at(&[path, &[key]].concat(), reason)
+        KeyError::in_table(path, key, reason)
     }
 
     /// Converts to an `InvalidSetting` error for the section named `setting`.
-    #[cfg(any(
-        feature = "backend",
-        feature = "http",
-        feature = "notify",
-        feature = "push",
-        feature = "source"
-    ))]
-    pub(super) fn into_setting_error(self, setting: &'static str) -> tachometer_engine::Error {
-        tachometer_engine::Error::InvalidSetting { setting, reason: self.without_position().reason }
+    pub(super) fn into_setting_error(self, setting: &'static str) -> Error {
+        Error::InvalidSetting { setting, reason: self.without_position().reason }
     }
 
     /// Converts to an error at the key's position in `text`, or at that of the nearest enclosing
     /// key.
-    pub(super) fn in_text(&self, text: &str) -> ConfigError {
+    pub(super) fn in_text(self, text: &str) -> ConfigError {
         let span = DeTable::parse(text).ok().and_then(|table| span_of(table.get_ref(), &self.path));
-        ConfigError {
-            place: span.map(|span| line_and_column(text, span.start)),
-            ..self.without_position()
-        }
+        let place = span.map(|span| line_and_column(text, span.start));
+        ConfigError { place, ..self.without_position() }
     }
 }
-
-/// Calls each builder method whose argument is `Some`.
-macro_rules! set_if_some {
-    ($builder:ident: $($method:ident($value:expr)),+ $(,)?) => {
-        $(if let Some(value) = $value {
-            $builder = $builder.$method(value);
-        })+
-    };
-}
-pub(super) use set_if_some;
 
 impl ConfigError {
     pub(super) fn new(reason: String) -> Self {
@@ -101,30 +84,23 @@ impl ConfigError {
     pub(super) fn from_toml_error(text: &str, error: &toml::de::Error) -> Self {
         let place = error.span().map(|span| line_and_column(text, span.start));
         let path = error.span().and_then(|span| path_at(text, &span));
-        let message = match &path {
-            Some(path) => redact_value(path, error.message()),
-            None => error.message().trim_end().to_owned(),
-        };
-        let key = match &path {
-            Some(path) => path.last().map(String::as_str),
-            None => error.span().and_then(|span| key_at(text, span.start)),
+        let line = place.and_then(|(line, _)| text.lines().nth(line - 1)).unwrap_or_default();
+        let (key, message) = match &path {
+            Some(path) => (path.last().map(String::as_str), redact_value(path, error.message())),
+            None => (key_of(line), error.message().trim_end().to_owned()),
         };
         let mut reason = match key {
             Some(key) if !message.contains(&format!("`{key}`")) => format!("`{key}`: {message}"),
             _ => message,
         };
-        let line = place.and_then(|(line, _)| text.lines().nth(line - 1)).unwrap_or_default();
-        if let Some((_, character)) = find_typographic_char(line).filter(|_| path.is_none()) {
+        if path.is_none()
+            && let Some((_, character)) = find_typographic_char(line)
+        {
             reason += &format!(
                 "; the line contains the typographic character {character:?}: replace it with ASCII"
             );
         }
         ConfigError { file: None, place, reason }
-    }
-
-    pub(super) fn in_file(mut self, path: &Path) -> Self {
-        self.file = Some(path.to_owned());
-        self
     }
 }
 
@@ -132,14 +108,18 @@ impl ConfigError {
 pub(super) fn redact_value(path: &[String], message: &str) -> String {
     let message = with_toml_type_names(message.trim_end());
     // Match on key names alone, because a secret may have been put in the wrong table.
-    let is_secret = path.iter().any(|key| SECRET_KEYS.contains(&&**key));
-    if !message.starts_with("invalid ") || !is_secret {
+    if !message.starts_with("invalid ") || !path.iter().any(|key| may_hold_secret(key)) {
         return message;
     }
     match message.rfind(", expected ") {
         Some(end) => format!("a value of the wrong type (not shown){}", &message[end..]),
         None => "an invalid value (not shown)".to_owned(),
     }
+}
+
+/// Returns whether a key with this name, in any table, is a secret or contains one.
+pub(super) fn may_hold_secret(name: &str) -> bool {
+    Schema::SHAPE.any_key(&|key| key.name == name && key.shape.has_secret())
 }
 
 /// Replaces serde's name for the expected type with one that the author of a TOML file knows.
@@ -203,13 +183,12 @@ fn find_path(table: &DeTable<'_>, span: &Range<usize>, path: &mut Vec<String>) -
     false
 }
 
-/// Returns the key on the line that contains `offset`, for text that is not valid TOML. Only
-/// known keys are returned, because the line may be part of a multi-line secret.
-fn key_at(text: &str, offset: usize) -> Option<&str> {
-    let start = text.get(..offset)?.rfind('\n').map_or(0, |end| end + 1);
-    let line = text.get(start..)?.lines().next()?;
+/// Returns the key on a `line` of invalid TOML. The line may be part of a multi-line secret, so the
+/// key is returned only if the example also has it.
+fn key_of(line: &str) -> Option<&str> {
     let key = line.split_once('=')?.0.trim();
-    key.split('.').all(|part| KEYS.has(part)).then_some(key)
+    let words = || EXAMPLE.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    key.split('.').all(|part| !part.is_empty() && words().any(|word| word == part)).then_some(key)
 }
 
 impl fmt::Display for ConfigError {

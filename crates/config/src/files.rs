@@ -1,6 +1,8 @@
 //! Resolves the file paths and wildcard patterns in a configuration.
 
+use super::schema::Shape;
 use std::path::{Path, PathBuf};
+use toml::{Table, Value};
 
 /// Returns the existing files that match `path`, sorted. The components of `path` may contain `*`
 /// and `?`.
@@ -23,8 +25,8 @@ pub(super) fn matching_files(path: &Path) -> Vec<PathBuf> {
 
 /// Returns the entries of `directory` that match `pattern`.
 fn matching_entries(directory: &Path, pattern: &str) -> Vec<PathBuf> {
-    let readable_path = if directory.as_os_str().is_empty() { Path::new(".") } else { directory };
-    let entries = std::fs::read_dir(readable_path).into_iter().flatten().flatten();
+    // An empty `directory` cannot be opened, but stands for the working directory.
+    let entries = Path::new(".").join(directory).read_dir().into_iter().flatten().flatten();
     let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
     names.filter(|name| matches_pattern(pattern, name)).map(|name| directory.join(name)).collect()
 }
@@ -45,9 +47,30 @@ fn matches_pattern(pattern: &str, name: &str) -> bool {
     }
 }
 
-/// Resolves `path` against the configuration file's `directory`. Returns `None` if nothing exists
-/// there. The caller then leaves the path relative to the working directory.
-pub(super) fn resolve_relative(directory: &Path, path: &str) -> Option<String> {
-    let joined = directory.join(path);
-    (!matching_files(&joined).is_empty()).then(|| joined.to_string_lossy().into_owned())
+/// Resolves the input files in `table` against the configuration file's `directory`. A path at
+/// which nothing exists there stays relative to the working directory.
+pub(super) fn resolve_paths(directory: &Path, shape: Shape, table: &mut Table) {
+    for (key, value) in table.iter_mut() {
+        if let Some(shape) = shape.get(key) {
+            resolve_value(directory, shape, value);
+        }
+    }
+}
+
+fn resolve_value(directory: &Path, shape: Shape, value: &mut Value) {
+    match (value, shape) {
+        (Value::Table(table), _) => resolve_paths(directory, shape, table),
+        (Value::Array(items), _) => {
+            for item in items {
+                resolve_value(directory, shape, item);
+            }
+        }
+        (Value::String(path), Shape::InputFile) => {
+            let joined = directory.join(&*path);
+            if !matching_files(&joined).is_empty() {
+                *path = joined.to_string_lossy().into_owned();
+            }
+        }
+        _ => {}
+    }
 }

@@ -1,6 +1,6 @@
 //! The `[health]` section.
 
-use super::tables::settings;
+use super::schema::settings;
 use serde::{Deserialize, Serialize};
 #[cfg(feature = "health")]
 use tachometer_health::{Health, HealthBuilder, HealthState};

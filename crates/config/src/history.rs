@@ -1,29 +1,25 @@
 //! The `[history]` section, including the backend that can serve queries instead of the history.
 
+use super::check::Inputs;
+use super::connection::Connection;
 use super::error::KeyError;
-use super::http::{ConnectionKeys, TableKind};
-use super::tables::{Table as _, settings};
-use super::url::ConnectionSettings;
+use super::schema::{Table as _, set_if_some, settings};
 use super::{Secret, Span, TargetUrl};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use tachometer_engine::{Engine, Error};
+#[cfg(feature = "history")]
+use tachometer_history::{History, HistoryBuilder};
+#[cfg(feature = "backend")]
+use tachometer_serve::backend::Backend;
 use tachometer_support::limits::{
     DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS,
-};
-#[cfg(any(feature = "backend", feature = "history"))]
-use {super::error::set_if_some, tachometer_engine::Error};
-#[cfg(feature = "backend")]
-use {super::secret::SecretMode, tachometer_serve::backend::Backend};
-#[cfg(feature = "history")]
-use {
-    tachometer_engine::Engine,
-    tachometer_history::{History, HistoryBuilder},
 };
 
 settings! {
     /// The `[history]` section. See `HistoryBuilder` (feature `history`).
-    #[serde(try_from = "AllHistoryKeys", into = "AllHistoryKeys")]
+    #[serde(try_from = "HistorySchema", into = "HistorySchema")]
     pub struct HistoryConfig {
         /// Whether the history is enabled.
         pub enabled: bool = true,
@@ -48,19 +44,13 @@ settings! {
         /// The timeout for a backend request.
         pub backend_time_limit: Option<Span>,
     }
-    AllHistoryKeys adds to backend {
-        #[serde(rename = "backend_ca_file")]
-        ca_file: Option<PathBuf>,
-        #[serde(rename = "backend_client_certificate")]
-        client_certificate: Option<PathBuf>,
-        #[serde(rename = "backend_client_key")]
-        client_key: Option<PathBuf>,
-        #[serde(rename = "backend_proxy")]
-        proxy: Option<Secret>,
-        #[serde(rename = "backend_user")]
-        user: Option<String>,
-        #[serde(rename = "backend_password")]
-        password: Option<Secret>,
+    struct HistorySchema adds to backend {
+        ca_file as "backend_ca_file": Option<PathBuf> => input_file(),
+        client_certificate as "backend_client_certificate": Option<PathBuf> => input_file(),
+        client_key as "backend_client_key": Option<PathBuf> => input_file(),
+        proxy as "backend_proxy": Option<Secret>,
+        user as "backend_user": Option<String>,
+        password as "backend_password": Option<Secret>,
     }
 }
 
@@ -128,52 +118,34 @@ impl HistoryConfig {
     /// Returns an error if a secret cannot be resolved or a setting is invalid.
     #[cfg(feature = "backend")]
     pub fn backend(&self) -> Result<Option<Backend>, Error> {
-        let backend = self.instantiate_backend(SecretMode::Resolved);
-        backend.map_err(|key_error| key_error.into_setting_error("history"))
+        let backend = self.instantiate_backend(Inputs::Read);
+        backend.map_err(|error| error.into_setting_error("history"))
     }
 
     #[cfg(feature = "backend")]
-    pub(super) fn check_secrets_and_files(&self) -> Result<(), KeyError> {
-        self.instantiate_backend(SecretMode::Resolved).map(drop)
-    }
-
-    #[cfg(feature = "backend")]
-    fn instantiate_backend(&self, secrets: SecretMode) -> Result<Option<Backend>, KeyError> {
+    fn instantiate_backend(&self, inputs: Inputs) -> Result<Option<Backend>, KeyError> {
         let Some(url) = &self.backend else { return Ok(None) };
-        let builder = Backend::builder(url.reveal());
-        let mut builder = self.connection_keys().apply(builder, secrets, &["history"])?;
+        let connection = self.connection().with_files_for(inputs);
+        let mut builder = connection.apply(Backend::builder(&*url.text), inputs, &["history"])?;
         set_if_some!(builder: time_limit(self.backend_time_limit.map(|span| span.0)));
-        builder.build().map(Some).map_err(|error| KeyError::at_key(&["history", "backend"], error))
+        let invalid = |error| KeyError::from_error(&["history", "backend"], error);
+        builder.build().map(Some).map_err(invalid)
     }
 
-    fn connection_keys(&self) -> ConnectionKeys<'_> {
-        let (headers, bearer_token) = (&self.backend_headers, &self.backend_token);
-        let connection = self.backend.as_ref().map(TargetUrl::connection);
-        ConnectionKeys {
-            prefix: "backend_",
-            headers,
-            user: connection.map_or(&None, |connection| &connection.user),
-            password: connection.map_or(&None, |connection| &connection.password),
-            bearer_token,
-            connection: ConnectionSettings::from_urls(&self.backend),
-        }
+    fn connection(&self) -> Connection {
+        let (headers, bearer_token) = (self.backend_headers.clone(), self.backend_token.clone());
+        Connection { headers, bearer_token, ..Connection::stored_in(&self.backend) }
     }
 
-    pub(super) fn check(&self) -> Result<(), KeyError> {
-        self.connection_keys().check(TableKind::Backend, &["history"])?;
-        let backend_key =
-            self.non_default_keys().into_iter().find(|key| key.starts_with("backend_"));
-        if let Some(key) = backend_key.filter(|_| self.backend.is_none()) {
-            return Err(KeyError::at(&["history", key], "this key requires `backend`"));
+    pub(super) fn check(&self, inputs: Inputs) -> Result<(), KeyError> {
+        self.connection().check(&["history"])?;
+        for key in self.non_default_keys() {
+            if key.starts_with("backend_") && self.backend.is_none() {
+                return Err(KeyError::at(&["history", key], "this key requires `backend`"));
+            }
         }
         #[cfg(feature = "backend")]
-        {
-            // Rebuild the URL without the connection settings that it carries, because their
-            // certificate files must not be read until startup.
-            let backend = self.backend.as_ref().map(|url| TargetUrl::new(url.reveal()));
-            HistoryConfig { backend, ..self.clone() }
-                .instantiate_backend(SecretMode::Placeholder)?;
-        }
+        self.instantiate_backend(inputs)?;
         if self.tiers.is_empty() {
             let reason = "expected at least one tier, such as { step = \"1s\", span = \"15m\" }";
             return Err(KeyError::at(&["history", "tiers"], reason));

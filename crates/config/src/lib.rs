@@ -56,81 +56,80 @@
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
+// The components share helpers, which a build with only some of the components does not all use.
+#![cfg_attr(
+    not(all(
+        feature = "backend",
+        feature = "notify",
+        feature = "page",
+        feature = "push",
+        feature = "source"
+    )),
+    allow(unused)
+)]
 
-mod budget;
+mod check;
+mod connection;
 mod describe;
 mod engine;
 mod error;
 mod files;
-mod formats;
 mod health;
 mod history;
-mod http;
-mod keys;
 mod listener;
+mod load;
 mod notify;
 mod overrides;
-mod peaks;
 #[cfg(feature = "push")]
 mod push;
-mod queries;
 mod recording;
+#[cfg(all(feature = "history", feature = "rules"))]
+mod rule_files;
 mod rules;
-mod scrape;
+mod schema;
 mod secret;
 mod shared;
 mod size;
 mod sources;
-mod startup;
-mod tables;
 mod target;
 #[cfg(test)]
 mod tests;
 mod url;
 mod worst;
 
-pub use budget::BudgetConfig;
 pub use engine::{Barrier, EngineConfig, ProcessConfig};
 pub use error::ConfigError;
-pub use formats::FormatsConfig;
 pub use health::{HealthConfig, HealthLevel};
 pub use history::{HistoryConfig, HistoryTier};
 pub use listener::{ListenerConfig, ListenerTls};
 pub use notify::{NotifyConfig, NotifyType};
 pub use overrides::service_variables;
-pub use peaks::PeaksConfig;
-pub use queries::QueriesConfig;
 pub use recording::{Figures, RecordingConfig};
 pub use rules::RulesConfig;
-pub use scrape::ScrapeConfig;
 pub use secret::Secret;
-pub use shared::SharedConfig;
+pub use shared::{
+    BudgetConfig, FormatsConfig, PeaksConfig, QueriesConfig, ScrapeConfig, SharedConfig,
+};
 pub use size::parse_size;
 pub use sources::{SourceConfig, SourceMetric, SourceMetricType, SourceType};
-pub use tachometer_rules::Span;
-pub use tachometer_rules::{AlertConfig, ConsensusKind};
+pub use tachometer_rules::{AlertConfig, ConsensusKind, Span};
 pub use target::{
     PushConfig, TargetConfig, TargetFormat, TargetTemporality, TargetType, TargetVersion,
 };
 pub use url::TargetUrl;
 pub use worst::WorstConfig;
 
-use error::KeyError;
+use schema::settings;
 use serde::{Deserialize, Serialize};
+use shared::discard_shared;
 use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::path::Path;
-use tachometer_support::input::{read_at_most, text::decoded};
-use tachometer_support::limits::{
-    MAX_CONFIG_BYTES, MAX_NOTIFY_ENDPOINTS, MAX_PUSH_TARGETS, MAX_SOURCES,
-};
 
 /// An example configuration that documents every key and its default.
 pub const EXAMPLE: &str = include_str!("example.toml");
 
 /// All operator settings except those in [`SharedConfig`].
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(from = "ConfigFile")]
+#[serde(from = "Schema")]
 pub struct Config {
     /// Process-wide settings.
     pub process: ProcessConfig,
@@ -158,48 +157,49 @@ pub struct Config {
     pub targets: BTreeMap<String, TargetConfig>,
 }
 
-/// All sections of a configuration file, as they are deserialized.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields, expecting = "a table of settings")]
-struct ConfigFile {
-    process: ProcessConfig,
-    engine: EngineConfig,
-    recording: RecordingConfig,
-    history: HistoryConfig,
-    queries: QueriesConfig,
-    budget: BudgetConfig,
-    formats: FormatsConfig,
-    scrape: ScrapeConfig,
-    worst: WorstConfig,
-    peaks: PeaksConfig,
-    listener: ListenerConfig,
-    rules: rules::AllRulesKeys,
-    alerts: AlertConfig,
-    notify: BTreeMap<String, NotifyConfig>,
-    health: HealthConfig,
-    sources: BTreeMap<String, SourceConfig>,
-    push: PushConfig,
-    targets: BTreeMap<String, TargetConfig>,
+settings! {
+    /// The schema of a whole configuration. The file and the environment are read into this struct,
+    /// and [`Config`] and [`SharedConfig`] are views of it.
+    struct Schema {
+        pub process: ProcessConfig,
+        pub engine: EngineConfig,
+        pub recording: RecordingConfig,
+        pub history: HistoryConfig,
+        pub queries: QueriesConfig,
+        pub budget: BudgetConfig,
+        pub formats: FormatsConfig,
+        pub scrape: ScrapeConfig,
+        pub worst: WorstConfig,
+        pub peaks: PeaksConfig,
+        pub listener: ListenerConfig,
+        pub rules: rules::RulesSchema,
+        pub alerts: AlertConfig,
+        pub notify: BTreeMap<String, NotifyConfig>,
+        pub health: HealthConfig,
+        pub sources: BTreeMap<String, SourceConfig>,
+        pub push: PushConfig,
+        pub targets: BTreeMap<String, TargetConfig>,
+    }
 }
 
-/// A configuration, and the names of the environment variables that overrode its keys.
-type LoadedConfig = (Config, SharedConfig, Vec<String>);
-
-impl ConfigFile {
-    /// Reads `text` and checks the types of its values, but not their ranges.
-    fn parse(text: &str) -> Result<ConfigFile, ConfigError> {
-        toml::from_str(text).map_err(|error| ConfigError::from_toml_error(text, &error))
-    }
-
-    fn split(self) -> (Config, SharedConfig) {
-        let (rules, (external_labels,)) = self.rules.split();
+impl Schema {
+    fn into_views(mut self) -> (Config, SharedConfig) {
+        let shared = SharedConfig {
+            queries: self.queries,
+            budget: self.budget,
+            formats: self.formats,
+            scrape: self.scrape,
+            worst: self.worst,
+            peaks: self.peaks,
+            external_labels: std::mem::take(&mut self.rules.external_labels),
+        };
         let config = Config {
             process: self.process,
             engine: self.engine,
             recording: self.recording,
             history: self.history,
             listener: self.listener,
-            rules,
+            rules: self.rules.into_view(),
             alerts: self.alerts,
             notify: self.notify,
             health: self.health,
@@ -207,177 +207,12 @@ impl ConfigFile {
             push: self.push,
             targets: self.targets,
         };
-        (
-            config,
-            SharedConfig {
-                queries: self.queries,
-                budget: self.budget,
-                formats: self.formats,
-                scrape: self.scrape,
-                worst: self.worst,
-                peaks: self.peaks,
-                external_labels,
-            },
-        )
+        (config, shared)
     }
 }
 
-impl From<ConfigFile> for Config {
-    fn from(file: ConfigFile) -> Config {
-        let (config, shared) = file.split();
-        shared.discard();
-        config
+impl From<Schema> for Config {
+    fn from(schema: Schema) -> Config {
+        discard_shared(schema.into_views())
     }
-}
-
-impl Config {
-    /// Parses and validates a TOML configuration.
-    ///
-    /// A `Config` cannot hold `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`,
-    /// `[peaks]` or `[rules.external_labels]`, so this discards those sections, and logs a warning
-    /// if `text` changes one of them.
-    ///
-    /// # Errors
-    /// See [`Config::parse_all`].
-    #[deprecated(note = "discards sections such as `[budget]`; use `Config::parse_all`")]
-    pub fn parse(text: &str) -> Result<Config, ConfigError> {
-        let (config, shared) = Config::parse_all(text)?;
-        shared.discard();
-        Ok(config)
-    }
-
-    /// Parses and validates all sections of a TOML configuration. Unlike [`Config::load_all`], this
-    /// does not read the environment.
-    ///
-    /// # Errors
-    /// Returns an error, with the line number, if `text` is not valid TOML or has an unknown key or
-    /// an invalid value.
-    pub fn parse_all(text: &str) -> Result<(Config, SharedConfig), ConfigError> {
-        let (config, shared) = ConfigFile::parse(text)?.split();
-        config.check_all().map_err(|key_error| key_error.in_text(text))?;
-        Ok((config, shared))
-    }
-
-    /// Validates a configuration that was built in code, in the same way as [`Config::parse_all`].
-    /// This does not read files or secrets.
-    ///
-    /// # Errors
-    /// Returns an error that names the key with an invalid value and what was expected.
-    pub fn check(&self) -> Result<(), ConfigError> {
-        self.check_all().map_err(|key_error| key_error.without_position())
-    }
-
-    fn check_all(&self) -> Result<(), KeyError> {
-        self.process.check()?;
-        self.engine.check()?;
-        self.recording.check()?;
-        self.history.check()?;
-        self.listener.check()?;
-        self.rules.check()?;
-        let alerts = self.alerts.check();
-        alerts.map_err(|(key, reason)| KeyError::at(&["alerts", key], reason))?;
-        for (section, count, limit) in [
-            ("notify", self.notify.len(), MAX_NOTIFY_ENDPOINTS),
-            ("sources", self.sources.len(), MAX_SOURCES),
-            ("targets", self.targets.len(), MAX_PUSH_TARGETS),
-        ] {
-            if count > limit {
-                let reason =
-                    format!("there are {count} of these sections, but the limit is {limit}");
-                return Err(KeyError::at(&[section], reason));
-            }
-        }
-        for (name, handler) in &self.notify {
-            handler.check(name)?;
-        }
-        for (name, source) in &self.sources {
-            source.check(name)?;
-        }
-        for (name, target) in &self.targets {
-            target.check(name)?;
-        }
-        Ok(())
-    }
-
-    /// Loads the configuration file at `path` and applies overrides from the environment.
-    ///
-    /// This discards the sections of [`SharedConfig`], and logs a warning if the file changes one
-    /// of them.
-    ///
-    /// # Errors
-    /// See [`Config::load_all`].
-    #[deprecated(note = "discards sections such as `[budget]`; use `Config::load_all`")]
-    pub fn load(path: impl AsRef<Path>) -> Result<Config, ConfigError> {
-        let (config, shared) = Config::load_all(Some(path.as_ref()))?;
-        shared.discard();
-        Ok(config)
-    }
-
-    /// Returns the text of the file at `path` (empty if there is no path), and the resulting
-    /// configuration. `address` replaces the listener's default address.
-    fn load_with(
-        path: Option<&Path>,
-        address: Option<&str>,
-    ) -> Result<(String, LoadedConfig), ConfigError> {
-        let in_file = |error: ConfigError| match path {
-            Some(path) => error.in_file(path),
-            None => error,
-        };
-        let text = path.map(read).transpose().map_err(in_file)?.unwrap_or_default();
-        let directory = path.and_then(Path::parent);
-        let loaded = overrides::apply(&text, directory, address, std::env::vars_os());
-        // An error without a position comes from an environment variable, not from the file.
-        let loaded = loaded.map_err(|error| match error.place {
-            Some(_) => in_file(error),
-            None => error,
-        })?;
-        Ok((text, loaded))
-    }
-
-    /// Parses `text` and applies overrides from `environment`. Returns the configuration and the
-    /// names of the variables that were applied.
-    ///
-    /// The upper-case variable `TACHOMETER_SECTION_KEY` sets `key` in `[section]`. Its value is
-    /// parsed as TOML, or used as a plain string if that fails. An empty variable is treated as
-    /// unset. Variables with another prefix are ignored, as are those that Kubernetes sets for a
-    /// service named `tachometer` (see [`service_variables`]).
-    ///
-    /// This discards the sections of [`SharedConfig`], and logs a warning if one of them is
-    /// changed. [`Config::load_all`] returns them.
-    ///
-    /// ```
-    /// use tachometer::config::Config;
-    /// let environment = [("TACHOMETER_ENGINE_INTERVAL", "250ms"), ("PATH", "/bin")];
-    /// let (config, names) = Config::parse_with("", environment)?;
-    /// assert_eq!(config.engine.interval.to_string(), "250ms");
-    /// assert_eq!(names, ["TACHOMETER_ENGINE_INTERVAL"]);
-    /// # Ok::<(), tachometer::config::ConfigError>(())
-    /// ```
-    ///
-    /// # Errors
-    /// Returns the errors of [`Config::parse_all`], or an error that names the variable if it
-    /// matches no key or has an invalid value.
-    pub fn parse_with<K: Into<OsString>, V: Into<OsString>>(
-        text: &str,
-        environment: impl IntoIterator<Item = (K, V)>,
-    ) -> Result<(Config, Vec<String>), ConfigError> {
-        let environment = environment.into_iter().map(|(key, value)| (key.into(), value.into()));
-        let (config, shared, names) = overrides::apply(text, None, None, environment)?;
-        shared.discard();
-        Ok((config, names))
-    }
-}
-
-fn read(path: &Path) -> Result<String, ConfigError> {
-    let file = std::fs::File::open(path).map_err(|error| {
-        ConfigError::new(format!(
-            "the file cannot be opened: {error}; `tacho config example` prints one to start from"
-        ))
-    })?;
-    let text = read_at_most(file, MAX_CONFIG_BYTES)
-        .map_err(|error| ConfigError::new(format!("the file cannot be read: {error}")))?
-        .ok_or_else(|| {
-            ConfigError::new(format!("the file is longer than {MAX_CONFIG_BYTES} bytes"))
-        })?;
-    decoded(&text).map_err(ConfigError::new)
 }

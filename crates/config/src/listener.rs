@@ -1,7 +1,8 @@
 //! The `[listener]` section.
 
+use super::check::Inputs;
 use super::error::KeyError;
-use super::tables::settings;
+use super::schema::settings;
 use super::{Secret, Span};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -11,7 +12,6 @@ use tachometer_support::limits::{
 };
 #[cfg(feature = "http")]
 use {
-    super::secret::SecretMode,
     tachometer_engine::{Engine, Error},
     tachometer_net::secret::Credential,
     tachometer_serve::{Address, InvalidNetwork, Network},
@@ -83,7 +83,7 @@ impl ListenerConfig {
         !self.users.is_empty() || !self.bearer_tokens.is_empty()
     }
 
-    pub(super) fn check(&self) -> Result<(), KeyError> {
+    pub(super) fn check(&self, inputs: Inputs) -> Result<(), KeyError> {
         let invalid = |key: &str, reason: &str| Err(KeyError::at(&["listener", key], reason));
         let is_port = |port: &str| port.parse::<u16>().is_ok();
         let is_valid = match self.socket() {
@@ -95,16 +95,15 @@ impl ListenerConfig {
         };
         if !is_valid {
             let reason = format!(
-                "{:?} is invalid; expected an address and a port, such as \"127.0.0.1:9464\" or \"[::1]:9464\", or the path of a socket, such as \"unix:/run/tachometer.sock\"",
+                "{:?} is invalid; expected an address and a port, such as \"127.0.0.1:9464\" or \
+                 \"[::1]:9464\", or the path of a socket, such as \"unix:/run/tachometer.sock\"",
                 self.address
             );
             return invalid("address", &reason);
         }
         if self.socket_mode > 0o777 {
-            return invalid(
-                "socket_mode",
-                "expected a file mode from 0o000 to 0o777, such as 0o660",
-            );
+            let reason = "expected a file mode from 0o000 to 0o777, such as 0o660";
+            return invalid("socket_mode", reason);
         }
         if self.tls.certificate.is_some() != self.tls.key.is_some() {
             return invalid("tls", "expected both `certificate` and `key`, or neither");
@@ -113,8 +112,14 @@ impl ListenerConfig {
             return invalid("tls", NO_TLS);
         }
         #[cfg(feature = "http")]
-        configure::check_settings(&self.instantiate(SecretMode::Placeholder)?)
-            .map_err(attribute_error)?;
+        if inputs == Inputs::Skip {
+            configure::check_settings(&self.instantiate(inputs)?).map_err(attribute_error)?;
+        } else if self.enabled {
+            let builder = self.instantiate(inputs)?;
+            configure::check_settings(&builder).map_err(attribute_error)?;
+            configure::check_files(&builder)
+                .map_err(|error| KeyError::from_error(&["listener", "tls"], error))?;
+        }
         Ok(())
     }
 }
@@ -122,14 +127,12 @@ impl ListenerConfig {
 /// Attributes a listener builder's error to the key that caused it.
 #[cfg(feature = "http")]
 fn attribute_error(error: Error) -> KeyError {
-    KeyError::for_setting(
-        &["listener"],
-        error,
-        &[("basic_auth", "users"), ("bearer_token", "bearer_tokens")],
-    )
+    let renamed = [("basic_auth", "users"), ("bearer_token", "bearer_tokens")];
+    KeyError::for_setting(&["listener"], error, &renamed)
 }
 
-const NO_TLS: &str = "this program was built without TLS; enable the feature `tls` of tachometer, or remove `certificate` and `key`";
+const NO_TLS: &str = "this program was built without TLS; enable the feature `tls` of \
+                      tachometer, or remove `certificate` and `key`";
 
 /// Requires the `http` feature.
 #[cfg(feature = "http")]
@@ -142,7 +145,7 @@ impl ListenerConfig {
     /// Returns an error if a secret cannot be resolved, a network is invalid, or TLS is configured
     /// without the `tls` feature.
     pub fn builder(&self) -> Result<ListenerBuilder, Error> {
-        self.instantiate(SecretMode::Resolved).map_err(|error| error.into_setting_error("listener"))
+        self.instantiate(Inputs::Read).map_err(|error| error.into_setting_error("listener"))
     }
 
     /// Starts the configured listener, which serves the snapshots of `engine`. Returns `None` if it
@@ -212,18 +215,7 @@ impl ListenerConfig {
         }
     }
 
-    /// Checks that the secrets, certificate and key can be read.
-    pub(super) fn check_secrets_and_files(&self) -> Result<(), KeyError> {
-        if !self.enabled {
-            return Ok(());
-        }
-        let builder = self.instantiate(SecretMode::Resolved)?;
-        configure::check_settings(&builder).map_err(attribute_error)?;
-        configure::check_files(&builder)
-            .map_err(|error| KeyError::at_key(&["listener", "tls"], error))
-    }
-
-    fn instantiate(&self, secrets: SecretMode) -> Result<ListenerBuilder, KeyError> {
+    fn instantiate(&self, inputs: Inputs) -> Result<ListenerBuilder, KeyError> {
         let mut builder = Listener::builder()
             .prefix(&*self.prefix)
             .socket_mode(self.socket_mode)
@@ -243,13 +235,15 @@ impl ListenerConfig {
             builder = builder.allow(network);
         }
         for (user, password) in &self.users {
-            builder = match secrets.credential(password, &["listener", "users", user])? {
+            let invalid = |reason| KeyError::at(&["listener", "users", user], reason);
+            builder = match password.credential(inputs).map_err(invalid)? {
                 Credential::Text(password) => builder.basic_auth(user, password.reveal()),
                 Credential::File(path) => builder.basic_auth_file(user, path),
             };
         }
         for token in &self.bearer_tokens {
-            builder = match secrets.credential(token, &["listener", "bearer_tokens"])? {
+            let invalid = |reason| KeyError::at(&["listener", "bearer_tokens"], reason);
+            builder = match token.credential(inputs).map_err(invalid)? {
                 Credential::Text(token) => builder.bearer_token(token.reveal()),
                 Credential::File(path) => builder.bearer_token_file(path),
             };

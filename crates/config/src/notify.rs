@@ -1,53 +1,49 @@
 //! The `[notify.NAME]` sections, which configure alert handlers.
 
+use super::check::Inputs;
+use super::connection::Connection;
 use super::error::KeyError;
-use super::http::{ConnectionKeys, TableKind};
-use super::tables::{check_type, settings, types};
-use super::url::ConnectionSettings;
-use super::{Secret, Span, TargetUrl};
+use super::schema::{check_type, set_if_some, settings, types};
+use super::{Config, Secret, Span, TargetUrl};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use tachometer_engine::{Engine, Error};
 #[cfg(feature = "notify")]
-use {
-    super::{Config, error::set_if_some, secret::SecretMode},
-    tachometer_engine::{Engine, Error},
-    tachometer_notify::{
-        Alertmanager, Handler, Log, Notifier, NotifierBuilder, Webhook, check_files, check_settings,
-    },
-};
+use tachometer_notify::{Alertmanager, Handler, Log, Notifier, NotifierBuilder, Webhook};
+
+const OVER_HTTP: &[&str] = &["alertmanager", "webhook"];
 
 settings! {
     /// A `[notify.NAME]` section: an alert notification handler. See `notify::Notifier` (feature
     /// `notify`).
-    #[serde(try_from = "AllNotifyKeys", into = "AllNotifyKeys")]
+    #[serde(try_from = "NotifySchema", into = "NotifySchema")]
     pub struct NotifyConfig {
         /// The type of the handler.
-        #[serde(rename = "type")]
-        pub kind: Option<NotifyType>,
+        pub kind as "type": Option<NotifyType>,
         /// The URL of a webhook, or the URLs of all members of an Alertmanager cluster.
-        pub urls: Vec<TargetUrl>,
+        pub urls: Vec<TargetUrl> => required_for(OVER_HTTP),
         /// Headers to add to each request.
-        pub headers: BTreeMap<String, Secret>,
+        pub headers: BTreeMap<String, Secret> => only_for(OVER_HTTP),
         /// The user name for basic authentication.
-        pub user: Option<String>,
+        pub user: Option<String> => only_for(OVER_HTTP),
         /// The password for basic authentication.
-        pub password: Option<Secret>,
+        pub password: Option<Secret> => only_for(OVER_HTTP),
         /// The token for bearer authentication.
-        pub bearer_token: Option<Secret>,
+        pub bearer_token: Option<Secret> => only_for(OVER_HTTP),
         /// A PEM file with the certificate authorities to trust instead of the system's.
-        pub ca_file: Option<PathBuf>,
+        pub ca_file: Option<PathBuf> => input_file().only_for(OVER_HTTP),
         /// The timeout for one attempt.
-        pub time_limit: Option<Span>,
+        pub time_limit: Option<Span> => only_for(OVER_HTTP),
         /// The delay before an alert is sent to Alertmanager again.
-        pub resend_delay: Option<Span>,
+        pub resend_delay: Option<Span> => only_for(&["alertmanager"]),
         /// The maximum number of queued alerts.
         pub queue: Option<usize>,
         /// Whether a `log` handler also logs pending alerts.
-        pub pending: Option<bool>,
+        pub pending: Option<bool> => only_for(&["log"]),
     }
-    AllNotifyKeys adds to urls {
-        client_certificate: Option<PathBuf>,
-        client_key: Option<PathBuf>,
+    struct NotifySchema adds to urls {
+        client_certificate: Option<PathBuf> => input_file(),
+        client_key: Option<PathBuf> => input_file(),
         proxy: Option<Secret>,
     }
 }
@@ -64,38 +60,33 @@ types! {
     }
 }
 
-use NotifyType::{Alertmanager as AlertmanagerType, Log as LogType, Webhook as WebhookType};
-
-/// The type-specific keys, with the handler types that accept them.
-const KEYS: &[(&[NotifyType], &[&str])] = &[
-    (&[AlertmanagerType, WebhookType], &["urls", "headers", "user", "password", "bearer_token"]),
-    (&[AlertmanagerType, WebhookType], &["ca_file", "time_limit"]),
-    (&[AlertmanagerType], &["resend_delay"]),
-    (&[LogType], &["pending"]),
-];
-
 impl NotifyConfig {
-    fn connection_keys(&self) -> ConnectionKeys<'_> {
-        let NotifyConfig { headers, user, password, bearer_token, .. } = self;
-        let connection = ConnectionSettings {
-            ca_file: self.ca_file.clone(),
-            ..ConnectionSettings::from_urls(&self.urls)
-        };
-        ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
+    fn connection(&self) -> Connection {
+        let stored = Connection::stored_in(&self.urls);
+        let NotifyConfig { headers, user, password, bearer_token, ca_file, .. } = self.clone();
+        Connection { headers, user, password, bearer_token, ca_file, ..stored }
     }
 
-    pub(super) fn check(&self, name: &str) -> Result<(), KeyError> {
-        let misplaced =
-            |kind: &str, _: &str| format!("a handler of type {kind:?} does not have this key");
-        let kind = check_type(&["notify", name], self, self.kind, KEYS, &["urls"], misplaced)?;
-        if kind == WebhookType && self.urls.len() > 1 {
+    pub(super) fn check(&self, name: &str, inputs: Inputs) -> Result<(), KeyError> {
+        let path = ["notify", name];
+        check_type(self, &path, self.kind.map(NotifyType::name), NotifyType::NAMES, |kind, _| {
+            format!("a handler of type {kind:?} does not have this key")
+        })?;
+        if self.kind == Some(NotifyType::Webhook) && self.urls.len() > 1 {
             let reason = "a webhook has one URL; add a separate handler for each";
-            return Err(KeyError::at(&["notify", name, "urls"], reason));
+            return Err(KeyError::in_table(&path, "urls", reason));
         }
-        self.connection_keys().check(TableKind::Other, &["notify", name])?;
+        self.connection().check(&path)?;
         #[cfg(feature = "notify")]
-        check_settings(&self.instantiate(name, SecretMode::Placeholder)?)
-            .map_err(|error| attribute_error(name, error))?;
+        {
+            let renamed = [("url", "urls"), ("header", "headers")];
+            let invalid = |error| KeyError::for_setting(&path, error, &renamed);
+            let handler = self.instantiate(name, inputs)?;
+            tachometer_notify::check_settings(&handler).map_err(invalid)?;
+            if inputs == Inputs::Read {
+                tachometer_notify::check_files(&handler).map_err(invalid)?;
+            }
+        }
         Ok(())
     }
 
@@ -108,47 +99,26 @@ impl NotifyConfig {
             format!("alerts are sent to {name}: {kind} at {}", hosts.join(", "))
         }
     }
-}
 
-#[cfg(feature = "notify")]
-fn attribute_error(name: &str, error: Error) -> KeyError {
-    KeyError::for_setting(&["notify", name], error, &[("url", "urls"), ("header", "headers")])
-}
-
-/// Requires the `notify` feature.
-#[cfg(feature = "notify")]
-impl NotifyConfig {
-    pub(super) fn check_secrets_and_files(&self, name: &str) -> Result<(), KeyError> {
-        let handler = self.instantiate(name, SecretMode::Resolved)?;
-        check_settings(&handler)
-            .and_then(|()| check_files(&handler))
-            .map_err(|error| attribute_error(name, error))
-    }
-
-    fn instantiate(&self, name: &str, secrets: SecretMode) -> Result<Handler, KeyError> {
-        // This is a macro because the HTTP handlers share these setters but no trait.
-        macro_rules! with_http_settings {
-            ($handler:expr) => {{
-                let mut handler = self.connection_keys().apply($handler, secrets, &["notify", name])?;
-                set_if_some!(handler:
-                    time_limit(self.time_limit.map(|span| span.0)),
-                    queue(self.queue),
-                );
-                handler
-            }};
-        }
-        let mut urls = self.urls.iter().map(|url| url.reveal());
+    #[cfg(feature = "notify")]
+    fn instantiate(&self, name: &str, inputs: Inputs) -> Result<Handler, KeyError> {
+        let path = ["notify", name];
+        let timeout = self.time_limit.map(|span| span.0);
+        let mut urls = self.urls.iter().map(|url| url.text.as_str());
         Ok(match self.kind {
-            None => return Err(KeyError::at(&["notify", name], "has no `type`")),
-            Some(AlertmanagerType) => {
-                let mut handler = with_http_settings!(Alertmanager::new(urls));
-                set_if_some!(handler: resend_delay(self.resend_delay.map(|span| span.0)));
-                handler.into()
+            None => return Err(KeyError::at(&path, "has no `type`")),
+            Some(NotifyType::Alertmanager) => {
+                let mut handler = Alertmanager::new(urls);
+                let delay = self.resend_delay.map(|span| span.0);
+                set_if_some!(handler: time_limit(timeout), queue(self.queue), resend_delay(delay));
+                self.connection().apply(handler, inputs, &path)?.into()
             }
-            Some(WebhookType) => {
-                with_http_settings!(Webhook::new(urls.next().unwrap_or_default())).into()
+            Some(NotifyType::Webhook) => {
+                let mut handler = Webhook::new(urls.next().unwrap_or_default());
+                set_if_some!(handler: time_limit(timeout), queue(self.queue));
+                self.connection().apply(handler, inputs, &path)?.into()
             }
-            Some(LogType) => {
+            Some(NotifyType::Log) => {
                 let mut handler = Log::new().pending(self.pending == Some(true));
                 set_if_some!(handler: queue(self.queue));
                 handler.into()
@@ -179,13 +149,11 @@ impl Config {
             return Ok(None);
         }
         let mut builder = Notifier::builder(engine);
-        for (name, handler) in &self.notify {
-            let handler =
-                handler.check(name).and_then(|()| handler.instantiate(name, SecretMode::Resolved));
-            builder = builder.handler(
-                name,
-                handler.map_err(|key_error| key_error.into_setting_error("notify"))?,
-            );
+        let invalid = |error: KeyError| error.into_setting_error("notify");
+        for (name, section) in &self.notify {
+            section.check(name, Inputs::Skip).map_err(invalid)?;
+            let handler = section.instantiate(name, Inputs::Read).map_err(invalid)?;
+            builder = builder.handler(name, handler);
         }
         Ok(Some(builder))
     }

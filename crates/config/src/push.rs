@@ -1,14 +1,14 @@
 //! Builds push targets from the `[targets.NAME]` sections. Requires the `push` feature.
 
-use super::error::{KeyError, set_if_some};
-use super::secret::SecretMode;
+use super::check::Inputs;
+use super::error::KeyError;
+use super::schema::set_if_some;
 use super::{Config, Span, TargetConfig, TargetFormat, TargetTemporality, TargetType};
 use std::path::PathBuf;
 use tachometer_engine::{Engine, Error};
 use tachometer_export::{
     CsvEncoder, InfluxEncoder, OpenMetricsEncoder, ProtobufEncoder, Temporality, TextEncoder,
 };
-use tachometer_net::settings::{HasSettings as _, Scheme};
 use tachometer_push::{Pusher, PusherBuilder, Target};
 use tachometer_support::limits::{DEFAULT_PUSH_INTERVAL, DEFAULT_PUSH_TIME_LIMIT};
 #[cfg(feature = "remote-write")]
@@ -58,35 +58,17 @@ impl TargetConfig {
     /// Returns an error if a required key is missing, a value is invalid, or a secret cannot be
     /// resolved.
     pub fn target(&self, name: &str) -> Result<Target, Error> {
-        let target = self.check(name).and_then(|()| self.instantiate(name, SecretMode::Resolved));
-        target.map_err(|key_error| key_error.into_setting_error("targets"))
+        let invalid = |error: KeyError| error.into_setting_error("targets");
+        self.check(name, Inputs::Skip).map_err(invalid)?;
+        self.instantiate(name, Inputs::Read).map_err(invalid)
     }
 
-    /// Checks that the pusher accepts the settings, without reading secrets.
-    pub(super) fn validate_with_pusher(&self, name: &str) -> Result<(), KeyError> {
-        let target = self.instantiate(name, SecretMode::Placeholder)?;
-        let read_files = false;
-        tachometer_push::check_target(target, name, read_files)
-            .map_err(|error| self.attribute_error(name, error))
-    }
-
-    /// Checks that the secrets and files can be read and are valid.
-    pub(super) fn check_secrets_and_files(&self, name: &str) -> Result<(), KeyError> {
-        let target = self.instantiate(name, SecretMode::Resolved)?;
-        let read_files = true;
-        tachometer_push::check_target(target, name, read_files)
-            .map_err(|error| self.attribute_error(name, error))
-    }
-
-    fn instantiate(&self, name: &str, secrets: SecretMode) -> Result<Target, KeyError> {
-        let mut target =
-            (self.connection_keys().apply(self.base_target(name)?, secrets, &["targets", name])?)
-                .retry(self.retry_first.0, self.retry_longest.0)
-                .spool(self.spool_entries, self.spool_bytes);
-        if let Some(token) = &self.token {
-            let token = secrets.credential(token, &["targets", name, "token"])?;
-            target.http_mut().authorize(Scheme::Token("Token"), token);
-        }
+    pub(super) fn instantiate(&self, name: &str, inputs: Inputs) -> Result<Target, KeyError> {
+        let target =
+            self.connection().apply(self.base_target(name)?, inputs, &["targets", name])?;
+        let mut target = target
+            .retry(self.retry_first.0, self.retry_longest.0)
+            .spool(self.spool_entries, self.spool_bytes);
         // Set the interval and the timeout only if they differ from their defaults, because setting
         // them overrides the `OTEL_*` environment variables.
         let non_default = |span: Span, default| (span.0 != default).then_some(span.0);
@@ -122,9 +104,9 @@ impl TargetConfig {
     /// Creates the target without the common settings. Assumes that `check` has verified the
     /// required keys.
     fn base_target(&self, name: &str) -> Result<Target, KeyError> {
-        let or_empty = |value: &'_ Option<String>| value.clone().unwrap_or_default();
-        let (url, address) =
-            (self.url.as_ref().map_or("", |url| url.reveal()), or_empty(&self.address));
+        let or_empty = |value: &Option<String>| value.clone().unwrap_or_default();
+        let url = self.url.as_ref().map_or("", |url| &url.text);
+        let address = or_empty(&self.address);
         let Some(kind) = self.kind else {
             return Err(KeyError::at(&["targets", name], "has no `type`"));
         };
@@ -167,18 +149,7 @@ impl TargetConfig {
             Some(TargetFormat::Json) => return Err(missing_feature(name, "format", "json")),
         })
     }
-}
 
-/// Returns the error for a value that needs a disabled feature.
-#[cfg(not(all(feature = "grpc", feature = "json", feature = "remote-write")))]
-fn missing_feature(name: &str, key: &str, feature: &str) -> KeyError {
-    let reason = format!(
-        "this program was built without support for this value; enable the feature `{feature}` of tachometer"
-    );
-    KeyError::at(&["targets", name, key], reason)
-}
-
-impl TargetConfig {
     /// Returns the key of the TLS file that the error message `text` mentions, or `url` if it
     /// mentions none.
     fn key_of_mentioned_file(&self, text: &str) -> &'static str {
@@ -194,7 +165,7 @@ impl TargetConfig {
     }
 
     /// Attributes a pusher's error to the key that caused it.
-    fn attribute_error(&self, name: &str, error: Error) -> KeyError {
+    pub(super) fn attribute_error(&self, name: &str, error: Error) -> KeyError {
         let Error::InvalidSetting { setting, reason } = error else {
             let text = error.to_string();
             return KeyError::at(&["targets", name, self.key_of_mentioned_file(&text)], text);
@@ -213,4 +184,14 @@ impl TargetConfig {
         // An invalid environment variable has no key, so attribute it to the target's table.
         KeyError::at(if key == "environment" { &path[..2] } else { &path }, reason)
     }
+}
+
+/// Returns the error for a value that needs a disabled feature.
+#[cfg(not(all(feature = "grpc", feature = "json", feature = "remote-write")))]
+fn missing_feature(name: &str, key: &str, feature: &str) -> KeyError {
+    let reason = format!(
+        "this program was built without support for this value; enable the feature `{feature}` of \
+         tachometer"
+    );
+    KeyError::at(&["targets", name, key], reason)
 }

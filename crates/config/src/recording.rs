@@ -1,15 +1,14 @@
 //! The `[recording]` section: precision, limits and sampling.
 
 use super::error::KeyError;
-use super::tables::settings;
+use super::schema::settings;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use tachometer_engine::columns::precision_of;
 use tachometer_engine::limits::{DEFAULT_FAMILY_LIMIT, MAX_SAMPLE_EVERY};
-use tachometer_engine::naming::check_pattern;
-use tachometer_engine::naming::check_settings;
+use tachometer_engine::naming::{check_pattern, check_settings};
 use tachometer_engine::{Error, Precision, Registry, RegistrySettings, Sampler};
 use tachometer_support::limits::DEFAULT_SAMPLE_EVERY;
 
@@ -72,13 +71,8 @@ impl RecordingConfig {
                 format!("{} is outside the range 1 to {MAX_SAMPLE_EVERY}", self.sample_every);
             return Err(KeyError::at(&["recording", "sample_every"], reason));
         }
-        let out_of_range = |error: Error| match error {
-            Error::InvalidSetting { reason, .. } => {
-                KeyError::at(&["recording", "family_limit"], reason)
-            }
-            other => KeyError::at(&["recording"], other.to_string()),
-        };
-        check_settings(&self.settings()).map_err(out_of_range)
+        check_settings(&self.settings())
+            .map_err(|error| KeyError::from_error(&["recording", "family_limit"], error))
     }
 }
 

@@ -1,8 +1,7 @@
 //! Passwords and tokens, given inline or by reference to a file or variable. They are never
 //! displayed or serialized.
 
-#[cfg(any(feature = "http", feature = "notify", feature = "push", feature = "source"))]
-use super::error::KeyError;
+use super::check::Inputs;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::path::PathBuf;
@@ -74,33 +73,15 @@ impl Secret {
             Ok(text)
         }
     }
-}
 
-/// Whether secrets are resolved when a component is built from its configuration.
-#[derive(Clone, Copy, Debug)]
-#[cfg(any(feature = "http", feature = "notify", feature = "push", feature = "source"))]
-pub(super) enum SecretMode {
-    Resolved,
-    /// Each secret is replaced by `-`, to validate the other settings without reading anything.
-    Placeholder,
-}
-
-#[cfg(any(feature = "http", feature = "notify", feature = "push", feature = "source"))]
-impl SecretMode {
-    /// Returns the credential for the key at `path`. A file is checked now, and read again when it
-    /// changes.
-    pub(super) fn credential(
-        self,
-        secret: &Secret,
-        path: &[&str],
-    ) -> Result<secret::Credential, KeyError> {
-        if let SecretMode::Placeholder = self {
+    /// Resolves the secret for a component. A file is checked now, and read again when it changes.
+    pub(super) fn credential(&self, inputs: Inputs) -> Result<secret::Credential, String> {
+        if inputs == Inputs::Skip {
             return Ok(secret::Credential::text("-"));
         }
-        let text = secret.reveal().map_err(|reason| KeyError::at(path, reason))?;
-        Ok(match &secret.0 {
-            // Only a regular file is read again later. A pipe can be read only once, so keep its
-            // text.
+        let text = self.reveal()?;
+        Ok(match &self.0 {
+            // A pipe can be read only once, so only a regular file is read again.
             Location::File(file) if file.is_file() => secret::Credential::File(file.clone()),
             _ => secret::Credential::text(text),
         })

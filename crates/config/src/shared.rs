@@ -1,15 +1,20 @@
 //! The sections that are not fields of [`Config`], because new fields would break programs that
 //! build a `Config` with a struct literal.
 
-use super::tables::Table as _;
-use super::{
-    BudgetConfig, Config, ConfigError, FormatsConfig, PeaksConfig, QueriesConfig, ScrapeConfig,
-    WorstConfig,
-};
+use super::error::KeyError;
+use super::schema::{Table, set_if_some, settings};
+use super::{Config, ConfigError, Span, WorstConfig};
 use std::collections::BTreeMap;
 use std::path::Path;
-use tachometer_engine::Error;
 use tachometer_engine::diagnostics::{Level, log_message};
+use tachometer_engine::naming::{check_peaks, checked_labels};
+use tachometer_engine::runtime::configure_peaks;
+use tachometer_engine::{Budget, Error, Kind, Peaks};
+#[cfg(feature = "http")]
+use tachometer_serve::{ListenerBuilder, configure};
+use tachometer_support::limits::{
+    DEFAULT_QUERY_BYTES, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT,
+};
 
 /// The process-wide sections that are not fields of [`Config`].
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -38,14 +43,7 @@ impl SharedConfig {
     /// # Errors
     /// Returns an error if a budget limit is below its minimum, or if a section is invalid.
     pub fn apply(&self) -> Result<(), Error> {
-        #[cfg(feature = "promql")]
-        self.queries.apply();
-        self.formats.apply();
-        #[cfg(feature = "http")]
-        self.scrape.apply()?;
-        self.worst.apply()?;
-        self.peaks.apply()?;
-        self.budget.apply()
+        self.apply_sections(|_| true)
     }
 
     /// Like [`apply`](Self::apply), but skips each section that has its default values, which
@@ -54,118 +52,255 @@ impl SharedConfig {
     /// # Errors
     /// See [`apply`](Self::apply).
     pub fn apply_changes(&self) -> Result<(), Error> {
+        self.apply_sections(|section| !section.non_default_keys().is_empty())
+    }
+
+    fn apply_sections(&self, is_selected: fn(&dyn Table) -> bool) -> Result<(), Error> {
         #[cfg(feature = "promql")]
-        if self.queries != QueriesConfig::default() {
+        if is_selected(&self.queries) {
             self.queries.apply();
         }
-        if self.formats != FormatsConfig::default() {
+        if is_selected(&self.formats) {
             self.formats.apply();
         }
         #[cfg(feature = "http")]
-        if self.scrape != ScrapeConfig::default() {
+        if is_selected(&self.scrape) {
             self.scrape.apply()?;
         }
-        if self.worst != WorstConfig::default() {
+        if is_selected(&self.worst) {
             self.worst.apply()?;
         }
-        if self.peaks != PeaksConfig::default() {
+        if is_selected(&self.peaks) {
             self.peaks.apply()?;
         }
-        if self.budget != BudgetConfig::default() {
+        if is_selected(&self.budget) {
             self.budget.apply()?;
         }
         Ok(())
     }
 
-    /// Drops these sections, and logs a warning if any of their keys differs from its default.
-    pub(super) fn discard(self) {
-        let sections = [
-            ("budget", self.budget.non_default_keys()),
-            ("queries", self.queries.non_default_keys()),
-            ("formats", self.formats.non_default_keys()),
-            ("scrape", self.scrape.non_default_keys()),
-            ("worst", self.worst.non_default_keys()),
-            ("peaks", self.peaks.non_default_keys()),
-            ("rules", self.external_labels.keys().take(1).map(|_| "external_labels").collect()),
-        ];
-        let keys = sections
-            .iter()
-            .flat_map(|(section, keys)| keys.iter().map(move |key| format!("`{section}.{key}`")));
-        let keys = keys.collect::<Vec<_>>().join(", ");
-        if !keys.is_empty() {
-            let message = format!(
-                "the configuration sets {keys}, which a `Config` cannot hold; unless the application applies these \
-                 separately, load the file with `tachometer::start_from_file` or `Config::load_all`"
-            );
-            log_message(Level::Warn, message);
-        }
-    }
-
-    /// Describes the sections that differ from their defaults, one per line.
-    pub(super) fn lines(&self) -> Vec<String> {
-        let SharedConfig { queries, budget, formats, scrape, worst, peaks, external_labels } = self;
-        let mut lines = Vec::new();
-        lines.extend(budget.memory.map(|bytes| format!("budget: at most {bytes} bytes of memory")));
-        lines.extend(budget.processor.map(|share| format!("budget: at most {share} of one CPU")));
-        if *queries != QueriesConfig::default() {
-            let QueriesConfig { max_bytes, max_samples, time_limit, .. } = queries;
-            let version = if queries.prometheus_2 { 2 } else { 3 };
-            let experimental_note =
-                if queries.experimental { " with experimental features" } else { "" };
-            lines.push(format!(
-                "queries: at most {max_bytes} bytes, {max_samples} samples and {time_limit} each, \
-                 as in Prometheus {version}{experimental_note}"
-            ));
-        }
-        if !formats.created {
-            lines.push("formats: OpenMetrics without `_created` lines".to_owned());
-        }
-        for (name, value) in external_labels {
-            lines.push(format!("rules: alerts get the label {name}={value:?}"));
-        }
-        for (label, metrics) in &scrape.sum_over {
-            lines.push(format!("scrape: {} summed over {label}", metrics.join(", ")));
-        }
-        if let WorstConfig { label: Some(label), count, .. } = worst {
-            lines.push(format!("worst: exports the worst {count} by {label}, and a remainder"));
-        }
-        let window = peaks.window.map_or(String::new(), |window| format!(" over {window}"));
-        if !peaks.histograms.is_empty() {
-            lines.push(format!("peaks: the maximum of {}{window}", peaks.histograms.join(", ")));
-        } else if peaks.window.is_some() {
-            lines.push(format!("peaks: the extremes{window}"));
-        }
-        lines
+    pub(super) fn check(&self) -> Result<(), KeyError> {
+        let in_section = |section| move |error| KeyError::for_setting(&[section], error, &[]);
+        self.budget.to_budget().check().map_err(in_section("budget"))?;
+        #[cfg(feature = "http")]
+        configure::check_settings(&self.scrape.builder()).map_err(in_section("scrape"))?;
+        self.worst.to_worst().map_err(in_section("worst"))?;
+        self.peaks.check().map_err(in_section("peaks"))?;
+        checked_labels(self.external_labels.clone().into_iter().collect(), Kind::Gauge)
+            .map_err(|error| KeyError::from_error(&["rules", "external_labels"], error))?;
+        Ok(())
     }
 }
 
-impl Config {
-    /// Loads all sections from the file at `path`, or uses the defaults if `path` is `None`, and
+/// Returns only `config`, and logs a warning if a key of `shared` differs from its default.
+pub(super) fn discard_shared((config, shared): (Config, SharedConfig)) -> Config {
+    let sections: [(&str, &dyn Table); 6] = [
+        ("budget", &shared.budget),
+        ("queries", &shared.queries),
+        ("formats", &shared.formats),
+        ("scrape", &shared.scrape),
+        ("worst", &shared.worst),
+        ("peaks", &shared.peaks),
+    ];
+    let mut keys = Vec::new();
+    for (name, section) in sections {
+        keys.extend(section.non_default_keys().iter().map(|key| format!("`{name}.{key}`")));
+    }
+    if !shared.external_labels.is_empty() {
+        keys.push("`rules.external_labels`".to_owned());
+    }
+    if !keys.is_empty() {
+        let message = format!(
+            "the configuration sets {}, which a `Config` cannot hold; unless the application \
+             applies these separately, load the file with `tachometer::start_from_file` or \
+             `Config::load_all`",
+            keys.join(", ")
+        );
+        log_message(Level::Warn, message);
+    }
+    config
+}
+
+settings! {
+    /// The `[budget]` section: limits on tachometer's total resource use in this process.
+    pub struct BudgetConfig {
+        /// The total memory for histories, queues and requests, in bytes. Each also has its own
+        /// limit.
+        #[serde(deserialize_with = "crate::size::optional_bytes")]
+        pub memory: Option<usize>,
+        /// The CPU time that the engine's own threads may use, as a fraction of one CPU.
+        pub processor: Option<f64>,
+    }
+}
+
+impl BudgetConfig {
+    /// Loads this section from the file at `path`, or uses the defaults if `path` is `None`, and
     /// applies overrides from the environment.
     ///
-    /// Relative paths in the file are resolved against its directory first, and then against the
-    /// working directory.
+    /// # Errors
+    /// See [`Config::load_all`].
+    pub fn load(path: Option<&Path>) -> Result<BudgetConfig, ConfigError> {
+        Config::load_all(path).map(|(_, shared)| shared.budget)
+    }
+
+    /// Sets the budget of this process. See [`Budget::apply`].
     ///
     /// # Errors
-    /// Returns an error if the file cannot be read, is larger than
-    /// [`MAX_CONFIG_BYTES`](tachometer_support::limits::MAX_CONFIG_BYTES), or is invalid (see
-    /// [`Config::parse_with`]).
-    pub fn load_all(path: Option<&Path>) -> Result<(Config, SharedConfig), ConfigError> {
-        Config::load_with(path, None).map(|(_, (config, shared, _))| (config, shared))
+    /// Returns an error if a limit is below its minimum.
+    pub fn apply(&self) -> Result<(), Error> {
+        self.to_budget().apply()
+    }
+
+    fn to_budget(&self) -> Budget {
+        let mut budget = Budget::new();
+        set_if_some!(budget: memory(self.memory), processor(self.processor));
+        budget
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Span;
-    use std::time::Duration;
+settings! {
+    /// The `[queries]` section: limits and language options for queries that this process
+    /// evaluates, including rules. The application can override them.
+    pub struct QueriesConfig {
+        /// The maximum memory for one request, in bytes, across all of its parts.
+        #[serde(deserialize_with = "crate::size::bytes")]
+        pub max_bytes: usize = DEFAULT_QUERY_BYTES,
+        /// The maximum number of samples that a request reads.
+        pub max_samples: u64 = DEFAULT_QUERY_SAMPLES,
+        /// The evaluation timeout.
+        pub time_limit: Span = Span(DEFAULT_QUERY_TIME_LIMIT),
+        /// Whether to follow Prometheus 2 instead of Prometheus 3 where their results differ.
+        pub prometheus_2: bool = false,
+        /// Whether to enable the PromQL features that Prometheus hides behind a feature flag.
+        pub experimental: bool = false,
+    }
+}
 
-    #[test]
-    fn a_peak_window_is_described_without_histograms() {
-        let window = Span(Duration::from_secs(30));
-        let peaks = PeaksConfig { window: Some(window), histograms: Vec::new() };
-        let shared = SharedConfig { peaks, ..SharedConfig::default() };
-        assert_eq!(shared.lines(), [format!("peaks: the extremes over {window}")]);
+impl QueriesConfig {
+    /// Loads this section from the file at `path`, or uses the defaults if `path` is `None`, and
+    /// applies overrides from the environment.
+    ///
+    /// # Errors
+    /// See [`Config::load_all`].
+    pub fn load(path: Option<&Path>) -> Result<QueriesConfig, ConfigError> {
+        Config::load_all(path).map(|(_, shared)| shared.queries)
+    }
+
+    /// Sets the process-wide query limits and language options. They apply to listeners and query
+    /// settings that are created afterwards. Requires the `promql` feature.
+    ///
+    /// ```
+    /// use tachometer::{config::QueriesConfig, query::Settings};
+    /// QueriesConfig { max_samples: 1_000_000, ..QueriesConfig::default() }.apply();
+    /// assert_eq!(Settings::default().max_samples, 1_000_000);
+    /// ```
+    #[cfg(feature = "promql")]
+    pub fn apply(&self) {
+        let (bytes, samples, time) = (self.max_bytes, self.max_samples, self.time_limit.0);
+        tachometer_query::Bounds { bytes, samples, time }.apply();
+        let QueriesConfig { prometheus_2, experimental, .. } = *self;
+        tachometer_query::Language { prometheus_2, experimental }.apply();
+    }
+}
+
+settings! {
+    /// The `[formats]` section: optional parts of the exposition formats, for both scrapes and
+    /// pushes.
+    pub struct FormatsConfig {
+        /// Whether OpenMetrics output includes `_created` lines, which give the start time of each
+        /// counter and histogram.
+        pub created: bool = true,
+    }
+}
+
+impl FormatsConfig {
+    /// Loads this section from the file at `path`, or uses the defaults if `path` is `None`, and
+    /// applies overrides from the environment.
+    ///
+    /// # Errors
+    /// See [`Config::load_all`].
+    pub fn load(path: Option<&Path>) -> Result<FormatsConfig, ConfigError> {
+        Config::load_all(path).map(|(_, shared)| shared.formats)
+    }
+
+    /// Applies these settings to all listeners and push targets that this process creates
+    /// afterwards.
+    ///
+    /// ```
+    /// use tachometer::config::FormatsConfig;
+    /// use tachometer::{Encoder, Engine, OpenMetricsEncoder, Registry};
+    /// FormatsConfig { created: false }.apply();
+    /// let registry = Registry::new();
+    /// registry.counter("requests_total", "Requests.")?;
+    /// let engine = Engine::builder().registry(&registry).start()?;
+    /// let page = OpenMetricsEncoder::new().to_vec(&engine.refresh());
+    /// assert!(!String::from_utf8_lossy(&page).contains("_created"));
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    pub fn apply(&self) {
+        tachometer_export::created_by_default(self.created);
+    }
+}
+
+settings! {
+    /// The `[scrape]` section: what `/metrics` returns.
+    #[non_exhaustive]
+    pub struct ScrapeConfig {
+        /// For each label, the metrics whose counters and histograms are summed over it. An entry
+        /// is a metric name, or a prefix followed by `*`. See `ListenerBuilder::sum_over`.
+        pub sum_over: BTreeMap<String, Vec<String>>,
+    }
+}
+
+impl ScrapeConfig {
+    /// Applies these settings to all listeners, responders and routers that this process creates
+    /// afterwards. Requires the `http` feature.
+    ///
+    /// # Errors
+    /// Returns an error if a label or a metric pattern is invalid.
+    #[cfg(feature = "http")]
+    pub fn apply(&self) -> Result<(), Error> {
+        configure::sum_in_all_listeners(self.builder())
+    }
+
+    #[cfg(feature = "http")]
+    fn builder(&self) -> ListenerBuilder {
+        let mut builder = ListenerBuilder::default();
+        for (label, metrics) in &self.sum_over {
+            builder = builder.sum_over(label, metrics);
+        }
+        builder
+    }
+}
+
+settings! {
+    /// The `[peaks]` section: recent extremes of histograms and gauges. See [`Peaks`].
+    #[non_exhaustive]
+    pub struct PeaksConfig {
+        /// How long a peak is exported. If unset, the application's window applies, which is one
+        /// minute by default.
+        pub window: Option<Span>,
+        /// The histograms that export their recent maximum, as names or prefixes followed by `*`.
+        pub histograms: Vec<String>,
+    }
+}
+
+impl PeaksConfig {
+    /// Applies these settings to all engines that this process starts afterwards. The histograms
+    /// are added to those passed to `EngineBuilder::peaks`. If `window` is set, it overrides the
+    /// application's window.
+    ///
+    /// # Errors
+    /// Returns an error if a setting is invalid.
+    pub fn apply(&self) -> Result<(), Error> {
+        self.check()?;
+        configure_peaks(self.window.map(|span| span.0), self.histograms.clone());
+        Ok(())
+    }
+
+    fn check(&self) -> Result<(), Error> {
+        let mut peaks = Peaks::new().histograms(&self.histograms);
+        set_if_some!(peaks: window(self.window.map(|span| span.0)));
+        check_peaks(&peaks)
     }
 }

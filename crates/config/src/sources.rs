@@ -1,40 +1,38 @@
 //! The `[sources.NAME]` sections, which configure external sources to poll.
 
+use super::check::Inputs;
+use super::connection::Connection;
 use super::error::KeyError;
-use super::http::{ConnectionKeys, TableKind};
-use super::tables::{check_type, settings, types};
-use super::url::ConnectionSettings;
-use super::{Secret, Span, TargetUrl};
+use super::schema::{check_type, set_if_some, settings, types};
+use super::{Config, Secret, Span, TargetUrl};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use tachometer_engine::Error;
 #[cfg(feature = "source")]
-use {
-    super::{Config, error::set_if_some, secret::SecretMode},
-    tachometer_engine::Error,
-    tachometer_source::{
-        CommandSource, HostSource, JsonSource, Mapping, MetricMapping, PageFormat, PageSource,
-        PollSettings, SampleKind, Source, Sources, SourcesBuilder,
-    },
+use tachometer_source::{
+    CommandSource, HostSource, JsonSource, Mapping, MetricMapping, PageFormat, PageSource,
+    PollSettings, SampleKind, Source, Sources, SourcesBuilder,
 };
+
+const OVER_HTTP: &[&str] = &["page", "json"];
 
 settings! {
     /// A `[sources.NAME]` section. See `source::Sources` (feature `source`).
-    #[serde(try_from = "AllSourceKeys", into = "AllSourceKeys")]
+    #[serde(try_from = "SourceSchema", into = "SourceSchema")]
     pub struct SourceConfig {
         /// The type of the source.
-        #[serde(rename = "type")]
-        pub kind: Option<SourceType>,
+        pub kind as "type": Option<SourceType>,
         /// The URL to poll, for `page` and `json` sources.
-        pub url: Option<TargetUrl>,
+        pub url: Option<TargetUrl> => required_for(OVER_HTTP),
         /// The absolute path of a program and its arguments, for a `command` source.
-        pub command: Vec<String>,
+        pub command: Vec<String> => required_for(&["command"]),
         /// The mount point of procfs, for a `host` source.
-        pub root: Option<PathBuf>,
+        pub root: Option<PathBuf> => only_for(&["host"]),
         /// A path on the file system whose usage a `host` source reports.
-        pub disk: Option<PathBuf>,
+        pub disk: Option<PathBuf> => only_for(&["host"]),
         /// The `node_id` label of a `host` source.
-        pub node_id: Option<String>,
+        pub node_id: Option<String> => only_for(&["host"]),
         /// The interval between polls.
         pub interval: Option<Span>,
         /// The timeout for a poll.
@@ -52,21 +50,22 @@ settings! {
         /// Whether to add the label `source` to every series.
         pub source_label: Option<bool>,
         /// Headers to add to each request.
-        pub headers: BTreeMap<String, Secret>,
+        pub headers: BTreeMap<String, Secret> => only_for(OVER_HTTP),
         /// The user name for basic authentication.
-        pub user: Option<String>,
+        pub user: Option<String> => only_for(OVER_HTTP),
         /// The password for basic authentication.
-        pub password: Option<Secret>,
+        pub password: Option<Secret> => only_for(OVER_HTTP),
         /// The token for bearer authentication.
-        pub bearer_token: Option<Secret>,
+        pub bearer_token: Option<Secret> => only_for(OVER_HTTP),
         /// A PEM file with the certificate authorities to trust instead of the system's.
-        pub ca_file: Option<PathBuf>,
+        pub ca_file: Option<PathBuf> => input_file().only_for(OVER_HTTP),
         /// The mapping from JSON fields to metrics, by metric name.
-        pub metrics: BTreeMap<String, SourceMetric>,
+        pub metrics: BTreeMap<String, SourceMetric>
+            => required_for(&["json"]).only_for(&["json", "command"]),
     }
-    AllSourceKeys adds to url {
-        client_certificate: Option<PathBuf>,
-        client_key: Option<PathBuf>,
+    struct SourceSchema adds to url {
+        client_certificate: Option<PathBuf> => input_file(),
+        client_key: Option<PathBuf> => input_file(),
         proxy: Option<Secret>,
     }
 }
@@ -89,8 +88,7 @@ settings! {
     /// A metric that is read from a JSON field. See `source::MetricMapping`.
     pub struct SourceMetric {
         /// The metric type. The default is a gauge.
-        #[serde(rename = "type")]
-        pub kind: SourceMetricType,
+        pub kind as "type": SourceMetricType,
         /// The path to the values in the JSON document.
         pub path: String,
         /// The help text.
@@ -124,43 +122,21 @@ pub enum SourceMetricType {
     Summary,
 }
 
-use SourceType::{Command as CommandType, Host, Json, Page};
-
-/// The type-specific keys, with the source types that accept them.
-const KEYS: &[(&[SourceType], &[&str])] = &[
-    (&[Page, Json], &["url", "headers", "user", "password", "bearer_token", "ca_file"]),
-    (&[CommandType], &["command"]),
-    (&[Host], &["root", "disk", "node_id"]),
-    (&[Json, CommandType], &["metrics"]),
-];
-
 impl SourceConfig {
-    fn connection_keys(&self) -> ConnectionKeys<'_> {
-        let SourceConfig { headers, user, password, bearer_token, .. } = self;
-        let connection = ConnectionSettings {
-            ca_file: self.ca_file.clone(),
-            ..ConnectionSettings::from_urls(&self.url)
-        };
-        ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
+    fn connection(&self) -> Connection {
+        let SourceConfig { url, headers, user, password, bearer_token, ca_file, .. } = self.clone();
+        Connection { headers, user, password, bearer_token, ca_file, ..Connection::stored_in(&url) }
     }
 
-    pub(super) fn check(&self, name: &str) -> Result<(), KeyError> {
-        let misplaced =
-            |kind: &str, _: &str| format!("a source of type {kind:?} does not have this key");
-        let required = &["url", "command"];
-        let kind = check_type(&["sources", name], self, self.kind, KEYS, required, misplaced)?;
-        if kind == Json && self.metrics.is_empty() {
-            let reason = "has no `metrics`, which type \"json\" needs";
-            return Err(KeyError::at(&["sources", name], reason));
-        }
-        self.connection_keys().check(TableKind::Other, &["sources", name])?;
+    pub(super) fn check(&self, name: &str, inputs: Inputs) -> Result<(), KeyError> {
+        let path = ["sources", name];
+        check_type(self, &path, self.kind.map(SourceType::name), SourceType::NAMES, |kind, _| {
+            format!("a source of type {kind:?} does not have this key")
+        })?;
+        self.connection().check(&path)?;
         #[cfg(feature = "source")]
         {
-            // Omit the certificate files, which must not be read until startup. The URL carries
-            // some of their paths, so it is rebuilt from its text.
-            let url = self.url.as_ref().map(|url| TargetUrl::new(url.reveal()));
-            let without_files = SourceConfig { ca_file: None, url, ..self.clone() };
-            without_files.instantiate(name, SecretMode::Placeholder)?;
+            self.instantiate(name, inputs)?;
             tachometer_source::check_settings(&self.settings(), name)
                 .map_err(|error| attribute_error(name, error))?;
         }
@@ -180,23 +156,14 @@ impl SourceConfig {
     }
 }
 
-#[cfg(feature = "source")]
 fn attribute_error(name: &str, error: Error) -> KeyError {
-    KeyError::for_setting(
-        &["sources", name],
-        error,
-        &[("mapping", "metrics"), ("header", "headers")],
-    )
+    let renamed = [("mapping", "metrics"), ("header", "headers")];
+    KeyError::for_setting(&["sources", name], error, &renamed)
 }
 
 /// Requires the `source` feature.
 #[cfg(feature = "source")]
 impl SourceConfig {
-    /// Checks that the secrets and files can be read.
-    pub(super) fn check_secrets_and_files(&self, name: &str) -> Result<(), KeyError> {
-        self.instantiate(name, SecretMode::Resolved).map(drop)
-    }
-
     /// Creates the source and its poll settings, and resolves its secrets. Use this if the
     /// application manages its own [`Sources`].
     ///
@@ -212,8 +179,9 @@ impl SourceConfig {
     /// # Errors
     /// Returns an error if a secret cannot be resolved or a setting is invalid.
     pub fn source(&self, name: &str) -> Result<(Box<dyn Source>, PollSettings), Error> {
-        let built = self.check(name).and_then(|()| self.instantiate(name, SecretMode::Resolved));
-        Ok((built.map_err(|key_error| key_error.into_setting_error("sources"))?, self.settings()))
+        let invalid = |error: KeyError| error.into_setting_error("sources");
+        self.check(name, Inputs::Skip).map_err(invalid)?;
+        Ok((self.instantiate(name, Inputs::Read).map_err(invalid)?, self.settings()))
     }
 
     fn settings(&self) -> PollSettings {
@@ -229,42 +197,35 @@ impl SourceConfig {
         self.labels.iter().fold(settings, |settings, (name, value)| settings.label(name, value))
     }
 
-    fn instantiate(&self, name: &str, secrets: SecretMode) -> Result<Box<dyn Source>, KeyError> {
-        let attribute_error = |error| attribute_error(name, error);
-        let (connection_keys, path) = (self.connection_keys(), ["sources", name]);
-        let url = self.url.as_ref().map(|url| url.reveal()).unwrap_or_default();
+    fn instantiate(&self, name: &str, inputs: Inputs) -> Result<Box<dyn Source>, KeyError> {
+        let invalid = |error| attribute_error(name, error);
+        let path = ["sources", name];
+        let connection = self.connection().with_files_for(inputs);
+        let url = self.url.as_ref().map_or("", |url| &url.text);
         Ok(match (self.kind, self.command.split_first()) {
-            (Some(Host), _) => {
+            (Some(SourceType::Host), _) => {
                 let mut host = HostSource::new(name);
                 set_if_some!(host: root(&self.root), disk(&self.disk), node_id(&self.node_id));
                 Box::new(host)
             }
-            (Some(Page), _) => Box::new(
-                connection_keys
-                    .apply(PageSource::builder(name, url), secrets, &path)?
-                    .build()
-                    .map_err(attribute_error)?,
-            ),
-            (Some(Json), _) => {
-                let mapping = self.mapping().map_err(attribute_error)?;
-                let builder = connection_keys.apply(
-                    JsonSource::builder(name, url, mapping),
-                    secrets,
-                    &path,
-                )?;
-                Box::new(builder.build().map_err(attribute_error)?)
+            (Some(SourceType::Page), _) => {
+                let builder = PageSource::builder(name, url);
+                Box::new(connection.apply(builder, inputs, &path)?.build().map_err(invalid)?)
             }
-            (Some(CommandType), Some((program, arguments))) => {
-                let command =
-                    CommandSource::new(name, program, arguments).map_err(attribute_error)?;
+            (Some(SourceType::Json), _) => {
+                let builder = JsonSource::builder(name, url, self.mapping().map_err(invalid)?);
+                Box::new(connection.apply(builder, inputs, &path)?.build().map_err(invalid)?)
+            }
+            (Some(SourceType::Command), Some((program, arguments))) => {
+                let command = CommandSource::new(name, program, arguments).map_err(invalid)?;
                 if self.metrics.is_empty() {
                     Box::new(command.format(PageFormat::Text))
                 } else {
-                    Box::new(command.mapping(self.mapping().map_err(attribute_error)?))
+                    Box::new(command.mapping(self.mapping().map_err(invalid)?))
                 }
             }
             // The type or the command is missing. `check` reports both cases with a better message.
-            _ => return Err(KeyError::at(&["sources", name], "has no `type` or `command`")),
+            _ => return Err(KeyError::at(&path, "has no `type` or `command`")),
         })
     }
 

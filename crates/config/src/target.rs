@@ -1,9 +1,9 @@
 //! The `[push]` and `[targets.NAME]` sections, and the keys that each target type accepts.
 
+use super::check::Inputs;
+use super::connection::Connection;
 use super::error::KeyError;
-use super::http::{ConnectionKeys, TableKind};
-use super::tables::{check_type, settings, types};
-use super::url::ConnectionSettings;
+use super::schema::{check_type, settings, types};
 use super::{Secret, Span, TargetUrl};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -13,6 +13,33 @@ use tachometer_support::limits::{
     DEFAULT_PUSH_RETRY_LONGEST, DEFAULT_PUSH_SPOOL_BYTES, DEFAULT_PUSH_SPOOL_ENTRIES,
     DEFAULT_PUSH_TIME_LIMIT,
 };
+
+const OVER_HTTP: &[&str] = &[
+    "http",
+    "pushgateway",
+    "victoria-metrics",
+    "otlp",
+    "otlp-json",
+    "otlp-grpc",
+    "remote-write",
+    "influx",
+    "influx2",
+];
+const WITH_GZIP: &[&str] = &[
+    "http",
+    "pushgateway",
+    "victoria-metrics",
+    "otlp",
+    "otlp-json",
+    "otlp-grpc",
+    "influx",
+    "influx2",
+];
+/// The URL of an OTLP receiver can come from the environment.
+const NEEDS_URL: &[&str] =
+    &["http", "pushgateway", "victoria-metrics", "remote-write", "influx", "influx2"];
+const OTLP: &[&str] = &["otlp", "otlp-json", "otlp-grpc"];
+const NATIVE_HISTOGRAMS: &[&str] = &["otlp", "otlp-json", "otlp-grpc", "remote-write"];
 
 settings! {
     /// The `[push]` section: settings shared by all targets. See `PusherBuilder` (feature `push`).
@@ -26,15 +53,14 @@ settings! {
     /// A `[targets.NAME]` section. See `Target` (feature `push`).
     ///
     /// [`EXAMPLE`](super::EXAMPLE) shows which keys apply to each target type.
-    #[serde(try_from = "AllTargetKeys", into = "AllTargetKeys")]
+    #[serde(try_from = "TargetSchema", into = "TargetSchema")]
     pub struct TargetConfig {
         /// The type of the target. Required.
-        #[serde(rename = "type")]
-        pub kind: Option<TargetType>,
+        pub kind as "type": Option<TargetType>,
         /// The URL, for targets that use HTTP. For OTLP, the default comes from the environment.
-        pub url: Option<TargetUrl>,
+        pub url: Option<TargetUrl> => required_for(NEEDS_URL).only_for(OVER_HTTP),
         /// The host and port, for targets that do not use HTTP.
-        pub address: Option<String>,
+        pub address: Option<String> => required_for(&["graphite", "statsd", "telegraf"]),
         /// How often a snapshot is pushed.
         pub interval: Span = Span(DEFAULT_PUSH_INTERVAL),
         /// The timeout for one attempt.
@@ -51,54 +77,54 @@ settings! {
         /// A file in which queued payloads are also stored, so that they survive a restart.
         pub spool_file: Option<PathBuf>,
         /// Headers to add to each request.
-        pub headers: BTreeMap<String, Secret>,
+        pub headers: BTreeMap<String, Secret> => only_for(OVER_HTTP),
         /// The user name for basic authentication.
-        pub user: Option<String>,
+        pub user: Option<String> => only_for(OVER_HTTP),
         /// The password for basic authentication.
-        pub password: Option<Secret>,
+        pub password: Option<Secret> => only_for(OVER_HTTP),
         /// The token for `Authorization: Bearer …`.
-        pub bearer_token: Option<Secret>,
+        pub bearer_token: Option<Secret> => only_for(OVER_HTTP),
         /// The InfluxDB 2 API token.
-        pub token: Option<Secret>,
+        pub token: Option<Secret> => only_for(&["influx2"]),
         /// A PEM file with the certificate authorities to trust instead of the system's. Requires
         /// the `tls` feature.
-        pub ca_file: Option<PathBuf>,
+        pub ca_file: Option<PathBuf> => input_file().only_for(OVER_HTTP),
         /// A PEM file with the client certificate, for servers that request one.
-        pub client_certificate: Option<PathBuf>,
+        pub client_certificate: Option<PathBuf> => input_file().only_for(OVER_HTTP),
         /// A PEM file with the private key of the client certificate.
-        pub client_key: Option<PathBuf>,
+        pub client_key: Option<PathBuf> => input_file().only_for(OVER_HTTP),
         /// Whether to compress request bodies with gzip.
-        pub gzip: Option<bool>,
+        pub gzip: Option<bool> => only_for(WITH_GZIP),
         /// The body format, for an `http` target.
-        pub format: Option<TargetFormat>,
+        pub format: Option<TargetFormat> => required_for(&["http"]),
         /// The job name of the Pushgateway group.
-        pub job: Option<String>,
+        pub job: Option<String> => required_for(&["pushgateway"]),
         /// Additional labels for the Pushgateway group or, for other target types, for every
         /// series.
         pub grouping: BTreeMap<String, String>,
         /// The aggregation temporality of OTLP counters and histograms.
-        pub temporality: Option<TargetTemporality>,
+        pub temporality: Option<TargetTemporality> => only_for(OTLP),
         /// The OTLP resource attributes.
-        pub resource: BTreeMap<String, String>,
+        pub resource: BTreeMap<String, String> => only_for(OTLP),
         /// The remote write protocol version.
-        pub version: Option<TargetVersion>,
+        pub version: Option<TargetVersion> => only_for(&["remote-write"]),
         /// Whether remote write and OTLP send explicit buckets instead of native histograms.
-        pub classic_histograms: Option<bool>,
+        pub classic_histograms: Option<bool> => only_for(NATIVE_HISTOGRAMS),
         /// Whether remote write marks all series as stale when the application stops.
-        pub end_series: Option<bool>,
+        pub end_series: Option<bool> => only_for(&["remote-write"]),
         /// The InfluxDB 1 database.
-        pub database: Option<String>,
+        pub database: Option<String> => required_for(&["influx"]),
         /// The InfluxDB 2 organisation.
-        pub org: Option<String>,
+        pub org: Option<String> => required_for(&["influx2"]),
         /// The InfluxDB 2 bucket.
-        pub bucket: Option<String>,
+        pub bucket: Option<String> => required_for(&["influx2"]),
         /// Whether to use plain StatsD, which has no tags.
-        pub plain: Option<bool>,
+        pub plain: Option<bool> => only_for(&["statsd", "telegraf"]),
         /// The maximum size of a datagram, in bytes.
         #[serde(deserialize_with = "crate::size::optional_bytes")]
-        pub datagram_bytes: Option<usize>,
+        pub datagram_bytes: Option<usize> => only_for(&["statsd", "telegraf"]),
     }
-    AllTargetKeys adds to url {
+    struct TargetSchema adds to url {
         proxy: Option<Secret>,
     }
 }
@@ -132,11 +158,6 @@ types! {
         Telegraf = "telegraf",
     }
 }
-
-use TargetType::{
-    Graphite, Http, Influx, Influx2, Otlp, OtlpGrpc, OtlpJson, Pushgateway, RemoteWrite, Statsd,
-    Telegraf, VictoriaMetrics,
-};
 
 /// The body format for a target of type `http`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -178,54 +199,36 @@ pub enum TargetVersion {
     V2,
 }
 
-const OVER_HTTP: &[TargetType] =
-    &[Http, Pushgateway, VictoriaMetrics, Otlp, OtlpJson, OtlpGrpc, RemoteWrite, Influx, Influx2];
-const SUPPORTS_GZIP: &[TargetType] =
-    &[Http, Pushgateway, VictoriaMetrics, Otlp, OtlpJson, OtlpGrpc, Influx, Influx2];
-
-/// The type-specific keys, with the target types that accept them.
-const KEYS: &[(&[TargetType], &[&str])] = &[
-    (OVER_HTTP, &["url", "headers", "user", "password", "bearer_token"]),
-    (OVER_HTTP, &["ca_file", "client_certificate", "client_key"]),
-    (SUPPORTS_GZIP, &["gzip"]),
-    (&[Graphite, Statsd, Telegraf], &["address"]),
-    (&[Http], &["format"]),
-    (&[Pushgateway], &["job"]),
-    (&[Otlp, OtlpJson, OtlpGrpc], &["temporality", "resource"]),
-    (&[RemoteWrite], &["version", "end_series"]),
-    (&[RemoteWrite, Otlp, OtlpJson, OtlpGrpc], &["classic_histograms"]),
-    (&[Influx], &["database"]),
-    (&[Influx2], &["org", "bucket", "token"]),
-    (&[Statsd, Telegraf], &["plain", "datagram_bytes"]),
-];
-
-/// The keys that are required for every target type that accepts them.
-const REQUIRED_KEYS: &[&str] = &["url", "address", "format", "job", "database", "org", "bucket"];
-
 impl TargetConfig {
-    pub(super) fn connection_keys(&self) -> ConnectionKeys<'_> {
-        let TargetConfig { headers, user, password, bearer_token, .. } = self;
-        let connection = ConnectionSettings {
-            ca_file: self.ca_file.clone(),
-            client_certificate: self.client_certificate.clone(),
-            client_key: self.client_key.clone(),
-            ..ConnectionSettings::from_urls(&self.url)
-        };
-        ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
+    pub(super) fn connection(&self) -> Connection {
+        let target = self.clone();
+        Connection {
+            headers: target.headers,
+            user: target.user,
+            password: target.password,
+            bearer_token: target.bearer_token,
+            token: target.token,
+            ca_file: target.ca_file,
+            client_certificate: target.client_certificate,
+            client_key: target.client_key,
+            proxy: Connection::stored_in(&self.url).proxy,
+        }
     }
 
-    pub(super) fn check(&self, name: &str) -> Result<(), KeyError> {
-        let misplaced = |kind: &str, others: &str| {
+    pub(super) fn check(&self, name: &str, inputs: Inputs) -> Result<(), KeyError> {
+        let path = ["targets", name];
+        let kind = self.kind.map(TargetType::name);
+        check_type(self, &path, kind, TargetType::NAMES, |kind, others| {
             format!("{kind} targets do not have this key; it is for {others}")
-        };
-        // The URL of an OTLP receiver can come from the environment.
-        let required =
-            if matches!(self.kind, Some(Otlp | OtlpJson | OtlpGrpc)) { &[] } else { REQUIRED_KEYS };
-        check_type(&["targets", name], self, self.kind, KEYS, required, misplaced)?;
-        self.connection_keys()
-            .check(TableKind::Target { has_token: self.token.is_some() }, &["targets", name])?;
+        })?;
+        self.connection().check(&path)?;
         #[cfg(feature = "push")]
-        self.validate_with_pusher(name)?;
+        tachometer_push::check_target(
+            self.instantiate(name, inputs)?,
+            name,
+            inputs == Inputs::Read,
+        )
+        .map_err(|error| self.attribute_error(name, error))?;
         Ok(())
     }
 }

@@ -1,50 +1,75 @@
-//! Checks that the example configuration has every key and its default.
+//! Checks the schema, and that the example configuration has every key and its default.
 
-use super::keys::{KEYS, Keys, SECRET_KEYS, uncommented_example};
+use super::error::may_hold_secret;
+use super::schema::{Setting as _, Shape};
 use super::{
-    BudgetConfig, Config, ConfigFile, EXAMPLE, FormatsConfig, QueriesConfig, ScrapeConfig, Secret,
+    Config, EXAMPLE, NotifyConfig, NotifyType, Schema, Secret, SourceConfig, SourceType,
+    TargetConfig, TargetType,
 };
 use serde_json::Value;
+use std::collections::BTreeSet;
 
-/// Asserts that `keys` has exactly the keys of the serialized `value`, and that `SECRET_KEYS` lists
-/// every key that holds a secret.
-fn assert_keys_match(keys: &Keys, value: &Value, path: &[&str]) {
+/// Returns the example with its commented-out keys and table headers enabled.
+fn uncommented_example() -> String {
+    let is_key = |key: &str| !key.is_empty() && !key.contains(' ');
+    let uncomment = |line: &'static str| match line.strip_prefix("# ") {
+        Some(bare) if bare.split_once(" = ").is_some_and(|(key, _)| is_key(key)) => bare,
+        Some(bare) if bare.starts_with('[') && bare.ends_with(']') => bare,
+        _ => line,
+    };
+    EXAMPLE.lines().flat_map(|text| [uncomment(text), "\n"]).collect()
+}
+
+/// Adds the paths of the keys in `value` to `paths`, with `*` for each name that the operator
+/// chooses. Asserts that `shape` declares these keys, and that errors would redact each secret.
+fn collect_keys(shape: Shape, value: &Value, path: &[&str], paths: &mut BTreeSet<String>) {
+    paths.insert(path.join("."));
     let is_redacted = |value: &Value| value.as_str() == Some("********");
     let is_reference = value.get("file").or(value.get("env")).is_some();
     if is_reference
         || is_redacted(value)
         || value.as_array().is_some_and(|all| all.iter().any(is_redacted))
     {
-        let is_known = |key: &&str| SECRET_KEYS.contains(key);
-        return assert!(is_known(&path[0]) && path[1..].iter().any(is_known), "{path:?}");
+        let is_known = may_hold_secret(path[0]) && path[1..].iter().any(|key| may_hold_secret(key));
+        assert!(is_known && matches!(shape, Shape::Secret), "{path:?}");
     }
-    let Value::Object(table) = value else { return };
+    let (Value::Object(table), Shape::Table(_) | Shape::Map(_)) = (value, shape) else { return };
+    // The schema treats these two structs as maps.
+    let has_fixed_keys =
+        matches!(shape, Shape::Table(_)) || matches!(path, ["alerts"] | [_, "tls"]);
     for (key, value) in table {
-        let path = [path, &[key]].concat();
-        let inner = keys.0.get("*").or(keys.0.get(key));
-        assert_keys_match(
-            inner.unwrap_or_else(|| panic!("{path:?} is not in the example")),
-            value,
-            &path,
-        );
+        let inner = shape.get(key).unwrap_or_else(|| panic!("{path:?} has no key {key}"));
+        let key = if has_fixed_keys { key.as_str() } else { "*" };
+        collect_keys(inner, value, &[path, &[key]].concat(), paths);
     }
-    assert!(keys.0.keys().all(|key| key == "*" || table.contains_key(key)), "{path:?}");
+}
+
+#[test]
+fn keys_are_restricted_to_types_that_exist() {
+    for (shape, names) in [
+        (NotifyConfig::SHAPE, NotifyType::NAMES),
+        (SourceConfig::SHAPE, SourceType::NAMES),
+        (TargetConfig::SHAPE, TargetType::NAMES),
+    ] {
+        for key in shape.keys() {
+            let accepted_by = key.accepted_by.unwrap_or(names);
+            assert!(accepted_by.iter().all(|name| names.contains(name)), "{key:?}");
+            assert!(key.required_by.iter().all(|name| accepted_by.contains(name)), "{key:?}");
+        }
+    }
 }
 
 #[test]
 fn the_example_has_every_key_and_no_other() {
     let text = uncommented_example();
-    let mut config = ConfigFile::parse(&text).unwrap().split().0;
-    config.listener.bearer_tokens.push(Secret::text("hunter2"));
-    let mut all = serde_json::to_value(&config).unwrap();
-    all["queries"] = serde_json::to_value(QueriesConfig::default()).unwrap();
-    all["budget"] = serde_json::to_value(BudgetConfig::default()).unwrap();
-    all["formats"] = serde_json::to_value(FormatsConfig::default()).unwrap();
-    all["scrape"] = serde_json::to_value(ScrapeConfig::default()).unwrap();
-    all["worst"] = serde_json::to_value(super::WorstConfig::default()).unwrap();
-    all["peaks"] = serde_json::to_value(super::PeaksConfig::default()).unwrap();
-    all["rules"]["external_labels"] = serde_json::json!({});
-    assert_keys_match(&KEYS, &all, &[]);
+    let mut example_keys = BTreeSet::new();
+    collect_keys(Schema::SHAPE, &toml::from_str(&text).unwrap(), &[], &mut example_keys);
+    // Unlike TOML, JSON also has the keys that are not set.
+    let mut schema: Schema = toml::from_str(&text).unwrap();
+    schema.listener.bearer_tokens.push(Secret::text("hunter2"));
+    let mut all_keys = BTreeSet::new();
+    collect_keys(Schema::SHAPE, &serde_json::to_value(&schema).unwrap(), &[], &mut all_keys);
+    assert_eq!(example_keys, all_keys);
     #[cfg(any(
         not(feature = "push"),
         all(feature = "grpc", feature = "remote-write", feature = "tls")
@@ -63,7 +88,7 @@ fn the_example_has_every_default() {
     assert_eq!(Config::parse_all("").unwrap().0, Config::default());
     // Where a key has a default, the example uses it, even in commented-out lines.
     let text = uncommented_example();
-    let example = ConfigFile::parse(&text).unwrap().split().0;
+    let example = toml::from_str::<Schema>(&text).unwrap().into_views().0;
     let to_table = |config: &Config| toml::Table::try_from(config).unwrap();
     let (mut example_recording, recording) =
         (example.recording.clone(), Config::default().recording);
@@ -71,7 +96,7 @@ fn the_example_has_every_default() {
     assert_eq!(example_recording, recording);
     assert_eq!(example.process.max_shards, Some(tachometer_engine::limits::MAX_SHARDS));
     assert_eq!(example.process.arena_bytes, Some(tachometer_engine::limits::ARENA_BYTES));
-    let default_target = toml::Table::try_from(super::TargetConfig::default()).unwrap();
+    let default_target = toml::Table::try_from(TargetConfig::default()).unwrap();
     for (name, example_target) in to_table(&example)["targets"].as_table().unwrap() {
         for key in [
             "interval",

@@ -1,8 +1,7 @@
 //! The `[worst]` section. It is a field of [`SharedConfig`](super::SharedConfig).
 
 use super::Span;
-use super::error::KeyError;
-use super::tables::{Table as _, settings};
+use super::schema::{Table as _, settings};
 use std::collections::BTreeMap;
 use tachometer_engine::naming::check_worst;
 use tachometer_engine::runtime::{DEFAULT_WORST_HANDOVER, DEFAULT_WORST_HOLD, configure_worst};
@@ -46,14 +45,14 @@ impl WorstConfig {
         self.to_worst().map(configure_worst)
     }
 
-    fn to_worst(&self) -> Result<Option<Worst>, Error> {
+    pub(super) fn to_worst(&self) -> Result<Option<Worst>, Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         let Some(label) = &self.label else {
             let reason = "has no effect without a label; add one, such as `label = \"group\"`";
-            return self
-                .non_default_keys()
-                .first()
-                .map_or(Ok(None), |key| invalid(key, reason.to_owned()));
+            return match self.non_default_keys().first() {
+                Some(key) => invalid(key, reason.to_owned()),
+                None => Ok(None),
+            };
         };
         let worst = Worst::new(label, self.count).metrics(&self.metrics);
         let worst =
@@ -64,26 +63,19 @@ impl WorstConfig {
             (None, false) => worst,
             (None, true) => return invalid("lowest", "needs a metric in `by`".to_owned()),
         };
-        for (pattern, combine_mode) in &self.combine {
-            let combine_mode = match combine_mode.as_str() {
+        for (pattern, mode) in &self.combine {
+            let mode = match mode.as_str() {
                 "sum" => Combine::Sum,
                 "max" => Combine::Max,
                 "min" => Combine::Min,
                 "omit" => Combine::Omit,
                 _ => {
                     let expected = r#"expected "sum", "max", "min" or "omit""#;
-                    return invalid(
-                        "combine",
-                        format!("{pattern} has {combine_mode:?}; {expected}"),
-                    );
+                    return invalid("combine", format!("{pattern} has {mode:?}; {expected}"));
                 }
             };
-            worst = worst.combine(pattern, combine_mode);
+            worst = worst.combine(pattern, mode);
         }
         check_worst(&worst).map(|()| Some(worst))
-    }
-
-    pub(super) fn check(&self) -> Result<(), KeyError> {
-        self.to_worst().map(drop).map_err(|error| KeyError::for_setting(&["worst"], error, &[]))
     }
 }

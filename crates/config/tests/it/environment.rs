@@ -130,3 +130,15 @@ fn a_single_value_is_a_list_of_one() {
     // A section is not a list.
     parse("TACHOMETER_ENGINE", "5s").unwrap_err();
 }
+
+#[test]
+fn a_new_target_can_have_a_bearer_token() {
+    let environment = [
+        ("TACHOMETER_TARGETS_STORE_BEARER_TOKEN", "hunter2"),
+        ("TACHOMETER_TARGETS_STORE_TYPE", "victoria-metrics"),
+        ("TACHOMETER_TARGETS_STORE_URL", "http://store:8428"),
+    ];
+    let (config, _) = Config::parse_with("", environment).unwrap();
+    assert_eq!(config.targets.len(), 1);
+    assert!(config.targets["store"].bearer_token.is_some());
+}

@@ -124,6 +124,18 @@ fn relative_paths_resolve_against_the_configuration_directory_first() {
 }
 
 #[test]
+fn names_that_the_operator_chooses_do_not_affect_path_resolution() {
+    let directory = test_support::http::tools::folder("config-chosen-names");
+    fs::write(directory.join("token"), "from the file").unwrap();
+    let text = "[listener.users]\nkey = 'token'\nlabels = { file = 'token' }\n";
+    let file = directory.join("settings.toml");
+    fs::write(&file, text).unwrap();
+    let users = Config::load_all(Some(&file)).unwrap().0.listener.users;
+    assert_eq!(users["key"].reveal().as_deref(), Ok("token"));
+    assert_eq!(users["labels"].reveal().as_deref(), Ok("from the file"));
+}
+
+#[test]
 fn trailing_newlines_are_trimmed_from_secrets() {
     assert_eq!(Secret::text("hunter2\r\n").reveal().as_deref(), Ok("hunter2"));
     assert_eq!(Secret::text(" hunter2 ").reveal().as_deref(), Ok(" hunter2 "));

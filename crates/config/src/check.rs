@@ -1,0 +1,92 @@
+//! Validates a configuration. `tacho config check` and `tachometer::start` share these checks, so
+//! they accept the same files.
+
+use super::error::KeyError;
+use super::schema::Table as _;
+use super::{Config, ConfigError, SharedConfig};
+use tachometer_support::limits::{MAX_NOTIFY_ENDPOINTS, MAX_PUSH_TARGETS, MAX_SOURCES};
+
+/// Whether to read the secrets and files that a configuration refers to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Inputs {
+    Read,
+    /// Each secret is replaced by a placeholder, to validate the other settings.
+    Skip,
+}
+
+impl Config {
+    /// Validates a configuration that was built in code, in the same way as [`Config::parse_all`].
+    /// This does not read files or secrets.
+    ///
+    /// # Errors
+    /// Returns an error that names the key with an invalid value and what was expected.
+    pub fn check(&self) -> Result<(), ConfigError> {
+        self.check_sections(Inputs::Skip).map_err(KeyError::without_position)
+    }
+
+    /// Like [`Config::check`], but also resolves secrets, reads the referenced files, and checks
+    /// that every section can take effect. This starts nothing and writes nothing.
+    ///
+    /// # Errors
+    /// Returns an error if a value is invalid, a secret or a referenced file is missing or invalid,
+    /// or a section needs the history while that is disabled.
+    pub fn check_for_startup(&self, shared: &SharedConfig) -> Result<(), ConfigError> {
+        self.check()?;
+        self.check_startup(shared).map_err(KeyError::without_position)
+    }
+
+    /// Runs the checks that [`Config::check_for_startup`] adds to those of [`Config::check`].
+    pub(super) fn check_startup(&self, shared: &SharedConfig) -> Result<(), KeyError> {
+        shared.check()?;
+        if self.history.enabled
+            && let Some(path) = &self.history.directory
+            && path.is_file()
+        {
+            let reason = format!("{} is a file; expected a directory", path.display());
+            return Err(KeyError::at(&["history", "directory"], reason));
+        }
+        for (section, is_set) in [
+            ("rules", !self.rules.non_default_keys().is_empty()),
+            ("alerts", self.alerts.thresholds().next().is_some()),
+            ("notify", !self.notify.is_empty()),
+        ] {
+            if is_set && !self.history.enabled {
+                let reason = "rules are evaluated over the history, but `history.enabled` is \
+                              false; enable the history or remove this section";
+                return Err(KeyError::at(&[section], reason));
+            }
+        }
+        self.check_sections(Inputs::Read)
+    }
+
+    pub(super) fn check_sections(&self, inputs: Inputs) -> Result<(), KeyError> {
+        self.process.check()?;
+        self.engine.check()?;
+        self.recording.check()?;
+        self.history.check(inputs)?;
+        self.listener.check(inputs)?;
+        self.rules.check(inputs)?;
+        self.alerts.check().map_err(|(key, reason)| KeyError::at(&["alerts", key], reason))?;
+        for (section, count, limit) in [
+            ("notify", self.notify.len(), MAX_NOTIFY_ENDPOINTS),
+            ("sources", self.sources.len(), MAX_SOURCES),
+            ("targets", self.targets.len(), MAX_PUSH_TARGETS),
+        ] {
+            if count > limit {
+                let reason =
+                    format!("there are {count} of these sections, but the limit is {limit}");
+                return Err(KeyError::at(&[section], reason));
+            }
+        }
+        for (name, handler) in &self.notify {
+            handler.check(name, inputs)?;
+        }
+        for (name, source) in &self.sources {
+            source.check(name, inputs)?;
+        }
+        for (name, target) in &self.targets {
+            target.check(name, inputs)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,136 @@
+//! The connection keys that push targets, sources, notifiers and the query backend share.
+
+use super::check::Inputs;
+use super::error::KeyError;
+use super::{Secret, TargetUrl};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use tachometer_net::secret;
+use tachometer_net::settings::{HasSettings, Scheme};
+
+/// The values of one table's connection keys.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Connection {
+    pub(super) headers: BTreeMap<String, Secret>,
+    pub(super) user: Option<String>,
+    pub(super) password: Option<Secret>,
+    pub(super) bearer_token: Option<Secret>,
+    /// An InfluxDB 2 token, which only push targets have.
+    pub(super) token: Option<Secret>,
+    pub(super) ca_file: Option<PathBuf>,
+    pub(super) client_certificate: Option<PathBuf>,
+    pub(super) client_key: Option<PathBuf>,
+    pub(super) proxy: Option<Secret>,
+}
+
+impl Connection {
+    /// Returns the keys that are stored in the first of `urls`.
+    pub(super) fn stored_in<'a>(urls: impl IntoIterator<Item = &'a TargetUrl>) -> Connection {
+        urls.into_iter().next().map(|url| (*url.connection).clone()).unwrap_or_default()
+    }
+
+    /// Stores these keys in each of `urls`, which are the value of `key`. Returns an error if a key
+    /// is set but there is no URL.
+    pub(super) fn store_in<'a>(
+        self,
+        urls: impl IntoIterator<Item = &'a mut TargetUrl>,
+        key: &str,
+    ) -> Result<(), String> {
+        let mut urls = urls.into_iter().peekable();
+        if urls.peek().is_none() && self != Connection::default() {
+            return Err(format!("a proxy, certificate or user is set, but there is no `{key}`"));
+        }
+        for url in urls {
+            *url.connection = self.clone();
+        }
+        Ok(())
+    }
+
+    /// Omits the certificate files if inputs are skipped. This is for components that read those
+    /// files as soon as they are built.
+    pub(super) fn with_files_for(self, inputs: Inputs) -> Connection {
+        match inputs {
+            Inputs::Read => self,
+            Inputs::Skip => Connection { ca_file: None, client_certificate: None, ..self },
+        }
+    }
+
+    /// Checks that the table at `path` has at most one kind of credentials, and that paired keys
+    /// are set together.
+    pub(super) fn check(&self, path: &[&str]) -> Result<(), KeyError> {
+        let key = |name| key_in(path, name);
+        let has_whole_identity = self.client_certificate.is_some() == self.client_key.is_some();
+        for (first, second, is_complete) in [
+            (key("user"), key("password"), self.user.is_some() == self.password.is_some()),
+            (key("client_certificate"), key("client_key"), has_whole_identity),
+        ] {
+            if !is_complete {
+                let reason = format!("expected both `{first}` and `{second}`, or neither");
+                return Err(KeyError::in_table(path, &first, reason));
+            }
+        }
+        let has_header = self.headers.keys().any(|name| name.eq_ignore_ascii_case("authorization"));
+        // The backend may have both that header and a token, because a release accepted that.
+        let header_conflicts = has_header && (path != ["history"] || self.user.is_some());
+        let mut methods = vec![
+            ("bearer_token", self.bearer_token.is_some()),
+            ("token", self.token.is_some()),
+            ("user", self.user.is_some()),
+            ("headers", header_conflicts),
+        ];
+        methods.retain(|(_, is_set)| *is_set);
+        if let [(first, _), _, ..] = methods[..] {
+            let [user, password, bearer] = ["user", "password", "bearer_token"].map(key);
+            let token = if path[0] == "targets" { " `token`," } else { "" };
+            let reason = format!(
+                "the credentials conflict; expected one of `{user}` with `{password}`, \
+                 `{bearer}`,{token} or an Authorization header"
+            );
+            return Err(KeyError::in_table(path, &key(first), reason));
+        }
+        Ok(())
+    }
+
+    /// Applies these keys to `builder`. `path` is the path of their table, for error messages.
+    pub(super) fn apply<B: HasSettings>(
+        self,
+        mut builder: B,
+        inputs: Inputs,
+        path: &[&str],
+    ) -> Result<B, KeyError> {
+        let http = builder.http_mut();
+        let invalid = |key, reason| KeyError::in_table(path, &key_in(path, key), reason);
+        let credential =
+            |key, secret: &Secret| secret.credential(inputs).map_err(|reason| invalid(key, reason));
+        for (name, value) in &self.headers {
+            http.header(name, credential("headers", value)?);
+        }
+        if let (Some(user), Some(password)) = (self.user, &self.password) {
+            http.authorize(Scheme::Basic(user), credential("password", password)?);
+        }
+        if let Some(token) = &self.bearer_token {
+            http.authorize(Scheme::Token("Bearer"), credential("bearer_token", token)?);
+        }
+        if let Some(token) = &self.token {
+            http.authorize(Scheme::Token("Token"), credential("token", token)?);
+        }
+        // An OTLP target may already have these files from the environment.
+        http.ca = self.ca_file.or(http.ca.take());
+        http.identity = self.client_certificate.zip(self.client_key).or(http.identity.take());
+        if let (Some(proxy), Inputs::Read) = (self.proxy, inputs) {
+            // An empty `proxy` means a direct connection, but `reveal` rejects empty secrets.
+            let url = if proxy == Secret::text("") { Ok(String::new()) } else { proxy.reveal() };
+            http.proxy = Some(secret::Secret::new(url.map_err(|reason| invalid("proxy", reason))?));
+        }
+        Ok(builder)
+    }
+}
+
+/// Returns the name that a connection key has in the table at `path`.
+fn key_in(path: &[&str], name: &str) -> String {
+    match (path, name) {
+        (["history"], "bearer_token") => "backend_token".to_owned(),
+        (["history"], _) => format!("backend_{name}"),
+        _ => name.to_owned(),
+    }
+}

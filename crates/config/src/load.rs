@@ -1,0 +1,189 @@
+//! Reads a configuration from text or a file, and from the environment.
+
+use super::check::Inputs;
+use super::files::resolve_paths;
+use super::overrides::{apply_environment, attribute_error};
+use super::schema::Setting as _;
+use super::shared::discard_shared;
+use super::{Config, ConfigError, Schema, SharedConfig};
+use serde::Deserialize as _;
+use std::ffi::OsString;
+use std::path::Path;
+use tachometer_support::input::{read_at_most, text::decoded};
+use tachometer_support::limits::MAX_CONFIG_BYTES;
+
+/// A configuration that has been read and checked.
+struct Loaded {
+    config: Config,
+    shared: SharedConfig,
+    /// The names of the environment variables that overrode a key.
+    variables: Vec<String>,
+}
+
+impl Config {
+    /// Parses and validates a TOML configuration.
+    ///
+    /// A `Config` cannot hold `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`,
+    /// `[peaks]` or `[rules.external_labels]`, so this discards those sections, and logs a warning
+    /// if `text` changes one of them.
+    ///
+    /// # Errors
+    /// See [`Config::parse_all`].
+    #[deprecated(note = "discards sections such as `[budget]`; use `Config::parse_all`")]
+    pub fn parse(text: &str) -> Result<Config, ConfigError> {
+        Config::parse_all(text).map(discard_shared)
+    }
+
+    /// Parses and validates all sections of a TOML configuration. Unlike [`Config::load_all`], this
+    /// does not read the environment.
+    ///
+    /// # Errors
+    /// Returns an error, with the line number, if `text` is not valid TOML or has an unknown key or
+    /// an invalid value.
+    pub fn parse_all(text: &str) -> Result<(Config, SharedConfig), ConfigError> {
+        parse(text, None, None, std::iter::empty()).map(|loaded| (loaded.config, loaded.shared))
+    }
+
+    /// Loads the configuration file at `path` and applies overrides from the environment.
+    ///
+    /// This discards the sections of [`SharedConfig`], and logs a warning if the file changes one
+    /// of them.
+    ///
+    /// # Errors
+    /// See [`Config::load_all`].
+    #[deprecated(note = "discards sections such as `[budget]`; use `Config::load_all`")]
+    pub fn load(path: impl AsRef<Path>) -> Result<Config, ConfigError> {
+        Config::load_all(Some(path.as_ref())).map(discard_shared)
+    }
+
+    /// Loads all sections from the file at `path`, or uses the defaults if `path` is `None`, and
+    /// applies overrides from the environment.
+    ///
+    /// Relative paths in the file are resolved against its directory first, and then against the
+    /// working directory.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be read, is larger than
+    /// [`MAX_CONFIG_BYTES`], or is invalid (see [`Config::parse_with`]).
+    pub fn load_all(path: Option<&Path>) -> Result<(Config, SharedConfig), ConfigError> {
+        load(path, None, Inputs::Skip).map(|loaded| (loaded.config, loaded.shared))
+    }
+
+    /// Loads and fully checks the configuration file at `path`, including overrides from the
+    /// environment. Returns the configuration and a description of what it would do.
+    ///
+    /// Use this to check a configuration before starting a process with it. Secrets are resolved
+    /// and referenced files are read, but the description includes the contents of neither.
+    ///
+    /// # Errors
+    /// See [`Config::load_checked`].
+    pub fn check_file(path: impl AsRef<Path>) -> Result<(Config, String), ConfigError> {
+        let Loaded { config, shared, variables } = load(Some(path.as_ref()), None, Inputs::Read)?;
+        let description = config.describe(&shared, &variables);
+        #[cfg(all(feature = "history", feature = "rules"))]
+        let description = description + &config.retention_warnings();
+        Ok((config, description))
+    }
+
+    /// Like [`Config::load_all`], but also runs the checks of [`Config::check_for_startup`].
+    ///
+    /// `address` is used for the listener if neither the file nor the environment sets one.
+    ///
+    /// # Errors
+    /// Returns the errors of [`Config::load_all`] and [`Config::check_for_startup`], with line
+    /// numbers.
+    pub fn load_checked(
+        path: Option<&Path>,
+        address: Option<&str>,
+    ) -> Result<(Config, SharedConfig), ConfigError> {
+        load(path, address, Inputs::Read).map(|loaded| (loaded.config, loaded.shared))
+    }
+
+    /// Parses `text` and applies overrides from `environment`. Returns the configuration and the
+    /// names of the variables that were applied.
+    ///
+    /// The upper-case variable `TACHOMETER_SECTION_KEY` sets `key` in `[section]`. Its value is
+    /// parsed as TOML, or used as a plain string if that fails. An empty variable is treated as
+    /// unset. Variables with another prefix are ignored, as are those that Kubernetes sets for a
+    /// service named `tachometer` (see [`service_variables`](super::service_variables)).
+    ///
+    /// This discards the sections of [`SharedConfig`], and logs a warning if one of them is
+    /// changed. [`Config::load_all`] returns them.
+    ///
+    /// ```
+    /// use tachometer::config::Config;
+    /// let environment = [("TACHOMETER_ENGINE_INTERVAL", "250ms"), ("PATH", "/bin")];
+    /// let (config, names) = Config::parse_with("", environment)?;
+    /// assert_eq!(config.engine.interval.to_string(), "250ms");
+    /// assert_eq!(names, ["TACHOMETER_ENGINE_INTERVAL"]);
+    /// # Ok::<(), tachometer::config::ConfigError>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Returns the errors of [`Config::parse_all`], or an error that names the variable if it
+    /// matches no key or has an invalid value.
+    pub fn parse_with<K: Into<OsString>, V: Into<OsString>>(
+        text: &str,
+        environment: impl IntoIterator<Item = (K, V)>,
+    ) -> Result<(Config, Vec<String>), ConfigError> {
+        let environment = environment.into_iter().map(|(key, value)| (key.into(), value.into()));
+        let Loaded { config, shared, variables } = parse(text, None, None, environment)?;
+        Ok((discard_shared((config, shared)), variables))
+    }
+}
+
+/// Loads the file at `path`, if there is one, and the process's environment. With [`Inputs::Read`],
+/// this also runs the checks for startup.
+fn load(path: Option<&Path>, address: Option<&str>, inputs: Inputs) -> Result<Loaded, ConfigError> {
+    let in_file = |error| ConfigError { file: path.map(Path::to_owned), ..error };
+    let text = path.map(read).transpose().map_err(in_file)?.unwrap_or_default();
+    // An error without a position comes from an environment variable, not from the file.
+    let loaded = parse(&text, path.and_then(Path::parent), address, std::env::vars_os())
+        .map_err(|error| if error.place.is_some() { in_file(error) } else { error })?;
+    if inputs == Inputs::Read {
+        let checked = loaded.config.check_startup(&loaded.shared);
+        checked.map_err(|error| in_file(error.in_text(&text)))?;
+    }
+    Ok(loaded)
+}
+
+/// Parses `text` and applies the overrides in `environment`. A relative path in `text` is resolved
+/// against `directory` if the file exists there. `address` replaces the listener's default address.
+fn parse(
+    text: &str,
+    directory: Option<&Path>,
+    address: Option<&str>,
+    environment: impl Iterator<Item = (OsString, OsString)>,
+) -> Result<Loaded, ConfigError> {
+    let in_text = |error: toml::de::Error| ConfigError::from_toml_error(text, &error);
+    // Deserialize the text alone first, because a `toml::Table` has no line numbers for errors.
+    toml::from_str::<Schema>(text).map_err(in_text)?;
+    let mut table: toml::Table = toml::from_str(text).map_err(in_text)?;
+    if let Some(directory) = directory {
+        resolve_paths(directory, Schema::SHAPE, &mut table);
+    }
+    let overrides = apply_environment(&mut table, environment)?;
+    let has_address = table.get("listener").is_some_and(|section| section.get("address").is_some());
+    let (mut config, shared) = Schema::deserialize(table).map_err(in_text)?.into_views();
+    if !has_address && let Some(address) = address {
+        address.clone_into(&mut config.listener.address);
+    }
+    config
+        .check_sections(Inputs::Skip)
+        .map_err(|error| attribute_error(error, &overrides, text))?;
+    Ok(Loaded { config, shared, variables: overrides.into_iter().map(|it| it.name).collect() })
+}
+
+fn read(path: &Path) -> Result<String, ConfigError> {
+    let file = std::fs::File::open(path).map_err(|error| {
+        ConfigError::new(format!(
+            "the file cannot be opened: {error}; `tacho config example` prints one to start from"
+        ))
+    })?;
+    let text = read_at_most(file, MAX_CONFIG_BYTES)
+        .map_err(|error| ConfigError::new(format!("the file cannot be read: {error}")))?
+        .ok_or_else(|| {
+            ConfigError::new(format!("the file is longer than {MAX_CONFIG_BYTES} bytes"))
+        })?;
+    decoded(&text).map_err(ConfigError::new)
+}

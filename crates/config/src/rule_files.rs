@@ -1,0 +1,144 @@
+//! Reads the rule files of `[rules]`, and builds the rule manager. Requires the `history` and
+//! `rules` features.
+
+use super::error::KeyError;
+use super::files::matching_files;
+use super::schema::set_if_some;
+use super::{Config, RulesConfig};
+use std::path::{Path, PathBuf};
+use tachometer_engine::Error;
+use tachometer_rules::limits::MAX_RULE_FILES_EXPANDED_BYTES;
+use tachometer_rules::status::{beyond_retention, expanded_bytes};
+use tachometer_rules::{RuleFile, RuleManager, RuleManagerBuilder, RuleSettings};
+use tachometer_support::input::text::{decoded, find_typographic_char};
+use tachometer_support::input::{Allowance, read_file};
+use tachometer_support::limits::MAX_RULE_FILE_BYTES;
+
+/// Requires the `history` and `rules` features.
+impl RulesConfig {
+    pub(super) fn read(&self) -> Result<Vec<RuleFile>, KeyError> {
+        let invalid = |reason| KeyError::at(&["rules", "files"], reason);
+        // Limit the total memory of the rules, which YAML aliases can make much larger than the
+        // files.
+        let allowance = Allowance::new(MAX_RULE_FILES_EXPANDED_BYTES);
+        let mut files = Vec::new();
+        for path in self.paths() {
+            let file = read_rule_file(&path).map_err(invalid)?;
+            if allowance.take(expanded_bytes(&file)).is_err() {
+                return Err(invalid(format!(
+                    "with {}, the rule files expand to more than {MAX_RULE_FILES_EXPANDED_BYTES} \
+                     bytes; use fewer aliases or simpler regular expressions",
+                    file.name()
+                )));
+            }
+            files.push(file);
+        }
+        Ok(files)
+    }
+
+    /// Returns the files that [`load`](Self::load) reads, with wildcards expanded.
+    #[doc(hidden)]
+    pub fn paths(&self) -> Vec<PathBuf> {
+        let expanded = self.files.iter().flat_map(|path| match matching_files(path) {
+            // Keep a path that matches nothing, so that reading it reports an error.
+            none if none.is_empty() => vec![path.clone()],
+            found => found,
+        });
+        expanded.collect()
+    }
+
+    /// Reads and parses all rule files.
+    ///
+    /// # Errors
+    /// Returns an error if a file cannot be read or is not a valid rule file. The error lists each
+    /// problem with its line number.
+    pub fn load(&self) -> Result<Vec<RuleFile>, Error> {
+        self.read().map_err(|error| error.into_setting_error("rules"))
+    }
+
+    /// Returns a manager builder with the settings of this section, but without its files.
+    pub fn builder(&self) -> RuleManagerBuilder {
+        let settings = RuleSettings {
+            interval: self.interval.0,
+            external_url: self.external_url.clone(),
+            ..RuleSettings::default()
+        };
+        let mut builder = RuleManager::builder().settings(settings);
+        set_if_some!(builder: state_file(&self.state_file));
+        builder
+    }
+}
+
+/// Requires the `history` and `rules` features.
+impl Config {
+    /// Reads the rule files in `[rules]`, and returns a manager builder with their rules and those
+    /// generated from `[alerts]`. Returns `None` if there are no rules.
+    ///
+    /// ```
+    /// use tachometer::{Engine, ManualClock, Registry, config::Config};
+    /// let (config, _shared) = Config::parse_all("[alerts]\nconsensus = \"raft\"\nmax_block_time = \"250ms\"")?;
+    /// let (registry, clock) = (Registry::new(), ManualClock::at(std::time::Duration::ZERO));
+    /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
+    /// let history = config.history.start(&engine)?.expect("the history is enabled");
+    /// let rules = config.rule_manager()?.expect("there is an alert").start(&engine, &history)?;
+    /// assert_eq!(rules.read(|rules| rules.status().count()), 1);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Returns an error if a file cannot be read or is not a valid rule file. The error lists each
+    /// problem with its line number.
+    pub fn rule_manager(&self) -> Result<Option<RuleManagerBuilder>, Error> {
+        let mut files = self.rules.load()?;
+        files.extend(self.threshold_rules()?);
+        Ok((!files.is_empty()).then(|| self.rules.builder().files(files)))
+    }
+
+    /// Returns the rules generated from `[alerts]`, adapted to the engine's interval.
+    #[doc(hidden)]
+    pub fn threshold_rules(&self) -> Result<Option<RuleFile>, Error> {
+        if self.alerts.thresholds().next().is_none() {
+            return Ok(None);
+        }
+        let invalid = |reason| Error::InvalidSetting { setting: "rules", reason };
+        let file = self.alerts.rules().map_err(|errors| invalid(errors.to_string()))?;
+        Ok(Some(file.sampled_every(self.engine.interval.0)))
+    }
+
+    /// Returns a warning line for each rule that needs older data than the history retains.
+    pub(super) fn retention_warnings(&self) -> String {
+        // The checks for startup have rejected a history without tiers, and unreadable rules.
+        let retention = self.history.tiers.last().map(|tier| tier.span.0).unwrap_or_default();
+        let mut files = self.rules.load().unwrap_or_default();
+        files.extend(self.threshold_rules().unwrap_or_default());
+        let mut lines = String::new();
+        for group in files.iter().flat_map(RuleFile::groups) {
+            for rule in group.rules() {
+                if let Some(reason) = beyond_retention(group, rule, retention) {
+                    lines += &format!("warning: rule {}: {reason}\n", rule.name());
+                }
+            }
+        }
+        lines
+    }
+}
+
+fn read_rule_file(path: &Path) -> Result<RuleFile, String> {
+    let name = path.display().to_string();
+    // The limit applies to the decoded text. A file in UTF-16 can be twice that size, plus a
+    // two-byte byte order mark.
+    let text = match read_file(path, 2 * (MAX_RULE_FILE_BYTES + 1)) {
+        Ok(bytes) => decoded(&bytes),
+        Err(error) if error.kind() == std::io::ErrorKind::FileTooLarge => {
+            Err(format!("the file is larger than {MAX_RULE_FILE_BYTES} bytes"))
+        }
+        Err(error) => Err(error.to_string()),
+    };
+    let text = text.map_err(|error| format!("{name} cannot be read: {error}"))?;
+    RuleFile::parse(&name, &text).map_err(|errors| match find_typographic_char(&text) {
+        Some((line, character)) if errors.to_string().contains("invalid YAML") => {
+            format!("{errors}; line {line} has {character:?}: replace it with the ASCII character")
+        }
+        _ => errors.to_string(),
+    })
+}
