@@ -88,9 +88,8 @@ pub(super) fn summarize(
     let has_silences = rules.silences().next().is_some();
     let mut position = 0;
     let worst_alert = &mut summary.worst_alert;
-    for (group_state, (file, group, statuses)) in
-        tachometer_rules::status::groups(rules).iter().zip(rules.status())
-    {
+    let groups = tachometer_rules::status::groups(rules).iter().zip(rules.status());
+    for (group_state, (file, group, statuses)) in groups {
         let states = group_state.rules.iter().zip(statuses);
         for (index, (rule, (rule_state, status))) in group.rules().iter().zip(states).enumerate() {
             // A component whose name is a template is only discovered through its alerts.
@@ -146,11 +145,9 @@ pub(super) fn summarize(
         }
     }
     *failing = still_failing;
-    summary.components = components
-        .found
-        .into_iter()
-        .map(|(name, candidates)| candidates.into_report(name))
-        .collect();
+    for (name, candidates) in components.found {
+        summary.components.push(candidates.into_report(name));
+    }
     summary
 }
 

@@ -1,12 +1,11 @@
 //! Validates the settings of a [`Health`] and starts its checks.
 
-use super::check::{Check, CheckFn, CheckOutcome, CheckSpec};
+use super::check::{Check, CheckFn, CheckOutcome};
 use super::metrics::HealthMetrics;
 use super::report::HealthState;
 use super::rollup::RollUp;
 use super::{Health, METRICS, OTHER, Shared};
 use std::collections::BTreeSet;
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::adapter::add_weak_collector;
@@ -22,7 +21,9 @@ use tachometer_support::sync::Mutex;
 #[must_use = "health is not evaluated until `start` is called"]
 pub struct HealthBuilder {
     components: BTreeSet<String>,
-    checks: Vec<(CheckSpec, CheckFn)>,
+    checks: Vec<Check>,
+    /// The function of each of `checks`.
+    calls: Vec<CheckFn>,
     rules_every: Option<Duration>,
     unhealthy_from: HealthState,
     unready_from: HealthState,
@@ -33,6 +34,7 @@ impl HealthBuilder {
         HealthBuilder {
             components: BTreeSet::from([METRICS.to_owned()]),
             checks: Vec::new(),
+            calls: Vec::new(),
             rules_every: None,
             unhealthy_from: HealthState::Critical,
             unready_from: HealthState::Failing,
@@ -62,10 +64,10 @@ impl HealthBuilder {
         time_limit: Duration,
         check: impl FnMut() -> CheckOutcome + Send + 'static,
     ) -> HealthBuilder {
-        let (component, name) = (component.into(), name.into());
+        let component = component.into();
         self.components.insert(component.clone());
-        let spec = CheckSpec { component, name, interval, time_limit };
-        self.checks.push((spec, Box::new(check)));
+        self.checks.push(Check::new(component, name.into(), interval, time_limit));
+        self.calls.push(Box::new(check));
         self
     }
 
@@ -101,23 +103,19 @@ impl HealthBuilder {
     /// - the engine is not running;
     /// - a thread cannot be spawned;
     /// - one of the health metrics is already registered with a different definition.
-    pub fn start(self, engine: &Engine) -> Result<Health, Error> {
+    pub fn start(mut self, engine: &Engine) -> Result<Health, Error> {
         self.validate()?;
         if !engine.is_running() {
             let why = "health needs the snapshots of a running engine; start an engine first";
             return Err(Error::NotRunning(why));
         }
-        let metrics =
-            HealthMetrics::register(engine.registry(), self.checks.iter().map(|(spec, _)| spec))?;
-        let (specs, calls): (Vec<_>, Vec<_>) = self.checks.into_iter().unzip();
-        let checks = specs.into_iter().map(Check::new).collect();
-        let rollup = RollUp::new(self.components, checks, self.rules_every);
-        let engine_handle = engine.handle();
-        let (manual_calls, threaded_calls) =
-            if engine_handle.is_manual() { (calls, Vec::new()) } else { (Vec::new(), calls) };
+        let metrics = HealthMetrics::register(engine.registry(), &mut self.checks)?;
+        let intervals: Vec<_> = self.checks.iter().map(|check| check.interval).collect();
+        let is_manual = engine.handle().is_manual();
+        let manual_calls = if is_manual { std::mem::take(&mut self.calls) } else { Vec::new() };
         let shared = Arc::new(Shared {
-            engine: engine_handle,
-            rollup: Mutex::new(rollup),
+            engine: engine.handle(),
+            rollup: Mutex::new(RollUp::new(self.components, self.checks, self.rules_every)),
             calls: Mutex::new(manual_calls),
             metrics,
             unhealthy_from: self.unhealthy_from,
@@ -127,8 +125,8 @@ impl HealthBuilder {
         });
         let mut callers = Vec::new();
         // Each check has its own thread, so that a hung check cannot delay the others.
-        for (index, mut call) in threaded_calls.into_iter().enumerate() {
-            let (shared, interval) = (shared.clone(), shared.check_interval(index));
+        for (index, mut call) in self.calls.into_iter().enumerate() {
+            let (shared, interval) = (shared.clone(), intervals[index]);
             let run = move || {
                 shared.run_check(index, &mut call);
                 Some(interval)
@@ -136,7 +134,7 @@ impl HealthBuilder {
             let attempt = "start a health check thread";
             callers.push(Caller::start("tachometer-check", attempt, run)?);
         }
-        if shared.metrics.is_enabled() {
+        if shared.metrics.is_some() {
             add_weak_collector(engine.registry(), &shared, Shared::publish_metrics);
         }
         Ok(Health { shared, _callers: Arc::new(callers) })
@@ -144,9 +142,9 @@ impl HealthBuilder {
 
     fn validate(&self) -> Result<(), Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
-        let checks = || self.checks.iter().map(|(spec, _)| spec);
         let names = self.components.iter().map(|name| ("component", name));
-        for (setting, name) in names.chain(checks().map(|spec| ("check", &spec.name))) {
+        let check_names = self.checks.iter().map(|check| ("check", &check.report.name));
+        for (setting, name) in names.chain(check_names) {
             if name.is_empty() || name.len() > MAX_HEALTH_NAME_BYTES {
                 let bytes = name.len();
                 let reason = format!(
@@ -156,14 +154,14 @@ impl HealthBuilder {
             }
         }
         let mut seen = BTreeSet::new();
-        for spec in checks() {
-            let (component, name) = (&spec.component, &spec.name);
+        for check in &self.checks {
+            let (component, name) = (&check.component, &check.report.name);
             if !seen.insert((component, name)) {
                 let reason =
                     format!("the name {name:?} is used twice for the component {component:?}");
                 return invalid("check", reason);
             }
-            for (what, duration) in [("interval", spec.interval), ("timeout", spec.time_limit)] {
+            for (what, duration) in [("interval", check.interval), ("timeout", check.timeout)] {
                 if duration < MIN_HEALTH_INTERVAL {
                     let reason = format!(
                         "the {what} of {name:?} is {duration:?}, which is below the minimum of \
@@ -173,12 +171,11 @@ impl HealthBuilder {
                 }
             }
         }
-        if let Some(interval) = self.rules_every.filter(|interval| *interval < MIN_HEALTH_INTERVAL)
+        if let Some(interval) = self.rules_every
+            && interval < MIN_HEALTH_INTERVAL
         {
-            return invalid(
-                "rules_every",
-                format!("{interval:?} is below the minimum of {MIN_HEALTH_INTERVAL:?}"),
-            );
+            let reason = format!("{interval:?} is below the minimum of {MIN_HEALTH_INTERVAL:?}");
+            return invalid("rules_every", reason);
         }
         // One place within the component limit is reserved for the component `other`.
         let declared = self.components.iter().filter(|name| *name != OTHER).count();
@@ -193,13 +190,4 @@ impl HealthBuilder {
     }
 }
 
-impl fmt::Debug for HealthBuilder {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let checks: Vec<_> = self.checks.iter().map(|(spec, _)| spec).collect();
-        f.debug_struct("HealthBuilder")
-            .field("components", &self.components)
-            .field("checks", &checks)
-            .field("rules_every", &self.rules_every)
-            .finish_non_exhaustive()
-    }
-}
+tachometer_engine::debug! { HealthBuilder { components, checks, rules_every } }

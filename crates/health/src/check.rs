@@ -1,6 +1,7 @@
 //! The application's health checks: running one, recording its result and detecting timeouts. The
 //! caller supplies the time.
 
+use super::metrics::CheckMetrics;
 use super::report::{CheckReport, HealthState, Issue, Threshold, truncate_text};
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -20,10 +21,10 @@ use tachometer_engine::Moment;
 /// ```
 #[derive(Clone, Debug, PartialEq)]
 pub struct CheckOutcome {
-    pub(super) state: HealthState,
-    pub(super) what: String,
-    pub(super) value: Option<f64>,
-    pub(super) threshold: Option<Threshold>,
+    state: HealthState,
+    what: String,
+    value: Option<f64>,
+    threshold: Option<Threshold>,
 }
 
 impl CheckOutcome {
@@ -92,16 +93,6 @@ fn panic_message(panic: &(dyn Any + Send)) -> &str {
     owned.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no panic message")
 }
 
-/// The identity and schedule of a check.
-#[derive(Clone, Debug)]
-pub(super) struct CheckSpec {
-    pub(super) component: String,
-    pub(super) name: String,
-    /// The delay between a result and the next call.
-    pub(super) interval: Duration,
-    pub(super) time_limit: Duration,
-}
-
 /// A call that has not returned yet.
 #[derive(Debug)]
 struct RunningCall {
@@ -110,19 +101,30 @@ struct RunningCall {
     timed_out: bool,
 }
 
+/// The state of a check, without its function.
 #[derive(Debug)]
 pub(super) struct Check {
-    pub(super) spec: CheckSpec,
+    pub(super) component: String,
+    /// The delay between a result and the next call.
+    pub(super) interval: Duration,
+    pub(super) timeout: Duration,
     /// The call in progress, if any.
     running: Option<RunningCall>,
     /// The latest result. It has no state until the check first returns or times out.
     pub(super) report: CheckReport,
+    /// `None` if self-monitoring is disabled.
+    pub(super) metrics: Option<CheckMetrics>,
 }
 
 impl Check {
-    pub(super) fn new(spec: CheckSpec) -> Check {
-        let report = CheckReport { name: spec.name.clone(), ..CheckReport::default() };
-        Check { spec, running: None, report }
+    pub(super) fn new(
+        component: String,
+        name: String,
+        interval: Duration,
+        timeout: Duration,
+    ) -> Check {
+        let report = CheckReport { name, ..CheckReport::default() };
+        Check { component, interval, timeout, running: None, report, metrics: None }
     }
 
     pub(super) fn begin(&mut self, now: Moment) {
@@ -132,35 +134,30 @@ impl Check {
 
     /// Records that the check returned. A late result is discarded; otherwise a check that is
     /// always too slow would appear healthy most of the time.
-    ///
-    /// Returns the call's duration, and whether it is a timeout that has not been counted yet.
-    pub(super) fn finish(
-        &mut self,
-        now: Moment,
-        outcome: CheckOutcome,
-        panicked: bool,
-    ) -> (Duration, bool) {
-        let RunningCall { started, timed_out: already_counted } =
-            self.running.take().unwrap_or(RunningCall { started: now, timed_out: false });
-        let (took, timeout) = (now.elapsed.saturating_sub(started.elapsed), self.spec.time_limit);
-        let is_late = took > timeout;
-        let is_new_timeout = is_late && !already_counted;
+    pub(super) fn finish(&mut self, now: Moment, outcome: CheckOutcome, panicked: bool) {
+        self.poll_timeout(now);
+        let Some(call) = self.running.take() else { return };
+        let took = now.elapsed.saturating_sub(call.started.elapsed);
         self.report.panics += u64::from(panicked);
-        self.report.timeouts += u64::from(is_new_timeout);
-        (self.report.answered_at_ms, self.report.took) = (Some(unix_ms(now)), Some(took));
-        if is_late {
+        self.report.answered_at_ms = Some(unix_ms(now));
+        self.report.took = Some(took);
+        if let Some(metrics) = &self.metrics {
+            metrics.duration.record_duration(took);
+            metrics.panics.add(panicked.into());
+        }
+        let timeout = self.timeout;
+        if took > timeout {
             let what = format!("the check took {took:?}, which exceeds its timeout of {timeout:?}");
-            self.record(CheckOutcome::failing(what), started);
+            self.record(CheckOutcome::failing(what), call.started);
         } else {
             self.record(outcome, now);
         }
-        (took, is_new_timeout)
     }
 
     /// Fails the check if the call in progress has exceeded its timeout. Returns `true` only the
     /// first time for each call.
     pub(super) fn poll_timeout(&mut self, now: Moment) -> bool {
-        let timeout = self.spec.time_limit;
+        let timeout = self.timeout;
         let Some(call) = &mut self.running else { return false };
         if call.timed_out || now.elapsed.saturating_sub(call.started.elapsed) <= timeout {
             return false;
@@ -168,21 +165,24 @@ impl Check {
         call.timed_out = true;
         let started = call.started;
         self.report.timeouts += 1;
-        self.record(
-            CheckOutcome::failing(format!("the check has not returned for more than {timeout:?}")),
-            started,
-        );
+        if let Some(metrics) = &self.metrics {
+            metrics.timeouts.inc();
+        }
+        let what = format!("the check has not returned for more than {timeout:?}");
+        self.record(CheckOutcome::failing(what), started);
         true
     }
 
     /// Stores an outcome. If the state changes, `onset` becomes the time at which the new state
     /// began.
     fn record(&mut self, outcome: CheckOutcome, onset: Moment) {
-        let CheckOutcome { state, what, value, threshold } = outcome;
-        if self.report.state != Some(state) {
-            (self.report.state, self.report.since_ms) = (Some(state), Some(unix_ms(onset)));
+        if self.report.state != Some(outcome.state) {
+            self.report.state = Some(outcome.state);
+            self.report.since_ms = Some(unix_ms(onset));
         }
-        (self.report.what, self.report.value, self.report.threshold) = (what, value, threshold);
+        self.report.what = outcome.what;
+        self.report.value = outcome.value;
+        self.report.threshold = outcome.threshold;
     }
 
     /// Returns the issue that the latest result raises, or `None` if there is no result or it is
@@ -206,8 +206,7 @@ mod tests {
 
     fn check() -> Check {
         let second = Duration::from_secs(1);
-        let (component, name) = ("storage".to_owned(), "disk".to_owned());
-        Check::new(CheckSpec { component, name, interval: second, time_limit: 2 * second })
+        Check::new("storage".to_owned(), "disk".to_owned(), second, 2 * second)
     }
 
     fn at(seconds: u64) -> Moment {
@@ -232,16 +231,17 @@ mod tests {
             ("the check has not returned for more than 2s", 1_010_000)
         );
         assert_eq!(check.report.answered_at_ms, Some(1_001_000), "from the previous call");
-        let result = check.finish(at(15), CheckOutcome::healthy(), false);
-        assert_eq!(result, (Duration::from_secs(5), false));
+        check.finish(at(15), CheckOutcome::healthy(), false);
+        assert_eq!(check.report.took, Some(Duration::from_secs(5)));
         let issue = check.issue().unwrap();
         assert_eq!(issue.what, "the check took 5s, which exceeds its timeout of 2s");
         assert_eq!((issue.since_ms, check.report.timeouts), (1_010_000, 1), "counted once");
         check.begin(at(20));
         // The timeout is also detected if it was never polled for.
-        assert!(check.finish(at(23), CheckOutcome::healthy(), false).1);
+        check.finish(at(23), CheckOutcome::healthy(), false);
+        assert_eq!(check.report.timeouts, 2);
         check.begin(at(30));
-        assert!(!check.finish(at(32), CheckOutcome::healthy(), false).1);
+        check.finish(at(32), CheckOutcome::healthy(), false);
         assert_eq!((check.issue(), check.report.timeouts, check.report.runs), (None, 2, 4));
     }
 }

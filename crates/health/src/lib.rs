@@ -32,6 +32,8 @@ use shared::Shared;
 use std::fmt;
 use std::sync::Arc;
 use tachometer_net::caller::Caller;
+#[cfg(feature = "rules")]
+use tachometer_rules::{Evaluation, RuleObserver, Rules};
 
 /// The component that covers the engine itself and the rules that fail to evaluate.
 const METRICS: &str = "metrics";
@@ -90,13 +92,8 @@ impl Health {
 
 /// Updates health from each rule evaluation, copying the data that it needs.
 #[cfg(feature = "rules")]
-impl tachometer_rules::RuleObserver for Health {
-    fn evaluated(
-        &self,
-        now_ms: i64,
-        _: &tachometer_rules::Evaluation,
-        rules: &tachometer_rules::Rules,
-    ) {
+impl RuleObserver for Health {
+    fn evaluated(&self, now_ms: i64, _: &Evaluation, rules: &Rules) {
         self.shared.evaluated(now_ms, rules);
     }
 }

@@ -1,13 +1,11 @@
 //! Metrics for component states and health checks, which are registered if the engine's
 //! self-monitoring is enabled.
 
-use super::check::CheckSpec;
+use super::check::Check;
 use super::rollup::PreparedReport;
 use std::collections::BTreeMap;
-use std::time::Duration;
 use tachometer_engine::declare::Bundle;
-use tachometer_engine::runtime::in_scope;
-use tachometer_engine::runtime::register_own_metrics;
+use tachometer_engine::runtime::{in_scope, register_own_metrics};
 use tachometer_engine::{Counter, EnumFamily, Error, Family, Gauge, Histogram, Registry, Unit};
 use tachometer_support::limits::{HEALTH_SERIES_IDLE, MAX_HEALTH_COMPONENTS};
 use tachometer_support::sync::Mutex;
@@ -32,14 +30,14 @@ tachometer_engine::bundle! {
 
 tachometer_engine::bundle! {
     /// Metrics of a health check.
-    struct CheckMetrics("tachometer_health_check_") {
+    pub(super) struct CheckMetrics("tachometer_health_check_") {
         "Health checks":
         /// Duration of a health check.
-        duration: Histogram = "duration_seconds", unit(Unit::Nanoseconds);
+        pub duration: Histogram = "duration_seconds", unit(Unit::Nanoseconds);
         /// Health checks that timed out.
-        timeouts: Counter = "timeouts_total";
+        pub timeouts: Counter = "timeouts_total";
         /// Health checks that panicked.
-        panics: Counter = "panics_total";
+        pub panics: Counter = "panics_total";
     }
 }
 
@@ -51,40 +49,35 @@ pub fn own_declarations() -> Vec<Bundle> {
     ]
 }
 
-/// The metrics of the report and of each check. Records nothing if self-monitoring is disabled.
-#[derive(Debug, Default)]
+/// The metrics of the report.
+#[derive(Debug)]
 pub(super) struct HealthMetrics {
-    metrics: Option<(ReportMetrics, Vec<CheckMetrics>)>,
+    report: ReportMetrics,
     /// The state gauge of each current component. A series expires some time after its handle is
     /// dropped.
     states: Mutex<BTreeMap<String, Gauge>>,
 }
 
 impl HealthMetrics {
-    pub(super) fn register<'a>(
+    /// Registers the metrics of the report and of `checks`. Does nothing and returns `None` if
+    /// self-monitoring is disabled.
+    pub(super) fn register(
         registry: &Registry,
-        checks: impl Iterator<Item = &'a CheckSpec>,
-    ) -> Result<HealthMetrics, Error> {
-        let metrics = register_own_metrics(registry, |internal| {
-            let register_check = |spec: &CheckSpec| {
-                let scope = [("component", &spec.component), ("check", &spec.name)];
-                CheckMetrics::register(&internal.scope(scope)?)
-            };
-            Ok((
-                ReportMetrics::register(internal)?,
-                checks.map(register_check).collect::<Result<_, _>>()?,
-            ))
-        });
-        Ok(HealthMetrics { metrics: metrics?, states: Mutex::default() })
-    }
-
-    pub(super) fn is_enabled(&self) -> bool {
-        self.metrics.is_some()
+        checks: &mut [Check],
+    ) -> Result<Option<HealthMetrics>, Error> {
+        register_own_metrics(registry, |internal| {
+            let report = ReportMetrics::register(internal)?;
+            for check in checks {
+                let scope = [("component", &check.component), ("check", &check.report.name)];
+                check.metrics = Some(CheckMetrics::register(&internal.scope(scope)?)?);
+            }
+            Ok(HealthMetrics { report, states: Mutex::default() })
+        })
     }
 
     /// Updates the gauges from a report. Called before each snapshot.
     pub(super) fn publish(&self, prepared: &PreparedReport) {
-        let Some((metrics, _)) = &self.metrics else { return };
+        let metrics = &self.report;
         let mut states = self.states.lock();
         let mut previous = std::mem::take(&mut *states);
         for component in &prepared.components {
@@ -97,28 +90,5 @@ impl HealthMetrics {
         let counts = prepared.counts.unwrap_or_default();
         metrics.left_out.at(LeftOut::Components).set(counts.components_left_out as f64);
         metrics.unknown_severities.set(counts.unknown_severities as f64);
-    }
-
-    /// Records a completed call of the check at `index`. Set `timed_out` only if the timeout has
-    /// not been counted yet.
-    pub(super) fn record_call(
-        &self,
-        index: usize,
-        elapsed: Duration,
-        timed_out: bool,
-        panicked: bool,
-    ) {
-        if let Some((_, checks)) = &self.metrics {
-            checks[index].duration.record_duration(elapsed);
-            checks[index].panics.add(panicked.into());
-            checks[index].timeouts.add(timed_out.into());
-        }
-    }
-
-    /// Counts a timeout of the check at `index`, whose call is still running.
-    pub(super) fn record_timeout(&self, index: usize) {
-        if let Some((_, checks)) = &self.metrics {
-            checks[index].timeouts.inc();
-        }
     }
 }

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 use tachometer_engine::diagnostics::Degradation;
+use tachometer_support::input::text::truncate;
 use tachometer_support::limits::MAX_HEALTH_TEXT_BYTES;
 
 /// The health state of a component. States are ordered by severity, so the worst compares greatest.
@@ -261,18 +262,6 @@ impl HealthReport {
     }
 }
 
-/// Serializes `summary` and splices in the cached JSON of the components, which rarely change.
-pub(super) fn json_with_components(summary: &HealthReport, components: &str) -> String {
-    let mut json = summary.to_json();
-    // Remove the closing brace.
-    json.pop();
-    json.reserve(components.len() + 16);
-    json.push_str(",\"components\":");
-    json.push_str(components);
-    json.push('}');
-    json
-}
-
 /// A problem with a component. Strings are truncated at
 /// [`MAX_HEALTH_TEXT_BYTES`](tachometer_support::limits::MAX_HEALTH_TEXT_BYTES).
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -341,10 +330,7 @@ pub(super) fn truncate_text(text: &str) -> String {
     if text.len() <= MAX_HEALTH_TEXT_BYTES {
         return text.to_owned();
     }
-    let mut truncated =
-        tachometer_support::input::text::truncate(text, MAX_HEALTH_TEXT_BYTES).to_owned();
-    truncated.push('…');
-    truncated
+    format!("{}…", truncate(text, MAX_HEALTH_TEXT_BYTES))
 }
 
 /// Serializes milliseconds as seconds.

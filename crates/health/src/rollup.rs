@@ -5,9 +5,9 @@
 //! the values that differ for each request, such as the current time and ages.
 
 use super::METRICS;
-use super::check::{Check, CheckSpec, unix_ms};
+use super::check::{Check, unix_ms};
 use super::report::{ComponentReport, DegradationReport, HealthState, Issue, RulesReport};
-use super::vitals::Vitals;
+use super::vitals::{Vitals, is_late};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -27,8 +27,7 @@ pub(super) struct RollUp {
     /// The state of each component and the time at which that state began, in Unix milliseconds.
     /// The entry with the empty name holds the overall status.
     state_since: BTreeMap<String, (HealthState, i64)>,
-    /// Incremented whenever the results of rules or checks change.
-    version: u64,
+    /// The last report. It is dropped when the results of rules or checks change.
     prepared: Option<(CacheKey, Arc<PreparedReport>)>,
 }
 
@@ -46,10 +45,15 @@ pub(super) struct RuleSummary {
     pub(super) elapsed: Duration,
 }
 
-/// The inputs of a prepared report. The report is reused while they stay equal.
+impl RuleSummary {
+    pub(super) fn age(&self, vitals: &Vitals) -> Duration {
+        vitals.now.elapsed.saturating_sub(self.elapsed)
+    }
+}
+
+/// The other inputs of a prepared report. The report is reused while they stay equal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct CacheKey {
-    version: u64,
     engine_state: &'static str,
     /// The reason the node is still starting, if it is.
     starting: Option<String>,
@@ -103,7 +107,7 @@ impl RollUp {
     }
 
     pub(super) fn invalidate(&mut self) {
-        self.version += 1;
+        self.prepared = None;
     }
 
     /// Stores a new rule summary and returns the previous one. The prepared report stays valid if
@@ -122,35 +126,30 @@ impl RollUp {
         self.rule_summary.replace(summary)
     }
 
-    /// Returns the current report, and the indices of the checks that have timed out since the last
-    /// call. `onset_ms` becomes the start time of any state that has changed.
-    pub(super) fn prepare(
-        &mut self,
-        vitals: &Vitals,
-        onset_ms: i64,
-    ) -> (Arc<PreparedReport>, Vec<usize>) {
-        let checks = self.checks.iter_mut().enumerate();
-        let timed_out =
-            checks.filter_map(|(index, check)| check.poll_timeout(vitals.now).then_some(index));
-        let timed_out: Vec<usize> = timed_out.collect();
-        self.version += u64::from(!timed_out.is_empty());
+    /// Returns the current report. `onset_ms` becomes the start time of any state that has changed.
+    pub(super) fn prepare(&mut self, vitals: &Vitals, onset_ms: i64) -> Arc<PreparedReport> {
+        for check in &mut self.checks {
+            if check.poll_timeout(vitals.now) {
+                self.prepared = None;
+            }
+        }
         let interval = self.rules_every.unwrap_or(vitals.interval).max(vitals.min_rules_interval);
-        let is_late =
-            |summary: &RuleSummary| Vitals::is_late(vitals.now.elapsed, summary.elapsed, interval);
+        let is_overdue = |summary: &RuleSummary| is_late(summary.age(vitals), interval);
         let key = CacheKey {
-            version: self.version,
             engine_state: vitals.status.state(),
             starting: self.startup_reason(vitals),
             // A stale or stopped engine already explains why rules are not evaluated.
-            rules_late: !vitals.is_stale() && self.rule_summary.as_ref().is_some_and(is_late),
+            rules_late: !vitals.is_stale() && self.rule_summary.as_ref().is_some_and(is_overdue),
             degradations: vitals.degradations.clone(),
         };
-        if let Some((_, prepared)) = self.prepared.as_ref().filter(|(cached, _)| *cached == key) {
-            return (prepared.clone(), timed_out);
+        if let Some((cached, prepared)) = &self.prepared
+            && *cached == key
+        {
+            return prepared.clone();
         }
         let prepared = Arc::new(self.build(&key, interval, vitals, onset_ms));
         self.prepared = Some((key, prepared.clone()));
-        (prepared, timed_out)
+        prepared
     }
 
     /// Returns why the node is still starting: the engine, the rules or a check has no result yet.
@@ -164,9 +163,11 @@ impl RollUp {
         if self.rules_every.is_some() && self.rule_summary.is_none() {
             return Some("rules have not been evaluated yet".to_owned());
         }
-        let CheckSpec { component, name, .. } =
-            &self.checks.iter().find(|check| check.report.state.is_none())?.spec;
-        Some(format!("the check {name:?} of {component:?} has not returned yet"))
+        let check = self.checks.iter().find(|check| check.report.state.is_none())?;
+        Some(format!(
+            "the check {:?} of {:?} has not returned yet",
+            check.report.name, check.component
+        ))
     }
 
     /// Builds a report. `interval` is the expected time between rule evaluations.
@@ -187,35 +188,26 @@ impl RollUp {
             self.rule_summary.as_ref().map(|summary| summary.worst_alert).unwrap_or_default();
         for check in &self.checks {
             readiness = readiness.max(check.issue().map(|issue| issue.state).unwrap_or_default());
-            let component = get_or_insert(&mut by_name, &check.spec.component);
+            let component = get_or_insert(&mut by_name, &check.component);
             component.checks.push(check.report.clone());
             component.issues.extend(check.issue());
         }
-        let metrics_component = get_or_insert(&mut by_name, METRICS);
+        let issues = &mut get_or_insert(&mut by_name, METRICS).issues;
         if let Some(what) = vitals.issue() {
             readiness = HealthState::Failing;
-            metrics_component.issues.push(Issue::new(
-                &what,
-                HealthState::Failing,
-                vitals.since_ms(onset_ms),
-            ));
+            issues.push(Issue::new(&what, HealthState::Failing, vitals.since_ms(onset_ms)));
         }
-        for degradation in &key.degradations {
-            metrics_component.issues.push(Issue::new(
-                &degradation.what,
-                HealthState::Warning,
-                unix_ms(degradation.since),
-            ));
+        for Degradation { what, since, .. } in &key.degradations {
+            issues.push(Issue::new(what, HealthState::Warning, unix_ms(*since)));
         }
-        if key.rules_late {
-            let since_ms = self
-                .rule_summary
-                .as_ref()
-                .map_or(onset_ms, |summary| summary.counts.evaluated_at_ms);
+        let counts = self.rule_summary.as_ref().map(|summary| summary.counts);
+        if key.rules_late
+            && let Some(counts) = counts
+        {
             let what = format!(
                 "rules have not been evaluated for more than three intervals of {interval:?}"
             );
-            metrics_component.issues.push(Issue::new(&what, HealthState::Failing, since_ms));
+            issues.push(Issue::new(&what, HealthState::Failing, counts.evaluated_at_ms));
         }
         let mut components: Vec<_> = by_name.into_values().collect();
         let mut status = HealthState::Healthy;
@@ -228,19 +220,15 @@ impl RollUp {
             status = HealthState::Failing;
         }
         let since_ms = self.update_since(&mut components, status, onset_ms);
+        let degradations = key.degradations.iter().take(MAX_HEALTH_ISSUES);
         PreparedReport {
             status,
             readiness,
-            degraded: key
-                .degradations
-                .iter()
-                .take(MAX_HEALTH_ISSUES)
-                .map(DegradationReport::new)
-                .collect(),
+            degraded: degradations.map(DegradationReport::new).collect(),
             since_ms,
             starting: key.starting.clone(),
             rules_late: key.rules_late,
-            counts: self.rule_summary.as_ref().map(|summary| summary.counts),
+            counts,
             components,
             json: OnceLock::new(),
         }

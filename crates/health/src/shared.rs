@@ -3,13 +3,12 @@
 
 use super::check::{CheckFn, call_check, unix_ms};
 use super::metrics::HealthMetrics;
-use super::report::{HealthReport, HealthState, RulesReport, json_with_components};
+use super::report::{HealthReport, HealthState, RulesReport};
 use super::rollup::{PreparedReport, RollUp};
 use super::vitals::Vitals;
 use super::{METRICS, OTHER};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 use tachometer_engine::runtime::{EngineHandle, EngineStatus};
 use tachometer_support::sync::Mutex;
 
@@ -21,7 +20,8 @@ pub(super) struct Shared {
     /// The check functions, if the engine has a manual clock. Otherwise this is empty, and each
     /// function is owned by its thread.
     pub(super) calls: Mutex<Vec<CheckFn>>,
-    pub(super) metrics: HealthMetrics,
+    /// `None` if self-monitoring is disabled.
+    pub(super) metrics: Option<HealthMetrics>,
     pub(super) unhealthy_from: HealthState,
     pub(super) unready_from: HealthState,
     #[cfg(feature = "rules")]
@@ -45,31 +45,22 @@ impl Shared {
         if self.engine.is_foreign() {
             // In a forked child, the `rollup` lock may never be released, so use a new `RollUp`.
             let declared = BTreeSet::from([METRICS.to_owned()]);
-            return RollUp::new(declared, Vec::new(), None).prepare(vitals, onset_ms).0;
+            return RollUp::new(declared, Vec::new(), None).prepare(vitals, onset_ms);
         }
-        let (prepared, timed_out) = self.rollup.lock().prepare(vitals, onset_ms);
-        for index in timed_out {
-            self.metrics.record_timeout(index);
-        }
-        prepared
+        self.rollup.lock().prepare(vitals, onset_ms)
     }
 
     /// Returns the report without its components, and the prepared report that holds them.
     pub(super) fn summary(&self) -> (HealthReport, Arc<PreparedReport>) {
         let vitals = self.vitals();
         let prepared = self.prepare(&vitals, None);
-        let with_age = |counts: RulesReport| {
-            let times = self
-                .rollup
-                .lock()
-                .rule_summary
-                .as_ref()
-                .map(|summary| (summary.elapsed, summary.counts.evaluated_at_ms));
-            let (elapsed, evaluated_at_ms) =
-                times.unwrap_or((Duration::ZERO, counts.evaluated_at_ms));
-            let age = vitals.now.elapsed.saturating_sub(elapsed);
-            RulesReport { age, evaluated_at_ms, ..counts }
-        };
+        // The prepared report outlives evaluations that change nothing, so its times may be old.
+        let rules = prepared.counts.and_then(|counts| {
+            let rollup = self.rollup.lock();
+            let latest = rollup.rule_summary.as_ref()?;
+            let evaluated_at_ms = latest.counts.evaluated_at_ms;
+            Some(RulesReport { age: latest.age(&vitals), evaluated_at_ms, ..counts })
+        });
         let why = vitals
             .why()
             .or_else(|| prepared.starting.clone())
@@ -87,7 +78,7 @@ impl Shared {
             generation: vitals.generation,
             age: vitals.age,
             interval: Some(vitals.interval),
-            rules: prepared.counts.map(with_age),
+            rules,
             degraded: prepared.degraded.clone(),
             components: Vec::new(),
         };
@@ -105,11 +96,12 @@ impl Shared {
                 degradation.what.clear();
             }
         }
-        let json = if with_details {
-            json_with_components(&report, prepared.json())
-        } else {
-            report.to_json()
-        };
+        let mut json = report.to_json();
+        if with_details {
+            // Insert the cached JSON of the components before the closing brace.
+            json.pop();
+            json = [json.as_str(), ",\"components\":", prepared.json(), "}"].concat();
+        }
         (report, json)
     }
 
@@ -117,8 +109,10 @@ impl Shared {
     pub(super) fn publish_metrics(&self) {
         let vitals = self.vitals();
         // A deliberate stop is not a failure, so the final snapshot keeps the previous states.
-        if vitals.status != EngineStatus::Stopped {
-            self.metrics.publish(&self.prepare(&vitals, None));
+        if vitals.status != EngineStatus::Stopped
+            && let Some(metrics) = &self.metrics
+        {
+            metrics.publish(&self.prepare(&vitals, None));
         }
     }
 
@@ -141,24 +135,15 @@ impl Shared {
         self.prepare(&vitals, Some(now_ms));
     }
 
-    pub(super) fn check_interval(&self, index: usize) -> Duration {
-        self.rollup.lock().checks.get(index).map_or(Duration::MAX, |check| check.spec.interval)
-    }
-
     /// Runs the check at `index` and records its result.
     pub(super) fn run_check(&self, index: usize, call: &mut CheckFn) {
         let now = self.vitals().now;
-        if let Some(check) = self.rollup.lock().checks.get_mut(index) {
-            check.begin(now);
-        }
+        self.rollup.lock().checks[index].begin(now);
         let (outcome, panicked) = call_check(call);
         let vitals = self.vitals();
         let mut rollup = self.rollup.lock();
-        let Some(check) = rollup.checks.get_mut(index) else { return };
-        let (elapsed, timed_out) = check.finish(vitals.now, outcome, panicked);
+        rollup.checks[index].finish(vitals.now, outcome, panicked);
         rollup.invalidate();
-        // Update the metrics before the result becomes visible.
-        self.metrics.record_call(index, elapsed, timed_out, panicked);
         drop(rollup);
         // Prepare a report now, so that any state change is dated to this result.
         self.prepare(&vitals, None);

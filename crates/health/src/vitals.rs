@@ -29,53 +29,44 @@ pub(super) struct Vitals {
 impl Vitals {
     pub(super) fn new(engine: &EngineHandle) -> Vitals {
         let (now, latest, interval) = (engine.now(), engine.latest(), engine.interval());
-        let has_snapshot = latest.generation() > 0;
-        let snapshot_at = latest.elapsed();
+        let generation = (latest.generation() > 0).then_some(latest.generation());
+        let age = generation.map(|_| now.elapsed.saturating_sub(latest.elapsed()));
         let mut status = engine.current_status();
         let has_manual_clock = status == EngineStatus::Manual;
         // An engine with a manual clock is late if the clock has advanced too far without a
         // refresh.
-        if has_manual_clock && has_snapshot && Vitals::is_late(now.elapsed, snapshot_at, interval) {
-            status = EngineStatus::Late(
-                now.elapsed.saturating_sub(snapshot_at).saturating_sub(interval),
-            );
+        if has_manual_clock
+            && let Some(age) = age
+            && is_late(age, interval)
+        {
+            status = EngineStatus::Late(age - interval);
         }
+        let min_rules_interval =
+            if has_manual_clock { Duration::ZERO } else { Processor::now().rules_step };
         Vitals {
             now,
             status,
             interval,
-            generation: has_snapshot.then(|| latest.generation()),
-            age: has_snapshot.then(|| now.elapsed.saturating_sub(snapshot_at)),
+            generation,
+            age,
             has_manual_clock,
             degradations: engine.degradations(),
-            min_rules_interval: if has_manual_clock {
-                Duration::ZERO
-            } else {
-                Processor::now().rules_step
-            },
+            min_rules_interval,
         }
     }
 
     /// Returns the state of an engine that was dropped, or that belongs to a parent process.
     pub(super) fn stopped(now: Moment, interval: Duration) -> Vitals {
-        let status = EngineStatus::Stopped;
-        let (degradations, min_rules_interval) = (Vec::new(), Duration::ZERO);
         Vitals {
             now,
-            status,
+            status: EngineStatus::Stopped,
             interval,
             generation: None,
             age: None,
             has_manual_clock: false,
-            degradations,
-            min_rules_interval,
+            degradations: Vec::new(),
+            min_rules_interval: Duration::ZERO,
         }
-    }
-
-    /// Returns `true` if a periodic event, last seen at `last`, is overdue by more than
-    /// `LATE_INTERVALS` intervals. All times are on the monotonic clock.
-    pub(super) fn is_late(now: Duration, last: Duration, interval: Duration) -> bool {
-        now.saturating_sub(last).saturating_sub(interval) > interval.saturating_mul(LATE_INTERVALS)
     }
 
     /// Returns `true` if the engine is late, has died or was stopped.
@@ -116,4 +107,10 @@ impl Vitals {
         let age = self.age.map(|age| i64::try_from(age.as_millis()).unwrap_or(i64::MAX));
         age.map_or(default_ms, |age| unix_ms(self.now).saturating_sub(age))
     }
+}
+
+/// Returns `true` if a periodic event that was last seen `age` ago is overdue by more than
+/// `LATE_INTERVALS` intervals.
+pub(super) fn is_late(age: Duration, interval: Duration) -> bool {
+    age.saturating_sub(interval) > interval.saturating_mul(LATE_INTERVALS)
 }
