@@ -1,7 +1,7 @@
 //! The monitor's builder, which starts the components in dependency order.
 
 use crate::alerting::{Alerting, AlertingOptions};
-use crate::error::{StartError, in_section};
+use crate::error::{StartError, in_section, invalid_setting};
 use crate::monitor::Monitor;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -10,7 +10,7 @@ use std::time::Instant;
 use tachometer_adapters::process;
 use tachometer_config::{Config, SharedConfig};
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_engine::{Error, ManualClock, Peaks, Registry, Worst};
+use tachometer_engine::{ManualClock, Peaks, Registry, Worst};
 use tachometer_health::HealthBuilder;
 use tachometer_notify::Handler;
 use tachometer_rules::{RuleFile, RuleObserver};
@@ -115,32 +115,23 @@ impl MonitorBuilder {
         self
     }
 
-    /// Exports separate series only for the [worst](Worst) values of a label, and combines the
-    /// other values into a remainder. If the configuration sets `worst.label`, that setting takes
-    /// precedence.
-    pub fn export_worst(mut self, worst: Worst) -> Self {
-        self.worst = Some(worst);
-        self
-    }
-
-    /// Selects the histograms that export their recent maximum, and sets the window of all peaks.
-    /// `[peaks]` can add histograms and change the window.
-    pub fn peaks(mut self, peaks: Peaks) -> Self {
-        self.peaks = peaks;
-        self
+    tachometer_engine::setters! {
+        /// Exports separate series only for the [worst](Worst) values of a label, and combines the
+        /// other values into a remainder. If the configuration sets `worst.label`, that setting
+        /// takes precedence.
+        export_worst(worst: Worst) => worst;
+        /// Selects the histograms that export their recent maximum, and sets the window of all
+        /// peaks. `[peaks]` can add histograms and change the window.
+        peaks(peaks: Peaks) => peaks;
+        /// Sets whether to export the process's CPU time, memory and I/O. The default is `true` on
+        /// Unix. These metrics are not supported on Windows.
+        process_metrics(enabled: bool) => process_metrics;
     }
 
     /// Runs the engine on a manual clock, for tests. See
     /// [`EngineBuilder::manual`](tachometer_engine::EngineBuilder::manual).
     pub fn manual(mut self, clock: &ManualClock) -> Self {
         self.clock = Some(clock.clone());
-        self
-    }
-
-    /// Sets whether to export the process's CPU time, memory and I/O. The default is `true` on
-    /// Unix. These metrics are not supported on Windows.
-    pub fn process_metrics(mut self, enabled: bool) -> Self {
-        self.process_metrics = enabled;
         self
     }
 
@@ -208,19 +199,31 @@ impl MonitorBuilder {
     /// # Errors
     /// See [`start`](Self::start).
     pub fn start_without_listener(self) -> Result<Monitor, StartError> {
-        let (config, shared) = load(self.config_source, self.address)?;
+        let (config, shared) = match self.config_source {
+            ConfigSource::Environment(path) => {
+                Config::load_checked(path.as_deref(), self.address.as_deref())?
+            }
+            ConfigSource::Explicit(given) => {
+                let (mut config, shared) = *given;
+                config.listener.address = self.address.unwrap_or(config.listener.address);
+                config.check_for_startup(&shared)?;
+                (config, shared)
+            }
+        };
         check_features(&config)?;
-        self.alerting.check(&config)?;
+        if !config.history.enabled && !self.alerting.files.is_empty() {
+            let reason = "the application has rules, which need the history; set `enabled = true` \
+                          under [history]";
+            return Err(invalid_setting("history", "enabled", reason));
+        }
         apply_to_process(&config, &shared, &self.registry)?;
         if self.process_metrics
             && let Err(error) = process::register(&self.registry)
         {
             // This usually means that the application exports these names itself, which must not
             // prevent startup.
-            log_message(
-                Level::Warn,
-                format_args!("the process's metrics are not exported: {error}"),
-            );
+            let message = format!("the process's metrics are not exported: {error}");
+            log_message(Level::Warn, message);
         }
 
         let mut engine = config.engine.builder().registry(&self.registry);
@@ -243,19 +246,7 @@ impl MonitorBuilder {
         let sources = (config.sources())
             .and_then(|sources| sources.map(|sources| sources.start(&engine)).transpose())
             .map_err(in_section("sources"))?;
-        let history = config.history.start(&engine).map_err(in_section("history"))?;
-        let alerting = history
-            .map(|history| {
-                Alerting::start(
-                    &config,
-                    &shared.external_labels,
-                    self.alerting,
-                    &engine,
-                    history,
-                    &health,
-                )
-            })
-            .transpose()?;
+        let alerting = Alerting::start(&config, &shared, self.alerting, &engine, &health)?;
         #[cfg(feature = "push")]
         let pusher = (config.pusher(&engine))
             .and_then(|pusher| pusher.map(|pusher| pusher.start()).transpose())
@@ -277,38 +268,20 @@ impl MonitorBuilder {
     }
 }
 
-fn load(
-    config_source: ConfigSource,
-    address: Option<String>,
-) -> Result<(Config, SharedConfig), StartError> {
-    match config_source {
-        ConfigSource::Environment(path) => {
-            Ok(Config::load_checked(path.as_deref(), address.as_deref())?)
-        }
-        ConfigSource::Explicit(given) => {
-            let (mut config, shared) = *given;
-            config.listener.address = address.unwrap_or(config.listener.address);
-            config.check_for_startup(&shared)?;
-            Ok((config, shared))
-        }
-    }
-}
-
 /// Returns an error if a configured section needs a feature that is not compiled in.
 fn check_features(config: &Config) -> Result<(), StartError> {
-    // Each entry has a section, the feature that it needs, and whether the section is configured
-    // without that feature.
-    let requirements = [
-        ("targets", "push", !config.targets.is_empty() && cfg!(not(feature = "push"))),
-        ("sources", "source", !config.sources.is_empty() && cfg!(not(feature = "source"))),
-        ("history", "backend", config.history.backend.is_some() && cfg!(not(feature = "backend"))),
-    ];
-    let Some((section, feature, _)) = requirements.into_iter().find(|(.., is_missing)| *is_missing)
-    else {
-        return Ok(());
-    };
-    let reason = format!("build the program with the `{feature}` or `full` feature of tachometer");
-    Err(in_section(section)(Error::InvalidSetting { setting: feature, reason }))
+    for (section, feature, is_configured, is_enabled) in [
+        ("targets", "push", !config.targets.is_empty(), cfg!(feature = "push")),
+        ("sources", "source", !config.sources.is_empty(), cfg!(feature = "source")),
+        ("history", "backend", config.history.backend.is_some(), cfg!(feature = "backend")),
+    ] {
+        if is_configured && !is_enabled {
+            let reason =
+                format!("build the program with the `{feature}` or `full` feature of tachometer");
+            return Err(invalid_setting(section, feature, &reason));
+        }
+    }
+    Ok(())
 }
 
 /// Applies the process-wide sections, which outlive the monitor. Sections with default values are

@@ -1,65 +1,203 @@
-//! The rules of a registry's bundles. A *bundle* is a set of metrics that is declared together with
-//! its alerts.
+//! Keeps the rules up to date with a registry's bundles. A *bundle* is a set of metrics that is
+//! declared together with its alerts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, channel};
+use std::time::Duration;
 use tachometer_engine::declare::Bundle;
-use tachometer_engine::diagnostics::{Condition, Level, Part};
-use tachometer_engine::runtime::{EngineExt as _, EngineHandle, is_registered};
-use tachometer_engine::{Engine, Registry};
-use tachometer_rules::RuleFile;
+use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
+use tachometer_engine::runtime::{
+    EngineExt as _, EngineHandle, Subscriber, is_registered, spawn_thread,
+};
+use tachometer_engine::{Engine, Registry, Snapshot};
+use tachometer_rules::{RuleFile, RuleManager, Rules};
+use tachometer_support::sync::Mutex;
+
+/// The prefixes of the bundles that a monitor registers itself. Nothing is logged when configured
+/// rules replace their alerts, because the application did not ask for them.
+const BUILT_IN_PREFIXES: [&str; 2] = ["process_", "tachometer_"];
 
 /// Converts bundles to rule files, and reports those whose rules are invalid.
 #[derive(Debug)]
 pub(crate) struct BundleRules {
     engine: EngineHandle,
+    registry: Registry,
+    /// The application's own rules, which are evaluated with those of the bundles.
+    own_files: Vec<RuleFile>,
+    /// The [`registered_flags`] from before the first conversion.
+    initial_flags: Vec<bool>,
     /// The conditions that report invalid rules, by bundle ID. A bundle gets an entry when its
     /// rules are first found to be invalid.
     invalid: BTreeMap<String, Condition>,
 }
 
 impl BundleRules {
-    pub(crate) fn new(engine: &Engine) -> BundleRules {
-        BundleRules { engine: engine.handle(), invalid: BTreeMap::new() }
-    }
-
-    /// Returns the rules of the bundles in `registry`.
-    ///
-    /// The series of an unregistered bundle are absent on purpose, so the bundle's alerts for
-    /// absent data are omitted.
-    pub(crate) fn files(&mut self, registry: &Registry) -> Vec<RuleFile> {
-        let bundles = registry.bundles();
-        let files = bundles.iter().filter_map(|bundle| {
-            if has_metrics(registry, bundle) {
-                self.file(bundle)
-            } else {
-                self.file(&Bundle::clone(bundle).where_present())
-            }
-        });
-        files.filter(|file| !file.groups().is_empty()).collect()
-    }
-
-    fn file(&mut self, bundle: &Bundle) -> Option<RuleFile> {
-        let id = bundle.id();
-        let report = |error| {
-            let new_condition =
-                || self.engine.condition(Part::Rules, format!("the rules of {id} are valid"));
-            let message = format!("the rules of {id} are not evaluated: {error}");
-            self.invalid
-                .entry(id.clone())
-                .or_insert_with(new_condition)
-                .raise(Level::Warn, message);
-        };
-        let file = RuleFile::of_bundles(&format!("{id}.yml"), [bundle]).map_err(report).ok()?;
-        if let Some(condition) = self.invalid.get(&id) {
-            condition.clear();
+    pub(crate) fn new(engine: &Engine, own_files: Vec<RuleFile>) -> BundleRules {
+        BundleRules {
+            engine: engine.handle(),
+            registry: engine.registry().clone(),
+            own_files,
+            initial_flags: registered_flags(engine.registry()),
+            invalid: BTreeMap::new(),
         }
-        Some(file.sampled_every(self.engine.interval()))
+    }
+
+    /// Returns the application's rules, followed by those of the registry's bundles.
+    pub(crate) fn files(&mut self) -> Vec<RuleFile> {
+        let mut files = self.own_files.clone();
+        for bundle in self.registry.bundles().iter() {
+            let mut bundle = Bundle::clone(bundle);
+            if !has_metrics(&self.registry, &bundle) {
+                // The series of an unregistered bundle are absent on purpose, so omit its alerts
+                // for absent data.
+                bundle = bundle.where_present();
+            }
+            let id = bundle.id();
+            match RuleFile::of_bundles(&format!("{id}.yml"), [&bundle]) {
+                Ok(file) => {
+                    if let Some(condition) = self.invalid.get(&id) {
+                        condition.clear();
+                    }
+                    if !file.groups().is_empty() {
+                        files.push(file.sampled_every(self.engine.interval()));
+                    }
+                }
+                Err(error) => {
+                    let message = format!("the rules of {id} are not evaluated: {error}");
+                    let condition = self.invalid.entry(id).or_insert_with_key(|id| {
+                        self.engine.condition(Part::Rules, format!("the rules of {id} are valid"))
+                    });
+                    condition.raise(Level::Warn, message);
+                }
+            }
+        }
+        files
+    }
+}
+
+/// Reloads the rules when the registry gains a bundle, or when the last metrics of a bundle are
+/// unregistered.
+#[derive(Debug)]
+pub(crate) struct BundleWatch {
+    registry: Registry,
+    /// The [`registered_flags`] at the last snapshot.
+    flags: Mutex<Vec<bool>>,
+    /// Receives a message when the last reload in the background has finished.
+    reload_finished: Mutex<Option<Receiver<()>>>,
+    has_manual_clock: bool,
+    /// Locked during a reload, so that concurrent reloads cannot overwrite newer rules with older
+    /// ones.
+    reloader: Arc<Mutex<Reloader>>,
+}
+
+#[derive(Debug)]
+struct Reloader {
+    rules: Arc<RuleManager>,
+    /// `None` if configured rules replace those of the bundles. That is logged once per bundle.
+    bundle_rules: Option<BundleRules>,
+    /// The IDs of the bundles that were already considered for that message.
+    checked_ids: BTreeSet<String>,
+}
+
+impl BundleWatch {
+    pub(crate) fn start(
+        engine: &Engine,
+        rules: &Arc<RuleManager>,
+        bundle_rules: Option<BundleRules>,
+    ) -> Arc<BundleWatch> {
+        let flags = bundle_rules.as_ref().map(|it| it.initial_flags.clone()).unwrap_or_default();
+        let reloader =
+            Reloader { rules: rules.clone(), bundle_rules, checked_ids: BTreeSet::new() };
+        let watch = Arc::new(BundleWatch {
+            registry: engine.registry().clone(),
+            flags: Mutex::new(flags),
+            reload_finished: Mutex::default(),
+            has_manual_clock: engine.handle().is_manual(),
+            reloader: Arc::new(Mutex::new(reloader)),
+        });
+        let subscriber = Arc::downgrade(&watch);
+        engine.handle().subscribe(subscriber, |_, _| {});
+        watch
+    }
+
+    /// Loads the rules of bundles that were registered since the last snapshot, waiting at most
+    /// `timeout`.
+    pub(crate) fn load_new_bundles(&self, timeout: Duration) {
+        self.reload_if_changed(true);
+        let reload_finished = self.reload_finished.lock().take();
+        if let Some(reload_finished) = reload_finished {
+            let _ = reload_finished.recv_timeout(timeout);
+        }
+    }
+
+    /// Reloads the rules if the bundles have changed. With `in_background`, the reload runs on a
+    /// new thread, so that the caller does not wait for an evaluation in progress.
+    fn reload_if_changed(&self, in_background: bool) {
+        let mut flags = self.flags.lock();
+        let current = registered_flags(&self.registry);
+        if *flags == current {
+            return;
+        }
+        *flags = current;
+        let (reloader, registry) = (self.reloader.clone(), self.registry.clone());
+        let (finished, reload_finished) = channel();
+        let run = move || {
+            reloader.lock().run(&registry);
+            let _ = finished.send(());
+        };
+        if in_background && spawn_thread("tachometer-reload", run).is_ok() {
+            *self.reload_finished.lock() = Some(reload_finished);
+        } else {
+            self.reloader.lock().run(&self.registry);
+        }
+    }
+}
+
+impl Subscriber for BundleWatch {
+    fn published(&self, _: &Snapshot) {
+        // A reload must not delay the aggregator.
+        self.reload_if_changed(!self.has_manual_clock);
+    }
+}
+
+impl Reloader {
+    fn run(&mut self, registry: &Registry) {
+        if let Some(bundle_rules) = &mut self.bundle_rules {
+            self.rules.replace(bundle_rules.files());
+            return;
+        }
+        for bundle in registry.bundles().iter() {
+            if self.checked_ids.insert(bundle.id()) {
+                self.log_if_not_evaluated(bundle);
+            }
+        }
+    }
+
+    /// Logs that the alerts of `bundle` are not evaluated, unless the configured rules include at
+    /// least one of them.
+    fn log_if_not_evaluated(&self, bundle: &Bundle) {
+        let is_built_in = BUILT_IN_PREFIXES.iter().any(|it| bundle.prefix().starts_with(it));
+        let alerts: BTreeSet<&str> = bundle.alerts().map(|alert| alert.name).collect();
+        let is_evaluated = |rules: &Rules| {
+            let mut rules = rules.status().flat_map(|(_, group, _)| group.rules());
+            rules.any(|rule| alerts.contains(rule.name()))
+        };
+        if !is_built_in && !alerts.is_empty() && !self.rules.read(is_evaluated) {
+            let message = format!(
+                "the alerts of the bundle {:?} are not evaluated, because the rules configured \
+                 under [rules] or [alerts] replace them; to evaluate both, pass \
+                 `RuleFile::of_bundles` to `MonitorBuilder::rules`",
+                bundle.title()
+            );
+            log_message(Level::Info, message);
+        }
     }
 }
 
 /// Returns one flag for each bundle that `registry` has ever had: whether it is still registered.
 /// The bundles' rules need reloading only when these flags change.
-pub(crate) fn registered_flags(registry: &Registry) -> Vec<bool> {
+fn registered_flags(registry: &Registry) -> Vec<bool> {
     registry.bundles().iter().map(|bundle| has_metrics(registry, bundle)).collect()
 }
 

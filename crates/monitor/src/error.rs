@@ -26,6 +26,14 @@ pub(crate) fn in_section(section: &'static str) -> impl Fn(Error) -> StartError 
     move |error| StartError::Component { section, error }
 }
 
+pub(crate) fn invalid_setting(
+    section: &'static str,
+    setting: &'static str,
+    reason: &str,
+) -> StartError {
+    in_section(section)(Error::InvalidSetting { setting, reason: reason.to_owned() })
+}
+
 impl From<ConfigError> for StartError {
     fn from(error: ConfigError) -> Self {
         StartError::Config(error)

@@ -2,7 +2,7 @@
 
 use crate::MonitorBuilder;
 use crate::alerting::Alerting;
-use crate::error::{StartError, in_section};
+use crate::error::{StartError, in_section, invalid_setting};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tachometer_config::Config;
@@ -64,22 +64,20 @@ impl Monitor {
         &mut self,
         customize: impl FnOnce(ListenerBuilder) -> ListenerBuilder,
     ) -> Result<(), StartError> {
+        if self.listener.is_some() {
+            let reason =
+                "the listener is already running; start the monitor with `start_without_listener`";
+            return Err(invalid_setting("listener", "listener", reason));
+        }
         if self.config.listener.enabled {
-            self.listener = Some(self.bind(customize).map_err(in_section("listener"))?);
+            let builder = customize(self.listener_builder().map_err(in_section("listener"))?);
+            let listener = self.config.listener.bind_builder(builder, &self.engine);
+            self.listener = Some(listener.map_err(in_section("listener"))?);
         }
         Ok(())
     }
 
-    fn bind(
-        &self,
-        customize: impl FnOnce(ListenerBuilder) -> ListenerBuilder,
-    ) -> Result<Listener, Error> {
-        if self.listener.is_some() {
-            let reason =
-                "the listener is already running; start the monitor with `start_without_listener`"
-                    .to_owned();
-            return Err(Error::InvalidSetting { setting: "listener", reason });
-        }
+    fn listener_builder(&self) -> Result<ListenerBuilder, Error> {
         let mut builder = self.config.listener.builder()?.health(&self.health);
         if let Some(rules) = self.rules() {
             let mut settings = Settings::default();
@@ -92,7 +90,7 @@ impl Monitor {
         if let Some(backend) = self.config.history.backend()? {
             builder = builder.query_backend(backend);
         }
-        self.config.listener.bind_builder(customize(builder), &self.engine)
+        Ok(builder)
     }
 
     /// Logs the location of the dashboard if it is served, and otherwise of the metrics.
@@ -188,25 +186,23 @@ impl Monitor {
             let started = Instant::now();
             // Loading new bundles and evaluating the rules may each use a quarter of the timeout.
             // The engine is foreign if it was inherited through `fork`.
-            if let Some(alerting) = &self.alerting
+            if let Some(bundles) = self.alerting.as_ref().and_then(|it| it.bundles.as_ref())
                 && !self.engine.handle().is_foreign()
             {
-                alerting.load_new_bundles(timeout / 4);
+                bundles.load_new_bundles(timeout / 4);
             }
             if let Some(rules) = self.rules().filter(|_| self.config.history.directory.is_some()) {
                 // Evaluate the rules first, so that the final snapshot stores the alerts that the
                 // last updates caused.
                 evaluator(rules).flush(timeout / 4);
             }
+            let is_delivered =
+                |notifier: &Notifier| notifier.shutdown(Duration::ZERO).is_complete();
             let is_flushed = self.engine.shutdown(timeout.saturating_sub(started.elapsed()))
-                && self
-                    .notifier()
-                    .is_none_or(|notifier| notifier.shutdown(Duration::ZERO).is_complete());
+                && self.notifier().is_none_or(is_delivered);
             if !is_flushed {
-                log_message(
-                    Level::Warn,
-                    format_args!("the final flush did not finish within {timeout:?}"),
-                );
+                let message = format!("the final flush did not finish within {timeout:?}");
+                log_message(Level::Warn, message);
             }
             is_flushed
         })

@@ -3,10 +3,10 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_config::RulesConfig;
+use tachometer_config::{Config, RulesConfig};
 use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
-use tachometer_engine::runtime::{EngineHandle, EngineStatus, Subscriber};
-use tachometer_engine::{Error, Snapshot};
+use tachometer_engine::runtime::{EngineExt as _, EngineStatus, Subscriber};
+use tachometer_engine::{Engine, Error, Snapshot};
 use tachometer_net::caller::Caller;
 use tachometer_rules::{RuleFile, RuleManager};
 use tachometer_support::input::read_file;
@@ -61,39 +61,42 @@ struct Fingerprints {
 }
 
 impl FileWatch {
-    /// Starts watching. `loaded` is the fingerprint of the files that `rules` holds. It must have
-    /// been computed before those files were loaded, so that no change is missed.
+    /// Starts watching, unless there are no files. `loaded` is the fingerprint of the files that
+    /// `rules` holds. It must have been computed before those files were loaded, so that no change
+    /// is missed. `own_files` are the application's rules.
     pub(crate) fn start(
-        config: &RulesConfig,
+        config: &Config,
         loaded: Fingerprint,
-        other_rules: Vec<RuleFile>,
-        rules: Arc<RuleManager>,
-        engine: EngineHandle,
-    ) -> Result<FileWatch, Error> {
-        let reload_failure = engine.condition(Part::Rules, "the rule files are valid again");
-        let fingerprints = Mutex::new(Fingerprints { polled: loaded, loaded });
+        own_files: Vec<RuleFile>,
+        rules: &Arc<RuleManager>,
+        engine: &Engine,
+    ) -> Result<Option<FileWatch>, Error> {
+        if config.rules.files.is_empty() {
+            return Ok(None);
+        }
+        let engine = engine.handle();
         let reloader = Arc::new(Reloader {
-            config: config.clone(),
-            other_rules,
-            rules,
-            reload_failure,
-            fingerprints,
+            config: config.rules.clone(),
+            other_rules: config.threshold_rules()?.into_iter().chain(own_files).collect(),
+            rules: rules.clone(),
+            reload_failure: engine.condition(Part::Rules, "the rule files are valid again"),
+            fingerprints: Mutex::new(Fingerprints { polled: loaded, loaded }),
         });
         let weak_reloader = Arc::downgrade(&reloader);
         if engine.is_manual() {
             engine.subscribe(weak_reloader, |_, _| {});
-            return Ok(FileWatch { _thread: None, _reloader: reloader });
+            return Ok(Some(FileWatch { _thread: None, _reloader: reloader }));
         }
         let poll = move || {
-            weak_reloader
-                .upgrade()
-                .filter(|_| engine.current_status() != EngineStatus::Stopped)?
-                .poll();
+            if engine.current_status() == EngineStatus::Stopped {
+                return None;
+            }
+            weak_reloader.upgrade()?.poll();
             Some(POLL_INTERVAL)
         };
         let operation = "start the thread that watches the rule files";
         let thread = Caller::start("tachometer-files", operation, poll)?;
-        Ok(FileWatch { _thread: Some(thread), _reloader: reloader })
+        Ok(Some(FileWatch { _thread: Some(thread), _reloader: reloader }))
     }
 }
 
