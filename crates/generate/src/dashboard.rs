@@ -53,18 +53,17 @@ impl Dashboard {
     /// Creates a dashboard for one bundle, with an overview row of its headline panels, followed by
     /// a row for each section.
     pub fn of_bundle(bundle: &Bundle) -> Dashboard {
-        Dashboard::from_sections(bundle.title(), &[(bundle, None)])
+        Dashboard::from_sections(bundle.title(), &[(bundle, &[])])
     }
 
-    /// Creates a dashboard from several bundles, each with the sections to show. `None` selects all
-    /// sections.
-    pub(super) fn from_sections(title: &str, parts: &[(&Bundle, Option<&[&str]>)]) -> Dashboard {
+    /// Creates a dashboard from several bundles, each with the sections to show. An empty list
+    /// selects all sections.
+    pub(super) fn from_sections(title: &str, parts: &[(&Bundle, &[&str])]) -> Dashboard {
         let mut dashboard = Dashboard::new(title);
         let mut headlines = Vec::new();
-        let mut rows = Vec::new();
         for (bundle, selected) in parts {
             for (section, series) in bundle.sections() {
-                if selected.is_some_and(|selected| !selected.contains(&section)) {
+                if !selected.is_empty() && !selected.contains(&section) {
                     continue;
                 }
                 let mut details = Vec::new();
@@ -80,15 +79,14 @@ impl Dashboard {
                         "" => bundle.title().to_owned(),
                         section => format!("{}: {section}", bundle.title()),
                     };
-                    rows.push((title, details));
+                    dashboard = dashboard.closed_row(title, details);
                 }
             }
         }
         // The variables take their values from the labels of one series: the first in the first
         // bundle that is not derived from an expression.
-        if let Some(series) = parts
-            .first()
-            .and_then(|(bundle, _)| bundle.series().iter().find(|s| s.expression().is_none()))
+        if let Some((bundle, _)) = parts.first()
+            && let Some(series) = bundle.series().iter().find(|it| it.expression().is_none())
         {
             let name = series.full_name();
             dashboard.subject = match series.kind() {
@@ -100,12 +98,12 @@ impl Dashboard {
                 _ => name.to_owned(),
             };
         }
-        let has_overview = !headlines.is_empty();
-        if has_overview {
-            dashboard = dashboard.row("Overview", headlines);
+        if !headlines.is_empty() {
+            let overview = Row { title: "Overview".to_owned(), panels: headlines, is_open: false };
+            dashboard.rows.insert(0, overview);
         }
-        for (index, (title, panels)) in rows.into_iter().enumerate() {
-            dashboard = dashboard.with_row(title, panels, !has_overview && index == 0);
+        if let Some(first) = dashboard.rows.first_mut() {
+            first.is_open = true;
         }
         dashboard
     }
@@ -161,15 +159,16 @@ impl Dashboard {
         // `id` is the last panel ID used, and `y` is the top of the next row. A row's header has
         // its own ID and is one unit high.
         let (mut panels, mut id, mut y) = (Vec::new(), 0, 0);
-        let (width, height) = (PANEL_WIDTH, PANEL_HEIGHT);
-        let columns = GRID_WIDTH / width;
+        let columns = GRID_WIDTH / PANEL_WIDTH;
         for row in &self.rows {
             let expanded: Vec<_> = row.panels.iter().flat_map(panel::expand).collect();
-            let row_panels = expanded.iter().enumerate().map(|(index, panel)| {
-                let (x, y) = (index % columns * width, y + 1 + index / columns * height);
-                panel.to_json(id + 2 + index, json!({"x": x, "y": y, "w": width, "h": height}))
-            });
-            let row_panels: Vec<Value> = row_panels.collect();
+            let mut row_panels = Vec::new();
+            for (index, panel) in expanded.iter().enumerate() {
+                let left = index % columns * PANEL_WIDTH;
+                let top = y + 1 + index / columns * PANEL_HEIGHT;
+                let position = json!({"x": left, "y": top, "w": PANEL_WIDTH, "h": PANEL_HEIGHT});
+                row_panels.push(panel.to_json(id + 2 + index, position));
+            }
             // Grafana nests the panels of a collapsed row, and lists those of an open row after it.
             let (nested, following) =
                 if row.is_open { (Vec::new(), row_panels) } else { (row_panels, Vec::new()) };
@@ -179,7 +178,7 @@ impl Dashboard {
             }));
             panels.extend(following);
             id += 1 + expanded.len();
-            y += 1 + expanded.len().div_ceil(columns) * height;
+            y += 1 + expanded.len().div_ceil(columns) * PANEL_HEIGHT;
         }
         json!({
             "uid": self.name.uid(),

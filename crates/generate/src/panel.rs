@@ -9,7 +9,6 @@ const RATE_WINDOW: &str = "$__rate_interval";
 /// The matchers that use the dashboard's variables.
 const VARIABLE_MATCHERS: &str = r#"instance=~"$instance",group=~"$group""#;
 
-const GREEN: &str = "green";
 const STATE_COLORS: [&str; 8] =
     ["#8e8e8e", "green", "yellow", "blue", "purple", "orange", "red", "super-light-blue"];
 
@@ -102,7 +101,8 @@ impl GrafanaPanel<'_> {
                 json!([{"type": "value", "options": state_mappings(&self.panel.states)}]);
         }
         if self.panel.unit == PanelUnit::Ratio && self.panel.thresholds.is_empty() {
-            (field["min"], field["max"]) = (json!(0), json!(1));
+            field["min"] = json!(0);
+            field["max"] = json!(1);
         }
         field
     }
@@ -140,19 +140,23 @@ fn color(severity: Severity) -> &'static str {
 /// Returns Grafana's threshold steps: an alert's color beyond its bound, and green between the
 /// bounds. Each step applies from its value upwards.
 fn steps(thresholds: &[Threshold]) -> Vec<Value> {
-    let to_step = |threshold: &Threshold| {
-        let is_lower = matches!(threshold.bound, Bound::Below(_) | Bound::AtMost(_));
-        (threshold.bound.value(), color(threshold.severity), is_lower)
-    };
-    let mut sorted: Vec<_> = thresholds.iter().map(to_step).collect();
-    sorted.sort_by(|a, b| a.0.total_cmp(&b.0));
-    let (lower, upper): (Vec<_>, Vec<_>) = sorted.into_iter().partition(|(.., is_lower)| *is_lower);
-    // A Grafana step colors the values above its start. A lower bound's color applies below the
-    // bound, so its step starts at the preceding bound, if there is one.
-    let starts = [None].into_iter().chain(lower.iter().map(|(value, ..)| Some(*value)));
-    let below = starts.zip(lower.iter().map(|(_, color, _)| *color).chain([GREEN]));
-    let above = upper.iter().map(|(value, color, _)| (Some(*value), *color));
-    below.chain(above).map(|(value, color)| json!({"color": color, "value": value})).collect()
+    let mut sorted: Vec<&Threshold> = thresholds.iter().collect();
+    sorted.sort_by(|a, b| a.bound.value().total_cmp(&b.bound.value()));
+    let (lower, upper): (Vec<&Threshold>, Vec<&Threshold>) = sorted
+        .into_iter()
+        .partition(|threshold| matches!(threshold.bound, Bound::Below(_) | Bound::AtMost(_)));
+    // A lower bound's color applies below the bound, so its step starts at the preceding bound.
+    let mut steps = Vec::new();
+    let mut start = None;
+    for threshold in lower {
+        steps.push(json!({"color": color(threshold.severity), "value": start}));
+        start = Some(threshold.bound.value());
+    }
+    steps.push(json!({"color": "green", "value": start}));
+    for threshold in upper {
+        steps.push(json!({"color": color(threshold.severity), "value": threshold.bound.value()}));
+    }
+    steps
 }
 
 /// Returns Grafana's value mappings for the states of a timeline.

@@ -45,26 +45,25 @@ const DASHBOARDS: &[(&str, &[BundleSections])] = &[
 /// assert_eq!(titles, ["Consensus", "Network", "Storage", "System", "Event store", "Nodes", "Fleet"]);
 /// ```
 pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
+    // An application's bundle may have the same name as one in the catalogue.
+    let catalogue = tachometer_catalogue::declarations();
+    let (built_in, custom): (Vec<&Bundle>, Vec<&Bundle>) = bundles.iter().partition(|bundle| {
+        catalogue.iter().any(|it| it.name() == bundle.name() && it.title() == bundle.title())
+    });
     let mut dashboards = Vec::new();
     for (title, parts) in DASHBOARDS {
         let mut selected = Vec::new();
         for (name, sections) in *parts {
-            let matching = bundles
-                .iter()
-                .filter(|bundle| is_catalogue_bundle(bundle) && bundle.name() == *name);
-            selected.extend(
-                matching.map(|bundle| (bundle, (!sections.is_empty()).then_some(*sections))),
-            );
+            let matching = built_in.iter().filter(|bundle| bundle.name() == *name);
+            selected.extend(matching.map(|bundle| (*bundle, *sections)));
         }
         if !selected.is_empty() {
             dashboards.push(Dashboard::from_sections(title, &selected));
         }
     }
-    dashboards.extend(
-        bundles.iter().filter(|bundle| !is_catalogue_bundle(bundle)).map(Dashboard::of_bundle),
-    );
+    dashboards.extend(custom.into_iter().map(Dashboard::of_bundle));
     if !bundles.is_empty() {
-        dashboards.push(fleet_dashboard(bundles));
+        dashboards.push(fleet_dashboard(&built_in));
     }
     let mut taken = HashSet::new();
     for dashboard in &mut dashboards {
@@ -74,17 +73,9 @@ pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
     dashboards
 }
 
-/// Returns `true` for a catalogue bundle, as opposed to an application's bundle of the same name.
-fn is_catalogue_bundle(bundle: &Bundle) -> bool {
-    let catalogue = tachometer_catalogue::declarations();
-    catalogue.iter().any(|other| (other.name(), other.title()) == (bundle.name(), bundle.title()))
-}
-
 /// Builds the fleet dashboard: targets, firing alerts, and the main consensus metrics by instance.
-fn fleet_dashboard(bundles: &[Bundle]) -> Dashboard {
-    let has_bundle = |name: &str| {
-        bundles.iter().any(|bundle| is_catalogue_bundle(bundle) && bundle.name() == name)
-    };
+fn fleet_dashboard(built_in: &[&Bundle]) -> Dashboard {
+    let find = |name: &str| built_in.iter().find(|bundle| bundle.name() == name);
     let mut overview = vec![
         Panel::new("Targets", PanelKind::Timeline)
             .asks("Which targets are up?")
@@ -97,7 +88,7 @@ fn fleet_dashboard(bundles: &[Bundle]) -> Dashboard {
                 "{{alertname}} {{instance}}",
             ),
     ];
-    if has_bundle("RaftMetrics") {
+    if find("RaftMetrics").is_some() {
         overview.push(
             Panel::new("Raft: commits by instance", PanelKind::Lines)
                 .asks("How many entries does each group commit on each instance?")
@@ -115,14 +106,14 @@ fn fleet_dashboard(bundles: &[Bundle]) -> Dashboard {
                 .shown_in(PanelUnit::Seconds),
         );
     }
-    if has_bundle("ConsensusMetrics") {
+    if find("ConsensusMetrics").is_some() {
         overview.push(
             Panel::new("HotStuff: committed height by instance", PanelKind::Lines)
                 .asks("Is any replica falling behind?")
                 .plots("hotstuff_committed_height", "{{instance}}"),
         );
     }
-    if has_bundle("ProcessMetrics") {
+    if find("ProcessMetrics").is_some() {
         overview.push(
             Panel::new("Memory by instance", PanelKind::Lines)
                 .asks("How much memory does each instance use?")
@@ -142,11 +133,8 @@ fn fleet_dashboard(bundles: &[Bundle]) -> Dashboard {
             .shown_in(PanelUnit::Seconds),
     );
     let mut dashboard = Dashboard::new("Fleet").row("Overview", overview);
-    let fleet_bundle = bundles
-        .iter()
-        .find(|bundle| is_catalogue_bundle(bundle) && bundle.name() == "FleetMetrics");
-    for (section, series) in fleet_bundle.iter().flat_map(|bundle| bundle.sections()) {
-        let panels: Vec<Panel> = series.into_iter().map(|series| series.panel()).collect();
+    for (section, series) in find("FleetMetrics").iter().flat_map(|bundle| bundle.sections()) {
+        let panels = series.into_iter().map(|series| series.panel());
         dashboard = dashboard.closed_row(format!("tacho fleet: {section}"), panels);
     }
     dashboard
