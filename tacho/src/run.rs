@@ -41,9 +41,10 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     let has_metrics = !flags.no_metrics;
     // Start the monitor first, so that a busy port fails before the cluster starts. Without metrics
     // there is nothing to serve.
-    let mut config = settings::load(flags.config.as_deref())?;
+    let (mut config, shared) = settings::load(flags.config.as_deref())?;
     let rules = alerts::configure_rules(&mut config, &flags.rules)?;
-    let start = || Monitor::configured(&config, flags.listen.clone(), rules, S::DESCRIPTOR.rules);
+    let start =
+        || Monitor::configured(&config, &shared, flags.listen.clone(), rules, S::DESCRIPTOR.rules);
     let monitor = has_metrics.then(start).transpose()?;
     if let Some(page) = monitor.as_ref().and_then(Monitor::page) {
         terminal::note_line(format_args!("dashboard at {page}"));

@@ -19,8 +19,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 pub type RuleLoader = fn() -> anyhow::Result<Vec<RuleFile>>;
 
 /// Loads `file` or the defaults, with the environment's overrides. Also applies the sections that
-/// affect the whole process, such as `[budget]`.
-pub fn load(file: Option<&Path>) -> anyhow::Result<Config> {
+/// affect the whole process, such as `[budget]`, because runs without metrics need them too.
+pub fn load(file: Option<&Path>) -> anyhow::Result<(Config, SharedConfig)> {
     let services = service_variables();
     if !services.is_empty() {
         terminal::note_line(format_args!(
@@ -30,7 +30,7 @@ pub fn load(file: Option<&Path>) -> anyhow::Result<Config> {
     }
     let (config, shared) = Config::load_all(file)?;
     shared.apply().context("cannot apply [budget]")?;
-    Ok(config)
+    Ok((config, shared))
 }
 
 /// Starts everything in `config` except the listener, on a registry of its own.
@@ -40,6 +40,7 @@ pub fn load(file: Option<&Path>) -> anyhow::Result<Config> {
 pub fn start(
     builder: MonitorBuilder,
     mut config: Config,
+    shared: SharedConfig,
     rules: Option<Vec<RuleFile>>,
     built_in_rules: impl FnOnce() -> anyhow::Result<Vec<RuleFile>>,
 ) -> anyhow::Result<Monitor> {
@@ -54,9 +55,7 @@ pub fn start(
     }
     let builder =
         builder.registry(&Registry::new()).default_rules(rules.map_or_else(built_in_rules, Ok)?);
-    // `load` has already applied the process-wide sections, because runs without metrics also need
-    // them.
-    let monitor = builder.config(config, SharedConfig::default()).start_without_listener()?;
+    let monitor = builder.config(config, shared).start_without_listener()?;
     check_backend(&monitor.config().history)?;
     Ok(monitor)
 }

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 use serde::Serialize;
 use tachometer::Registry;
-use tachometer::config::{Config, ProcessConfig};
+use tachometer::config::{Config, ProcessConfig, SharedConfig};
 use tachometer::rules::RuleFile;
 
 use super::Round;
@@ -92,6 +92,7 @@ pub struct Rounds {
 pub struct TrialRunner<'a, S: System> {
     args: &'a S::Args,
     config: Config,
+    shared: SharedConfig,
     rules: Option<Vec<RuleFile>>,
     duration: Duration,
     stalled: StallCounts,
@@ -103,9 +104,11 @@ pub struct TrialRunner<'a, S: System> {
 impl<'a, S: System> TrialRunner<'a, S> {
     pub fn new(args: &'a S::Args) -> anyhow::Result<Self> {
         let flags = args.run();
+        let (config, shared) = settings::load(flags.config.as_deref())?;
         Ok(Self {
             args,
-            config: settings::load(flags.config.as_deref())?,
+            config,
+            shared,
             rules: alerts::rule_files(&flags.rules)?,
             duration: flags.duration.unwrap_or(DEFAULT_TRIAL_DURATION),
             stalled: StallCounts::default(),
@@ -221,6 +224,7 @@ impl<'a, S: System> TrialRunner<'a, S> {
         let listen = self.args.run().listen.clone().unwrap_or(Listen::Off);
         let monitor = Monitor::configured(
             &self.config,
+            &self.shared,
             Some(listen),
             self.rules.clone(),
             S::DESCRIPTOR.rules,

@@ -27,7 +27,7 @@ use std::time::Duration;
 use anyhow::Context;
 use parking_lot::Mutex;
 use tachometer::catalogue::fleet::FleetMetrics;
-use tachometer::config::{Config, EngineConfig, Span, TargetUrl};
+use tachometer::config::{Config, EngineConfig, SharedConfig, Span, TargetUrl};
 use tachometer::declare::Bundle;
 use tachometer::query::Source;
 use tachometer::rules::{RuleFile, RuleManager};
@@ -85,6 +85,10 @@ struct Shared {
 /// The state that only the watcher thread uses.
 struct WatchContext {
     config_file: Option<PathBuf>,
+    /// The last contents of the configuration file, whether or not they were valid.
+    config_text: Option<Vec<u8>>,
+    /// The process-wide sections of the last configuration that could be loaded.
+    process_sections: SharedConfig,
     targets: Vec<Target>,
     interval: Duration,
     /// The targets that are being scraped.
@@ -99,7 +103,9 @@ struct WatchContext {
 impl Fleet {
     /// Starts scraping and serving.
     pub fn start(args: &FleetArgs) -> anyhow::Result<Self> {
-        let mut config = load_config(args)?;
+        // Read the text before the configuration is loaded, so that no change is missed.
+        let config_text = args.config.as_deref().and_then(watch::read_config_text);
+        let (mut config, process_sections) = load_config(args)?;
         let wanted = targets::merge(&args.targets, &config, args.interval)?;
         anyhow::ensure!(
             !wanted.is_empty() || args.config.is_some(),
@@ -111,7 +117,13 @@ impl Fleet {
         let listener = listen::settings(args.listen.clone(), &config.listener);
         let monitor_config = Config { sources: TargetConfigs::new(), listener, ..config };
         let fleet_rules = || bundle_rules([FleetMetrics::declaration()], args.interval);
-        let mut monitor = settings::start(Monitor::builder(), monitor_config, rules, fleet_rules)?;
+        let mut monitor = settings::start(
+            Monitor::builder(),
+            monitor_config,
+            process_sections.clone(),
+            rules,
+            fleet_rules,
+        )?;
         let registry = monitor.engine().registry().clone();
         let local_source = monitor.rules().map(RuleManager::source);
         let source: Arc<dyn Source> = match (monitor.config().history.backend()?, local_source) {
@@ -142,6 +154,8 @@ impl Fleet {
         let dashboard = monitor.listener().map(location);
         let context = WatchContext {
             config_file: args.config.clone(),
+            config_text,
+            process_sections,
             targets: args.targets.clone(),
             interval: args.interval,
             active,
@@ -184,8 +198,8 @@ fn has_rules(config: &Config) -> bool {
 }
 
 /// Loads the configuration and applies the command line's overrides.
-fn load_config(args: &FleetArgs) -> anyhow::Result<Config> {
-    let mut config = settings::load(args.config.as_deref())?;
+fn load_config(args: &FleetArgs) -> anyhow::Result<(Config, SharedConfig)> {
+    let (mut config, shared) = settings::load(args.config.as_deref())?;
     if config.engine.interval == EngineConfig::default().interval {
         // Take one snapshot per scrape interval, because each snapshot also evaluates the rules. No
         // scraped data is lost: a source requests an extra snapshot if its last result is not in a
@@ -200,9 +214,11 @@ fn load_config(args: &FleetArgs) -> anyhow::Result<Config> {
                 "with --backend, the configuration's rules are not evaluated and no notifications are sent",
             );
         }
-        (config.rules, config.alerts, config.notify) = Default::default();
+        config.rules = Default::default();
+        config.alerts = Default::default();
+        config.notify.clear();
     }
-    Ok(config)
+    Ok((config, shared))
 }
 
 /// Returns the rules of `bundles`, for targets that are scraped every `interval`.

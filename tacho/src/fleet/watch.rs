@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
@@ -13,7 +14,7 @@ use anyhow::Context;
 use tachometer::Snapshot;
 use tachometer::catalogue;
 use tachometer::catalogue::fleet::Reload;
-use tachometer::config::{Config, SharedConfig};
+use tachometer::config::Config;
 use tachometer::declare::Bundle;
 use tachometer::limits::MAX_CONFIG_BYTES;
 use tachometer::query::Settings;
@@ -74,10 +75,6 @@ impl Watch {
 struct Watcher {
     shared: Arc<Shared>,
     context: WatchContext,
-    /// The last contents of the configuration file, whether or not they were valid.
-    config_text: Option<Vec<u8>>,
-    /// The process-wide sections of the last configuration that could be loaded.
-    process_sections: SharedConfig,
     /// The bundles for which no target has series yet.
     undeclared_bundles: Vec<Bundle>,
     /// The bundles for which neither a target nor the fleet itself has series yet. Their rules are
@@ -101,14 +98,9 @@ struct Watcher {
 
 impl Watcher {
     fn new(shared: Arc<Shared>, context: WatchContext) -> Self {
-        let text =
-            context.config_file.as_ref().and_then(|file| read_file(file, MAX_CONFIG_BYTES).ok());
-        let loaded = Config::load_all(context.config_file.as_deref());
         Self {
             shared,
             context,
-            config_text: text,
-            process_sections: loaded.map(|(_, sections)| sections).unwrap_or_default(),
             undeclared_bundles: catalogue::declarations(),
             inactive_bundles: catalogue::declarations(),
             rules_interval: Duration::ZERO,
@@ -135,7 +127,8 @@ impl Watcher {
         let polled = status.iter().filter(|target| target.polls > 0);
         let up: BTreeMap<_, _> = polled.map(|target| (target.name.clone(), target.up)).collect();
         if up != self.up {
-            (self.up, self.changed_at) = (up, Some(Instant::now()));
+            self.up = up;
+            self.changed_at = Some(Instant::now());
         }
         let nodes = self.context.recorder.record_nodes(snapshot, &status);
         *self.shared.nodes.lock() = nodes;
@@ -178,24 +171,17 @@ impl Watcher {
     fn reload(&mut self) {
         let Some(file) = self.context.config_file.clone() else { return };
         // If the read fails, an editor may be replacing the file, so retry at the next tick.
-        let text = match read_file(&file, MAX_CONFIG_BYTES) {
-            Ok(text) => text,
-            // Represent an oversized file by a single NUL byte, which differs from every valid
-            // configuration. This tick then sees a change and `Config::load_all` reports the size
-            // error, while later ticks see no change.
-            Err(error) if error.kind() == ErrorKind::FileTooLarge => vec![0],
-            Err(_) => return,
-        };
-        if self.config_text.as_ref() == Some(&text) {
+        let Some(text) = read_config_text(&file) else { return };
+        let context = &mut self.context;
+        if context.config_text.as_ref() == Some(&text) {
             return;
         }
-        self.config_text = Some(text);
-        let context = &mut self.context;
+        context.config_text = Some(text);
         // Only the sources are reloaded. The process-wide sections were applied at startup.
         let loaded = Config::load_all(Some(&file)).map_err(anyhow::Error::from);
         let result = loaded.and_then(|(config, sections)| {
-            if sections != self.process_sections {
-                self.process_sections = sections;
+            if sections != context.process_sections {
+                context.process_sections = sections;
                 terminal::note_line(format_args!(
                     "{}: changes to process-wide sections, such as [budget] and [queries], take \
                      effect only after a restart",
@@ -269,6 +255,20 @@ impl Watcher {
             Ok(rules) => manager.replace(rules),
             Err(error) => terminal::note(format_args!("tacho: {error:#}")),
         }
+    }
+}
+
+/// Returns the contents of the configuration file, for comparison with earlier ones. Returns `None`
+/// if it cannot be read, or if it is not a regular file, because a pipe can be read only once.
+pub(super) fn read_config_text(file: &Path) -> Option<Vec<u8>> {
+    if !file.is_file() {
+        return None;
+    }
+    match read_file(file, MAX_CONFIG_BYTES) {
+        // A single NUL byte differs from every valid configuration. The first tick then sees a
+        // change and `Config::load_all` reports the size error, while later ticks see no change.
+        Err(error) if error.kind() == ErrorKind::FileTooLarge => Some(vec![0]),
+        result => result.ok(),
     }
 }
 

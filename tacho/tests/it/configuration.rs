@@ -28,16 +28,16 @@ fn run(mut command: Command) -> (Output, String) {
     (output, printed)
 }
 
-/// Starts a server that accepts every request and forwards its head to the returned channel.
+/// Starts a server that accepts every request and sends it to the returned channel, in lowercase.
 fn server() -> (String, mpsc::Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let url = format!("http://{}", listener.local_addr().expect("its address"));
-    let (heads, received) = mpsc::channel();
+    let (requests, received) = mpsc::channel();
     std::thread::spawn(move || {
         for stream in listener.incoming() {
             let mut stream = stream.expect("a connection");
             let (mut text, mut chunk) = (Vec::new(), [0; 4096]);
-            let (head, request_len) = loop {
+            let request_len = loop {
                 let read = stream.read(&mut chunk).expect("a request");
                 text.extend_from_slice(&chunk[..read]);
                 let Some(end) = text.windows(4).position(|bytes| bytes == b"\r\n\r\n") else {
@@ -47,7 +47,7 @@ fn server() -> (String, mpsc::Receiver<String>) {
                 let head = String::from_utf8_lossy(&text[..end]).to_ascii_lowercase();
                 let body_len = head.lines().find_map(|line| line.strip_prefix("content-length: "));
                 let body_len: usize = body_len.expect("a length").parse().expect("a number");
-                break (head, end + 4 + body_len);
+                break end + 4 + body_len;
             };
             while text.len() < request_len {
                 let read = stream.read(&mut chunk).expect("a body");
@@ -55,7 +55,7 @@ fn server() -> (String, mpsc::Receiver<String>) {
             }
             stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").expect("the response is sent");
             // The test may already have dropped the receiver.
-            let _ = heads.send(head);
+            let _ = requests.send(String::from_utf8_lossy(&text).to_ascii_lowercase());
         }
     });
     (url, received)
@@ -146,7 +146,7 @@ fn a_run_applies_its_configuration() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("tacho.toml");
     let socket = folder.path().join("metrics.sock");
-    let (url, heads) = server();
+    let (url, requests) = server();
     let text = format!(
         "[engine]\ninterval = \"100ms\"\n\
          [recording]\nsample_every = 1\ndefault_precision = 1\n\
@@ -160,7 +160,8 @@ fn a_run_applies_its_configuration() {
     let command = command.stdout(Stdio::piped()).stderr(Stdio::piped());
     let child = command.spawn().expect("the command runs");
 
-    let head = heads.recv_timeout(Duration::from_secs(60)).expect("a push");
+    let request = requests.recv_timeout(Duration::from_secs(60)).expect("a push");
+    let (head, _) = request.split_once("\r\n\r\n").expect("a head");
     assert!(head.starts_with("post /pages http/1.1"), "{head}");
     assert!(head.contains(&format!("authorization: bearer {SECRET}-store")), "{head}");
     let get = |path: &str, token: &str| {
@@ -225,4 +226,27 @@ fn listen_flag_keeps_the_configured_credentials() {
     assert!(response.starts_with("HTTP/1.1 401"), "{response}");
     child.kill().expect("the process is running");
     child.wait().expect("the process exits");
+}
+
+#[test]
+fn alerts_have_the_configured_external_labels() {
+    for line in ["raft --clients 1 --log memory --for 90s", "fleet --interval 1s"] {
+        let folder = tempfile::tempdir().expect("a folder");
+        let rules = "groups: [{name: g, rules: [{alert: Always, expr: vector(1)}]}]";
+        std::fs::write(folder.path().join("rules.yml"), rules).expect("the file is written");
+        let (url, requests) = server();
+        let text = format!(
+            "[rules]\nfiles = ['rules.yml']\nexternal_labels = {{ region = 'north' }}\n\
+             [notify.pager]\ntype = 'alertmanager'\nurls = ['{url}']\n"
+        );
+        let file = folder.path().join("tacho.toml");
+        std::fs::write(&file, text).expect("the file is written");
+        let mut command = tacho(&format!("{line} --listen off --config"), &file);
+        let mut child = command.stdout(Stdio::null()).spawn().expect("the command runs");
+        let request = requests.recv_timeout(Duration::from_secs(60));
+        child.kill().expect("the process is running");
+        child.wait().expect("the process exits");
+        let request = request.expect("an alert");
+        assert!(request.contains(r#""region":"north""#), "{line}: {request}");
+    }
 }

@@ -73,6 +73,21 @@ fn configuration_is_reloaded_until_sigterm() {
     assert!(status.success(), "{status:?}");
 }
 
+/// A second attempt to open a named pipe would block, because it has no writer any more.
+#[test]
+fn configuration_is_loaded_once_at_startup() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let pipe = folder.path().join("fleet.toml");
+    assert!(Command::new("mkfifo").arg(&pipe).status().expect("mkfifo runs").success());
+    let node = Node::start();
+    let address = node.listener.local_addr();
+    let text = format!("[sources.one]\ntype = 'page'\nurl = 'http://{address}/metrics'\n");
+    let path = pipe.to_str().expect("text").to_owned();
+    std::thread::spawn(move || std::fs::write(pipe, text));
+    let fleet = Process::start(&["--config", &path]);
+    wait_for_number(&fleet, "sum(fleet_target_up)", 1.0);
+}
+
 /// Valid samples are stored as in Prometheus. An invalid line is reported on standard error, in a
 /// series and as an alert.
 #[test]
