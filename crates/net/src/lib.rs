@@ -8,10 +8,11 @@
 pub mod caller;
 #[cfg(feature = "client")]
 pub mod client;
+#[cfg(feature = "client")]
+pub mod delivery;
 pub mod identity;
 pub mod limits;
 pub mod reload;
-pub mod retry;
 pub mod secret;
 pub mod settings;
 #[cfg(feature = "tls")]

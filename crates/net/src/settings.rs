@@ -2,6 +2,7 @@
 
 use crate::secret::{Credential, Secret};
 use std::path::PathBuf;
+use tachometer_engine::Error;
 
 /// Credentials, TLS files and the proxy of an HTTP client.
 #[derive(Clone, Debug, Default)]
@@ -60,6 +61,25 @@ impl Settings {
         let ca = self.ca.is_some().then_some("ca_file");
         ca.or_else(|| self.identity.is_some().then_some("client_certificate"))
     }
+}
+
+/// Prefixes the message of `error` with the `kind` and `name` of the endpoint that it is about.
+pub fn with_name(mut error: Error, kind: &str, name: &str) -> Error {
+    if let Error::InvalidSetting { reason: text, .. } | Error::Io { attempt: text, .. } = &mut error
+    {
+        text.insert_str(0, &format!("{kind} {name:?}: "));
+    }
+    error
+}
+
+/// Returns the reason why the names of `endpoints` of this `kind` are invalid, if they are.
+pub fn check_names<T>(kind: &str, endpoints: &[(String, T)]) -> Result<(), String> {
+    for (index, (name, _)) in endpoints.iter().enumerate() {
+        if name.is_empty() || endpoints[..index].iter().any(|(other, _)| other == name) {
+            return Err(format!("{name:?} is empty or used twice; give each {kind} a unique name"));
+        }
+    }
+    Ok(())
 }
 
 /// Adds the setters of [`Settings`] to a type that has them in a field named `http`.

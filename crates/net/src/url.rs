@@ -7,6 +7,7 @@ use base64::{Engine as _, engine::general_purpose::URL_SAFE};
 use http::{Uri, uri};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::fmt;
+use tachometer_engine::Error;
 
 /// A host and a port.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,6 +64,14 @@ impl Url {
         let authority = Authority::validate(authority, Some(if encrypted { 443 } else { 80 }))?;
         let (path, query) = (uri.path().to_owned(), uri.query().map(str::to_owned));
         Ok(Url { encrypted, authority, path, query })
+    }
+
+    /// Parses the setting `url`.
+    ///
+    /// # Errors
+    /// Returns the error of [`parse`](Self::parse), as an invalid setting.
+    pub fn parse_setting(text: &str) -> Result<Url, Error> {
+        Url::parse(text).map_err(|reason| Error::InvalidSetting { setting: "url", reason })
     }
 
     /// Returns the scheme, host and port.

@@ -1,9 +1,9 @@
 //! The handler that posts alerts to Alertmanager's v2 API.
 
-use super::client::{parse_url, post};
-use super::delivery::{DeliverySettings, check_duration};
-use super::queue::Notification;
-use super::worker::{Deliver, Outcome};
+use super::client::post;
+use super::delivery::DeliverySettings;
+use super::endpoint::Deliver;
+use super::notice::Notification;
 use serde::Serializer;
 use std::borrow::Borrow;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
 use tachometer_query::Labels;
 use tachometer_query::calendar::rfc3339_millis;
-use tachometer_support::limits::{DEFAULT_NOTIFY_RESEND_DELAY, MAX_NOTIFY_BATCH};
+use tachometer_support::limits::DEFAULT_NOTIFY_RESEND_DELAY;
 
 /// A handler that sends alerts to Alertmanager (API v2), which groups, inhibits, routes and repeats
 /// notifications.
@@ -43,8 +43,8 @@ use tachometer_support::limits::{DEFAULT_NOTIFY_RESEND_DELAY, MAX_NOTIFY_BATCH};
 /// ```
 #[derive(Clone, Debug)]
 pub struct Alertmanager {
-    urls: Vec<String>,
-    resend_delay: Duration,
+    pub(super) urls: Vec<String>,
+    pub(super) resend_delay: Duration,
     pub(super) http: Settings,
     pub(super) delivery: DeliverySettings,
 }
@@ -70,11 +70,6 @@ impl Alertmanager {
         self
     }
 
-    pub(super) fn checked_resend_delay(&self) -> Result<Duration, Error> {
-        check_duration("resend_delay", self.resend_delay)?;
-        Ok(self.resend_delay)
-    }
-
     /// Returns the URL of each Alertmanager's alerts API.
     pub(super) fn endpoints(&self) -> Result<Vec<Url>, Error> {
         if self.urls.is_empty() {
@@ -82,7 +77,7 @@ impl Alertmanager {
             return Err(Error::InvalidSetting { setting: "urls", reason });
         }
         let endpoint = |text: &String| {
-            let mut url = parse_url(text)?;
+            let mut url = Url::parse_setting(text)?;
             if url.query.is_some() {
                 let reason = "the URL of an Alertmanager must not have a query".to_owned();
                 return Err(Error::InvalidSetting { setting: "url", reason });
@@ -94,25 +89,15 @@ impl Alertmanager {
     }
 }
 
-/// Posts alerts to one Alertmanager.
-#[derive(Debug)]
-pub(super) struct Sender(pub(super) Client);
-
-impl Deliver for Sender {
-    fn max_batch_len(&self) -> usize {
-        MAX_NOTIFY_BATCH
-    }
-
-    fn deliver(&mut self, entries: &[Notification], timeout: Duration) -> Outcome {
+/// Returns the function that posts alerts to one Alertmanager.
+pub(super) fn deliver_with(client: Client) -> Deliver {
+    Box::new(move |entries, timeout| {
         let alerts = entries.iter().filter_map(|entry| match entry {
             Notification::Alert(alert) => Some(&**alert),
             _ => None,
         });
-        match serde_json::to_vec(&alerts.collect::<Vec<_>>()) {
-            Ok(body) => post(&self.0, &body, timeout),
-            Err(error) => Outcome::Refused { message: error.to_string(), split: true },
-        }
-    }
+        post(&client, &alerts.collect::<Vec<_>>(), entries.len() > 1, timeout)
+    })
 }
 
 /// Serializes labels as a JSON object.

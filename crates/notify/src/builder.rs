@@ -1,30 +1,26 @@
 //! Validates a notifier's settings and starts its threads.
 
+use super::Notifier;
 use super::alertmanager::{self, Alertmanager};
 use super::callback::Callback;
-use super::client::parse_url;
-use super::delivery::DeliverySettings;
+use super::delivery::{DeliverySettings, check_duration};
+use super::endpoint::{Deliver, Endpoint, NotificationKind};
 use super::log::Log;
-use super::metrics::Endpoint as EndpointMetrics;
+use super::metrics;
 use super::queue::Queue;
-use super::tracker::{Subscriptions, Tracker};
 use super::webhook::{self, Webhook};
-use super::worker::{self, Deliver};
-use super::{NotificationKind, Notifier, Route};
-use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::naming::checked_labels;
-use tachometer_engine::runtime::EngineExt as _;
-use tachometer_engine::runtime::spawn_error;
-use tachometer_engine::runtime::{EngineHandle, register_own_metrics};
+use tachometer_engine::runtime::{EngineExt as _, EngineHandle};
 use tachometer_engine::{Engine, Error, Registry};
 use tachometer_net::client::{Client, Options};
 use tachometer_net::identity::add_instance;
+use tachometer_net::settings::{check_names, with_name};
+use tachometer_net::url::Url;
 use tachometer_query::Labels;
 use tachometer_rules::status::millis;
 use tachometer_support::limits::{DEFAULT_NOTIFY_FLUSH_LIMIT, MAX_NOTIFY_ENDPOINTS};
 use tachometer_support::sync::Mutex;
-use tachometer_support::worker::{Mailbox, Worker};
 
 /// A destination for alerts: an [`Alertmanager`], a [`Webhook`], a [`Log`] or a [`Callback`].
 #[derive(Debug)]
@@ -58,9 +54,9 @@ pub fn check_settings(handler: &Handler) -> Result<(), Error> {
     match &handler.kind {
         Kind::Alertmanager(handler) => {
             handler.endpoints()?;
-            handler.checked_resend_delay()?;
+            check_duration("resend_delay", handler.resend_delay)?;
         }
-        Kind::Webhook(handler) => drop(parse_url(&handler.url)?),
+        Kind::Webhook(handler) => drop(Url::parse_setting(&handler.url)?),
         Kind::Log(_) | Kind::Callback(_) => {}
     }
     handler.delivery.check()
@@ -69,15 +65,26 @@ pub fn check_settings(handler: &Handler) -> Result<(), Error> {
 /// Returns an error if the connection settings of `handler`, or the files they name, cannot be
 /// used.
 pub fn check_files(handler: &Handler) -> Result<(), Error> {
-    let (urls, http) = match &handler.kind {
-        Kind::Alertmanager(handler) => (handler.endpoints()?, &handler.http),
-        Kind::Webhook(handler) => (vec![parse_url(&handler.url)?], &handler.http),
-        Kind::Log(_) | Kind::Callback(_) => return Ok(()),
-    };
-    for url in &urls {
-        Client::new(url, http, Options::default())?;
+    handler.clients().map(drop)
+}
+
+impl Handler {
+    /// Creates a client for each of the handler's URLs, which reads the files in its settings.
+    fn clients(&self) -> Result<Vec<Client>, Error> {
+        let (urls, http) = match &self.kind {
+            Kind::Alertmanager(handler) => (handler.endpoints()?, &handler.http),
+            Kind::Webhook(handler) => (vec![Url::parse_setting(&handler.url)?], &handler.http),
+            Kind::Log(_) | Kind::Callback(_) => return Ok(Vec::new()),
+        };
+        urls.iter().map(|url| Client::new(url, http, Options::redacting_query(url))).collect()
     }
-    Ok(())
+
+    fn endpoint_count(&self) -> usize {
+        match &self.kind {
+            Kind::Alertmanager(handler) => handler.urls.len(),
+            _ => 1,
+        }
+    }
 }
 
 /// A builder for a [`Notifier`].
@@ -91,13 +98,6 @@ pub struct NotifierBuilder {
 }
 
 tachometer_engine::debug! { NotifierBuilder { handlers } }
-
-/// An endpoint whose thread has not started yet.
-struct Endpoint {
-    queue: Arc<Queue>,
-    deliver: Box<dyn Deliver>,
-    delivery: DeliverySettings,
-}
 
 impl NotifierBuilder {
     pub(super) fn new(engine: &Engine) -> NotifierBuilder {
@@ -156,48 +156,29 @@ impl NotifierBuilder {
                 "the notifier has no handler; add one with `handler`".to_owned(),
             );
         }
-        for (index, (name, _)) in self.handlers.iter().enumerate() {
-            if name.is_empty() || self.handlers[..index].iter().any(|(other, _)| other == name) {
-                let reason =
-                    format!("{name:?} is empty or used twice; give each handler a unique name");
-                return invalid("handler's name", reason);
-            }
+        if let Err(reason) = check_names("handler", &self.handlers) {
+            return invalid("handler's name", reason);
         }
-        let mut subscriptions = Subscriptions {
-            labels: external_labels(self.labels, &self.engine)?,
-            ..Subscriptions::default()
-        };
-        let (mut routes, mut endpoints) = (Vec::new(), Vec::new());
-        for (name, handler) in self.handlers {
-            let (notification_kind, handler_endpoints) =
-                create_endpoints(&self.engine, &self.registry, &name, handler, &mut subscriptions)
-                    .map_err(|error| with_handler_name(error, &name))?;
-            let queues = handler_endpoints.iter().map(|endpoint| endpoint.queue.clone()).collect();
-            routes.push(Route { notification_kind, queues });
-            endpoints.extend(handler_endpoints);
-        }
-        if endpoints.len() > MAX_NOTIFY_ENDPOINTS {
+        let endpoints = self.handlers.iter().map(|(_, handler)| handler.endpoint_count());
+        if endpoints.sum::<usize>() > MAX_NOTIFY_ENDPOINTS {
             return Err(Error::TooMany {
                 what: "endpoints of one notifier".to_owned(),
                 limit: MAX_NOTIFY_ENDPOINTS,
                 advice: "send the alerts to Alertmanager, and let it notify the other receivers",
             });
         }
-        let NotifierBuilder { engine, flush_timeout, .. } = self;
-        let (tracker, threads) = (Mutex::new(Tracker::new(subscriptions)), Vec::new());
-        let mut notifier = Notifier { tracker, routes, threads, flush_timeout, engine };
-        for Endpoint { queue, deliver, delivery } in endpoints {
-            let worker_queue = queue.clone();
-            let run = move |_: &Mailbox<_>| worker::run(&worker_queue, deliver, &delivery);
+        let labels = external_labels(self.labels, &self.engine)?;
+        let mut notifier = Notifier {
+            tracker: Mutex::default(),
+            endpoints: Vec::new(),
+            flush_timeout: self.flush_timeout,
+            engine: self.engine,
+        };
+        notifier.tracker.get_mut().subscriptions.labels = labels;
+        for (name, handler) in self.handlers {
             // If this fails, dropping `notifier` stops the threads that have already started.
-            let thread = Worker::spawn(
-                "tachometer-notify",
-                "start a thread for notifications",
-                queue.state.clone(),
-                run,
-            )
-            .map_err(spawn_error)?;
-            notifier.threads.push((queue, thread));
+            let started = notifier.start_handler(&self.registry, &name, handler);
+            started.map_err(|error| with_name(error, "handler", &name))?;
         }
         Ok(notifier)
     }
@@ -219,65 +200,58 @@ fn external_labels(
     Ok(Labels::new(all.map(|(name, value)| (&**name, &**value))))
 }
 
-/// Creates a handler's endpoints, and adds the notifications it needs to `subscriptions`.
-fn create_endpoints(
-    engine: &EngineHandle,
-    registry: &Registry,
-    name: &str,
-    Handler { kind, delivery }: Handler,
-    subscriptions: &mut Subscriptions,
-) -> Result<(NotificationKind, Vec<Endpoint>), Error> {
-    delivery.check()?;
-    let new_endpoint = |address: &str, deliver: Box<dyn Deliver>| {
-        let scope = [("handler", name), ("endpoint", address)];
-        let metrics = register_own_metrics(registry, |internal| {
-            EndpointMetrics::register(&internal.scope(scope)?)
-        })?;
-        let queue = Arc::new(Queue::new(name, address, delivery.queue, metrics, engine));
-        Ok::<_, Error>(Endpoint { queue, deliver, delivery: delivery.clone() })
-    };
-    subscriptions.pending |= delivery.pending;
-    let notices = NotificationKind::Notices { pending: delivery.pending };
-    match kind {
-        Kind::Log(log) => Ok((notices, vec![new_endpoint("log", Box::new(log))?])),
-        Kind::Callback(callback) => Ok((
-            notices,
-            vec![new_endpoint("callback", Box::new(callback.with_watchdog(name, engine)))?],
-        )),
-        Kind::Alertmanager(handler) => {
-            let (mut endpoints, mut origins) = (Vec::new(), Vec::new());
-            for url in handler.endpoints()? {
-                let (origin, client) =
-                    (url.origin(), Client::new(&url, &handler.http, Options::default())?);
-                if origins.contains(&origin) {
-                    let reason =
-                        format!("{origin} is listed twice; add a separate handler for each path");
-                    return Err(Error::InvalidSetting { setting: "urls", reason });
-                }
-                endpoints.push(new_endpoint(&origin, Box::new(alertmanager::Sender(client)))?);
-                origins.push(origin);
+impl Notifier {
+    /// Starts a handler's endpoints, and subscribes to the notifications that they need.
+    fn start_handler(
+        &mut self,
+        registry: &Registry,
+        name: &str,
+        handler: Handler,
+    ) -> Result<(), Error> {
+        check_settings(&handler)?;
+        let clients = handler.clients()?;
+        let settings = &handler.delivery;
+        let mut start = |kind, address: &str, deliver: Deliver| {
+            let reporter = metrics::reporter(&self.engine, registry, name, address)?;
+            let queue = Queue::new(name, address, settings.queue, reporter);
+            self.endpoints.push(Endpoint::start(kind, queue, settings, deliver)?);
+            Ok::<_, Error>(())
+        };
+        let subscriptions = &mut self.tracker.get_mut().subscriptions;
+        subscriptions.pending |= settings.pending;
+        let notices = NotificationKind::Notices { pending: settings.pending };
+        match handler.kind {
+            Kind::Log(mut log) => {
+                start(notices, "log", Box::new(move |entries, _| log.deliver(entries)))?;
             }
-            subscriptions.resend_delays_ms.push(millis(handler.checked_resend_delay()?));
-            Ok((NotificationKind::Alerts(subscriptions.resend_delays_ms.len() - 1), endpoints))
+            Kind::Callback(callback) => {
+                start(notices, "callback", callback.into_deliver(name, &self.engine))?;
+            }
+            Kind::Alertmanager(handler) => {
+                let alerts = NotificationKind::Alerts(subscriptions.resend_delays_ms.len());
+                subscriptions.resend_delays_ms.push(millis(handler.resend_delay));
+                let mut origins = Vec::new();
+                for client in clients {
+                    let origin = client.origin().to_owned();
+                    if origins.contains(&origin) {
+                        let reason = format!(
+                            "{origin} is listed twice; add a separate handler for each path"
+                        );
+                        return Err(Error::InvalidSetting { setting: "urls", reason });
+                    }
+                    start(alerts, &origin, alertmanager::deliver_with(client))?;
+                    origins.push(origin);
+                }
+            }
+            Kind::Webhook(_) => {
+                subscriptions.groups = true;
+                let groups = NotificationKind::Groups { max_alerts: settings.queue };
+                for client in clients {
+                    let origin = client.origin().to_owned();
+                    start(groups, &origin, webhook::deliver_with(client, name.to_owned()))?;
+                }
+            }
         }
-        Kind::Webhook(handler) => {
-            subscriptions.groups = true;
-            let url = parse_url(&handler.url)?;
-            // The URL's query may contain a key, which must not appear in error messages.
-            let mut options = Options::default();
-            options.secrets.add_query(url.query.as_deref().unwrap_or_default());
-            let client = Client::new(&url, &handler.http, options)?;
-            let deliver = Box::new(webhook::Sender { client, receiver: name.to_owned() });
-            Ok((NotificationKind::Groups, vec![new_endpoint(&url.origin(), deliver)?]))
-        }
+        Ok(())
     }
-}
-
-/// Prefixes the error's message with the handler's name.
-fn with_handler_name(mut error: Error, name: &str) -> Error {
-    if let Error::InvalidSetting { reason: text, .. } | Error::Io { attempt: text, .. } = &mut error
-    {
-        *text = format!("handler {name:?}: {text}");
-    }
-    error
 }

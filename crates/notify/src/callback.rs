@@ -1,13 +1,12 @@
 //! The handler that calls an application's function.
 
 use super::delivery::DeliverySettings;
-use super::notice::Notice;
-use super::queue::Notification;
-use super::worker::{Deliver, Outcome};
+use super::endpoint::Deliver;
+use super::notice::{Notice, Notification};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::time::Duration;
-use tachometer_engine::diagnostics::{Condition, Part};
+use tachometer_engine::diagnostics::Part;
 use tachometer_engine::runtime::EngineHandle;
+use tachometer_net::delivery::Outcome;
 use tachometer_support::limits::DEFAULT_NOTIFY_TIME_LIMIT;
 
 /// A handler that calls a function for each alert that fires or resolves.
@@ -33,8 +32,6 @@ use tachometer_support::limits::DEFAULT_NOTIFY_TIME_LIMIT;
 pub struct Callback {
     function: Box<dyn Fn(&Notice) + Send>,
     pub(super) delivery: DeliverySettings,
-    /// The condition to raise if a call does not return, and its message.
-    watchdog: Option<(Condition, String)>,
 }
 
 tachometer_engine::debug! { Callback { delivery } }
@@ -42,41 +39,29 @@ tachometer_engine::debug! { Callback { delivery } }
 impl Callback {
     /// Creates a handler that calls `function`.
     pub fn new(function: impl Fn(&Notice) + Send + 'static) -> Callback {
-        Callback {
-            function: Box::new(function),
-            delivery: DeliverySettings::default(),
-            watchdog: None,
-        }
+        Callback { function: Box::new(function), delivery: DeliverySettings::default() }
     }
 
-    /// Makes the handler report to `engine` when a call takes too long. Does nothing if the engine
-    /// has a manual clock, which cannot measure how long a call takes.
-    pub(super) fn with_watchdog(mut self, name: &str, engine: &EngineHandle) -> Callback {
-        self.watchdog = (!engine.is_manual()).then(|| {
-            let recovery = format!("handler {name:?}: the callback is no longer blocked");
-            let message = format!(
-                "handler {name:?} does not receive alerts: its callback has not returned for \
-                 {DEFAULT_NOTIFY_TIME_LIMIT:?}"
-            );
-            (engine.condition(Part::Notify, recovery), message)
-        });
-        self
-    }
-}
-
-impl Deliver for Callback {
-    fn deliver(&mut self, entries: &[Notification], _: Duration) -> Outcome {
-        if let Some(Notification::Notice(notice)) = entries.first() {
-            if let Some((condition, message)) = &self.watchdog {
-                condition.raise_after(DEFAULT_NOTIFY_TIME_LIMIT, message);
+    /// Returns the function that makes the calls, and reports to `engine` if one takes too long.
+    pub(super) fn into_deliver(self, name: &str, engine: &EngineHandle) -> Deliver {
+        let recovery = format!("handler {name:?}: the callback is no longer blocked");
+        let blocked = engine.condition(Part::Notify, recovery);
+        let message = format!(
+            "handler {name:?} does not receive alerts: its callback has not returned for \
+             {DEFAULT_NOTIFY_TIME_LIMIT:?}"
+        );
+        // A manual clock cannot measure how long a call takes.
+        let is_timed = !engine.is_manual();
+        Box::new(move |entries, _| {
+            let [Notification::Notice(notice)] = entries else { return Outcome::Delivered };
+            if is_timed {
+                blocked.raise_after(DEFAULT_NOTIFY_TIME_LIMIT, &message);
             }
-            // A panic is caught only to clear the condition. The worker then catches and counts it.
+            // A panic is caught only to clear the condition. The endpoint's thread counts it.
             let result = catch_unwind(AssertUnwindSafe(|| (self.function)(notice)));
-            if let Some((condition, _)) = &self.watchdog {
-                condition.clear();
-            }
+            blocked.clear();
             result.unwrap_or_else(|panic| resume_unwind(panic));
-        }
-        Outcome::Delivered
+            Outcome::Delivered
+        })
     }
 }

@@ -1,48 +1,40 @@
 //! Posts JSON and classifies the response as a success, a retryable failure or a rejection.
 
-use super::metrics::Failure;
-use super::worker::Outcome;
+use serde::Serialize;
 use std::time::Duration;
-use tachometer_engine::Error;
 use tachometer_engine::runtime::unix_now;
-use tachometer_net::client::{Client, FailureKind, Method};
-use tachometer_net::retry::retry_after;
-use tachometer_net::url::Url;
+use tachometer_net::client::{Client, Failure, Method};
+use tachometer_net::delivery::{Outcome, Reason, retry_after};
 
-/// Parses a handler's URL. Errors omit the URL, because its path may be secret.
-pub(super) fn parse_url(url: &str) -> Result<Url, Error> {
-    Url::parse(url).map_err(|reason| Error::InvalidSetting { setting: "url", reason })
-}
-
-/// Posts `body` and waits up to `timeout` for the response.
-pub(super) fn post(client: &Client, body: &[u8], timeout: Duration) -> Outcome {
+/// Posts `body` and waits up to `timeout` for the response. `is_batch` means that the body has
+/// several notifications, which can also be sent one at a time.
+pub(super) fn post(
+    client: &Client,
+    body: &impl Serialize,
+    is_batch: bool,
+    timeout: Duration,
+) -> Outcome {
+    let body = match serde_json::to_vec(body) {
+        Ok(body) => body,
+        Err(error) => return Outcome::refused(error.to_string()),
+    };
     let origin = client.origin();
     let headers = [("content-type", "application/json")];
-    let mut response = match client.send(Method::POST, "", &headers, body, timeout) {
+    let mut response = match client.send(Method::POST, "", &headers, &body, timeout) {
         Ok(response) => response,
-        Err(error) => {
-            let message = format!("{origin}: {}", error.message);
-            return Outcome::Failed {
-                reason: failure_reason(error.kind),
-                message,
-                retry_after: None,
-            };
-        }
+        Err(failure) => return Failure::new(failure.kind, format!("{origin}: {failure}")).into(),
     };
     let status = response.status();
     if let 200..=299 = status {
         return Outcome::Delivered;
     }
-    let retry_after =
-        response.header("retry-after").and_then(|value| retry_after(value, unix_now()));
-    let details = response.message();
-    let message = if details.is_empty() {
-        format!("{origin} responded with {status}")
-    } else {
-        format!("{origin} responded with {status}: {details}")
+    let message = match response.message().as_str() {
+        "" => format!("{origin} responded with {status}"),
+        details => format!("{origin} responded with {status}: {details}"),
     };
     if matches!(status, 408 | 429 | 500..=599) || response.awaits_credentials() {
-        return Outcome::Failed { reason: Failure::Status, message, retry_after };
+        let delay = response.header("retry-after").and_then(|value| retry_after(value, unix_now()));
+        return Outcome::Failed { reason: Reason::Status, message, retry_after: delay };
     }
     let advice = match status {
         300..=399 => "redirects are not followed; configure the final URL",
@@ -52,16 +44,8 @@ pub(super) fn post(client: &Client, body: &[u8], timeout: Duration) -> Outcome {
     };
     let message = format!("{message}; {advice}");
     // These statuses may be caused by a single alert, or by the size of the batch.
-    Outcome::Refused { message, split: matches!(status, 400 | 413 | 422) }
-}
-
-fn failure_reason(kind: FailureKind) -> Failure {
-    match kind {
-        FailureKind::Resolve => Failure::Resolve,
-        FailureKind::Connect => Failure::Connect,
-        FailureKind::Tls => Failure::Tls,
-        FailureKind::Timeout => Failure::Timeout,
-        FailureKind::Closed => Failure::Closed,
-        FailureKind::Malformed | FailureKind::TooLarge => Failure::Malformed,
+    if is_batch && matches!(status, 400 | 413 | 422) {
+        return Outcome::Resend { message };
     }
+    Outcome::refused(message)
 }

@@ -12,6 +12,7 @@ mod builder;
 mod callback;
 mod client;
 mod delivery;
+mod endpoint;
 mod log;
 mod metrics;
 mod notice;
@@ -19,7 +20,6 @@ mod queue;
 mod status;
 mod tracker;
 mod webhook;
-mod worker;
 
 pub use alertmanager::Alertmanager;
 pub use builder::{Handler, NotifierBuilder, check_files, check_settings};
@@ -30,15 +30,15 @@ pub use notice::Notice;
 pub use status::{Flush, HandlerStatus};
 pub use webhook::Webhook;
 
-use queue::{Notification, Queue};
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use endpoint::Endpoint;
+use std::collections::HashSet;
+use std::time::Duration;
 use tachometer_engine::Engine;
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_rules::{AlertState, Evaluation, RuleObserver, Rules};
+use tachometer_net::client::Deadline;
+use tachometer_rules::{Evaluation, RuleObserver, Rules};
 use tachometer_support::sync::Mutex;
-use tachometer_support::worker::Worker;
-use tracker::{DueNotifications, Tracker};
+use tracker::Tracker;
 
 /// Delivers alerts to handlers. See the documentation of `tachometer::notify`.
 ///
@@ -61,29 +61,10 @@ use tracker::{DueNotifications, Tracker};
 #[must_use = "notifications stop when the notifier is dropped"]
 pub struct Notifier {
     tracker: Mutex<Tracker>,
-    routes: Vec<Route>,
-    threads: Vec<(Arc<Queue>, Worker<queue::State>)>,
+    endpoints: Vec<Endpoint>,
     flush_timeout: Duration,
     /// Used to detect a forked child process, in which the threads do not exist.
     engine: EngineHandle,
-}
-
-/// The kind of notification that a handler receives, and the queues of its endpoints.
-#[derive(Debug)]
-struct Route {
-    notification_kind: NotificationKind,
-    queues: Vec<Arc<Queue>>,
-}
-
-#[derive(Clone, Copy, Debug)]
-enum NotificationKind {
-    /// Individual alerts, for the Alertmanager handler at this index in
-    /// `Subscriptions::resend_delays_ms`.
-    Alerts(usize),
-    /// One message per rule group that changed.
-    Groups,
-    /// State changes, including those of pending alerts if `pending` is set.
-    Notices { pending: bool },
 }
 
 impl Notifier {
@@ -99,7 +80,8 @@ impl Notifier {
         if self.engine.is_foreign() {
             return Vec::new();
         }
-        self.threads.iter().map(|(queue, _)| queue.status()).collect()
+        let status = |endpoint: &Endpoint| endpoint.worker.mailbox().lock().queue.status();
+        self.endpoints.iter().map(status).collect()
     }
 
     /// Delivers the queued notifications and stops the handlers' threads.
@@ -114,50 +96,17 @@ impl Notifier {
         if self.engine.is_foreign() {
             return Flush::default();
         }
-        let now = Instant::now();
-        // A limit beyond the clock's range counts as a year.
-        let deadline = now.checked_add(limit).unwrap_or(now + Duration::from_secs(31_536_000));
-        for (queue, _) in &self.threads {
-            queue.begin_flush(deadline);
+        let deadline = Deadline::after(limit);
+        for endpoint in &self.endpoints {
+            endpoint.worker.mailbox().update(|delivery| delivery.begin_flush(deadline));
         }
-        for (_, thread) in &self.threads {
-            thread.wait_for_exit(deadline);
+        for endpoint in &self.endpoints {
+            endpoint.worker.wait_for_exit(deadline.0);
         }
-        for (queue, _) in &self.threads {
-            queue.close();
+        for endpoint in &self.endpoints {
+            endpoint.worker.mailbox().update(|delivery| delivery.queue.close());
         }
         Flush { handlers: self.status() }
-    }
-
-    /// Appends the due notifications to the queues of the handlers that receive them.
-    fn dispatch(&self, due: DueNotifications) {
-        let DueNotifications { postable_alerts, notices, changes } = due;
-        let changes: Vec<_> = changes.into_iter().map(Arc::new).collect();
-        for Route { notification_kind, queues } in &self.routes {
-            for queue in queues {
-                match *notification_kind {
-                    NotificationKind::Alerts(index) => {
-                        let alerts = postable_alerts.get(index).into_iter().flatten();
-                        queue.push_all(alerts.cloned().map(Notification::Alert));
-                    }
-                    NotificationKind::Groups => {
-                        let messages = changes.iter().flat_map(|change| {
-                            webhook::messages(change, queue.capacity).map(Arc::new)
-                        });
-                        queue.push_all(messages.map(Notification::Group));
-                    }
-                    NotificationKind::Notices { pending } => {
-                        let is_wanted = |notice: &&Arc<Notice>| {
-                            pending
-                                || matches!(notice.to, AlertState::Firing | AlertState::Resolved)
-                                || notice.from == AlertState::Firing
-                        };
-                        let wanted = notices.iter().filter(is_wanted);
-                        queue.push_all(wanted.cloned().map(Notification::Notice));
-                    }
-                }
-            }
-        }
     }
 }
 
@@ -166,11 +115,16 @@ impl RuleObserver for Notifier {
         if self.engine.is_foreign() {
             return;
         }
-        // The lock is held during dispatch, so that the queues stay in evaluation order.
+        // The lock is held throughout, so that the queues stay in evaluation order.
         let mut tracker = self.tracker.lock();
-        let missed = self.threads.iter().flat_map(|(queue, _)| queue.take_missed()).collect();
+        let mut missed = HashSet::new();
+        for endpoint in &self.endpoints {
+            endpoint.worker.mailbox().lock().queue.take_missed(&mut missed);
+        }
         let due = tracker.evaluated(now_ms, evaluation, rules, &missed);
-        self.dispatch(due);
+        for endpoint in &self.endpoints {
+            endpoint.enqueue(&due);
+        }
     }
 
     fn finish(&self, limit: Duration) {

@@ -1,15 +1,12 @@
 //! The handler that writes a logfmt line for each state change.
 
 use super::delivery::DeliverySettings;
-use super::metrics::Failure;
-use super::notice::Notice;
-use super::queue::Notification;
-use super::worker::{Deliver, Outcome};
+use super::notice::{Notice, Notification};
 use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Write};
 use std::sync::Arc;
-use std::time::Duration;
 use tachometer_engine::diagnostics::{escape, needs_escape};
+use tachometer_net::delivery::{Outcome, Reason};
 use tachometer_query::calendar::rfc3339_millis;
 use tachometer_query::number::number_text;
 use tachometer_rules::AlertState;
@@ -88,18 +85,14 @@ impl Log {
         }
         self.writer.flush()
     }
-}
 
-impl Deliver for Log {
-    fn deliver(&mut self, entries: &[Notification], _: Duration) -> Outcome {
-        let Some(Notification::Notice(notice)) = entries.first() else { return Outcome::Delivered };
-        match self.write_notice(notice) {
-            Ok(()) => Outcome::Delivered,
-            Err(error) => {
-                let message = format!("the log cannot be written: {error}");
-                Outcome::Failed { reason: Failure::Write, message, retry_after: None }
-            }
+    pub(super) fn deliver(&mut self, entries: &[Notification]) -> Outcome {
+        if let [Notification::Notice(notice)] = entries
+            && let Err(error) = self.write_notice(notice)
+        {
+            return Outcome::failed(Reason::Write, format!("the log cannot be written: {error}"));
         }
+        Outcome::Delivered
     }
 }
 

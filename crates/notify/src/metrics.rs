@@ -1,31 +1,23 @@
-//! The notifier's self-monitoring metrics, which are registered if the engine records its own.
+//! The notifier's log messages, and the metrics that it registers if the engine records its own.
 
 use tachometer_engine::declare::Bundle;
-use tachometer_engine::runtime::in_scope;
-use tachometer_engine::{Counter, EnumFamily, Gauge, Unit};
+use tachometer_engine::diagnostics::Part;
+use tachometer_engine::runtime::{EngineHandle, in_scope, register_own_metrics};
+use tachometer_engine::{Counter, EnumFamily, Error, Gauge, Registry, Unit};
+use tachometer_net::delivery::{self, Metrics, Wording};
 
 tachometer_engine::labels! {
-    /// The reason an attempt failed. `Refused` and `Panic` are not retried.
+    /// The values of [`delivery::Reason`] that a handler can report.
     pub(super) enum Failure("reason") {
-        /// The hostname did not resolve.
         Resolve = "resolve",
-        /// No address accepted the connection.
         Connect = "connect",
-        /// The TLS handshake or session failed.
         Tls = "tls",
-        /// The attempt timed out.
         Timeout = "timeout",
-        /// The connection closed before a response arrived.
         Closed = "closed",
-        /// The response was malformed or too large.
         Malformed = "malformed",
-        /// The status was 408, 429 or 5xx.
         Status = "status",
-        /// The status was 3xx or another 4xx, so a retry would fail too.
         Refused = "refused",
-        /// The log's writer failed.
         Write = "write",
-        /// The callback panicked.
         Panic = "panic",
     }
 
@@ -57,6 +49,31 @@ tachometer_engine::bundle! {
         /// Unix time of the last successful delivery, or 0 before the first.
         pub(super) last_success: Gauge = "last_success_timestamp_seconds", unit(Unit::Seconds);
     }
+}
+
+pub(super) type Reporter = delivery::Reporter<Failure, DropReason>;
+
+const WORDING: Wording = Wording {
+    failing: " does not receive alerts",
+    retrying: "they stay queued and are retried",
+    recovered: "receives alerts again",
+    items_are: "notifications are",
+};
+
+/// Registers the metrics of one endpoint of a handler, and returns its reporter.
+pub(super) fn reporter(
+    engine: &EngineHandle,
+    registry: &Registry,
+    handler: &str,
+    endpoint: &str,
+) -> Result<Reporter, Error> {
+    let metrics = register_own_metrics(registry, |registry| {
+        let scope = registry.scope([("handler", handler), ("endpoint", endpoint)])?;
+        let Endpoint { sent, failures, dropped, queue, last_success } = Endpoint::register(&scope)?;
+        Ok(Metrics { waiting: queue, sent, failures, dropped, last_success })
+    })?;
+    let name = format!("handler {handler:?}: {endpoint}");
+    Ok(Reporter::new(engine, Part::Notify, name, &WORDING, metrics))
 }
 
 /// Returns the declarations of this crate's own metrics.

@@ -2,6 +2,7 @@
 
 use super::alertmanager::{as_map, as_time};
 use serde::{Serialize, Serializer};
+use std::ops::Range;
 use std::sync::Arc;
 use tachometer_query::Labels;
 use tachometer_rules::{Alert, AlertState};
@@ -30,6 +31,86 @@ pub struct Notice {
     pub to: AlertState,
     /// The alert, after the change.
     pub alert: Alert,
+}
+
+/// An entry in an endpoint's queue.
+#[derive(Clone, Debug)]
+pub(super) enum Notification {
+    Alert(Arc<PostableAlert>),
+    Group(Arc<Message>),
+    Notice(Arc<Notice>),
+}
+
+/// The part of a group's change that fits in one webhook message.
+#[derive(Debug)]
+pub(super) struct Message {
+    pub(super) change: Arc<GroupChange>,
+    /// The range of `change.changed` that this message includes.
+    pub(super) changed: Range<usize>,
+    /// The number of alerts from `change.others` that this message includes.
+    pub(super) others: usize,
+}
+
+impl Message {
+    /// Returns the number of alerts in the message.
+    pub(super) fn len(&self) -> usize {
+        self.changed.len() + self.others
+    }
+
+    /// Returns `true` if any alert in the group is firing, even one outside this message.
+    pub(super) fn is_firing(&self) -> bool {
+        let is_firing = |reported: &ReportedAlert| reported.alert.resolved_at_ms.is_none();
+        !self.change.others.is_empty() || self.change.changed.iter().any(is_firing)
+    }
+}
+
+/// Identifies an Alertmanager alert by its labels, its start time and whether it has resolved.
+/// Notifications with the same key are copies of each other.
+pub(super) type Key = (Labels, i64, bool);
+
+impl Notification {
+    pub(super) fn key(&self) -> Option<Key> {
+        match self {
+            Notification::Alert(alert) => {
+                Some((alert.labels.clone(), alert.starts_ms, alert.is_resolved))
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the number of alerts that count against the queue's capacity.
+    pub(super) fn alert_count(&self) -> usize {
+        match self {
+            Notification::Group(message) => message.len(),
+            _ => 1,
+        }
+    }
+
+    /// Returns the alerts that would never be reported if this notification were dropped, and
+    /// whether each is firing. Alerts for Alertmanager are excluded, because they are resent
+    /// periodically.
+    pub(super) fn alerts_sent_once(&self) -> Vec<(&Labels, bool)> {
+        match self {
+            Notification::Alert(_) => Vec::new(),
+            Notification::Group(message) => {
+                let changed = message.change.changed.get(message.changed.clone());
+                let alerts = changed.into_iter().flatten().map(|reported| &reported.alert);
+                alerts.map(|alert| (&alert.labels, alert.resolved_at_ms.is_none())).collect()
+            }
+            Notification::Notice(notice) => {
+                vec![(&notice.alert.labels, notice.to == AlertState::Firing)]
+            }
+        }
+    }
+
+    /// Returns `true` if the notification reports no firing alert.
+    pub(super) fn is_resolved(&self) -> bool {
+        match self {
+            Notification::Alert(alert) => alert.is_resolved,
+            Notification::Group(message) => !message.is_firing(),
+            Notification::Notice(notice) => notice.to != AlertState::Firing,
+        }
+    }
 }
 
 /// An alert as reported to handlers, with the link to its rule's expression.

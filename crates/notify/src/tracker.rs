@@ -36,12 +36,12 @@ pub(super) struct DueNotifications {
     /// [`Subscriptions::resend_delays_ms`].
     pub(super) postable_alerts: Vec<Vec<Arc<PostableAlert>>>,
     pub(super) notices: Vec<Arc<Notice>>,
-    pub(super) changes: Vec<GroupChange>,
+    pub(super) changes: Vec<Arc<GroupChange>>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Tracker {
-    subscriptions: Subscriptions,
+    pub(super) subscriptions: Subscriptions,
     alerts: BTreeMap<RuleId, HashMap<Labels, TrackedAlert>>,
     evaluation_number: u64,
 }
@@ -73,10 +73,6 @@ struct TrackedAlert {
 type ChangesByGroup = BTreeMap<(String, String), Vec<ReportedAlert>>;
 
 impl Tracker {
-    pub(super) fn new(subscriptions: Subscriptions) -> Tracker {
-        Tracker { subscriptions, ..Tracker::default() }
-    }
-
     /// Returns the notifications that are due after this evaluation. `missed` holds the firing
     /// alerts whose notifications were dropped.
     pub(super) fn evaluated(
@@ -133,14 +129,16 @@ impl Tracker {
         }
         self.remove_absent(now_ms, rules, &mut due);
         if self.subscriptions.groups {
-            let changes = changed.into_iter().map(|((file, group), changed)| {
-                let others = self.other_firing_alerts(&file, &group, &changed, rules, now_ms);
-                let (file, group) = (file.into(), group.into());
-                let external_url = rules.settings().external_url.trim_end_matches('/').into();
-                let external_labels = external.clone();
-                GroupChange { file, group, changed, others, external_url, external_labels }
-            });
-            due.changes.extend(changes);
+            for ((file, group), changed) in changed {
+                due.changes.push(Arc::new(GroupChange {
+                    others: self.other_firing_alerts(&file, &group, &changed, rules, now_ms),
+                    file: file.into(),
+                    group: group.into(),
+                    changed,
+                    external_url: rules.settings().external_url.trim_end_matches('/').into(),
+                    external_labels: external.clone(),
+                }));
+            }
         }
         due
     }

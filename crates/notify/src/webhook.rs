@@ -3,18 +3,17 @@
 use super::alertmanager::as_map;
 use super::client::post;
 use super::delivery::DeliverySettings;
-use super::notice::{GroupChange, ReportedAlert, starts_ms, with_external};
-use super::queue::{Message, Notification};
-use super::worker::{Deliver, Outcome};
+use super::endpoint::Deliver;
+use super::notice::{GroupChange, Message, Notification, ReportedAlert, starts_ms, with_external};
 use serde::Serialize;
 use std::sync::Arc;
-use std::time::Duration;
 use tachometer_net::client::Client;
+use tachometer_net::delivery::Outcome;
 use tachometer_net::settings::Settings;
 use tachometer_query::Labels;
 use tachometer_query::calendar::rfc3339_millis;
 use tachometer_rules::AlertState;
-use tachometer_support::input::text::truncate;
+use tachometer_support::input::text::{fingerprint, truncate};
 use tachometer_support::limits::MAX_WEBHOOK_ALERTS;
 
 /// A handler that POSTs JSON in version 4 of Alertmanager's webhook format, so existing receivers
@@ -80,20 +79,12 @@ pub(super) fn messages(
     })
 }
 
-#[derive(Debug)]
-pub(super) struct Sender {
-    pub(super) client: Client,
-    pub(super) receiver: String,
-}
-
-impl Deliver for Sender {
-    fn deliver(&mut self, entries: &[Notification], timeout: Duration) -> Outcome {
-        let Some(Notification::Group(message)) = entries.first() else { return Outcome::Delivered };
-        match serde_json::to_vec(&Body::new(message, &self.receiver)) {
-            Ok(body) => post(&self.client, &body, timeout),
-            Err(error) => Outcome::Refused { message: error.to_string(), split: false },
-        }
-    }
+/// Returns the function that posts messages. `receiver` is the name of the handler.
+pub(super) fn deliver_with(client: Client, receiver: String) -> Deliver {
+    Box::new(move |entries, timeout| {
+        let [Notification::Group(message)] = entries else { return Outcome::Delivered };
+        post(&client, &Body::new(message, &receiver), false, timeout)
+    })
 }
 
 /// A request body, with Alertmanager's field names.
@@ -168,7 +159,7 @@ impl<'a> WebhookAlert<'a> {
         let labels = with_external(&alert.labels, external);
         WebhookAlert {
             status: status(alert.state == AlertState::Firing),
-            fingerprint: fingerprint(&labels),
+            fingerprint: fingerprint(labels.iter().flat_map(|(name, value)| [name, value])),
             labels,
             annotations: &alert.annotations,
             starts_at: rfc3339_millis(starts_ms(alert)),
@@ -214,12 +205,4 @@ fn common_labels_of<'a>(mut all: impl Iterator<Item = &'a Labels>) -> Labels {
         common.retain(|(name, value)| labels.get(name) == Some(value));
     }
     Labels::new(common)
-}
-
-/// Returns Alertmanager's identifier for an alert: the FNV-1a hash of its labels, with the byte 255
-/// after each name and value.
-fn fingerprint(labels: &Labels) -> String {
-    tachometer_support::input::text::fingerprint(
-        labels.iter().flat_map(|(name, value)| [name, value]),
-    )
 }

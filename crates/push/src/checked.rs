@@ -1,20 +1,24 @@
 //! A target whose settings have been validated.
 
+#[cfg(feature = "grpc")]
+use super::grpc;
 use super::otlp::environment::Environment;
 use super::protocol::Protocol;
-use super::sender::Transport;
 use super::target::{Method, Settings, Target};
+use super::transport::Transport;
 use std::sync::Arc;
 use tachometer_engine::Error;
 use tachometer_engine::naming::Labels;
-use tachometer_net::client::Lookup;
+use tachometer_net::client::{Client, Dialer, Lookup, Options};
 use tachometer_net::identity::add_instance;
-use tachometer_net::settings;
+use tachometer_net::settings::{self, with_name};
 use tachometer_net::url::{Authority, Url};
 
 pub(super) struct CheckedTarget {
     pub(super) name: String,
-    pub(super) destination: Destination,
+    pub(super) route: Route,
+    pub(super) http: settings::Settings,
+    pub(super) environment: Environment,
     pub(super) protocol: Box<dyn Protocol>,
     pub(super) settings: Settings,
 }
@@ -32,10 +36,25 @@ impl CheckedTarget {
         labels.into()
     }
 
-    /// Creates the target's client and reads its files.
+    /// Creates the target's client and reads its files. This does not connect.
     pub(super) fn transport(&self, lookup: Option<Arc<Lookup>>) -> Result<Transport, Error> {
-        Transport::new(&self.destination, lookup).map_err(|error| {
-            with_target_name(self.destination.environment.attribute(error), &self.name)
+        let describe =
+            |error| with_name(self.environment.attribute(error), "push target", &self.name);
+        Ok(match &self.route {
+            Route::Http { method, url, options } => {
+                let options = Options { lookup, ..options.clone() };
+                let client = Client::new(url, &self.http, options).map_err(describe)?;
+                let separator = if url.query.is_some() { '&' } else { '?' };
+                Transport::Http { client, method: *method, separator }
+            }
+            #[cfg(feature = "grpc")]
+            Route::Grpc(url) => {
+                Transport::Grpc(grpc::Client::new(url, &self.http, lookup).map_err(describe)?)
+            }
+            Route::Lines(address) => Transport::Lines(Dialer::direct(address.clone(), lookup)),
+            Route::Datagrams(address, max_bytes) => {
+                Transport::Datagrams(Dialer::direct(address.clone(), lookup), *max_bytes)
+            }
         })
     }
 }
@@ -50,28 +69,13 @@ pub fn check_target(target: Target, name: &str, read_files: bool) -> Result<(), 
     if read_files { target.transport(None).map(drop) } else { Ok(()) }
 }
 
-/// Adds the target's name to an error.
-pub(super) fn with_target_name(mut error: Error, name: &str) -> Error {
-    if let Error::InvalidSetting { reason: text, .. } | Error::Io { attempt: text, .. } = &mut error
-    {
-        text.insert_str(0, &format!("push target {name:?}: "));
-    }
-    error
-}
-
-/// Where a target's payloads go, and the settings for connecting there.
-pub(super) struct Destination {
-    pub(super) route: Route,
-    pub(super) http: settings::Settings,
-    /// The query of the URL as configured. Its values may be tokens, so they are redacted from the
-    /// server's responses.
-    pub(super) secret_query: String,
-    pub(super) environment: Environment,
-}
-
 /// A target's transport protocol and parsed address.
 pub(super) enum Route {
-    Http(Method, Url),
+    Http {
+        method: Method,
+        url: Url,
+        options: Options,
+    },
     #[cfg(feature = "grpc")]
     Grpc(Url),
     Lines(Authority),

@@ -1,23 +1,25 @@
 //! Sends lines over UDP, in datagrams of whole lines.
 
-use super::metrics;
-use super::outcome::Outcome;
+use super::transport::{Response, SendResult};
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use tachometer_export::end_of_lines;
 use tachometer_net::client::{Deadline, Dialer, Failure, FailureKind};
+use tachometer_net::delivery::{Outcome, Reason};
 use tachometer_support::limits::{PUSH_DATAGRAMS_AT_ONCE, PUSH_DATAGRAMS_PAUSE};
 
 /// Sends `lines` in datagrams of at most `max_bytes`. They are sent in short bursts with pauses in
 /// between, because a receiver whose buffer is full drops them silently.
+///
+/// `sent_bytes` starts at zero and counts the progress, so that a retry can skip what was sent.
 pub(super) fn send(
     dialer: &Dialer,
     lines: &[u8],
     max_bytes: usize,
     deadline: Deadline,
-) -> Result<Outcome, Failure> {
+    sent_bytes: &mut usize,
+) -> SendResult {
     let socket = connect(&dialer.addresses(deadline)?)?;
-    let mut sent_bytes = 0;
     let mut send_all = || {
         loop {
             socket.set_write_timeout(Some(deadline.remaining()?))?;
@@ -25,26 +27,23 @@ pub(super) fn send(
                 if dialer.is_aborted() {
                     return Err(ErrorKind::ConnectionAborted.into());
                 }
-                if sent_bytes < lines.len() {
-                    let unsent = &lines[sent_bytes..];
-                    sent_bytes += socket.send(&unsent[..whole_lines_len(unsent, max_bytes)])?;
+                let unsent = &lines[*sent_bytes..];
+                if !unsent.is_empty() {
+                    *sent_bytes += socket.send(&unsent[..whole_lines_len(unsent, max_bytes)])?;
                 }
             }
-            if sent_bytes == lines.len() {
+            if *sent_bytes == lines.len() {
                 return io::Result::Ok(());
             }
             std::thread::sleep(PUSH_DATAGRAMS_PAUSE);
         }
     };
-    let Err(error) = send_all() else { return Ok(Outcome::delivered()) };
-    // If some datagrams were sent, report how many bytes, so that a retry skips them.
+    let Err(error) = send_all() else { return Ok(Response::ok()) };
     let failure = Failure::of_io(&error, "while sending datagrams");
-    let outcome = match failure.kind {
-        _ if sent_bytes == 0 => return Err(failure),
-        FailureKind::Closed => Outcome::Failed(metrics::Failure::Partial, failure.message),
-        _ => failure.into(),
-    };
-    Ok(Outcome::PartlySent(sent_bytes, Box::new(outcome)))
+    if *sent_bytes > 0 && failure.kind == FailureKind::Closed {
+        return Err(Outcome::failed(Reason::Partial, failure.message));
+    }
+    Err(failure.into())
 }
 
 /// Returns a socket for the first address to which the operating system has a network route.

@@ -4,7 +4,7 @@ use super::otlp::OtlpProtocol;
 use super::protocol::{Page, Protocol};
 #[cfg(feature = "remote-write")]
 use super::remote_write::RemoteWrite;
-use super::target::{Address, Method, Target, UrlKind};
+use super::target::{Address, Method, Target, UrlKind, invalid};
 use tachometer_engine::Error;
 use tachometer_export::{
     Encoder, GraphiteEncoder, InfluxEncoder, OtlpEncoder, StatsdEncoder, Temporality,
@@ -59,26 +59,26 @@ impl Format {
         Format::Custom(Box::new(Page::new(encoder)))
     }
 
-    /// Creates the protocol. The error holds the name of the invalid setting and the reason.
+    /// Creates the protocol.
     pub(super) fn protocol(
         self,
         #[cfg_attr(not(feature = "remote-write"), expect(unused_variables))] gzip: bool,
         address: &Address,
-    ) -> Result<Box<dyn Protocol>, (&'static str, String)> {
+    ) -> Result<Box<dyn Protocol>, Error> {
         Ok(match self {
             Format::Custom(protocol) => protocol,
             Format::Statsd(StatsdOptions { plain, whole_counters }) => {
                 let encoder = if plain { StatsdEncoder::plain() } else { StatsdEncoder::new() };
                 let mut encoder = if whole_counters { encoder.whole_counters() } else { encoder };
                 if let Address::Datagrams(_, bytes) = address {
-                    let invalid = |error: Error| ("datagram_bytes", error.to_string());
-                    encoder = encoder.datagram_bytes(*bytes).map_err(invalid)?;
+                    let limited = encoder.datagram_bytes(*bytes);
+                    encoder = limited.map_err(|error| invalid("datagram_bytes", error))?;
                 }
                 Box::new(Page::new(encoder))
             }
             #[cfg(feature = "remote-write")]
             Format::RemoteWrite(_) if gzip => {
-                return Err(("gzip", "remote write is always compressed with Snappy".to_owned()));
+                return Err(invalid("gzip", "remote write is always compressed with Snappy"));
             }
             #[cfg(feature = "remote-write")]
             Format::RemoteWrite(RemoteWriteOptions { version, classic, end_series }) => {
@@ -89,11 +89,12 @@ impl Format {
             Format::Otlp(OtlpOptions { json: true, .. })
                 if matches!(address, Address::Url(_, UrlKind::Grpc)) =>
             {
-                return Err(("json", "OTLP over gRPC supports only protobuf".to_owned()));
+                return Err(invalid("json", "OTLP over gRPC supports only protobuf"));
             }
             Format::Otlp(settings) => {
                 let explicit = settings.explicit_buckets;
-                let mut protocol = OtlpProtocol::new(settings.encoder()?);
+                let encoder = settings.encoder().map_err(|error| invalid("resource", error))?;
+                let mut protocol = OtlpProtocol::new(encoder);
                 if explicit {
                     protocol.use_explicit_buckets();
                 }
@@ -104,16 +105,15 @@ impl Format {
 }
 
 impl OtlpOptions {
-    fn encoder(self) -> Result<OtlpEncoder, (&'static str, String)> {
-        let invalid = |error: Error| ("resource", error.to_string());
+    fn encoder(self) -> Result<OtlpEncoder, Error> {
         let encoder = if self.json { OtlpEncoder::json() } else { OtlpEncoder::protobuf() };
         let mut encoder = encoder.temporality(self.temporality);
         let instance = instance();
         if !instance.is_empty() {
-            encoder = encoder.resource("service.instance.id", &instance).map_err(invalid)?;
+            encoder = encoder.resource("service.instance.id", &instance)?;
         }
         for (key, value) in self.resource {
-            encoder = encoder.resource(&key, &value).map_err(invalid)?;
+            encoder = encoder.resource(&key, &value)?;
         }
         Ok(encoder)
     }
@@ -137,13 +137,13 @@ impl Endpoint {
     /// # Errors
     ///
     /// Returns an error if `base` already ends with the endpoint's path.
-    pub(super) fn url(&self, mut base: Url) -> Result<Url, String> {
+    pub(super) fn url(&self, mut base: Url) -> Result<Url, Error> {
         base.path.truncate(base.path.trim_end_matches('/').len());
         if base.path.ends_with(self.path) {
-            return Err(format!(
-                "give the server's URL without {}, which is appended automatically",
-                self.path
-            ));
+            let path = self.path;
+            let reason =
+                format!("give the server's URL without {path}, which is appended automatically");
+            return Err(invalid("url", reason));
         }
         base.path.push_str(self.path);
         if !self.query.is_empty() {

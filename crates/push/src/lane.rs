@@ -1,20 +1,16 @@
-//! The state of one target: its schedule, spool, attempt in progress and results.
+//! The state of one target on the pusher's thread: its schedule, protocol, spool and status.
 //!
 //! This state is called a lane. The scheduler drives each lane and passes in the current time. A
 //! lane never blocks and is independent of the others.
 
-mod conditions;
 mod responses;
 
 use super::checked::CheckedTarget;
 use super::gzip;
-use super::metrics::{self, DropReason, Failure};
-use super::outcome::Outcome;
+use super::metrics::{self, DropReason, Reporter, TargetMetrics};
 use super::protocol::{Part, Payload, Protocol};
-use super::sender::Sender;
 use super::spool::Spool;
 use super::status::TargetStatus;
-use conditions::Conditions;
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -24,21 +20,22 @@ use tachometer_engine::columns::{
     Cursor, LabelSums, Outgoing, RemovedSeries, SumState, SumTracker, Tracked,
 };
 use tachometer_engine::naming::Labels;
-use tachometer_engine::runtime::{EngineHandle, unix_now};
-use tachometer_net::retry::{Backoff, retry_after};
-use tachometer_support::limits::{MAX_PUSH_GONE_SERIES, MAX_PUSH_RETRY_AFTER};
+use tachometer_engine::runtime::EngineHandle;
+use tachometer_net::delivery::{Reason, Status};
+use tachometer_support::limits::MAX_PUSH_GONE_SERIES;
+
+const PROTOCOL_PANICKED: &str = "its protocol panicked";
 
 /// The schedule, spool and delivery state of one target.
 pub(super) struct Lane {
-    sender: Sender,
     target: CheckedTarget,
-    spool: Spool,
+    pub(super) spool: Spool,
     /// `None` if the engine does not record its own metrics.
-    metrics: Option<metrics::TargetMetrics>,
-    backoff: Backoff,
+    metrics: Option<TargetMetrics>,
+    reporter: Reporter,
     /// When to *prepare* the next snapshot, that is, to encode it as payloads. `None` once the
     /// pusher is stopping.
-    due: Option<Instant>,
+    pub(super) due: Option<Instant>,
     /// A snapshot to encode once the earlier payloads are *settled*, that is, delivered or dropped.
     deferred: Option<DueSnapshot>,
     /// The final snapshot, until it has been passed to [`Protocol::finish`].
@@ -65,12 +62,12 @@ pub(super) struct Lane {
     prepared_generation: u64,
     /// The number of payloads made from that snapshot.
     prepared_parts: usize,
-    /// When the attempt in progress began.
-    attempt_started: Option<Instant>,
     /// Whether a fallback to another format has been logged.
     logged_fallback: bool,
-    conditions: Conditions,
-    pub(super) status: TargetStatus,
+    /// See [`TargetStatus::rejected`].
+    rejected: u64,
+    /// See [`TargetStatus::last_rejection`].
+    last_rejection: Option<String>,
 }
 
 /// A snapshot that is due to be pushed.
@@ -96,88 +93,53 @@ pub(super) struct StartContext<'a> {
 
 impl Lane {
     pub(super) fn new(
-        sender: Sender,
         target: CheckedTarget,
         spool: Spool,
-        metrics: Option<metrics::TargetMetrics>,
+        metrics: Option<TargetMetrics>,
         start: StartContext<'_>,
     ) -> Lane {
-        let StartContext { engine, labels, generation: prepared_generation, tracker, now } = start;
-        let outgoing = Outgoing::new(target.labels(labels));
-        let (first_delay, longest_delay) = target.settings.retry;
-        let backoff = Backoff::new(first_delay, longest_delay, MAX_PUSH_RETRY_AFTER);
-        let due = now.checked_add(target.settings.interval);
-        let status = TargetStatus { name: target.name.clone(), ..TargetStatus::default() };
         let mut lane = Lane {
-            sender,
-            conditions: Conditions::new(engine, &target.name),
+            reporter: metrics::reporter(start.engine, &target.name, metrics.as_ref()),
+            due: start.now.checked_add(target.settings.interval),
+            outgoing: Outgoing::new(target.labels(start.labels)),
             target,
             spool,
             metrics,
-            backoff,
-            due,
             deferred: None,
             final_snapshot: None,
-            sums: tracker.cloned().map(LabelSums::with_tracker),
-            outgoing,
+            sums: start.tracker.cloned().map(LabelSums::with_tracker),
             ended: RemovedSeries::default(),
             max_ended: MAX_PUSH_GONE_SERIES,
             sent_gauges: Cursor::new(Tracked::Scalars),
             ended_in_flight: VecDeque::new(),
             has_withheld_series: false,
-            prepared_generation,
+            prepared_generation: start.generation,
             prepared_parts: 0,
-            attempt_started: None,
             logged_fallback: false,
-            status,
+            rejected: 0,
+            last_rejection: None,
         };
         for (_, reason) in lane.spool.shrink() {
             lane.count_drop(reason);
         }
-        lane.update_status();
         lane
     }
 
-    /// Returns when the lane next needs to run if no event arrives.
-    pub(super) fn next_wakeup(&self) -> Option<Instant> {
-        let retry = self.backoff.retry_at().filter(|_| self.spool.first().is_some());
-        [retry, self.due].into_iter().flatten().min()
-    }
-
-    /// Returns `true` if an attempt can start now.
-    fn is_ready(&self, now: Instant) -> bool {
-        self.attempt_started.is_none()
-            && self.spool.first().is_some()
-            && self.backoff.retry_at().is_none_or(|at| at <= now)
-    }
-
-    /// Whether nothing is left to send.
-    pub(super) fn is_done(&self) -> bool {
-        self.spool.len() == 0 && self.deferred.is_none() && self.final_snapshot.is_none()
-    }
-
-    /// If a push is due, prepares the `latest` snapshot and the series that ended since the
-    /// previous one.
-    pub(super) fn tick(
-        &mut self,
-        now: Instant,
-        latest: impl FnOnce() -> (DueSnapshot, RemovedSeries),
-    ) {
-        let Some(due) = self.due.filter(|due| *due <= now) else { return };
+    /// Prepares the push that is due, from the latest snapshot and the series that `ended` since
+    /// the previous push.
+    pub(super) fn tick(&mut self, now: Instant, latest: DueSnapshot, ended: RemovedSeries) {
+        let Some(due) = self.due else { return };
+        let interval = self.target.settings.interval;
         // Missed ticks are skipped.
-        let missed = now.saturating_duration_since(due).as_nanos()
-            / self.target.settings.interval.as_nanos();
+        let missed = now.saturating_duration_since(due).as_nanos() / interval.as_nanos();
         let steps = u32::try_from(missed).unwrap_or(u32::MAX).saturating_add(1);
-        self.due =
-            self.target.settings.interval.checked_mul(steps).and_then(|by| due.checked_add(by));
-        let (due_snapshot, ended) = latest();
-        self.prepare_or_defer(due_snapshot, ended);
+        self.due = interval.checked_mul(steps).and_then(|delay| due.checked_add(delay));
+        self.prepare_or_defer(latest, ended);
     }
 
-    /// Queues the final snapshot. Cancels the backoff, but not a delay that the server requested.
+    /// Queues the final snapshot.
     pub(super) fn finish(&mut self, final_snapshot: DueSnapshot, ended: RemovedSeries) {
         self.due = None;
-        self.backoff.reset();
         self.final_snapshot = Some(final_snapshot.clone());
         self.prepare_or_defer(final_snapshot, ended);
         self.prepare_deferred();
@@ -247,8 +209,8 @@ impl Lane {
                 self.requeue_ended(ended);
             }
         }
-        let (mut ended, is_final) =
-            (std::mem::take(&mut self.ended), self.final_snapshot.is_some());
+        let is_final = self.final_snapshot.is_some();
+        let mut ended = std::mem::take(&mut self.ended);
         ended.omit_sent(&self.sent_gauges);
         self.sent_gauges.advance(snapshot);
         let (snapshot, has_withheld_series) = self.outgoing.of(snapshot, &ended, is_final);
@@ -267,8 +229,8 @@ impl Lane {
         let protocol = &mut *self.target.protocol;
         let make = AssertUnwindSafe(|| make(protocol, &mut payloads));
         if catch_unwind(make).is_err() {
-            self.conditions.lost("its protocol panicked");
-            return self.record_failure(Failure::Panic, "its protocol panicked".to_owned());
+            self.reporter.log_loss(PROTOCOL_PANICKED);
+            return self.reporter.count_failure(Reason::Panic, PROTOCOL_PANICKED);
         }
         for mut payload in payloads {
             if self.target.settings.gzip {
@@ -284,64 +246,6 @@ impl Lane {
                 }
             }
         }
-        self.update_status();
-    }
-
-    /// Starts an attempt if one is due.
-    pub(super) fn step(&mut self, now: Instant) {
-        if let Some(entry) = self.spool.first().filter(|_| self.is_ready(now)) {
-            self.sender.send(entry.payload.clone());
-            self.attempt_started = Some(now);
-            self.spool.sending = true;
-            self.backoff.begin_attempt();
-        }
-    }
-
-    /// Ends the attempt in progress and applies its `outcome`.
-    pub(super) fn settle(&mut self, outcome: Outcome, now: Instant) {
-        if let (Some(started), Some(metrics)) = (self.attempt_started.take(), &self.metrics) {
-            metrics.duration.record_duration(started.elapsed());
-        }
-        self.spool.sending = false;
-        match outcome {
-            Outcome::Responded(response) => {
-                if !self.handle_response(&response) {
-                    let header = response.answer().header("retry-after");
-                    let header = header.filter(|_| matches!(response.status, 429 | 503));
-                    let delay = header.and_then(|header| retry_after(header, unix_now()));
-                    self.backoff.record_failure(delay, now);
-                }
-            }
-            Outcome::Retry(reason, delay) => {
-                self.record_retry(Failure::Status, reason);
-                self.backoff.record_failure(delay, now);
-            }
-            #[cfg(feature = "grpc")]
-            Outcome::Refused(reason) => {
-                self.record_refusal(reason);
-                // The server responded, so there is no need to back off.
-                self.backoff.reset();
-                self.discard_first(DropReason::Refused);
-            }
-            Outcome::PartlySent(sent, failure) => {
-                // Datagrams that the operating system accepted must not be sent twice.
-                self.spool.trim_first(sent);
-                self.backoff.reset();
-                return self.settle(*failure, now);
-            }
-            Outcome::Failed(failure, reason) => {
-                self.record_retry(failure, reason);
-                self.backoff.record_failure(None, now);
-            }
-        }
-        self.prepare_deferred();
-        self.update_status();
-    }
-
-    fn discard_first(&mut self, reason: DropReason) {
-        if let Some(entry) = self.spool.pop() {
-            self.discard(entry.part, reason);
-        }
     }
 
     /// Accounts for a lost payload. `part` is `None` if an earlier process prepared it.
@@ -355,7 +259,7 @@ impl Lane {
         self.requeue_ended(lost);
         let protocol = &mut self.target.protocol;
         if catch_unwind(AssertUnwindSafe(|| protocol.lost(part))).is_err() {
-            self.record_failure(Failure::Panic, "its protocol panicked".to_owned());
+            self.reporter.count_failure(Reason::Panic, PROTOCOL_PANICKED);
         }
     }
 
@@ -366,64 +270,58 @@ impl Lane {
     }
 
     fn count_drop(&mut self, reason: DropReason) {
-        self.status.dropped += 1;
-        self.conditions.dropped(reason);
-        if let Some(metrics) = &self.metrics {
-            metrics.dropped.at(reason).inc();
-        }
+        self.reporter.count_dropped(reason, 1);
+        self.reporter.log_loss(match reason {
+            // No data is lost when a newer payload replaces an older one. A refusal was already
+            // logged with its outcome.
+            DropReason::Superseded | DropReason::Refused => return,
+            DropReason::Full => "its spool is full; restore the target or raise the spool's limits",
+            DropReason::TooLarge => "a payload is larger than its spool; raise the spool's size",
+            DropReason::Shutdown => "the pusher stopped before everything was delivered",
+            DropReason::TooManyEnded => "too many series ended between two deliveries",
+            DropReason::Damaged => "part of its spool file is damaged",
+        });
     }
 
-    fn record_failure(&mut self, failure: Failure, reason: String) {
-        if let Some(metrics) = &self.metrics {
-            metrics.failures.at(failure).inc();
-        }
-        self.status.last_error = Some(reason);
-    }
-
-    fn record_retry(&mut self, failure: Failure, reason: String) {
-        self.conditions.failed(&reason);
-        self.record_failure(failure, reason);
-    }
-
-    /// Records that the target permanently rejected the payload.
-    fn record_refusal(&mut self, reason: String) {
-        self.conditions.lost(&reason);
-        self.record_failure(Failure::Refused, reason);
-    }
-
-    /// Copies the spool's state to the status and the metrics.
-    fn update_status(&mut self) {
+    /// Reports the state of the spool, and returns the target's status.
+    pub(super) fn update_status(&mut self) -> TargetStatus {
         if std::mem::take(&mut self.spool.is_damaged) {
             self.count_drop(DropReason::Damaged);
         }
-        self.status.spool_error = self.spool.file_error();
-        let failures = std::mem::take(&mut self.spool.file_failures);
-        if failures > 0 {
-            if let Some(metrics) = &self.metrics {
-                metrics.failures.at(Failure::Spool).add(failures);
-            }
-            self.status.last_error = Some("its spool file could not be written".to_owned());
+        for _ in 0..std::mem::take(&mut self.spool.file_failures) {
+            self.reporter.count_failure(Reason::Spool, "its spool file could not be written");
         }
-        let (waiting, bytes) = (self.spool.len(), self.spool.bytes());
+        self.reporter.set_waiting(self.spool.len());
         if let Some(metrics) = &self.metrics {
-            metrics.spool_entries.set(waiting as f64);
-            metrics.spool_bytes.set(bytes as f64);
+            metrics.spool_bytes.set(self.spool.bytes() as f64);
         }
-        (self.status.waiting, self.status.waiting_bytes) = (waiting, bytes);
+        let Status { waiting, sent, dropped, last_success, last_error } =
+            self.reporter.status.clone();
+        TargetStatus {
+            name: self.target.name.clone(),
+            waiting,
+            waiting_bytes: self.spool.bytes(),
+            sent,
+            dropped,
+            rejected: self.rejected,
+            last_rejection: self.last_rejection.clone(),
+            last_success,
+            last_error,
+            spool_error: self.spool.file_error(),
+        }
     }
 
-    /// Aborts the attempt in progress and closes the spool.
+    /// Closes the spool. The returned status counts what the final flush left in it.
     pub(super) fn close(mut self) -> TargetStatus {
-        let waiting = (self.spool.len() + usize::from(self.deferred.is_some()), self.spool.bytes());
+        let waiting = self.spool.len() + usize::from(self.deferred.is_some());
+        let waiting_bytes = self.spool.bytes();
         self.spool.sending = false;
         for entry in self.spool.close() {
             self.discard(entry.part, DropReason::Shutdown);
         }
-        if self.deferred.take().is_some() {
+        if self.deferred.is_some() {
             self.count_drop(DropReason::Shutdown);
         }
-        self.update_status();
-        (self.status.waiting, self.status.waiting_bytes) = waiting;
-        self.status
+        TargetStatus { waiting, waiting_bytes, ..self.update_status() }
     }
 }

@@ -22,7 +22,6 @@ mod lines;
 mod metrics;
 mod order;
 mod otlp;
-mod outcome;
 mod protocol;
 mod pushgateway;
 #[cfg(feature = "remote-write")]
@@ -33,6 +32,7 @@ mod sender;
 mod spool;
 mod status;
 mod target;
+mod transport;
 
 pub use checked::check_target;
 pub use metrics::own_declarations;
@@ -42,7 +42,9 @@ pub use spool::record as spool_format;
 pub use status::{Flush, TargetStatus};
 pub use target::{Method, Target};
 
+use checked::Route;
 use lane::{Lane, StartContext};
+use order::ConnectOrder;
 use scheduler::{Event, LatestSnapshot, Scheduler, Shared};
 use sender::Sender;
 use spool::Spool;
@@ -53,14 +55,16 @@ use std::sync::{Arc, OnceLock, mpsc};
 use std::time::{Duration, Instant};
 use tachometer_engine::columns::{SumOver, SumTracker};
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_engine::runtime::EngineExt as _;
-use tachometer_engine::runtime::spawn_error;
-use tachometer_engine::runtime::{EngineHandle, Subscriber, register_own_metrics};
+use tachometer_engine::runtime::{
+    EngineExt as _, EngineHandle, Subscriber, register_own_metrics, spawn_error,
+};
 use tachometer_engine::{Engine, Error, Snapshot};
 use tachometer_net::client::Lookup;
+use tachometer_net::settings::check_names;
 use tachometer_support::limits::{DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_TARGETS};
 use tachometer_support::sync::Mutex;
 use tachometer_support::worker::{Mailbox, Worker};
+use target::invalid;
 
 /// Pushes an engine's snapshots to targets in the background. Requires the `push` feature.
 ///
@@ -269,17 +273,13 @@ impl PusherBuilder {
     /// - the operating system cannot provide a thread or a file descriptor;
     /// - one of the pusher's own metrics is already registered with a different definition.
     pub fn start(self) -> Result<Pusher, Error> {
-        let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if !self.is_engine_running {
             return Err(Error::NotRunning(
                 "a pusher would have nothing to send; start an engine, then the pusher",
             ));
         }
         if self.targets.is_empty() {
-            return invalid(
-                "targets",
-                "the pusher has no target; add one with `target`".to_owned(),
-            );
+            return Err(invalid("targets", "the pusher has no target; add one with `target`"));
         }
         if self.targets.len() > MAX_PUSH_TARGETS {
             return Err(Error::TooMany {
@@ -288,14 +288,7 @@ impl PusherBuilder {
                 advice: "push to a local agent that forwards the metrics, or start a second pusher",
             });
         }
-        for (index, (name, _)) in self.targets.iter().enumerate() {
-            if name.is_empty() || self.targets[..index].iter().any(|(other, _)| other == name) {
-                let reason =
-                    format!("{name:?} is empty or used twice; give each target a unique name");
-                return invalid("target's name", reason);
-            }
-        }
-        let now = Instant::now();
+        check_names("target", &self.targets).map_err(|reason| invalid("target's name", reason))?;
         let (latest, labels) = (self.engine.latest(), self.engine.labels());
         let part = tachometer_engine::diagnostics::Part::Push;
         let tracker = SumTracker::new(&self.engine, latest.clone(), &SumOver::new(), part);
@@ -304,47 +297,50 @@ impl PusherBuilder {
             labels: &labels,
             generation: latest.generation(),
             tracker: tracker.as_ref(),
-            now,
+            now: Instant::now(),
         };
-        let (mut lanes, (events, event_receiver)) = (Vec::new(), mpsc::channel());
-        let mut connect_orders = HashMap::<_, order::ConnectOrder>::new();
-        let enabled = self.targets.into_iter().filter(|(name, target)| {
-            let Some(cause) = target.environment.disabled_by else { return true };
-            log_message(Level::Info, format_args!("push target {name:?} is turned off by {cause}"));
-            false
-        });
-        for (lane_index, (name, target)) in enabled.enumerate() {
+        let (events, event_receiver) = mpsc::channel();
+        let mut lanes = Vec::new();
+        let mut senders = Vec::new();
+        let mut connect_orders = HashMap::<_, ConnectOrder>::new();
+        for (name, target) in self.targets {
+            if let Some(cause) = target.environment.disabled_by {
+                log_message(Level::Info, format!("push target {name:?} is turned off by {cause}"));
+                continue;
+            }
             let target = target.validate(&name)?;
             let transport = target.transport(self.lookup.clone())?;
-            let spool = match &target.settings.spool_file {
-                None => Spool::in_memory(target.settings.spool),
-                Some(path) => {
-                    Spool::in_file(target.settings.spool, path, &self.engine).map_err(|reason| {
-                        let reason = format!("push target {name:?}: {}: {reason}", path.display());
-                        Error::InvalidSetting { setting: "spool_file", reason }
-                    })?
-                }
-            };
+            let mut spool = Spool::new(target.settings.spool);
+            if let Some(path) = &target.settings.spool_file {
+                spool.use_file(path, &self.engine).map_err(|error| {
+                    invalid(
+                        "spool_file",
+                        format!("push target {name:?}: {}: {error}", path.display()),
+                    )
+                })?;
+            }
             let metrics = register_own_metrics(&self.registry, |registry| {
                 metrics::TargetMetrics::register(&registry.scope([("target", &*name)])?)
             })?;
-            let order = match &target.destination.route {
-                checked::Route::Http(_, url) => {
-                    let server = (url.authority.host.clone(), url.authority.port);
-                    connect_orders.entry(server).or_default().clone()
+            let order = match &target.route {
+                Route::Http { url, .. } => {
+                    connect_orders.entry(url.authority.to_string()).or_default().clone()
                 }
-                _ => order::ConnectOrder::default(),
+                _ => ConnectOrder::default(),
             };
-            let timeout = target.settings.time_limit;
-            let sender = Sender::start(transport, order, timeout, lane_index, events.clone())?;
-            lanes.push(Lane::new(sender, target, spool, metrics, start));
+            let (index, events) = (lanes.len(), events.clone());
+            // Sending fails only once the pusher has stopped.
+            let finished = move |attempt| drop(events.send(Event::Finished(index, attempt)));
+            senders.push(Sender::start(transport, order, &target.settings, finished)?);
+            lanes.push(Lane::new(target, spool, metrics, start));
         }
-        let status = lanes.iter().map(|lane| lane.status.clone()).collect();
+        let status = lanes.iter_mut().map(Lane::update_status).collect();
         let latest_snapshot = Mutex::new(LatestSnapshot::new(lanes.len(), latest, tracker));
         let shared = Arc::new(Shared { status: Mutex::new(status), latest_snapshot });
         let scheduler = Scheduler {
             events: event_receiver,
             lanes,
+            senders,
             shared: shared.clone(),
             flush_timeout: self.flush_timeout,
         };

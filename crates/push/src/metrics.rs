@@ -1,33 +1,24 @@
-//! Self-monitoring metrics for the pusher, recorded if the engine records its own metrics.
+//! The pusher's log messages, and the metrics that it registers if the engine records its own.
 
 use tachometer_engine::declare::Bundle;
-use tachometer_engine::runtime::in_scope;
+use tachometer_engine::diagnostics::Part;
+use tachometer_engine::runtime::{EngineHandle, in_scope};
 use tachometer_engine::{Counter, EnumFamily, Gauge, Histogram, Unit};
+use tachometer_net::delivery::{self, Metrics, Wording};
 
 tachometer_engine::labels! {
-    /// Why an attempt failed. `Refused`, `Spool` and `Panic` do not cause a retry.
+    /// The values of [`delivery::Reason`] that a target can report.
     pub(super) enum Failure("reason") {
-        /// The hostname did not resolve.
         Resolve = "resolve",
-        /// No address accepted the connection.
         Connect = "connect",
-        /// The TLS handshake or session failed, for example because of an untrusted certificate.
         Tls = "tls",
-        /// The attempt timed out.
         Timeout = "timeout",
-        /// The connection closed before a response arrived.
         Closed = "closed",
-        /// The response is invalid.
         Malformed = "malformed",
-        /// 429 or 5xx, or rejected credentials that come from a file.
         Status = "status",
-        /// 3xx or another 4xx. A retry would get the same response.
         Refused = "refused",
-        /// Only some of the datagrams were sent. The rest are retried.
         Partial = "partial",
-        /// The spool file could not be written.
         Spool = "spool",
-        /// The protocol panicked.
         Panic = "panic",
     }
 }
@@ -73,6 +64,31 @@ tachometer_engine::bundle! {
         /// Duration of a push attempt, successful or not, including name resolution.
         pub(super) duration: Histogram = "duration_seconds", unit(Unit::Nanoseconds);
     }
+}
+
+pub(super) type Reporter = delivery::Reporter<Failure, DropReason>;
+
+const WORDING: Wording = Wording {
+    failing: "",
+    retrying: "the data stays queued and is retried",
+    recovered: "accepts metrics again",
+    items_are: "data is",
+};
+
+/// Returns the reporter of the target called `name`.
+pub(super) fn reporter(
+    engine: &EngineHandle,
+    name: &str,
+    metrics: Option<&TargetMetrics>,
+) -> Reporter {
+    let metrics = metrics.map(|metrics| Metrics {
+        waiting: metrics.spool_entries.clone(),
+        sent: metrics.sent.clone(),
+        failures: metrics.failures.clone(),
+        dropped: metrics.dropped.clone(),
+        last_success: metrics.last_success.clone(),
+    });
+    Reporter::new(engine, Part::Push, format!("push target {name:?}"), &WORDING, metrics)
 }
 
 /// Returns the declarations of this crate's own metrics.

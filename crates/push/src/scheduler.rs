@@ -2,7 +2,7 @@
 //! senders. It never waits for the network.
 
 use super::lane::{DueSnapshot, Lane};
-use super::outcome::Outcome;
+use super::sender::{Attempt, Sender, SpoolHead};
 use super::status::{Flush, TargetStatus};
 use std::sync::Arc;
 use std::sync::mpsc::Receiver;
@@ -10,6 +10,8 @@ use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{RemovedSeries, SumTracker};
 use tachometer_engine::resources::{Work, Working};
+use tachometer_net::client::Deadline;
+use tachometer_net::delivery::Delivery;
 use tachometer_support::limits::MAX_PUSH_GONE_SERIES;
 use tachometer_support::sync::Mutex;
 
@@ -74,7 +76,7 @@ impl Shared {
 #[derive(Debug)]
 pub(super) enum Event {
     /// An attempt of the target with this index has ended.
-    Finished(usize, Outcome),
+    Finished(usize, Attempt),
     /// The final snapshot has been recorded, so the thread flushes and exits.
     Stop,
 }
@@ -83,61 +85,99 @@ pub(super) enum Event {
 pub(super) struct Scheduler {
     pub(super) events: Receiver<Event>,
     pub(super) lanes: Vec<Lane>,
+    /// The sender of each lane.
+    pub(super) senders: Vec<Sender>,
     pub(super) shared: Arc<Shared>,
     pub(super) flush_timeout: Duration,
 }
 
 impl Scheduler {
     pub(super) fn run(mut self) -> Flush {
-        let (mut stop_at, mut is_stopping, mut event) = (None, false, None);
+        // A spool file may have payloads from an earlier process.
+        for index in 0..self.lanes.len() {
+            self.update(index, |_, _, _| {});
+        }
+        let mut flush_deadline = None;
         loop {
-            let (now, working) = (Instant::now(), Working::begin(Work::Pushes));
+            let wake_at = self.lanes.iter().filter_map(|lane| lane.due).chain(flush_deadline).min();
+            let timeout =
+                wake_at.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
+            let event = self.events.recv_timeout(timeout);
+            let _working = Working::begin(Work::Pushes);
             match event {
-                Some(Event::Finished(lane_index, outcome)) => {
-                    self.lanes[lane_index].settle(outcome, now)
-                }
-                Some(Event::Stop) => {
-                    (stop_at, is_stopping) = (now.checked_add(self.flush_timeout), true);
-                    for (lane_index, lane) in self.lanes.iter_mut().enumerate() {
-                        let (last, ended) = self.shared.take(lane_index);
-                        lane.finish(last, ended);
-                    }
-                }
-                None => {}
+                Ok(Event::Finished(index, attempt)) => self.settle(index, attempt),
+                Ok(Event::Stop) => flush_deadline = Some(self.begin_flush()),
+                Err(_) => {}
             }
-            self.step_lanes(now);
-            let timed_out = stop_at.is_some_and(|at| at <= Instant::now());
-            if is_stopping && (timed_out || self.lanes.iter().all(Lane::is_done)) {
+            self.prepare_due_pushes();
+            let is_over = |sender: &Sender| sender.mailbox.lock().is_flush_over(Instant::now());
+            if flush_deadline.is_some() && self.senders.iter().all(is_over) {
                 return self.close();
             }
-            drop(working);
-            let next = self.lanes.iter().filter_map(Lane::next_wakeup).chain(stop_at).min();
-            let timeout =
-                next.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
-            event = self.events.recv_timeout(timeout).ok();
         }
     }
 
-    fn step_lanes(&mut self, now: Instant) {
-        for (lane_index, lane) in self.lanes.iter_mut().enumerate() {
-            lane.tick(now, || self.shared.take(lane_index));
-            lane.step(now);
-        }
-        let mut status = self.shared.status.lock();
-        for (published, lane) in status.iter_mut().zip(&self.lanes) {
-            if *published != lane.status {
-                published.clone_from(&lane.status);
+    /// Changes a lane, then offers its first payload to its sender and publishes its status.
+    ///
+    /// The sender's lock is held throughout, so no attempt starts while the spool changes.
+    fn update(
+        &mut self,
+        index: usize,
+        change: impl FnOnce(&mut Lane, &mut Delivery<SpoolHead>, &Shared),
+    ) {
+        let lane = &mut self.lanes[index];
+        let status = self.senders[index].mailbox.update(|delivery| {
+            lane.spool.sending = delivery.is_attempting();
+            change(lane, delivery, &self.shared);
+            delivery.queue.payload = lane.spool.first().map(|entry| entry.payload.clone());
+            // Starting here makes targets that share a server connect in the order of their lanes.
+            delivery.start_attempt_if_due(Instant::now());
+            lane.update_status()
+        });
+        self.shared.status.lock()[index] = status;
+    }
+
+    fn prepare_due_pushes(&mut self) {
+        let now = Instant::now();
+        for index in 0..self.lanes.len() {
+            if self.lanes[index].due.is_some_and(|due| due <= now) {
+                self.update(index, |lane, _, shared| {
+                    let (latest, ended) = shared.take(index);
+                    lane.tick(now, latest, ended);
+                });
             }
         }
+    }
+
+    fn settle(&mut self, index: usize, attempt: Attempt) {
+        self.update(index, |lane, delivery, _| {
+            if attempt.datagram_bytes > 0 {
+                delivery.record_progress();
+            }
+            delivery.finish_attempt(&lane.settle(attempt));
+        });
+    }
+
+    /// Queues the final snapshot for each target, and returns the end of the final flush.
+    fn begin_flush(&mut self) -> Instant {
+        let deadline = Deadline::after(self.flush_timeout);
+        for index in 0..self.lanes.len() {
+            self.update(index, |lane, delivery, shared| {
+                let (latest, ended) = shared.take(index);
+                lane.finish(latest, ended);
+                delivery.begin_flush(deadline);
+            });
+        }
+        deadline.0
     }
 
     fn close(mut self) -> Flush {
         // A payload that was just acknowledged must not stay in a spool file.
-        for event in self.events.try_iter() {
-            if let Event::Finished(lane_index, outcome) = event {
-                self.lanes[lane_index].settle(outcome, Instant::now());
-            }
+        while let Ok(Event::Finished(index, attempt)) = self.events.try_recv() {
+            self.settle(index, attempt);
         }
+        // Abort the attempts in progress.
+        self.senders.clear();
         let targets: Vec<TargetStatus> = self.lanes.into_iter().map(Lane::close).collect();
         *self.shared.status.lock() = targets.clone();
         Flush { targets }

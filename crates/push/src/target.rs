@@ -1,7 +1,7 @@
 //! A target's address, interval, timeout and retry settings. Formats and their options are in
 //! `kinds`.
 
-use super::checked::{CheckedTarget, Destination, Route, with_target_name};
+use super::checked::{CheckedTarget, Route};
 #[cfg(feature = "grpc")]
 use super::grpc;
 use super::kinds::{Endpoint, Format};
@@ -14,9 +14,9 @@ use std::time::Duration;
 use tachometer_engine::naming::checked_labels;
 use tachometer_engine::{Error, Kind};
 use tachometer_export::{Encoder, TextEncoder};
-use tachometer_net::client::{Dialer, Headers};
+use tachometer_net::client::{Dialer, Headers, Options};
 use tachometer_net::secret::{Credential, Redactor, Secret};
-use tachometer_net::settings::{self, Header};
+use tachometer_net::settings::{self, Header, with_name};
 use tachometer_net::url::{Authority, Url};
 use tachometer_support::limits::{
     DEFAULT_PUSH_DATAGRAM_BYTES, DEFAULT_PUSH_INTERVAL, DEFAULT_PUSH_RETRY_FIRST,
@@ -116,8 +116,8 @@ tachometer_net::http_settings!(Target);
 pub(super) struct Settings {
     pub(super) interval: Duration,
     pub(super) time_limit: Duration,
-    /// The initial and maximum backoff.
-    pub(super) retry: (Duration, Duration),
+    pub(super) min_backoff: Duration,
+    pub(super) max_backoff: Duration,
     pub(super) spool: Bounds,
     pub(super) spool_file: Option<PathBuf>,
     /// Whether each payload makes all earlier ones redundant.
@@ -155,7 +155,8 @@ impl Target {
         let settings = Settings {
             interval: DEFAULT_PUSH_INTERVAL,
             time_limit: DEFAULT_PUSH_TIME_LIMIT,
-            retry: (DEFAULT_PUSH_RETRY_FIRST, DEFAULT_PUSH_RETRY_LONGEST),
+            min_backoff: DEFAULT_PUSH_RETRY_FIRST,
+            max_backoff: DEFAULT_PUSH_RETRY_LONGEST,
             spool: Bounds { entries: DEFAULT_PUSH_SPOOL_ENTRIES, bytes: DEFAULT_PUSH_SPOOL_BYTES },
             spool_file: None,
             supersedes: false,
@@ -291,7 +292,8 @@ impl Target {
     ///
     /// Random jitter shortens each delay by up to half.
     pub fn retry(mut self, first: Duration, longest: Duration) -> Target {
-        self.settings.retry = (first, longest);
+        self.settings.min_backoff = first;
+        self.settings.max_backoff = longest;
         self
     }
 
@@ -343,33 +345,44 @@ impl Target {
         self
     }
 
-    pub(super) fn validate(self, name: &str) -> Result<CheckedTarget, Error> {
-        let invalid = |setting, reason: String| Error::InvalidSetting {
-            setting,
-            reason: format!("push target {name:?}: {reason}"),
-        };
+    /// Validates the settings of the target called `name`, without reading any file.
+    pub(super) fn validate(mut self, name: &str) -> Result<CheckedTarget, Error> {
+        let named = |error| with_name(error, "push target", name);
         if let Some((setting, reason)) = self.unsupported_setting {
-            return Err(invalid(setting, reason.to_owned()));
+            return Err(named(invalid(setting, reason)));
         }
-        let mut settings = self.settings;
-        for (setting, duration) in
-            [("every", settings.interval), ("time_limit", settings.time_limit)]
-        {
+        self.settings.check().map_err(named)?;
+        if self.settings.supersedes {
+            self.settings.spool.entries = 1;
+        }
+        let Target { address, format, http, settings, environment, .. } = self;
+        let route = address.route(&http).map_err(|error| named(environment.attribute(error)))?;
+        let protocol = format.protocol(settings.gzip, &address).map_err(named)?;
+        Ok(CheckedTarget { name: name.to_owned(), route, http, environment, protocol, settings })
+    }
+}
+
+/// Returns the error for an invalid `setting`.
+pub(super) fn invalid(setting: &'static str, reason: impl ToString) -> Error {
+    Error::InvalidSetting { setting, reason: reason.to_string() }
+}
+
+impl Settings {
+    fn check(&self) -> Result<(), Error> {
+        for (setting, duration) in [("every", self.interval), ("time_limit", self.time_limit)] {
             if duration < MIN_PUSH_INTERVAL {
-                return Err(invalid(
-                    setting,
-                    format!("{duration:?} is below {MIN_PUSH_INTERVAL:?}"),
-                ));
+                let reason = format!("{duration:?} is below {MIN_PUSH_INTERVAL:?}");
+                return Err(invalid(setting, reason));
             }
         }
-        let (first, longest) = settings.retry;
-        if first.is_zero() || first > longest {
+        if self.min_backoff.is_zero() || self.min_backoff > self.max_backoff {
             let reason = format!(
-                "the first delay ({first:?}) must not be zero or longer than the longest ({longest:?})"
+                "the first delay ({:?}) must not be zero or longer than the longest ({:?})",
+                self.min_backoff, self.max_backoff
             );
             return Err(invalid("retry", reason));
         }
-        let Bounds { entries, bytes } = settings.spool;
+        let Bounds { entries, bytes } = self.spool;
         if entries == 0 || bytes == 0 || bytes > MAX_PUSH_SPOOL_BYTES {
             let reason = format!(
                 "{entries} payloads and {bytes} bytes; there must be room for one payload, and at \
@@ -377,70 +390,58 @@ impl Target {
             );
             return Err(invalid("spool", reason));
         }
-        if settings.supersedes {
-            settings.spool.entries = 1;
-        }
-        checked_labels(settings.labels.clone(), Kind::Histogram)
-            .map_err(|error| invalid("grouping", error.to_string()))?;
-        let (route, secret_query) = self
-            .address
-            .route(&self.http)
-            .map_err(|error| with_target_name(self.environment.attribute(error), name))?;
-        let protocol = self.format.protocol(settings.gzip, &self.address);
-        let protocol = protocol.map_err(|(setting, reason)| invalid(setting, reason))?;
-        let destination =
-            Destination { route, http: self.http, secret_query, environment: self.environment };
-        Ok(CheckedTarget { name: name.to_owned(), destination, protocol, settings })
+        let labels = checked_labels(self.labels.clone(), Kind::Histogram);
+        labels.map(drop).map_err(|error| invalid("grouping", error))
     }
 }
 
 impl Address {
-    /// Validates the address and its connection settings. Returns the route and the URL's query
-    /// string, which is empty if there is none.
-    fn route(&self, http: &settings::Settings) -> Result<(Route, String), Error> {
-        let invalid = |setting| move |reason| Error::InvalidSetting { setting, reason };
-        let parse_non_http = |text: &str| {
-            let header = http.headers.first().map(|_| "header");
-            if let Some(setting) =
-                header.or(http.tls_setting()).or(http.proxy.as_ref().map(|_| "proxy"))
-            {
-                return Err(invalid(setting)("only HTTP targets have this setting".to_owned()));
-            }
-            Authority::parse(text)
-                .map_err(|reason| invalid("address")(format!("bad address {text:?}: {reason}")))
-        };
-        let (url, url_kind) = match self {
-            Address::Lines(text) => {
-                return Ok((Route::Lines(parse_non_http(text)?), String::new()));
-            }
+    /// Validates the address and its connection settings.
+    fn route(&self, http: &settings::Settings) -> Result<Route, Error> {
+        match self {
+            Address::Url(url, url_kind) => url_route(url.reveal(), url_kind, http),
+            Address::Lines(text) => Ok(Route::Lines(parse_non_http(text, http)?)),
             Address::Datagrams(_, 0) => {
-                return Err(invalid("datagram_bytes")(
-                    "the value must be greater than 0".to_owned(),
-                ));
+                Err(invalid("datagram_bytes", "the value must be greater than 0"))
             }
             Address::Datagrams(text, bytes) => {
-                return Ok((Route::Datagrams(parse_non_http(text)?, *bytes), String::new()));
+                Ok(Route::Datagrams(parse_non_http(text, http)?, *bytes))
             }
-            Address::Url(url, url_kind) => (url, url_kind),
-        };
-        let invalid_url = |reason| invalid("url")(format!("bad URL: {reason}"));
-        let url = Url::parse(url.reveal()).map_err(invalid_url)?;
-        Dialer::check(&url, http)?;
-        check_headers(&http.headers, url_kind)?;
-        let query = url.query.clone().unwrap_or_default();
-        let route = match url_kind {
-            UrlKind::Exact(method) => Route::Http(*method, url),
-            UrlKind::Endpoint(endpoint) => {
-                Route::Http(endpoint.method, endpoint.url(url).map_err(invalid("url"))?)
-            }
-            UrlKind::Group(group, method) => {
-                Route::Http(*method, group.url(url).map_err(invalid("grouping"))?)
-            }
-            #[cfg(feature = "grpc")]
-            UrlKind::Grpc => Route::Grpc(grpc::uri(&url).map(|_| url).map_err(invalid_url)?),
-        };
-        Ok((route, query))
+        }
     }
+}
+
+fn url_route(url: &str, url_kind: &UrlKind, http: &settings::Settings) -> Result<Route, Error> {
+    let bad_url = |reason| invalid("url", format!("bad URL: {reason}"));
+    let url = Url::parse(url).map_err(bad_url)?;
+    Dialer::check(&url, http)?;
+    check_headers(&http.headers, url_kind)?;
+    // Only the configured query is secret, not the parameters that an endpoint adds to it.
+    let options = Options::redacting_query(&url);
+    let (method, url) = match url_kind {
+        UrlKind::Exact(method) => (*method, url),
+        UrlKind::Endpoint(endpoint) => (endpoint.method, endpoint.url(url)?),
+        UrlKind::Group(group, method) => {
+            (*method, group.url(url).map_err(|reason| invalid("grouping", reason))?)
+        }
+        #[cfg(feature = "grpc")]
+        UrlKind::Grpc => {
+            grpc::uri(&url).map_err(bad_url)?;
+            return Ok(Route::Grpc(url));
+        }
+    };
+    Ok(Route::Http { method, url, options })
+}
+
+/// Parses the address of a TCP or UDP target, which must not have HTTP settings.
+fn parse_non_http(text: &str, http: &settings::Settings) -> Result<Authority, Error> {
+    let header = http.headers.first().map(|_| "header");
+    let proxy = http.proxy.as_ref().map(|_| "proxy");
+    if let Some(setting) = header.or(http.tls_setting()).or(proxy) {
+        return Err(invalid(setting, "only HTTP targets have this setting"));
+    }
+    Authority::parse(text)
+        .map_err(|reason| invalid("address", format!("bad address {text:?}: {reason}")))
 }
 
 /// Validates headers. Values that come from files are not read or checked.
@@ -451,10 +452,8 @@ pub(super) fn check_headers(headers: &[Header], url_kind: &UrlKind) -> Result<()
             Credential::Text(text) => text.reveal(),
             Credential::File(_) => "",
         };
-        Headers::new(
-            &[Header { secret: Credential::text(text), ..header.clone() }],
-            Redactor::default(),
-        )?;
+        let without_file = Header { secret: Credential::text(text), ..header.clone() };
+        Headers::new(&[without_file], Redactor::default())?;
         let name = header.name.to_ascii_lowercase();
         let problem = match url_kind {
             _ if RESERVED.contains(&name.as_str()) => Some("the pusher sets this header itself"),
@@ -463,8 +462,7 @@ pub(super) fn check_headers(headers: &[Header], url_kind: &UrlKind) -> Result<()
             _ => None,
         };
         if let Some(problem) = problem {
-            let reason = format!("{:?}: {problem}", header.name);
-            return Err(Error::InvalidSetting { setting: "header", reason });
+            return Err(invalid("header", format!("{:?}: {problem}", header.name)));
         }
     }
     Ok(())

@@ -21,8 +21,7 @@ pub(super) fn client(url: &str, settings: &Settings) -> Result<Client, Error> {
         let (socket, path) = socket.split_once(':').unwrap_or((socket, "/metrics"));
         return Client::at_socket(Path::new(socket), path, settings);
     }
-    let url = Url::parse(url).map_err(|reason| Error::InvalidSetting { setting: "url", reason })?;
-    Client::new(&url, settings, Options::keep_alive())
+    Client::new(&Url::parse_setting(url)?, settings, Options::keep_alive())
 }
 
 pub(super) fn get(

@@ -15,7 +15,7 @@ use tachometer_engine::Moment;
 use tachometer_engine::Registry;
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_net::retry::with_jitter;
+use tachometer_net::delivery::with_jitter;
 use tachometer_support::sync::Mutex;
 
 pub(super) struct PolledSource {

@@ -58,6 +58,14 @@ impl Options {
     pub fn keep_alive() -> Options {
         Options { keep_alive: true, ..Options::default() }
     }
+
+    /// Options for a client that keeps the query of `url` out of messages, because it may contain
+    /// a token.
+    pub fn redacting_query(url: &Url) -> Options {
+        let mut options = Options::default();
+        options.secrets.add_query(url.query.as_deref().unwrap_or_default());
+        options
+    }
 }
 
 /// Sends requests to one server.

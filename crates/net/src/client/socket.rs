@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 /// The time at which an operation times out.
 #[derive(Clone, Copy, Debug)]
-pub struct Deadline(Instant);
+pub struct Deadline(pub Instant);
 
 impl Deadline {
     /// Returns the deadline `timeout` from now.

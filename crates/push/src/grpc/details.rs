@@ -6,6 +6,7 @@ use base64::Engine as _;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use std::time::Duration;
 use tachometer_export::fields::Fields;
+use tachometer_net::secret::Redactor;
 
 /// Returns the prefix of a message of `len` bytes: a compression flag and the length.
 pub(crate) fn prefix(compressed: bool, len: u32) -> [u8; 5] {
@@ -22,13 +23,12 @@ pub fn message(bytes: &[u8]) -> Option<&[u8]> {
     (message.len() == len).then_some(message)
 }
 
-/// Decodes up to `max_chars` characters of a `grpc-message`, and escapes control characters.
-pub fn text(encoded: &[u8], max_chars: usize) -> String {
-    let text: String = percent_encoding::percent_decode(encoded)
-        .decode_utf8_lossy()
-        .chars()
-        .take(max_chars)
-        .collect();
+/// Decodes up to `max_chars` characters of a `grpc-message`, without secrets and with control
+/// characters escaped.
+pub(crate) fn text(encoded: &[u8], redactor: &Redactor, max_chars: usize) -> String {
+    let text = percent_encoding::percent_decode(encoded).decode_utf8_lossy();
+    // Redact first, because a truncated or escaped secret would no longer be recognized.
+    let text: String = redactor.redact(&text).chars().take(max_chars).collect();
     text.escape_debug().to_string()
 }
 

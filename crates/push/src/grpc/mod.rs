@@ -9,9 +9,8 @@
 pub(crate) mod details;
 mod status;
 
-use super::metrics::Failure;
-use super::outcome::{Outcome, Response};
 use super::protocol::Payload;
+use super::transport::{Response, SendResult};
 use bytes::Bytes;
 use h2::client::{Builder, SendRequest};
 use http::{HeaderValue, Uri};
@@ -22,7 +21,8 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_net::client::{self, Deadline, Dialer, Headers, Lookup, Protocol, Socket};
+use tachometer_net::client::{Deadline, Dialer, Failure, Headers, Lookup, Protocol, Socket};
+use tachometer_net::delivery::{Outcome, Reason};
 use tachometer_net::secret::Redactor;
 use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
@@ -85,21 +85,14 @@ impl Client {
     }
 
     /// Makes one call on a new connection.
-    pub(super) fn export(
-        &self,
-        payload: &Arc<Payload>,
-        deadline: Deadline,
-    ) -> Result<Outcome, client::Failure> {
+    pub(super) fn export(&self, payload: &Arc<Payload>, deadline: Deadline) -> SendResult {
         let socket = self.dialer.connect(deadline)?;
-        let run = || {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-            let remaining = deadline.remaining()?;
-            let call = async {
-                tokio::time::timeout(remaining, self.call(&socket, payload, remaining)).await
-            };
-            runtime.block_on(call).map_err(|_| ErrorKind::TimedOut)?
-        };
-        run().map_err(|error: io::Error| client::Failure::of_io(&error, ERROR_CONTEXT))
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.map_err(|error| io_failure(&error))?;
+        let remaining = deadline.remaining().map_err(|error| io_failure(&error))?;
+        let call =
+            async { tokio::time::timeout(remaining, self.call(&socket, payload, remaining)).await };
+        runtime.block_on(call).map_err(|_| io_failure(&ErrorKind::TimedOut.into()))?
     }
 
     async fn call(
@@ -107,37 +100,33 @@ impl Client {
         socket: &Socket,
         payload: &Arc<Payload>,
         remaining: Duration,
-    ) -> io::Result<Outcome> {
-        let stream = socket.tcp().ok_or(ErrorKind::Unsupported)?.try_clone()?;
-        stream.set_nonblocking(true)?;
-        let stream = TcpStream::from_std(stream)?;
+    ) -> SendResult {
+        let stream = async_stream(socket).map_err(|error| io_failure(&error))?;
         let mut request = request(&self.uri, payload, remaining);
         let redactor = self.headers.apply(request.headers_mut());
         let call = Call { redactor, credentials_can_change: self.headers.can_change() };
         #[cfg(feature = "tls")]
         if let Some(tls) = self.dialer.tls() {
             let (config, server) = tls.current();
-            let stream =
-                match tokio_rustls::TlsConnector::from(config).connect(server, stream).await {
-                    Ok(stream) => stream,
-                    Err(error) => {
-                        return Ok(tachometer_net::tls::TlsClient::handshake_failure(&error).into());
-                    }
-                };
+            let stream = tokio_rustls::TlsConnector::from(config).connect(server, stream).await;
+            let stream = stream
+                .map_err(|error| tachometer_net::tls::TlsClient::handshake_failure(&error))?;
             if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
-                let reason = "the server does not offer HTTP/2, which gRPC requires, in the TLS handshake (ALPN)";
-                return Ok(Outcome::Failed(Failure::Tls, reason.to_owned()));
+                let message = "the server does not offer HTTP/2, which gRPC requires, in the TLS \
+                               handshake (ALPN)";
+                return Err(Outcome::failed(Reason::Tls, message));
             }
-            let outcome = connect_and_call(stream, request, payload.clone(), call).await;
-            return Ok(outcome.unwrap_or_else(|error| h2_failure(&error)));
+            return connect_and_call(stream, request, payload.clone(), call).await;
         }
-        let outcome = connect_and_call(stream, request, payload.clone(), call).await;
-        Ok(outcome.unwrap_or_else(|error| h2_failure(&error)))
+        connect_and_call(stream, request, payload.clone(), call).await
     }
 }
 
-/// Completes the message of an I/O error by saying when it occurred.
-const ERROR_CONTEXT: &str = "before the response was complete";
+fn async_stream(socket: &Socket) -> io::Result<TcpStream> {
+    let stream = socket.tcp().ok_or(ErrorKind::Unsupported)?.try_clone()?;
+    stream.set_nonblocking(true)?;
+    TcpStream::from_std(stream)
+}
 
 /// Builds the request head for a call with `remaining` time until its deadline.
 fn request(uri: &Uri, payload: &Payload, remaining: Duration) -> http::Request<()> {
@@ -171,14 +160,14 @@ async fn connect_and_call(
     request: http::Request<()>,
     payload: Arc<Payload>,
     call: Call,
-) -> Result<Outcome, h2::Error> {
+) -> SendResult {
     const WINDOW: u32 = MAX_PUSH_RESPONSE_BYTES as u32;
     let mut builder = Builder::new();
     builder.enable_push(false).max_header_list_size(MAX_PUSH_RESPONSE_HEAD_BYTES as u32);
     builder.initial_window_size(WINDOW).initial_connection_window_size(WINDOW);
-    let (sender, mut connection) = builder.handshake(stream).await?;
+    let (sender, mut connection) = builder.handshake(stream).await.map_err(h2_failure)?;
     let mut exchange = pin!(send_request(sender, request, payload, call));
-    poll_fn(|cx| {
+    let finished = poll_fn(|cx| {
         // The call is polled twice. The first poll queues its frames for the connection to send,
         // and the second reads the response that the connection has received.
         if let Poll::Ready(result) = exchange.as_mut().poll(cx) {
@@ -199,12 +188,12 @@ async fn connect_and_call(
             }
             (Poll::Pending, Poll::Pending) => Poll::Pending,
             (Poll::Pending, Poll::Ready(Ok(()))) => {
-                let reason = "the server closed the connection without a response".to_owned();
-                Poll::Ready(Ok(Outcome::Failed(Failure::Closed, reason)))
+                let message = "the server closed the connection without a response";
+                Poll::Ready(Ok(Err(Outcome::failed(Reason::Closed, message))))
             }
         }
-    })
-    .await
+    });
+    finished.await.map_err(h2_failure)?
 }
 
 /// Lets `h2` send a payload without copying it.
@@ -221,8 +210,8 @@ async fn send_request(
     request: http::Request<()>,
     payload: Arc<Payload>,
     call: Call,
-) -> Result<Outcome, h2::Error> {
-    let malformed = |reason: String| Ok(Outcome::Failed(Failure::Malformed, reason));
+) -> Result<SendResult, h2::Error> {
+    let malformed = |message: String| Ok(Err(Outcome::failed(Reason::Malformed, message)));
     let mut sender = sender.ready().await?;
     let compressed = request.headers().contains_key("grpc-encoding");
     let (response, mut stream) = sender.send_request(request, false)?;
@@ -232,21 +221,21 @@ async fn send_request(
     stream.send_data(Bytes::from_owner(Body(payload)), true)?;
 
     let (head, mut body) = response.await?.into_parts();
-    if let Some(outcome) = status::outcome(&head.headers, &[], &call) {
-        return Ok(outcome);
+    if let Some(result) = status::result(&head.headers, &[], &call) {
+        return Ok(result);
     }
     let status = head.status.as_u16();
     if !head.status.is_success() {
         // The response comes from a proxy in front of the gRPC server.
         if call.credentials_can_change && matches!(status, 401 | 403) {
-            let reason = format!("the server answered {status}; check the target's credentials");
-            return Ok(Outcome::Retry(reason, None));
+            let message = format!("the server answered {status}; check the target's credentials");
+            return Ok(Err(Outcome::failed(Reason::Status, message)));
         }
         let headers = head.headers.iter().filter_map(|(name, value)| {
             Some((name.as_str().to_owned(), value.to_str().ok()?.to_owned()))
         });
         let headers = headers.collect();
-        return Ok(Outcome::Responded(Response { status, headers, ..Response::default() }));
+        return Ok(Ok(Response { status, headers, ..Response::default() }));
     }
     let content_type = head.headers.get("content-type").map_or(&[][..], HeaderValue::as_bytes);
     if status != 200 || !content_type.starts_with(b"application/grpc") {
@@ -265,27 +254,28 @@ async fn send_request(
         message.extend_from_slice(&chunk[..chunk.len().min(capacity)]);
     }
     let trailers = body.trailers().await?.unwrap_or_default();
-    match status::outcome(&trailers, &message, &call) {
-        Some(outcome) => Ok(outcome),
+    match status::result(&trailers, &message, &call) {
+        Some(result) => Ok(result),
         None => malformed("the response ends without a grpc-status".to_owned()),
     }
 }
 
-fn h2_failure(error: &h2::Error) -> Outcome {
+fn io_failure(error: &io::Error) -> Outcome {
+    Failure::of_io(error, "before the response was complete").into()
+}
+
+fn h2_failure(error: h2::Error) -> Outcome {
     if let Some(error) = error.get_io() {
-        return client::Failure::of_io(error, ERROR_CONTEXT).into();
+        return io_failure(error);
     }
-    let (failure, reason) = match (error.is_remote(), error.is_reset()) {
-        (true, true) => (Failure::Closed, "the server reset the call"),
-        (true, false) => (Failure::Closed, "the server ended the connection"),
-        (false, true) => {
-            let reason = "the response violates HTTP/2, or its headers are too long";
-            (Failure::Malformed, reason)
+    let reason = if error.is_remote() { Reason::Closed } else { Reason::Malformed };
+    let message = match (error.is_remote(), error.is_reset()) {
+        (true, true) => "the server reset the call",
+        (true, false) => "the server ended the connection",
+        (false, true) => "the response violates HTTP/2, or its headers are too long",
+        (false, false) => {
+            "the response is not HTTP/2; check that this is the server's port for gRPC"
         }
-        _ => (
-            Failure::Malformed,
-            "the response is not HTTP/2; check that this is the server's port for gRPC",
-        ),
     };
-    Outcome::Failed(failure, format!("{reason}: {error}"))
+    Outcome::failed(reason, format!("{message}: {error}"))
 }

@@ -1,10 +1,10 @@
 //! Maps a gRPC status to an outcome, as the OTLP specification requires
 //! (<https://opentelemetry.io/docs/specs/otlp/#failures>).
 
-use super::super::metrics::Failure;
-use super::super::outcome::{Outcome, Response};
 use super::{Call, details};
+use crate::transport::{Response, SendResult};
 use http::HeaderMap;
+use tachometer_net::delivery::{Outcome, Reason};
 
 /// The maximum number of characters of a server's message to include in an error.
 const MAX_MESSAGE_CHARS: usize = 200;
@@ -14,34 +14,32 @@ const STATUS_NAMES: &str = "OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEE
     PERMISSION_DENIED RESOURCE_EXHAUSTED FAILED_PRECONDITION ABORTED OUT_OF_RANGE UNIMPLEMENTED \
     INTERNAL UNAVAILABLE DATA_LOSS UNAUTHENTICATED";
 
-/// Returns the outcome of a call whose response has `headers` and `message`, or `None` if the
+/// Returns the result of a call whose response has `headers` and `message`, or `None` if the
 /// headers have no status.
-pub(super) fn outcome(headers: &HeaderMap, message: &[u8], call: &Call) -> Option<Outcome> {
+pub(super) fn result(headers: &HeaderMap, message: &[u8], call: &Call) -> Option<SendResult> {
     let status = headers.get("grpc-status")?.as_bytes();
     let code = std::str::from_utf8(status).ok().and_then(|text| text.parse::<usize>().ok());
     let Some(code) = code else {
-        let reason = "the response's grpc-status is not a number".to_owned();
-        return Some(Outcome::Failed(Failure::Malformed, reason));
+        let message = "the response's grpc-status is not a number";
+        return Some(Err(Outcome::failed(Reason::Malformed, message)));
     };
-    if code == 0 {
-        // The payload was accepted, even if the response message is invalid.
-        let body = details::message(message).unwrap_or_default().to_vec();
-        return Some(Outcome::Responded(Response {
-            status: 200,
-            headers: Vec::new(),
-            body,
-            redactor: call.redactor.clone(),
-        }));
+    if code != 0 {
+        return Some(Err(failure(code, headers, call)));
     }
-    let mut reason = match STATUS_NAMES.split(' ').nth(code) {
+    // The payload was accepted, even if the response message is invalid.
+    let body = details::message(message).unwrap_or_default().to_vec();
+    Some(Ok(Response { body, redactor: call.redactor.clone(), ..Response::ok() }))
+}
+
+/// Returns the outcome of a call whose status `code` is not `OK`.
+fn failure(code: usize, headers: &HeaderMap, call: &Call) -> Outcome {
+    let mut message = match STATUS_NAMES.split(' ').nth(code) {
         Some(name) => format!("the server answered {name}"),
         None => format!("the server responded with the unknown gRPC status {code}"),
     };
     if let Some(text) = headers.get("grpc-message").filter(|text| !text.is_empty()) {
-        let text = percent_encoding::percent_decode(text.as_bytes()).decode_utf8_lossy();
-        // Redact first, because an escaped secret would no longer be recognized.
-        let text = call.redactor.redact(&text).escape_debug().to_string();
-        reason = format!("{reason}: {}", text.chars().take(MAX_MESSAGE_CHARS).collect::<String>());
+        let text = details::text(text.as_bytes(), &call.redactor, MAX_MESSAGE_CHARS);
+        message = format!("{message}: {text}");
     }
     let delay = headers.get("grpc-status-details-bin");
     let delay = delay.and_then(|details| details::retry_delay(details.as_bytes()));
@@ -55,7 +53,7 @@ pub(super) fn outcome(headers: &HeaderMap, message: &[u8], call: &Call) -> Optio
         _ => false,
     };
     if retryable {
-        return Some(Outcome::Retry(reason, delay));
+        return Outcome::Failed { reason: Reason::Status, message, retry_after: delay };
     }
     let advice = match code {
         7 | 16 => "check the target's credentials",
@@ -64,7 +62,7 @@ pub(super) fn outcome(headers: &HeaderMap, message: &[u8], call: &Call) -> Optio
         8 => "it specified no retry delay, so the error is permanent",
         _ => "it rejected the payload as invalid",
     };
-    Some(Outcome::Refused(format!("{reason}; {advice}")))
+    Outcome::refused(format!("{message}; {advice}"))
 }
 
 #[cfg(test)]
@@ -79,9 +77,9 @@ mod tests {
         let mut headers = HeaderMap::new();
         headers.insert("grpc-status", HeaderValue::from_static("14"));
         headers.insert("grpc-message", HeaderValue::from_static("bad%0Ahun%22ter%5C2"));
-        let Some(Outcome::Retry(reason, _)) = outcome(&headers, &[], &call) else {
+        let Some(Err(Outcome::Failed { message, .. })) = result(&headers, &[], &call) else {
             panic!("UNAVAILABLE must be retried");
         };
-        assert_eq!(reason, r"the server answered UNAVAILABLE: bad\n[redacted]");
+        assert_eq!(message, r"the server answered UNAVAILABLE: bad\n[redacted]");
     }
 }

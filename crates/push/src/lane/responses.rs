@@ -1,141 +1,166 @@
-//! Applies a protocol's verdict on a response: the payload is delivered, replaced or dropped.
+//! Applies the result of an attempt: the payload is delivered, retried, replaced or dropped.
 
-use super::{Lane, unix_now};
+use super::{Lane, PROTOCOL_PANICKED};
 use crate::gzip;
-use crate::metrics::{DropReason, Failure};
-use crate::outcome::Response;
-use crate::protocol::Verdict;
+use crate::metrics::DropReason;
+use crate::protocol::{Payload, Verdict};
+use crate::sender::Attempt;
+use crate::transport::Response;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use tachometer_engine::diagnostics::{Level, log_message};
+use tachometer_engine::runtime::unix_now;
+use tachometer_net::delivery::{Outcome, Reason, retry_after};
+use tachometer_support::input::text::truncate;
 use tachometer_support::limits::MAX_PUSH_MESSAGE_BYTES;
 
 impl Lane {
-    /// Marks the first payload as delivered, replaces it or drops it, according to `response`.
-    /// Returns `false` if it must be retried unchanged instead.
-    pub(super) fn handle_response(&mut self, response: &Response) -> bool {
-        let Some(entry) = self.spool.first() else { return true };
-        let (answer, replacements) = (response.answer(), entry.replacements);
-        let (protocol, part, payload) = (&mut self.target.protocol, entry.part, &entry.payload);
-        let interpret = AssertUnwindSafe(|| match response.status {
-            429 | 500.. => protocol.unavailable(part, payload, &answer),
-            _ => Some(protocol.answered(part, payload, &answer)),
-        });
-        let verdict = match catch_unwind(interpret) {
-            Ok(Some(verdict)) => Ok(verdict),
-            Ok(None) => {
-                self.record_retry(Failure::Status, self.describe_response(response, ""));
-                return false;
+    /// Applies an attempt to the first payload, and returns its outcome.
+    pub(crate) fn settle(&mut self, attempt: Attempt) -> Outcome {
+        if let Some(metrics) = &self.metrics {
+            metrics.duration.record_duration(attempt.duration);
+        }
+        self.spool.sending = false;
+        let outcome = match attempt.result {
+            Ok(response) => self.apply_response(&response),
+            Err(outcome) => {
+                // Datagrams that the operating system accepted must not be sent twice.
+                self.spool.trim_first(attempt.datagram_bytes);
+                self.apply(outcome)
             }
-            Err(panic) => Err(panic),
         };
+        self.prepare_deferred();
+        outcome
+    }
+
+    /// Reports `outcome`, and removes the first payload if it was delivered or dropped.
+    fn apply(&mut self, outcome: Outcome) -> Outcome {
+        self.reporter.report(&outcome, 1);
+        match outcome {
+            Outcome::Delivered => {
+                let part = self.spool.pop().and_then(|entry| entry.part);
+                if part.is_some() && self.target.settings.supersedes {
+                    self.ended_in_flight.pop_front();
+                }
+            }
+            Outcome::Dropped { .. } => {
+                let part = self.spool.pop().and_then(|entry| entry.part);
+                self.discard(part, DropReason::Refused);
+            }
+            Outcome::Failed { .. } | Outcome::Resend { .. } => {}
+        }
+        outcome
+    }
+
+    /// Lets the protocol interpret `response`, and applies its verdict.
+    fn apply_response(&mut self, response: &Response) -> Outcome {
+        let entry = self.spool.first().expect("a payload in flight stays in the spool");
+        let answer = response.answer();
         // A payload is normally replaced only once. A 5xx response allows a second replacement,
         // because a server may first reject the remote write version, and then reject the
         // replacement's native histograms with a 5xx status.
-        let max_replacements = if response.status < 500 { 1 } else { 2 };
-        // The server responded, so there is no need to back off.
-        self.backoff.reset();
-        if !answer.is_success() || matches!(verdict, Ok(Verdict::Refused | Verdict::Instead(_))) {
-            match verdict {
-                Ok(Verdict::Instead(_))
-                    if replacements < max_replacements || answer.is_success() =>
-                {
-                    self.log_fallback(response);
-                }
-                _ => self.record_refusal(self.describe_response(response, advice(response.status))),
+        let can_replace = entry.replacements < if response.status < 500 { 1 } else { 2 };
+        let protocol = &mut self.target.protocol;
+        let interpret = AssertUnwindSafe(|| match response.status {
+            429 | 500.. => protocol.unavailable(entry.part, &entry.payload, &answer),
+            _ => Some(protocol.answered(entry.part, &entry.payload, &answer)),
+        });
+        match catch_unwind(interpret) {
+            Ok(None) => self.apply(retry(response)),
+            Ok(Some(Verdict::Taken)) => self.accept(response),
+            Ok(Some(Verdict::Partly { rejected, message })) => {
+                let outcome = self.accept(response);
+                self.record_rejected(rejected, sanitize(&response.redactor.redact(&message)));
+                outcome
+            }
+            Ok(Some(Verdict::Instead(payload))) if can_replace => self.replace(payload, response),
+            Ok(Some(Verdict::Instead(_))) if answer.is_success() => {
+                self.report_fallback(response);
+                self.apply(Outcome::Delivered)
+            }
+            Ok(Some(Verdict::Instead(_) | Verdict::Refused)) => self.apply(refusal(response)),
+            Err(_) => {
+                // Without a verdict, the status decides.
+                let by_status =
+                    if answer.is_success() { Outcome::Delivered } else { refusal(response) };
+                let outcome = self.apply(by_status);
+                self.reporter.count_failure(Reason::Panic, PROTOCOL_PANICKED);
+                outcome
             }
         }
-        match verdict {
-            Ok(Verdict::Instead(mut payload)) if replacements < max_replacements => {
-                if self.target.settings.gzip {
-                    gzip::compress(&mut payload);
-                }
-                self.spool.replace(payload);
-            }
-            Ok(Verdict::Refused) => self.discard_first(DropReason::Refused),
-            Ok(Verdict::Taken) => self.record_delivery(),
-            Ok(Verdict::Partly { rejected, message }) => {
-                self.record_delivery();
-                self.status.rejected = self.status.rejected.saturating_add(rejected);
-                if let Some(metrics) = &self.metrics {
-                    metrics.rejected_points.add(rejected);
-                }
-                let message = sanitize(&response.redactor.redact(&message));
-                if rejected > 0 {
-                    self.conditions.lost(format_args!("it rejected {rejected} points: {message}"));
-                }
-                self.status.last_rejection = Some(message);
-            }
-            Ok(Verdict::Instead(_)) | Err(_) => {
-                if answer.is_success() {
-                    self.record_delivery();
-                } else {
-                    self.discard_first(DropReason::Refused);
-                }
-                if verdict.is_err() {
-                    self.record_failure(Failure::Panic, "its protocol panicked".to_owned());
-                }
-            }
+    }
+
+    /// Counts the first payload as delivered. An error status is reported too.
+    fn accept(&mut self, response: &Response) -> Outcome {
+        if !response.answer().is_success() {
+            self.reporter.report(&refusal(response), 1);
         }
-        true
+        self.apply(Outcome::Delivered)
     }
 
-    /// Records that the target needs another format. No data is lost, so this is logged only once.
-    fn log_fallback(&mut self, response: &Response) {
-        let reason = self.describe_response(
-            response,
-            "the payload is sent again in a format that the server accepts",
-        );
-        if !std::mem::replace(&mut self.logged_fallback, true) {
-            log_message(Level::Warn, format_args!("push target {:?}: {reason}", self.target.name));
-        }
-        self.record_failure(Failure::Refused, reason);
-    }
-
-    /// Formats the status, the server's message and `advice` as an error message.
-    fn describe_response(&self, response: &Response, advice: &str) -> String {
-        let body = sanitize(&response.redactor.redact(&String::from_utf8_lossy(&response.body)));
-        let parts = [format!("the server answered {}", response.status), body];
-        let message = parts.join(": ").trim_end_matches(": ").to_owned();
-        if advice.is_empty() { message } else { format!("{message}; {advice}") }
-    }
-
-    fn record_delivery(&mut self) {
-        self.conditions.delivered();
-        self.status.sent += 1;
-        let now = unix_now();
-        self.status.last_success = Some(now);
-        self.status.last_error = None;
+    /// Records that the target rejected some points of a payload, or returned a warning.
+    fn record_rejected(&mut self, rejected: u64, message: String) {
+        self.rejected = self.rejected.saturating_add(rejected);
         if let Some(metrics) = &self.metrics {
-            metrics.sent.inc();
-            metrics.last_success.set(now.as_secs_f64());
+            metrics.rejected_points.add(rejected);
         }
-        let is_from_this_process = self.spool.pop().is_some_and(|entry| entry.part.is_some());
-        if is_from_this_process && self.target.settings.supersedes {
-            self.ended_in_flight.pop_front();
+        if rejected > 0 {
+            self.reporter.log_loss(format_args!("it rejected {rejected} points: {message}"));
         }
+        self.last_rejection = Some(message);
+    }
+
+    /// Replaces the first payload with one in another format.
+    fn replace(&mut self, mut payload: Payload, response: &Response) -> Outcome {
+        if self.target.settings.gzip {
+            gzip::compress(&mut payload);
+        }
+        self.spool.replace(payload);
+        self.report_fallback(response)
+    }
+
+    /// Reports that the target needs another format. No data is lost, so this is logged only once.
+    fn report_fallback(&mut self, response: &Response) -> Outcome {
+        let advice = "the payload is sent again in a format that the server accepts";
+        let message = format!("{}; {advice}", describe(response));
+        if !std::mem::replace(&mut self.logged_fallback, true) {
+            log_message(Level::Warn, format_args!("push target {:?}: {message}", self.target.name));
+        }
+        self.apply(Outcome::Resend { message })
     }
 }
 
-/// Returns advice for a status that causes a payload to be dropped.
-fn advice(status: u16) -> &'static str {
-    match status {
+/// Returns the outcome of a response after which the payload is sent again unchanged.
+fn retry(response: &Response) -> Outcome {
+    let delay = match (response.status, response.answer().header("retry-after")) {
+        (429 | 503, Some(value)) => retry_after(value, unix_now()),
+        _ => None,
+    };
+    Outcome::Failed { reason: Reason::Status, message: describe(response), retry_after: delay }
+}
+
+/// Formats the status and the server's message.
+fn describe(response: &Response) -> String {
+    let body = sanitize(&response.redactor.redact(&String::from_utf8_lossy(&response.body)));
+    format!("the server answered {}: {body}", response.status).trim_end_matches(": ").to_owned()
+}
+
+/// Returns the outcome of a response that causes the payload to be dropped.
+fn refusal(response: &Response) -> Outcome {
+    let advice = match response.status {
         200..=299 => "the response does not match the protocol version",
         300..=399 => "redirects are not followed; configure the final URL",
         401 | 403 => "check the target's credentials",
         404 | 405 => "check the path of the target's URL, and its method",
         413 => "the payload is too large for the server",
         _ => "it rejected the payload as invalid",
-    }
+    };
+    Outcome::refused(format!("{}; {advice}", describe(response)))
 }
 
 /// Makes a server's message fit for a log line by replacing control characters and truncating it.
 fn sanitize(message: &str) -> String {
-    let replace_control = |c: char| if c.is_control() { ' ' } else { c };
-    let mut message: String = message.trim().chars().map(replace_control).collect();
-    message.truncate(
-        tachometer_support::input::text::truncate(&message, MAX_PUSH_MESSAGE_BYTES).len(),
-    );
-    message
+    let message = message.trim().replace(char::is_control, " ");
+    truncate(&message, MAX_PUSH_MESSAGE_BYTES).to_owned()
 }
 
 #[cfg(test)]

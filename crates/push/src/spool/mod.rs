@@ -70,7 +70,8 @@ pub(super) struct Spool {
 }
 
 impl Spool {
-    pub(super) fn in_memory(bounds: Bounds) -> Spool {
+    /// Creates a spool that is only in memory.
+    pub(super) fn new(bounds: Bounds) -> Spool {
         Spool {
             entries: VecDeque::new(),
             bytes: 0,
@@ -85,19 +86,18 @@ impl Spool {
         }
     }
 
-    /// Creates a spool that resumes from the file at `path` as soon as that is usable.
+    /// Resumes from the file at `path` as soon as that is usable.
     ///
     /// # Errors
     ///
     /// Returns an error if the file is not a spool file.
-    pub(super) fn in_file(bounds: Bounds, path: &Path, engine: &EngineHandle) -> io::Result<Spool> {
-        let mut spool = Spool::in_memory(bounds);
+    pub(super) fn use_file(&mut self, path: &Path, engine: &EngineHandle) -> io::Result<()> {
         let write_status =
             WriteStatus::new("the push spool", path, engine, diagnostics::Part::Push);
-        spool.location = Some((path.to_owned(), write_status));
-        match spool.open() {
+        self.location = Some((path.to_owned(), write_status));
+        match self.open() {
             Err(error) if error.kind() == ErrorKind::InvalidData => Err(error),
-            _ => Ok(spool),
+            _ => Ok(()),
         }
     }
 
@@ -242,7 +242,7 @@ impl Spool {
 
     /// Removes `bytes` that were already delivered from the start of the first entry's body.
     pub(super) fn trim_first(&mut self, bytes: usize) {
-        let Some(first) = self.first() else { return };
+        let Some(first) = self.first().filter(|_| bytes > 0) else { return };
         let mut payload = Payload::clone(&first.payload);
         payload.body.drain(..bytes.min(payload.body.len()));
         self.replace(payload);

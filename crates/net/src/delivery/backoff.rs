@@ -1,9 +1,7 @@
-//! The retry policy of push targets and notification handlers: exponential backoff with jitter, and
-//! the delay that a server requests. The final flush at shutdown cancels the backoff, but not the
-//! server's delay.
+//! Exponential backoff with jitter, and the delay that a server requests.
 
 use std::hash::{BuildHasher as _, RandomState};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 /// The upper bound of a delay, which keeps the time of a retry from overflowing an `Instant`.
 const MAX_DELAY: Duration = Duration::from_secs(365 * 24 * 60 * 60);
@@ -37,7 +35,7 @@ impl Backoff {
 
     /// Records a failed attempt. The next one is due after the backoff, or after the server's
     /// `retry_after` if that is longer.
-    pub fn record_failure(&mut self, retry_after: Option<Duration>, now: Instant) {
+    pub(super) fn record_failure(&mut self, retry_after: Option<Duration>, now: Instant) {
         let doubled = self.initial_delay.saturating_mul(1 << self.failures.min(30));
         self.failures = self.failures.saturating_add(1);
         self.backoff_until = Some(now + with_jitter(doubled.min(self.max_delay)));
@@ -45,20 +43,19 @@ impl Backoff {
     }
 
     /// Returns the earliest time of the next attempt, or `None` if no delay is pending.
-    pub fn retry_at(&self) -> Option<Instant> {
+    pub(super) fn retry_at(&self) -> Option<Instant> {
         self.backoff_until.max(self.requested_until)
     }
 
     /// Clears the pending delay when an attempt starts.
-    pub fn begin_attempt(&mut self) {
+    pub(super) fn begin_attempt(&mut self) {
         self.backoff_until = None;
         self.requested_until = None;
     }
 
     /// Cancels the exponential backoff, so that the next failure starts from `initial_delay` again.
-    /// Call this when the server has responded, and when the final flush begins. A delay that the
-    /// server requested still applies.
-    pub fn reset(&mut self) {
+    /// A delay that the server requested still applies.
+    pub(super) fn reset(&mut self) {
         self.failures = 0;
         self.backoff_until = None;
     }
@@ -71,6 +68,17 @@ pub fn with_jitter(max: Duration) -> Duration {
     // The top 24 bits are scaled to the range from 0 to 1.
     let fraction = (RandomState::new().hash_one(0) >> 40) as f64 / (1 << 24) as f64;
     max.mul_f64(0.5 + fraction / 2.0)
+}
+
+/// Parses a `Retry-After` value, which is a number of seconds or a date, into a delay. Returns
+/// `None` if it is neither. `now` is the time since the Unix epoch.
+pub fn retry_after(value: &str, now: Duration) -> Option<Duration> {
+    if !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit()) {
+        // Saturate if the number overflows.
+        return Some(Duration::from_secs(value.parse().unwrap_or(u64::MAX)));
+    }
+    let until = httpdate::parse_http_date(value).ok()?.duration_since(UNIX_EPOCH).ok()?;
+    Some(until.saturating_sub(now))
 }
 
 #[cfg(test)]
@@ -120,6 +128,19 @@ mod tests {
     fn an_unbounded_backoff_does_not_overflow() {
         let mut backoff = Backoff::new(Duration::MAX, Duration::MAX, SECOND);
         assert!(fail(&mut backoff, None) >= MAX_DELAY / 2);
+    }
+
+    #[test]
+    fn retry_after_accepts_seconds_and_dates() {
+        let now = Duration::from_secs(784_111_777);
+        assert_eq!(retry_after("120", now), Some(Duration::from_secs(120)));
+        let date = "Sun, 06 Nov 1994 08:50:00 GMT";
+        assert_eq!(retry_after(date, now), Some(Duration::from_secs(23)));
+        assert_eq!(retry_after(date, now + now), Some(Duration::ZERO));
+        assert_eq!(retry_after("9".repeat(40).as_str(), now).unwrap().as_secs(), u64::MAX);
+        for bad in ["", "-1", "1.5", "soon", "Wed, 31 Dec 1969 23:59:59 GMT"] {
+            assert_eq!(retry_after(bad, now), None);
+        }
     }
 
     #[test]

@@ -1,0 +1,88 @@
+//! The result of one attempt.
+
+use crate::client::{Failure, FailureKind};
+use std::time::Duration;
+
+/// How an attempt ended.
+#[derive(Debug)]
+pub enum Outcome {
+    /// The endpoint accepted the batch.
+    Delivered,
+    /// The batch stays queued, and is retried after a backoff.
+    Failed {
+        /// The kind of failure.
+        reason: Reason,
+        /// A description without secrets.
+        message: String,
+        /// The delay that the endpoint requested.
+        retry_after: Option<Duration>,
+    },
+    /// The endpoint rejected the batch, which is sent again at once in another form.
+    Resend {
+        /// A description without secrets.
+        message: String,
+    },
+    /// The batch is dropped, because a retry would fail too.
+    Dropped {
+        /// The kind of failure.
+        reason: Reason,
+        /// A description without secrets.
+        message: String,
+    },
+}
+
+tachometer_engine::labels! {
+    /// The kind of a failure. Each user of the loop declares the subset that it can report.
+    pub enum Reason("reason") {
+        /// The hostname did not resolve.
+        Resolve = "resolve",
+        /// No address accepted the connection.
+        Connect = "connect",
+        /// The TLS handshake or session failed, for example because of an untrusted certificate.
+        Tls = "tls",
+        /// The attempt timed out.
+        Timeout = "timeout",
+        /// The connection closed before a response arrived.
+        Closed = "closed",
+        /// The response is invalid or too large.
+        Malformed = "malformed",
+        /// The status allows a retry, as 429 and 503 do.
+        Status = "status",
+        /// The status is permanent, as 3xx and most 4xx are.
+        Refused = "refused",
+        /// Only some of the datagrams were sent.
+        Partial = "partial",
+        /// A spool file could not be written.
+        Spool = "spool",
+        /// A log's writer failed.
+        Write = "write",
+        /// The code that encodes or sends a batch panicked.
+        Panic = "panic",
+    }
+}
+
+impl Outcome {
+    /// Returns a failure that is retried after the usual backoff.
+    pub fn failed(reason: Reason, message: impl Into<String>) -> Outcome {
+        Outcome::Failed { reason, message: message.into(), retry_after: None }
+    }
+
+    /// Returns a permanent rejection by the endpoint.
+    pub fn refused(message: String) -> Outcome {
+        Outcome::Dropped { reason: Reason::Refused, message }
+    }
+}
+
+impl From<Failure> for Outcome {
+    fn from(failure: Failure) -> Outcome {
+        let reason = match failure.kind {
+            FailureKind::Resolve => Reason::Resolve,
+            FailureKind::Connect => Reason::Connect,
+            FailureKind::Tls => Reason::Tls,
+            FailureKind::Timeout => Reason::Timeout,
+            FailureKind::Closed => Reason::Closed,
+            FailureKind::Malformed | FailureKind::TooLarge => Reason::Malformed,
+        };
+        Outcome::failed(reason, failure.message)
+    }
+}

@@ -1,0 +1,146 @@
+//! Reports the deliveries to one endpoint: in its status, in metrics, and through the engine's
+//! conditions, which log problems and show that monitoring is degraded.
+
+use super::{Outcome, Reason};
+use std::fmt::Display;
+use std::time::Duration;
+use tachometer_engine::diagnostics::{Condition, Level, Part};
+use tachometer_engine::runtime::{EngineHandle, unix_now};
+use tachometer_engine::{Counter, EnumFamily, Gauge, LabelEnum};
+
+/// The delivery status of an endpoint.
+#[derive(Clone, Debug, Default)]
+pub struct Status {
+    /// The number of queued items.
+    pub waiting: usize,
+    /// The number of delivered items.
+    pub sent: u64,
+    /// The number of dropped items.
+    pub dropped: u64,
+    /// The time of the last delivery, since the Unix epoch.
+    pub last_success: Option<Duration>,
+    /// The most recent error, if nothing has been delivered since.
+    pub last_error: Option<String>,
+}
+
+/// The metrics of an endpoint. `F` is a subset of [`Reason`], and `D` says why items are dropped.
+#[derive(Debug)]
+pub struct Metrics<F: LabelEnum, D: LabelEnum> {
+    /// Queued items.
+    pub waiting: Gauge,
+    /// Delivered items.
+    pub sent: Counter,
+    /// Failures, by reason.
+    pub failures: EnumFamily<Counter, F>,
+    /// Dropped items, by reason.
+    pub dropped: EnumFamily<Counter, D>,
+    /// The Unix time of the last delivery.
+    pub last_success: Gauge,
+}
+
+/// The phrases of log messages. Each follows the name of the endpoint.
+#[derive(Debug)]
+pub struct Wording {
+    /// Precedes the error of an attempt that is retried.
+    pub failing: &'static str,
+    /// Follows that error.
+    pub retrying: &'static str,
+    /// Logged when an attempt succeeds again.
+    pub recovered: &'static str,
+    /// The subject and verb for dropped items, such as "data is".
+    pub items_are: &'static str,
+}
+
+/// Reports the deliveries to one endpoint.
+#[derive(Debug)]
+pub struct Reporter<F: LabelEnum, D: LabelEnum> {
+    /// The current status.
+    pub status: Status,
+    /// `None` if the engine does not record its own metrics.
+    metrics: Option<Metrics<F, D>>,
+    /// The name of the endpoint, which starts each log message.
+    endpoint: String,
+    wording: &'static Wording,
+    /// Raised while attempts fail.
+    failing: Condition,
+    /// Raised when items are dropped.
+    loss: Condition,
+}
+
+impl<F: LabelEnum, D: LabelEnum> Reporter<F, D> {
+    /// Creates the reporter of the endpoint that log messages call `endpoint`.
+    pub fn new(
+        engine: &EngineHandle,
+        part: Part,
+        endpoint: String,
+        wording: &'static Wording,
+        metrics: Option<Metrics<F, D>>,
+    ) -> Self {
+        let Wording { recovered, items_are, .. } = wording;
+        let failing = engine.condition(part, format!("{endpoint} {recovered}"));
+        let loss = engine.condition(part, format!("{endpoint}: {items_are} no longer dropped"));
+        Reporter { status: Status::default(), metrics, endpoint, wording, failing, loss }
+    }
+
+    /// Reports the outcome of an attempt to send `items` items. If they are dropped, the queue must
+    /// also [count](Self::count_dropped) them.
+    pub fn report(&mut self, outcome: &Outcome, items: u64) {
+        match outcome {
+            Outcome::Delivered => {
+                let now = unix_now();
+                self.failing.clear();
+                self.status.sent += items;
+                self.status.last_success = Some(now);
+                self.status.last_error = None;
+                if let Some(metrics) = &self.metrics {
+                    metrics.sent.add(items);
+                    metrics.last_success.set(now.as_secs_f64());
+                }
+            }
+            Outcome::Failed { reason, message, .. } => {
+                let Wording { failing, retrying, .. } = self.wording;
+                let warning = format!("{}{failing}: {message}; {retrying}", self.endpoint);
+                self.failing.raise(Level::Warn, warning);
+                self.count_failure(*reason, message);
+            }
+            Outcome::Resend { message } => self.count_failure(Reason::Refused, message),
+            Outcome::Dropped { reason, message } => {
+                self.log_loss(message);
+                self.count_failure(*reason, message);
+            }
+        }
+    }
+
+    /// Counts a failure and makes it the last error, without logging it.
+    pub fn count_failure(&mut self, reason: Reason, message: &str) {
+        self.status.last_error = Some(message.to_owned());
+        let label = Reason::VALUES[reason.index()];
+        if let Some(metrics) = &self.metrics
+            && let Some(index) = F::VALUES.iter().position(|value| *value == label)
+        {
+            metrics.failures.at(F::ALL[index]).inc();
+        }
+    }
+
+    /// Counts dropped items, without logging them.
+    pub fn count_dropped(&mut self, reason: D, items: u64) {
+        self.status.dropped += items;
+        if let Some(metrics) = &self.metrics {
+            metrics.dropped.at(reason).add(items);
+        }
+    }
+
+    /// Logs that items are dropped because of `cause`.
+    pub fn log_loss(&self, cause: impl Display) {
+        let message = format!("{}: {} dropped: {cause}", self.endpoint, self.wording.items_are);
+        self.loss.occurred(Level::Error, message);
+    }
+
+    /// Sets the number of queued items.
+    pub fn set_waiting(&mut self, items: usize) {
+        self.status.waiting = items;
+        if let Some(metrics) = &self.metrics {
+            metrics.waiting.set(items as f64);
+        }
+    }
+}

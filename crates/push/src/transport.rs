@@ -1,0 +1,124 @@
+//! Sends one payload over the transport protocol of its target.
+
+#[cfg(feature = "grpc")]
+use super::grpc;
+use super::protocol::{Answer, Payload};
+use super::target::Method;
+use super::{datagrams, lines};
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_net::client::{self, Client, Deadline, Dialer};
+use tachometer_net::delivery::{Outcome, Reason};
+use tachometer_net::secret::Redactor;
+
+/// A response for the protocol to interpret, or the outcome of an attempt that has none.
+pub(super) type SendResult = Result<Response, Outcome>;
+
+#[derive(Debug, Default)]
+pub(super) struct Response {
+    pub(super) status: u16,
+    pub(super) headers: Vec<(String, String)>,
+    /// The start of the body.
+    pub(super) body: Vec<u8>,
+    /// The secrets that the request contained.
+    pub(super) redactor: Redactor,
+}
+
+impl Response {
+    /// Returns the response that stands for success with a target that has no status codes.
+    pub(super) fn ok() -> Response {
+        Response { status: 200, ..Response::default() }
+    }
+
+    pub(super) fn answer(&self) -> Answer<'_> {
+        Answer { status: self.status, headers: &self.headers, body: &self.body }
+    }
+}
+
+/// A target's client.
+pub(super) enum Transport {
+    Http {
+        client: Client,
+        method: Method,
+        /// The character that joins a payload's query to the URL.
+        separator: char,
+    },
+    #[cfg(feature = "grpc")]
+    Grpc(grpc::Client),
+    Lines(Dialer),
+    /// The dialer and the maximum datagram size.
+    Datagrams(Dialer, usize),
+}
+
+impl Transport {
+    pub(super) fn dialer(&self) -> Option<&Dialer> {
+        match self {
+            Transport::Http { client, .. } => client.dialer(),
+            #[cfg(feature = "grpc")]
+            Transport::Grpc(client) => Some(&client.dialer),
+            Transport::Lines(dialer) | Transport::Datagrams(dialer, _) => Some(dialer),
+        }
+    }
+
+    /// Makes one attempt. Adds the bytes that were sent as datagrams to `datagram_bytes`.
+    pub(super) fn send(
+        &self,
+        payload: &Arc<Payload>,
+        timeout: Duration,
+        datagram_bytes: &mut usize,
+    ) -> SendResult {
+        let deadline = Deadline::after(timeout);
+        let (dialer, result) = match self {
+            Transport::Http { client, method, separator } => {
+                return send_http(client, *method, *separator, payload, timeout);
+            }
+            #[cfg(feature = "grpc")]
+            Transport::Grpc(client) => (&client.dialer, client.export(payload, deadline)),
+            Transport::Lines(dialer) => (dialer, lines::send(dialer, &payload.body, deadline)),
+            Transport::Datagrams(dialer, max_bytes) => {
+                let body = &payload.body;
+                (dialer, datagrams::send(dialer, body, *max_bytes, deadline, datagram_bytes))
+            }
+        };
+        if !result.as_ref().is_ok_and(|response| response.answer().is_success()) {
+            let timed_out = matches!(result, Err(Outcome::Failed { reason: Reason::Timeout, .. }));
+            // The rest of a partly sent payload goes to the same address.
+            dialer.failed(timed_out && *datagram_bytes == 0);
+        }
+        result
+    }
+}
+
+fn send_http(
+    client: &Client,
+    method: Method,
+    separator: char,
+    payload: &Payload,
+    timeout: Duration,
+) -> SendResult {
+    let method = match method {
+        Method::Post => client::Method::POST,
+        Method::Put => client::Method::PUT,
+    };
+    let query = match payload.query.as_str() {
+        "" => String::new(),
+        query => format!("{separator}{query}"),
+    };
+    let headers: Vec<_> = payload.headers.iter().map(|(name, value)| (&**name, &**value)).collect();
+    let mut response = client.send(method, &query, &headers, &payload.body, timeout)?;
+    let status = response.status();
+    if response.awaits_credentials() {
+        let details = response.message();
+        let message =
+            format!("the server answered {status}: {details}; check the target's credentials");
+        return Err(Outcome::failed(Reason::Status, message));
+    }
+    if !(200..600).contains(&status) {
+        let message = format!("the server responded with the unexpected status {status}");
+        return Err(Outcome::failed(Reason::Malformed, message));
+    }
+    // The status determines the outcome, even if the rest of the response cannot be read.
+    let body = response.partial_body();
+    let headers = response.headers().map(|(name, value)| (name.to_owned(), value.to_owned()));
+    Ok(Response { status, headers: headers.collect(), body, redactor: response.redactor().clone() })
+}
