@@ -14,6 +14,9 @@ use crate::limits::MAX_PEM_BYTES;
 /// may leave the same metadata.
 const TIMESTAMP_RESOLUTION: Duration = Duration::from_secs(2);
 
+/// How often a failed load is repeated while the files stay the same.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
 /// A value that is reloaded when its files change. The last valid value is kept while the files are
 /// missing or invalid, which can happen halfway through a rotation.
 ///
@@ -29,7 +32,8 @@ struct State<T> {
     value: T,
     /// The fingerprint of the files when they were last loaded, successfully or not.
     fingerprint: u64,
-    has_failed: bool,
+    /// When the last load was attempted, if it failed.
+    failed_at: Option<Instant>,
     stamps: Vec<Option<Stamp>>,
     /// When the current `stamps` were first seen. `None` once they have been stable for
     /// [`TIMESTAMP_RESOLUTION`] and the files have loaded, so that the contents need not be read
@@ -52,7 +56,7 @@ impl<T: Clone> Reloading<T> {
             changed_at: Some(Instant::now()),
             fingerprint: fingerprint(&paths),
             value: load()?,
-            has_failed: false,
+            failed_at: None,
         };
         Ok(Reloading { paths, load: Box::new(load), state: Mutex::new(state) })
     }
@@ -65,28 +69,31 @@ impl<T: Clone> Reloading<T> {
     fn get_with(&self, stamps: Vec<Option<Stamp>>, now: impl Fn() -> Instant) -> T {
         let mut state = self.state.lock();
         if state.stamps != stamps {
-            (state.stamps, state.changed_at) = (stamps, Some(now()));
+            state.stamps = stamps;
+            state.changed_at = Some(now());
         }
         if let Some(since) = state.changed_at {
             let is_stable = now().duration_since(since) > TIMESTAMP_RESOLUTION;
-            self.reload(&mut state);
-            // Keep retrying after a failure: its cause, such as running out of descriptors, can
-            // disappear without a change to the files.
-            if is_stable && !state.has_failed {
+            self.reload(&mut state, now());
+            if is_stable && state.failed_at.is_none() {
                 state.changed_at = None;
             }
         }
         state.value.clone()
     }
 
-    /// Loads the files if their contents have changed.
-    fn reload(&self, state: &mut State<T>) {
+    /// Loads the files if their contents have changed. A failed load is also repeated, because its
+    /// cause, such as running out of descriptors, can disappear without a change to the files.
+    fn reload(&self, state: &mut State<T>, now: Instant) {
         let current = fingerprint(&self.paths);
-        if std::mem::replace(&mut state.fingerprint, current) == current {
+        let is_retry_due = state.failed_at.is_some_and(|at| now >= at + RETRY_INTERVAL);
+        if current == state.fingerprint && !is_retry_due {
             return;
         }
+        let had_failed = state.failed_at.is_some();
         let loaded = (self.load)();
-        let had_failed = std::mem::replace(&mut state.has_failed, loaded.is_err());
+        state.fingerprint = current;
+        state.failed_at = loaded.is_err().then_some(now);
         match loaded {
             Ok(value) => {
                 state.value = value;
@@ -163,6 +170,7 @@ mod tests {
     use super::*;
     use crate::secret::Credential;
     use std::fs;
+    use std::sync::atomic::{AtomicUsize, Ordering};
     use test_support::process::stderr_of;
 
     /// A new directory that contains the file `token`, and a value that reloads from that file.
@@ -194,6 +202,25 @@ mod tests {
         assert_eq!(rewrite("two", start), "two");
         assert_eq!(rewrite("six", start + 2 * TIMESTAMP_RESOLUTION), "six");
         assert_eq!(rewrite("ten", start + 2 * TIMESTAMP_RESOLUTION), "six");
+        fs::remove_dir_all(directory).unwrap();
+    }
+
+    #[test]
+    fn a_failed_load_is_retried_although_the_file_is_unchanged() {
+        let (directory, _) = token_file("retry");
+        let loads = AtomicUsize::new(0);
+        let fail_second_load = move |text: &str| match loads.fetch_add(1, Ordering::Relaxed) {
+            1 => Err("too many open files".to_owned()),
+            _ => Ok(text.to_owned()),
+        };
+        let credential = Credential::File(directory.join("token"));
+        let value = credential.follow("bearer_token", fail_second_load).unwrap();
+        fs::write(directory.join("token"), "two").unwrap();
+        let start = Instant::now();
+        let get_after = |delay| value.get_with(stamps(&value.paths), || start + delay);
+        assert_eq!(get_after(Duration::ZERO), "one");
+        assert_eq!(get_after(RETRY_INTERVAL / 2), "one");
+        assert_eq!(get_after(RETRY_INTERVAL), "two");
         fs::remove_dir_all(directory).unwrap();
     }
 
