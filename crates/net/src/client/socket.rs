@@ -71,12 +71,12 @@ impl Socket {
     }
 
     /// Returns `true` if the peer has neither closed this connection nor sent any data that is
-    /// still unread. Always returns `false` for a Unix socket.
+    /// still unread. Otherwise a byte may be consumed, so the connection must be discarded.
     pub(super) fn is_idle(&self) -> bool {
-        self.tcp().is_some_and(|tcp| {
-            let peeked = tcp.set_nonblocking(true).and_then(|()| tcp.peek(&mut [0]));
-            peeked.is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
-                && tcp.set_nonblocking(false).is_ok()
+        with_stream!(self, |stream| {
+            let read = stream.set_nonblocking(true).and_then(|()| stream.read(&mut [0]));
+            read.is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
+                && stream.set_nonblocking(false).is_ok()
         })
     }
 

@@ -193,7 +193,7 @@ impl Transport for Connection {
     fn is_open(&mut self) -> bool {
         self.is_reusable
             && !self.has_write_failed
-            && self.route.dialer().is_some_and(|dialer| dialer.failures() == self.failures_at_open)
+            && self.route.dialer().is_none_or(|dialer| dialer.failures() == self.failures_at_open)
             && self.stream.socket().is_idle()
     }
 
