@@ -89,7 +89,7 @@ fn wait_for_next_call(mailbox: &Mailbox<State>, delay: Duration) {
     let at = Instant::now() + delay.min(MAX_DELAY);
     let mut state = mailbox.lock();
     state.is_calling = false;
-    state.due = state.due.into_iter().chain([at]).min();
+    state.due = Some(state.due.map_or(at, |requested| requested.min(at)));
     while let Some(due) = state.due.filter(|due| !mailbox.is_stopping() && Instant::now() < *due) {
         state = mailbox.wait(state, Some(due));
     }

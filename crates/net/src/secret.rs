@@ -79,14 +79,12 @@ impl Credential {
                 Reloading::new(Vec::new(), move || convert(text.reveal()).map_err(invalid))
             }
             Credential::File(path) => Reloading::new(vec![path.clone()], move || {
-                let value = read_secret(&path).and_then(|text| {
-                    if text.is_empty() {
-                        Err("the file is empty".to_owned())
-                    } else {
-                        convert(&text)
-                    }
-                });
-                value.map_err(|reason| invalid(format!("{}: {reason}", path.display())))
+                let in_file = |reason: String| invalid(format!("{}: {reason}", path.display()));
+                let text = read_secret(&path).map_err(in_file)?;
+                if text.is_empty() {
+                    return Err(in_file("the file is empty".to_owned()));
+                }
+                convert(&text).map_err(in_file)
             }),
         }
     }

@@ -41,9 +41,10 @@ impl Url {
     /// Returns what is wrong and how to fix it, without repeating the URL.
     pub fn parse(text: &str) -> Result<Url, String> {
         const HINT: &str = "write it as http://host:port/path";
-        let encrypted = match text.split_once("://").map(|(scheme, _)| scheme.to_ascii_lowercase())
-        {
-            Some(scheme) if scheme == "http" || scheme == "https" => scheme == "https",
+        let scheme = text.split_once("://").map(|(scheme, _)| scheme.to_ascii_lowercase());
+        let encrypted = match scheme.as_deref() {
+            Some("http") => false,
+            Some("https") => true,
             Some(_) => return Err(format!("its scheme is neither http nor https; {HINT}")),
             None => return Err(format!("it has no scheme; {HINT}")),
         };
@@ -137,15 +138,20 @@ impl Authority {
                     .to_owned(),
             );
         }
-        let port = match port.strip_prefix(':') {
-            None if port.is_empty() => default_port.ok_or("it has no port; write host:port")?,
-            digits => (digits.filter(|digits| !digits.starts_with('+')))
-                .and_then(|digits| digits.parse().ok())
-                .filter(|port| *port > 0)
-                .ok_or("its port is not a number from 1 to 65535")?,
+        let port = if port.is_empty() {
+            default_port.ok_or("it has no port; write host:port")?
+        } else {
+            parse_port(port).ok_or("its port is not a number from 1 to 65535")?
         };
         Ok(Authority { host: ipv6.unwrap_or(host).to_owned(), port })
     }
+}
+
+/// Parses `:port`.
+fn parse_port(text: &str) -> Option<u16> {
+    let digits = text.strip_prefix(':')?;
+    let port = digits.parse().ok()?;
+    (port > 0 && !digits.starts_with('+')).then_some(port)
 }
 
 impl fmt::Display for Authority {

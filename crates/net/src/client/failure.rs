@@ -50,38 +50,33 @@ impl Failure {
         if let Some(error) = inner.and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
             return Failure::new(FailureKind::Tls, crate::tls::describe_error(error));
         }
-        match error.kind() {
+        let (kind, message) = match error.kind() {
             ErrorKind::TimedOut | ErrorKind::WouldBlock => {
-                Failure::new(FailureKind::Timeout, format!("the timeout expired {during}"))
+                (FailureKind::Timeout, format!("the timeout expired {during}"))
             }
-            ErrorKind::UnexpectedEof => Failure::new(
-                FailureKind::Closed,
-                format!("the server closed the connection {during}"),
-            ),
-            _ => Failure::new(
-                FailureKind::Closed,
-                format!("the connection failed {during}: {error}"),
-            ),
-        }
+            ErrorKind::UnexpectedEof => {
+                (FailureKind::Closed, format!("the server closed the connection {during}"))
+            }
+            _ => (FailureKind::Closed, format!("the connection failed {during}: {error}")),
+        };
+        Failure { kind, message }
     }
 
     /// Classifies an error of `ureq`. Its message is replaced, because it may contain the URL.
     pub(super) fn from_ureq(error: &ureq::Error) -> Failure {
         const DURING: &str = "before the response was complete";
-        match error {
-            ureq::Error::Timeout(_) => Failure::of_io(&ErrorKind::TimedOut.into(), DURING),
-            ureq::Error::Io(error) => Failure::of_io(error, DURING),
+        let message = match error {
+            ureq::Error::Timeout(_) => return Failure::of_io(&ErrorKind::TimedOut.into(), DURING),
+            ureq::Error::Io(error) => return Failure::of_io(error, DURING),
             ureq::Error::Protocol(error) => {
-                let message =
-                    format!("the response is not HTTP: {}", sanitize_message(&error.to_string()));
-                Failure::new(FailureKind::Malformed, message)
+                format!("the response is not HTTP: {}", sanitize_message(&error.to_string()))
             }
             ureq::Error::LargeResponseHeader(_, limit) => {
-                let message = format!("the response's headers are larger than {limit} bytes");
-                Failure::new(FailureKind::Malformed, message)
+                format!("the response's headers are larger than {limit} bytes")
             }
-            _ => Failure::new(FailureKind::Malformed, "the response is not HTTP"),
-        }
+            _ => "the response is not HTTP".to_owned(),
+        };
+        Failure::new(FailureKind::Malformed, message)
     }
 }
 

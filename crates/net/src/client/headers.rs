@@ -37,10 +37,8 @@ impl Headers {
                 Error::InvalidSetting { setting: "header", reason }
             })?;
             let (header_name, scheme) = (name.clone(), scheme.clone());
-            values.push((
-                name,
-                secret.follow("header", move |text| header_value(&header_name, &scheme, text))?,
-            ));
+            let convert = move |text: &str| header_value(&header_name, &scheme, text);
+            values.push((name, secret.follow("header", convert)?));
         }
         let has_files = headers.iter().any(|header| matches!(header.secret, Credential::File(_)));
         Ok(Headers { values, redactor, has_files })

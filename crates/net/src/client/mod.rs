@@ -20,7 +20,7 @@ pub use resolve::Lookup;
 pub use socket::{Deadline, Socket};
 
 use crate::secret::Redactor;
-use crate::settings::Settings;
+use crate::settings::{Header, Settings};
 use crate::url::Url;
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Uri, header};
 use std::io::{ErrorKind, Read as _};
@@ -122,11 +122,11 @@ impl Client {
         options: Options,
     ) -> Result<Client, Error> {
         let Options { keep_alive, secrets, .. } = options;
-        let mut names = settings.headers.iter().map(|header| &header.name);
-        let is_reserved = |name: &&String| RESERVED_HEADERS.contains(&&*name.to_ascii_lowercase());
-        if let Some(name) = names.find(is_reserved).filter(|_| keep_alive) {
-            let reason = format!("{name:?}: the client sets this header itself");
-            return Err(Error::InvalidSetting { setting: "header", reason });
+        for Header { name, .. } in &settings.headers {
+            if keep_alive && RESERVED_HEADERS.contains(&&*name.to_ascii_lowercase()) {
+                let reason = format!("{name:?}: the client sets this header itself");
+                return Err(Error::InvalidSetting { setting: "header", reason });
+            }
         }
         let config = Agent::config_builder()
             .http_status_as_error(false)
@@ -278,12 +278,9 @@ impl ClientResponse {
     /// expires.
     pub fn body(&mut self, limit: usize) -> Result<Vec<u8>, Failure> {
         let body = read_at_most(self.response.body_mut().as_reader(), limit);
-        body.map_err(|error| Failure::from_ureq(&error.into()))?.ok_or_else(|| {
-            Failure::new(
-                FailureKind::TooLarge,
-                format!("the response is larger than {limit} bytes"),
-            )
-        })
+        let body = body.map_err(|error| Failure::from_ureq(&error.into()))?;
+        let too_large = || format!("the response is larger than {limit} bytes");
+        body.ok_or_else(|| Failure::new(FailureKind::TooLarge, too_large()))
     }
 
     /// Reads the start of the body, up to a fixed limit or the first error.

@@ -13,7 +13,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::runtime::spawn_thread;
-use tachometer_support::sync::{Condvar, Mutex};
+use tachometer_support::worker::Mailbox;
 
 /// How long addresses are cached if nothing fails. They must expire, because sending UDP to a
 /// host's old address does not fail.
@@ -26,13 +26,8 @@ pub(super) struct Resolver {
     authority: Authority,
     /// `None` for the system resolver.
     lookup: Option<Arc<Lookup>>,
-    shared: Arc<Shared>,
-}
-
-struct Shared {
-    state: Mutex<State>,
-    /// Notified when a lookup ends.
-    resolved: Condvar,
+    /// Woken when a lookup ends.
+    state: Mailbox<State>,
 }
 
 struct State {
@@ -47,8 +42,7 @@ struct State {
 impl Resolver {
     pub(super) fn new(authority: Authority, lookup: Option<Arc<Lookup>>) -> Resolver {
         let state = State { result: Ok(Vec::new()), expires: None, is_running: false, first: 0 };
-        let shared = Arc::new(Shared { state: Mutex::new(state), resolved: Condvar::new() });
-        Resolver { authority, lookup, shared }
+        Resolver { authority, lookup, state: Mailbox::new(state) }
     }
 
     /// Returns at least one address, in the order in which to try them.
@@ -57,20 +51,16 @@ impl Resolver {
             return Ok(vec![SocketAddr::new(address, self.authority.port)]);
         }
         let to_failure = |reason: &dyn std::fmt::Display| {
-            Failure::new(
-                FailureKind::Resolve,
-                format!("the hostname could not be resolved: {reason}"),
-            )
+            let message = format!("the hostname could not be resolved: {reason}");
+            Failure::new(FailureKind::Resolve, message)
         };
-        let mut state = self.shared.state.lock();
+        let mut state = self.state.lock();
         if state.expires.is_none_or(|expires| expires <= Instant::now()) {
             if !state.is_running {
                 self.spawn().map_err(|error| to_failure(&error))?;
                 state.is_running = true;
             }
-            let remaining = deadline.remaining().unwrap_or_default();
-            state =
-                self.shared.resolved.wait_timeout_while(state, remaining, |state| state.is_running);
+            state = self.state.wait_while(state, Some(deadline.0), |state| state.is_running);
             if state.is_running {
                 return Err(to_failure(&"the timeout expired"));
             }
@@ -84,13 +74,14 @@ impl Resolver {
     /// Makes the next connection resolve the name again. After a timeout, that connection also
     /// tries another address first, so that an unresponsive address does not hide the others.
     pub(super) fn invalidate(&self, timed_out: bool) {
-        let mut state = self.shared.state.lock();
+        let mut state = self.state.lock();
         state.expires = None;
         state.first += usize::from(timed_out);
     }
 
     fn spawn(&self) -> io::Result<()> {
-        let (lookup, shared) = (self.lookup.clone(), self.shared.clone());
+        let lookup = self.lookup.clone();
+        let state = self.state.clone();
         let Authority { host, port } = self.authority.clone();
         let resolve = move || {
             let run_lookup = || match &lookup {
@@ -100,10 +91,11 @@ impl Resolver {
             let result = catch_unwind(AssertUnwindSafe(run_lookup))
                 .unwrap_or_else(|_| Err(io::Error::other("the resolver panicked")));
             let is_usable = result.as_ref().is_ok_and(|found| !found.is_empty());
-            let mut state = shared.state.lock();
-            state.expires = is_usable.then(|| Instant::now() + MAX_AGE);
-            (state.result, state.is_running) = (result.map_err(|error| error.to_string()), false);
-            shared.resolved.notify_all();
+            state.update(|state| {
+                state.expires = is_usable.then(|| Instant::now() + MAX_AGE);
+                state.result = result.map_err(|error| error.to_string());
+                state.is_running = false;
+            });
         };
         spawn_thread("tachometer-dns", resolve).map(drop)
     }
