@@ -4,7 +4,7 @@
 use super::grpc;
 use super::otlp::environment::Environment;
 use super::protocol::Protocol;
-use super::target::{Method, Settings, Target};
+use super::target::{Settings, Target};
 use super::transport::Transport;
 use std::sync::Arc;
 use tachometer_engine::Error;
@@ -41,11 +41,11 @@ impl CheckedTarget {
         let describe =
             |error| with_name(self.environment.attribute(error), "push target", &self.name);
         Ok(match &self.route {
-            Route::Http { method, url, options } => {
+            Route::Http { url, options } => {
                 let options = Options { lookup, ..options.clone() };
                 let client = Client::new(url, &self.http, options).map_err(describe)?;
                 let separator = if url.query.is_some() { '&' } else { '?' };
-                Transport::Http { client, method: *method, separator }
+                Transport::Http { client, method: self.settings.method, separator }
             }
             #[cfg(feature = "grpc")]
             Route::Grpc(url) => {
@@ -72,7 +72,6 @@ pub fn check_target(target: Target, name: &str, read_files: bool) -> Result<(), 
 /// A target's transport protocol and parsed address.
 pub(super) enum Route {
     Http {
-        method: Method,
         url: Url,
         options: Options,
     },

@@ -4,7 +4,7 @@ use super::otlp::OtlpProtocol;
 use super::protocol::{Page, Protocol};
 #[cfg(feature = "remote-write")]
 use super::remote_write::RemoteWrite;
-use super::target::{Address, Method, Target, UrlKind, invalid};
+use super::target::{Address, Target, UrlKind, invalid};
 use tachometer_engine::Error;
 use tachometer_export::{
     Encoder, GraphiteEncoder, InfluxEncoder, OtlpEncoder, StatsdEncoder, Temporality,
@@ -16,6 +16,8 @@ use tachometer_net::secret::Credential;
 use tachometer_net::settings::Scheme;
 use tachometer_net::url::{Url, form};
 use tachometer_support::limits::DEFAULT_PUSH_DATAGRAM_BYTES;
+
+const INFLUX_V2_PATH: &str = "/api/v2/write";
 
 /// A target's format. It becomes a [`Protocol`] once all settings are known.
 #[derive(Debug)]
@@ -119,17 +121,16 @@ impl OtlpOptions {
     }
 }
 
-/// The path, query and method of a format's endpoint, relative to the server's URL.
+/// The path and query of a format's endpoint, relative to the server's URL.
 #[derive(Clone, Debug)]
 pub(super) struct Endpoint {
     path: &'static str,
     query: String,
-    pub(super) method: Method,
 }
 
 impl Endpoint {
     pub(super) fn new(path: &'static str, parameters: &[(&str, &str)]) -> Endpoint {
-        Endpoint { path, query: form(parameters.iter().copied()), method: Method::Post }
+        Endpoint { path, query: form(parameters.iter().copied()) }
     }
 
     /// Appends the endpoint to `base`, which may have a path prefix.
@@ -228,8 +229,7 @@ impl Target {
             classic: false,
             end_series: true,
         };
-        Self::from_url(url, UrlKind::Exact(Method::Post), Format::RemoteWrite(remote))
-            .with_instance_label()
+        Self::from_url(url, UrlKind::Exact, Format::RemoteWrite(remote)).with_instance_label()
     }
 
     /// Creates a target that pushes OTLP over gRPC to the receiver at `url`. Requires the `grpc`
@@ -285,7 +285,7 @@ impl Target {
     /// `/api/v2/write`. Authenticate with [`token`](Target::token).
     pub fn influx_v2(url: impl Into<String>, org: &str, bucket: &str) -> Target {
         let parameters = [("org", org), ("bucket", bucket), ("precision", "ns")];
-        Self::influx_at(url, Endpoint::new("/api/v2/write", &parameters))
+        Self::influx_at(url, Endpoint::new(INFLUX_V2_PATH, &parameters))
     }
 
     fn influx_at(url: impl Into<String>, endpoint: Endpoint) -> Target {
@@ -333,7 +333,7 @@ macro_rules! options {
         pub fn $name(mut self, $($value: $type),*) -> Target {
             match &mut self.format {
                 Format::$format($options) => $set,
-                _ => self.unsupported_setting = Some((stringify!($name), $only)),
+                _ => return self.unsupported(stringify!($name), $only),
             }
             self
         }
@@ -376,10 +376,8 @@ impl Target {
             #[cfg(feature = "remote-write")]
             Format::RemoteWrite(remote) => remote.classic = classic,
             _ => {
-                self.unsupported_setting = Some((
-                    "classic_histograms",
-                    "only remote write and OTLP targets have this setting",
-                ))
+                let reason = "only remote write and OTLP targets have this setting";
+                return self.unsupported("classic_histograms", reason);
             }
         }
         self
@@ -394,19 +392,14 @@ impl Target {
     /// Sets the [InfluxDB 2](Target::influx_v2) API token, which is sent in the `Authorization`
     /// header. The token never appears in log or error messages.
     pub fn token(mut self, token: &str) -> Target {
-        match &self.address {
-            Address::Url(_, UrlKind::Endpoint(endpoint)) if endpoint.path == "/api/v2/write" => {
-                self.http.authorize(Scheme::Token("Token"), Credential::text(token));
-                self
-            }
-            _ => {
-                self.unsupported_setting = Some((
-                    "token",
-                    "only InfluxDB 2 targets have this setting; use `bearer_token` or `header`",
-                ));
-                self
-            }
+        if let Address::Url(_, UrlKind::Endpoint(endpoint)) = &self.address
+            && endpoint.path == INFLUX_V2_PATH
+        {
+            self.http.authorize(Scheme::Token("Token"), Credential::text(token));
+            return self;
         }
+        let reason = "only InfluxDB 2 targets have this setting; use `bearer_token` or `header`";
+        self.unsupported("token", reason)
     }
 
     /// Sets whether request bodies are compressed with gzip. Applies to HTTP targets only.
@@ -416,7 +409,7 @@ impl Target {
     /// and in the spool.
     pub fn gzip(mut self, gzip: bool) -> Target {
         if !matches!(self.address, Address::Url(..)) {
-            self.unsupported_setting = Some(("gzip", "only HTTP targets have this setting"));
+            return self.unsupported("gzip", "only HTTP targets have this setting");
         }
         self.settings.gzip = gzip;
         self

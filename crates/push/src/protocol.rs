@@ -162,15 +162,12 @@ pub trait Protocol: Send + fmt::Debug {
     /// [`acknowledged`](Protocol::acknowledged) or [`refused`](Protocol::refused). Override it for
     /// formats whose responses carry more information.
     fn answered(&mut self, part: Option<Part>, _payload: &Payload, answer: &Answer<'_>) -> Verdict {
-        match part {
-            Some(part) if answer.is_success() => self.acknowledged(part, answer.body),
-            Some(part) => {
-                return self
-                    .refused(part, answer.status)
-                    .map_or(Verdict::Refused, Verdict::Instead);
-            }
-            None if answer.is_success() => {}
-            None => return Verdict::Refused,
+        if !answer.is_success() {
+            let replacement = part.and_then(|part| self.refused(part, answer.status));
+            return replacement.map_or(Verdict::Refused, Verdict::Instead);
+        }
+        if let Some(part) = part {
+            self.acknowledged(part, answer.body);
         }
         Verdict::Taken
     }
@@ -291,21 +288,16 @@ impl<E: Encoder> Protocol for Page<E> {
         *self.unacknowledged = self.encoder.is_delta().then(|| snapshot.clone());
         let time = snapshot.unix_time().as_millis();
         let query = self.time_parameter.map_or(String::new(), |name| format!("{name}={time}"));
-        let mut push = |body| {
-            payloads.push(Payload {
-                query: query.clone(),
-                ..Payload::new(body, self.encoder.content_type())
-            });
-        };
+        let template = Payload { query, ..Payload::new(Vec::new(), self.encoder.content_type()) };
         if self.splits_at_lines && body.len() > MAX_PUSH_LINES_BYTES {
             let mut rest = &body[..];
             while !rest.is_empty() {
                 let (lines, remaining) = rest.split_at(whole_lines_len(rest, MAX_PUSH_LINES_BYTES));
-                push(lines.to_vec());
+                payloads.push(Payload { body: lines.to_vec(), ..template.clone() });
                 rest = remaining;
             }
         } else if !body.is_empty() {
-            push(body);
+            payloads.push(Payload { body, ..template });
         }
     }
 

@@ -37,7 +37,7 @@ impl RemoteWrite {
     }
 
     /// Returns the index of `generation` in `pending`.
-    fn position(&mut self, generation: u64) -> Option<usize> {
+    fn position(&self, generation: u64) -> Option<usize> {
         self.pending.iter().position(|pending| pending.generation == generation)
     }
 }
@@ -70,17 +70,15 @@ fn rejected_points(payload: &Payload, answer: &Answer<'_>) -> Option<u64> {
 
 impl Protocol for RemoteWrite {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
-        let (version, first_payload) = (self.encoder.version(), payloads.len());
+        let version = self.encoder.version();
+        let first_payload = payloads.len();
         let bodies = self.encoder.encode(snapshot);
         payloads.extend(bodies.map(|body| payload(version, body.to_vec())));
-        let (sent_once, unacknowledged) =
-            (SentOnce::of(&self.encoder), payloads.len() - first_payload);
+        let sent_once = SentOnce::of(&self.encoder);
+        let unacknowledged = payloads.len() - first_payload;
         if !sent_once.is_empty() && unacknowledged > 0 {
-            self.pending.push_back(Pending {
-                generation: snapshot.generation(),
-                unacknowledged,
-                sent_once,
-            });
+            let generation = snapshot.generation();
+            self.pending.push_back(Pending { generation, unacknowledged, sent_once });
         }
     }
 

@@ -105,7 +105,7 @@ pub struct Target {
     pub(super) http: settings::Settings,
     pub(super) settings: Settings,
     /// The name of a setting that this kind of target does not support, and the error message.
-    pub(super) unsupported_setting: Option<(&'static str, &'static str)>,
+    unsupported_setting: Option<(&'static str, &'static str)>,
     pub(super) environment: Environment,
 }
 
@@ -127,6 +127,8 @@ pub(super) struct Settings {
     /// Whether to add a default `instance` label.
     pub(super) adds_instance: bool,
     pub(super) gzip: bool,
+    /// The method of an HTTP target.
+    pub(super) method: Method,
 }
 
 #[derive(Debug)]
@@ -141,11 +143,11 @@ pub(super) enum Address {
 #[derive(Debug)]
 pub(super) enum UrlKind {
     /// The URL is used as given.
-    Exact(Method),
+    Exact,
     /// An endpoint's path is appended.
     Endpoint(Endpoint),
     /// A Pushgateway group's path is appended.
-    Group(Group, Method),
+    Group(Group),
     #[cfg(feature = "grpc")]
     Grpc,
 }
@@ -163,6 +165,7 @@ impl Target {
             labels: Vec::new(),
             adds_instance: false,
             gzip: false,
+            method: Method::Post,
         };
         Target {
             address,
@@ -181,12 +184,12 @@ impl Target {
     /// Creates a target that `POST`s `encoder`'s output to `url`, which has the form
     /// `http://host:port/path` or uses `https://`.
     pub fn http(url: impl Into<String>, encoder: impl Encoder + 'static) -> Target {
-        Self::from_url(url, UrlKind::Exact(Method::Post), Format::from_encoder(encoder))
+        Self::http_with(url, Page::new(encoder))
     }
 
     /// Creates a target that `POST`s the payloads of `protocol` to `url`.
     pub fn http_with(url: impl Into<String>, protocol: impl Protocol + 'static) -> Target {
-        Self::from_url(url, UrlKind::Exact(Method::Post), Format::Custom(Box::new(protocol)))
+        Self::from_url(url, UrlKind::Exact, Format::Custom(Box::new(protocol)))
     }
 
     /// Creates a target that `POST`s the Prometheus text format to VictoriaMetrics at `url`, such
@@ -205,9 +208,9 @@ impl Target {
     /// While the gateway is unavailable, only the latest payload is kept, regardless of the
     /// [spool](Target::spool) size, because it supersedes all earlier ones.
     pub fn pushgateway(url: impl Into<String>, job: impl Into<String>) -> Target {
-        let page = Format::from_encoder(TextEncoder::new());
-        let mut target =
-            Self::from_url(url, UrlKind::Group(Group::new(job.into()), Method::Put), page);
+        let format = Format::from_encoder(TextEncoder::new());
+        let mut target = Self::from_url(url, UrlKind::Group(Group::new(job.into())), format);
+        target.settings.method = Method::Put;
         target.settings.supersedes = true;
         target
     }
@@ -218,7 +221,7 @@ impl Target {
     /// The peer confirms delivery by closing its side after reading everything, as Carbon does. A
     /// peer that keeps its side open receives the same payload repeatedly.
     pub fn lines(address: impl Into<String>, encoder: impl Encoder + 'static) -> Target {
-        Self::new(Address::Lines(address.into()), Format::from_encoder(encoder))
+        Self::lines_with(address, Page::new(encoder))
     }
 
     /// Like [`Target::lines`], but sends the payloads of `protocol`.
@@ -229,8 +232,7 @@ impl Target {
     /// Creates a target that sends `encoder`'s output to `address` (`host:port`) as UDP datagrams
     /// of whole lines, as in StatsD.
     pub fn datagrams(address: impl Into<String>, encoder: impl Encoder + 'static) -> Target {
-        let address = Address::Datagrams(address.into(), DEFAULT_PUSH_DATAGRAM_BYTES);
-        Self::new(address, Format::from_encoder(encoder))
+        Self::datagrams_with(address, Page::new(encoder))
     }
 
     /// Like [`Target::datagrams`], but sends the payloads of `protocol`.
@@ -253,7 +255,7 @@ impl Target {
     /// StatsD sums the counts of all processes.
     pub fn grouping(mut self, name: impl Into<String>, value: impl Into<String>) -> Target {
         match &mut self.address {
-            Address::Url(_, UrlKind::Group(group, _)) => group.add(name.into(), value.into()),
+            Address::Url(_, UrlKind::Group(group)) => group.add(name.into(), value.into()),
             _ => self.settings.labels.push((name.into(), value.into())),
         }
         self
@@ -267,13 +269,19 @@ impl Target {
     /// Sets the HTTP method. With `POST`, a Pushgateway keeps the group's metrics whose names are
     /// not in the push.
     pub fn method(mut self, new_method: Method) -> Target {
-        match &mut self.address {
-            Address::Url(_, UrlKind::Exact(method) | UrlKind::Group(_, method)) => {
-                *method = new_method
-            }
-            Address::Url(_, UrlKind::Endpoint(endpoint)) => endpoint.method = new_method,
-            _ => self.unsupported_setting = Some(("method", "only HTTP targets have this setting")),
+        if !matches!(
+            self.address,
+            Address::Url(_, UrlKind::Exact | UrlKind::Endpoint(_) | UrlKind::Group(_))
+        ) {
+            return self.unsupported("method", "only HTTP targets have this setting");
         }
+        self.settings.method = new_method;
+        self
+    }
+
+    /// Makes the target fail validation, because its kind does not have `setting`.
+    pub(super) fn unsupported(mut self, setting: &'static str, reason: &'static str) -> Target {
+        self.unsupported_setting = Some((setting, reason));
         self
     }
 
@@ -338,9 +346,7 @@ impl Target {
     pub fn datagram_bytes(mut self, max_bytes: usize) -> Target {
         match &mut self.address {
             Address::Datagrams(_, bytes) => *bytes = max_bytes,
-            _ => {
-                self.unsupported_setting = Some(("datagram_bytes", "this target has no datagrams"))
-            }
+            _ => return self.unsupported("datagram_bytes", "this target has no datagrams"),
         }
         self
     }
@@ -418,19 +424,17 @@ fn url_route(url: &str, url_kind: &UrlKind, http: &settings::Settings) -> Result
     check_headers(&http.headers, url_kind)?;
     // Only the configured query is secret, not the parameters that an endpoint adds to it.
     let options = Options::redacting_query(&url);
-    let (method, url) = match url_kind {
-        UrlKind::Exact(method) => (*method, url),
-        UrlKind::Endpoint(endpoint) => (endpoint.method, endpoint.url(url)?),
-        UrlKind::Group(group, method) => {
-            (*method, group.url(url).map_err(|reason| invalid("grouping", reason))?)
-        }
+    let url = match url_kind {
+        UrlKind::Exact => url,
+        UrlKind::Endpoint(endpoint) => endpoint.url(url)?,
+        UrlKind::Group(group) => group.url(url).map_err(|reason| invalid("grouping", reason))?,
         #[cfg(feature = "grpc")]
         UrlKind::Grpc => {
             grpc::uri(&url).map_err(bad_url)?;
             return Ok(Route::Grpc(url));
         }
     };
-    Ok(Route::Http { method, url, options })
+    Ok(Route::Http { url, options })
 }
 
 /// Parses the address of a TCP or UDP target, which must not have HTTP settings.

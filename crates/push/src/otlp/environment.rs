@@ -1,7 +1,7 @@
 //! Defaults for OTLP targets from the standard OpenTelemetry environment variables
 //! (<https://opentelemetry.io/docs/specs/otel/protocol/exporter/>).
 
-use crate::target::{Address, Method, Target, UrlKind, check_headers};
+use crate::target::{Address, Target, UrlKind, check_headers};
 use percent_encoding::percent_decode_str;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -68,21 +68,13 @@ impl Target {
     /// is ignored with a warning. An unusable endpoint or TLS file is an error that names its
     /// variable.
     pub fn otlp_from_env() -> Target {
-        let parse_protocol = |name: &str| {
-            ["grpc", "http/json", "http/protobuf"]
-                .into_iter()
-                .find(|protocol| protocol.eq_ignore_ascii_case(name))
-        };
-        match parse_variable(&exporter_variable("PROTOCOL"), parse_protocol) {
+        match choice(&exporter_variable("PROTOCOL"), &["grpc", "http/json", "http/protobuf"]) {
             #[cfg(feature = "grpc")]
             Some("grpc") => Target::otlp_grpc(""),
             #[cfg(not(feature = "grpc"))]
             Some("grpc") => {
                 let reason = "grpc requires the `grpc` feature of tachometer";
-                Target {
-                    unsupported_setting: Some(("OTEL_EXPORTER_OTLP_PROTOCOL", reason)),
-                    ..Target::otlp("")
-                }
+                Target::otlp("").unsupported("OTEL_EXPORTER_OTLP_PROTOCOL", reason)
             }
             protocol => Target::otlp("").json(protocol == Some("http/json")),
         }
@@ -130,16 +122,17 @@ impl Target {
         let timeouts =
             [&exporter_variable("TIMEOUT"), "OTEL_METRIC_EXPORT_TIMEOUT"].map(duration_variable);
         settings.time_limit = timeouts.into_iter().flatten().min().unwrap_or(settings.time_limit);
-        let is_delta =
-            is_enabled("TEMPORALITY_PREFERENCE", &["cumulative"], &["delta", "lowmemory"]);
-        let temporality = if is_delta { Temporality::Delta } else { Temporality::Cumulative };
-        let exponential = ["base2_exponential_bucket_histogram"];
+        let preference = exporter_variable("TEMPORALITY_PREFERENCE");
+        let temporality = match choice(&preference, &["cumulative", "delta", "lowmemory"]) {
+            Some("delta" | "lowmemory") => Temporality::Delta,
+            _ => Temporality::Cumulative,
+        };
         let explicit = is_enabled(
-            "DEFAULT_HISTOGRAM_AGGREGATION",
-            &exponential,
-            &["explicit_bucket_histogram"],
+            &exporter_variable("DEFAULT_HISTOGRAM_AGGREGATION"),
+            "base2_exponential_bucket_histogram",
+            "explicit_bucket_histogram",
         );
-        let gzip = is_enabled("COMPRESSION", &["none"], &["gzip"]);
+        let gzip = is_enabled(&exporter_variable("COMPRESSION"), "none", "gzip");
         self.gzip(gzip).temporality(temporality).classic_histograms(explicit)
     }
 }
@@ -155,10 +148,10 @@ fn endpoint(url_kind: &mut UrlKind) -> (Option<String>, String) {
         return (None, default.to_owned());
     };
     if is_http && name == "OTEL_EXPORTER_OTLP_METRICS_ENDPOINT" {
-        *url_kind = UrlKind::Exact(Method::Post);
+        *url_kind = UrlKind::Exact;
     }
     if !is_http && !url.contains("://") {
-        let is_insecure = is_enabled("INSECURE", &["false"], &["true"]);
+        let is_insecure = is_enabled(&exporter_variable("INSECURE"), "false", "true");
         url.insert_str(0, if is_insecure { "http://" } else { "https://" });
     }
     (Some(name), url)
@@ -166,8 +159,7 @@ fn endpoint(url_kind: &mut UrlKind) -> (Option<String>, String) {
 
 /// Returns the setting that turns the export of metrics off, if there is one.
 fn disabled_by() -> Option<&'static str> {
-    let is_true = |text: &str| parse_choice(text, &["false"], &["true"]);
-    if parse_variable("OTEL_SDK_DISABLED", is_true) == Some(true) {
+    if is_enabled("OTEL_SDK_DISABLED", "false", "true") {
         return Some("OTEL_SDK_DISABLED=true");
     }
     let exporters = variable("OTEL_METRICS_EXPORTER")?;
@@ -184,7 +176,7 @@ fn variable(name: &str) -> Option<String> {
 /// `OTEL_EXPORTER_OTLP_{key}`.
 fn exporter_variable(key: &str) -> String {
     let specific = format!("OTEL_EXPORTER_OTLP_METRICS_{key}");
-    variable(&specific).map_or_else(|| format!("OTEL_EXPORTER_OTLP_{key}"), |_| specific)
+    if variable(&specific).is_some() { specific } else { format!("OTEL_EXPORTER_OTLP_{key}") }
 }
 
 /// Logs that a variable is invalid. The warning omits the value, which may be secret.
@@ -206,16 +198,16 @@ fn duration_variable(name: &str) -> Option<Duration> {
     parse_variable(name, |text| parse(text).filter(|duration| *duration >= MIN_PUSH_INTERVAL))
 }
 
-/// Returns `true` if the exporter variable `key` has a value in `on`, and `false` if it has one in
-/// `off` or is unset.
-fn is_enabled(key: &str, off: &[&str], on: &[&str]) -> bool {
-    parse_variable(&exporter_variable(key), |text| parse_choice(text, off, on)).unwrap_or(false)
+/// Reads a variable whose value is one of `values`. Case is ignored.
+fn choice(name: &str, values: &[&'static str]) -> Option<&'static str> {
+    parse_variable(name, |text| {
+        values.iter().find(|value| value.eq_ignore_ascii_case(text)).copied()
+    })
 }
 
-/// Returns whether `text` is in `on`, or `None` if it is in neither list. Case is ignored.
-fn parse_choice(text: &str, off: &[&str], on: &[&str]) -> Option<bool> {
-    let is_in = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(text));
-    (is_in(on) || is_in(off)).then(|| is_in(on))
+/// Reads a variable whose value is `off` or `on`. The default is `off`.
+fn is_enabled(name: &str, off: &'static str, on: &'static str) -> bool {
+    choice(name, &[off, on]) == Some(on)
 }
 
 /// Parses `key=value,key=value`, whose parts are percent-encoded.

@@ -103,11 +103,8 @@ impl Converter<'_> {
                 continue;
             };
             let bounds = self.bounds(text(1)?, text(3)?);
-            write_message(
-                &mut out,
-                9,
-                &map_field(histogram, 1, |point| self.point(point, bounds))?,
-            );
+            let converted = map_field(histogram, 1, |point| self.point(point, bounds))?;
+            write_message(&mut out, 9, &converted);
         }
         Some(out)
     }

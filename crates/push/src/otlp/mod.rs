@@ -75,10 +75,12 @@ impl Protocol for OtlpProtocol {
         let bodies = self.requests.encode(snapshot, limit);
         self.bounds.update(snapshot);
         let content_type = self.requests.content_type();
-        for body in bodies {
+        for mut body in bodies {
             let is_json = content_type == OtlpEncoder::JSON;
-            let explicit = self.is_explicit.then(|| self.bounds.convert(&body, is_json, true));
-            payloads.push(Payload::new(explicit.flatten().unwrap_or(body), content_type));
+            if self.is_explicit {
+                body = self.bounds.convert(&body, is_json, true).unwrap_or(body);
+            }
+            payloads.push(Payload::new(body, content_type));
         }
     }
 
@@ -109,9 +111,10 @@ impl Protocol for OtlpProtocol {
             self.acknowledged(part, answer.body);
         }
         match partial_success(is_json(payload), answer.body) {
-            Some((0, message)) if message.is_empty() => Verdict::Taken,
-            Some((rejected, message)) => Verdict::Partly { rejected, message },
-            None => Verdict::Taken,
+            Some((rejected, message)) if rejected > 0 || !message.is_empty() => {
+                Verdict::Partly { rejected, message }
+            }
+            _ => Verdict::Taken,
         }
     }
 

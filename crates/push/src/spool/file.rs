@@ -106,17 +106,11 @@ impl SpoolFile {
             std::fs::rename(&path, &self.path)?;
             io::Result::Ok((log, lock))
         };
-        match rewrite() {
-            Ok((log, lock)) => {
-                (self.log, self.lock) = (log, lock);
-                self.unwritten.clear();
-                Ok(())
-            }
-            Err(error) => {
-                let _ = std::fs::remove_file(&path);
-                Err(error)
-            }
-        }
+        let (log, lock) = rewrite().inspect_err(|_| drop(std::fs::remove_file(&path)))?;
+        self.log = log;
+        self.lock = lock;
+        self.unwritten.clear();
+        Ok(())
     }
 }
 

@@ -104,7 +104,7 @@ impl Spool {
     /// Opens the file if it is configured but not yet open, and writes the entries that are only in
     /// memory.
     fn open(&mut self) -> io::Result<()> {
-        if let Some((path, write_status)) = self.location.as_ref().filter(|_| self.file.is_none()) {
+        if let (None, Some((path, write_status))) = (&self.file, &self.location) {
             let (file, contents, is_damaged) = SpoolFile::open(path).inspect_err(|error| {
                 let is_missing = error.kind() == ErrorKind::NotFound;
                 let advice = if is_missing { "; create its directory first" } else { "" };
@@ -131,8 +131,7 @@ impl Spool {
         }
         for index in 0..self.entries.len() {
             if !self.entries[index].is_written {
-                let (number, payload) =
-                    (self.entries[index].number, self.entries[index].payload.clone());
+                let Entry { number, payload, .. } = self.entries[index].clone();
                 self.write(number, &payload)?;
                 self.entries[index].is_written = true;
             }
@@ -142,7 +141,7 @@ impl Spool {
 
     /// Writes a payload to the file, if there is one.
     fn write(&mut self, number: u64, payload: &Payload) -> io::Result<()> {
-        let Some((file, (_, write_status))) = self.file.as_mut().zip(self.location.as_ref()) else {
+        let (Some(file), Some((_, write_status))) = (&mut self.file, &self.location) else {
             return Err(ErrorKind::NotFound.into());
         };
         let written = file.append_entry(number, payload);
