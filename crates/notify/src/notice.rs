@@ -120,6 +120,13 @@ pub(super) struct ReportedAlert {
     pub(super) generator_url: Arc<str>,
 }
 
+impl ReportedAlert {
+    /// Returns what distinguishes the alert from the others in its group.
+    pub(super) fn identity(&self) -> (&Labels, &str) {
+        (&self.alert.labels, &self.generator_url)
+    }
+}
+
 /// The changes to one rule group in one evaluation.
 #[derive(Clone, Debug)]
 pub(super) struct GroupChange {

@@ -10,7 +10,7 @@ use super::notice::{GroupChange, Notice, PostableAlert, ReportedAlert, starts_ms
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
-use tachometer_net::url::percent_encode;
+use tachometer_net::url::form;
 use tachometer_query::Labels;
 use tachometer_rules::status::{groups, millis};
 use tachometer_rules::{Alert, AlertState, Evaluation, Rules, Transition};
@@ -86,21 +86,23 @@ impl Tracker {
         let mut due = DueNotifications::default();
         due.postable_alerts.resize_with(self.subscriptions.resend_delays_ms.len(), Vec::new);
         if self.subscriptions.pending {
-            due.notices.extend(pending_notices(evaluation, rules));
+            due.notices = pending_notices(evaluation, rules);
         }
         let mut changed = ChangesByGroup::new();
         let external = with_external(&rules.settings().external_labels, &self.subscriptions.labels);
         for group_state in groups(rules) {
-            let group_rules = group_state.group.rules().iter().zip(&group_state.rules).enumerate();
-            for (index, (rule, state)) in
-                group_rules.filter(|(_, (_, state))| !state.alerts.is_empty())
-            {
-                let earlier = group_state.group.rules()[..index].iter();
-                let occurrence = earlier.filter(|other| other.name() == rule.name()).count();
-                let (group, name) = (group_state.group.name().to_owned(), rule.name().to_owned());
-                let rule_id =
-                    RuleId { file: group_state.file.clone(), group, occurrence, rule: name };
-                let cached_link = OnceCell::new();
+            let group_rules = group_state.group.rules();
+            for (index, (rule, state)) in group_rules.iter().zip(&group_state.rules).enumerate() {
+                if state.alerts.is_empty() {
+                    continue;
+                }
+                let earlier = group_rules[..index].iter();
+                let rule_id = RuleId {
+                    file: group_state.file.clone(),
+                    group: group_state.group.name().to_owned(),
+                    occurrence: earlier.filter(|other| other.name() == rule.name()).count(),
+                    rule: rule.name().to_owned(),
+                };
                 let context = RuleContext {
                     now_ms,
                     rules,
@@ -109,21 +111,13 @@ impl Tracker {
                     interval_ms: millis(group_state.interval),
                     evaluation_number: self.evaluation_number,
                     rule_id: &rule_id,
-                    generator_link: &|| {
-                        let external_url = &rules.settings().external_url;
-                        let url = || generator_url(external_url, rule.query().text());
-                        cached_link.get_or_init(url).clone()
-                    },
+                    subscriptions: &self.subscriptions,
+                    expression: rule.query().text(),
+                    generator_url: OnceCell::new(),
                 };
                 let tracked = self.alerts.entry(rule_id.clone()).or_default();
                 for alert in state.alerts.values() {
-                    context.process_alert(
-                        &self.subscriptions,
-                        tracked,
-                        alert,
-                        &mut due,
-                        &mut changed,
-                    );
+                    context.process_alert(tracked, alert, &mut due, &mut changed);
                 }
             }
         }
@@ -173,22 +167,21 @@ impl Tracker {
         rules: &Rules,
         now_ms: i64,
     ) -> Vec<ReportedAlert> {
-        let rules_of_group = self
-            .alerts
-            .iter()
-            .filter(|(rule_id, _)| rule_id.file == file && rule_id.group == group);
-        let reported = rules_of_group
-            .flat_map(|(_, alerts)| alerts.values())
-            .filter_map(|tracked| tracked.reported.as_ref());
-        let changed: HashSet<_> = changed
-            .iter()
-            .map(|reported| (&reported.alert.labels, &reported.generator_url))
-            .collect();
-        let is_other = |reported: &&ReportedAlert| {
-            !changed.contains(&(&reported.alert.labels, &reported.generator_url))
-                && !rules.is_silenced(&reported.alert, now_ms)
-        };
-        reported.filter(is_other).cloned().collect()
+        let changed: HashSet<_> = changed.iter().map(ReportedAlert::identity).collect();
+        let mut others = Vec::new();
+        for (rule_id, alerts) in &self.alerts {
+            if rule_id.file != file || rule_id.group != group {
+                continue;
+            }
+            for reported in alerts.values().filter_map(|tracked| tracked.reported.as_ref()) {
+                if !changed.contains(&reported.identity())
+                    && !rules.is_silenced(&reported.alert, now_ms)
+                {
+                    others.push(reported.clone());
+                }
+            }
+        }
+        others
     }
 }
 
@@ -196,11 +189,6 @@ impl RuleId {
     fn notice(&self, time_ms: i64, from: AlertState, alert: &Alert) -> Arc<Notice> {
         let RuleId { file, group, rule, .. } = self.clone();
         Arc::new(Notice { time_ms, file, group, rule, from, to: alert.state, alert: alert.clone() })
-    }
-
-    /// Returns the changed alerts of this rule's group.
-    fn group_changes<'a>(&self, changed: &'a mut ChangesByGroup) -> &'a mut Vec<ReportedAlert> {
-        changed.entry((self.file.clone(), self.group.clone())).or_default()
     }
 }
 
@@ -215,16 +203,29 @@ struct RuleContext<'a> {
     interval_ms: i64,
     evaluation_number: u64,
     rule_id: &'a RuleId,
-    /// Returns the link to the rule's expression, which is built on first use.
-    generator_link: &'a dyn Fn() -> Arc<str>,
+    subscriptions: &'a Subscriptions,
+    /// The rule's expression, as written.
+    expression: &'a str,
+    /// The link to that expression, which is built on first use.
+    generator_url: OnceCell<Arc<str>>,
 }
 
 impl RuleContext<'_> {
+    /// Returns the link to the rule's expression, in the format of Prometheus's graph page.
+    fn generator_url(&self) -> Arc<str> {
+        let build = || {
+            let base = self.rules.settings().external_url.trim_end_matches('/');
+            // Prometheus uses Go's form encoding, which writes a space as `+`.
+            let query = form([("g0.expr", self.expression), ("g0.tab", "1")]).replace("%20", "+");
+            format!("{base}/graph?{query}").into()
+        };
+        self.generator_url.get_or_init(build).clone()
+    }
+
     /// Updates the tracked state of `alert`, and adds any notifications about it to `due` and
     /// `changed`.
     fn process_alert(
         &self,
-        subscriptions: &Subscriptions,
         tracked_alerts: &mut HashMap<Labels, TrackedAlert>,
         alert: &Alert,
         due: &mut DueNotifications,
@@ -239,7 +240,7 @@ impl RuleContext<'_> {
             last_seen: 0,
             fired_at_ms: alert.fired_at_ms,
             reported: None,
-            sent_ms: vec![None; subscriptions.resend_delays_ms.len()],
+            sent_ms: vec![None; self.subscriptions.resend_delays_ms.len()],
         });
         tracked.last_seen = self.evaluation_number;
         // An alert that has fired again is treated as a new one.
@@ -255,7 +256,7 @@ impl RuleContext<'_> {
         // notification.
         let is_first_evaluation = self.evaluation_number == 1;
         let to_reported =
-            || ReportedAlert { alert: alert.clone(), generator_url: (self.generator_link)() };
+            || ReportedAlert { alert: alert.clone(), generator_url: self.generator_url() };
         let was_reported = tracked.reported.is_some();
         let should_notify = if is_firing && was_reported {
             self.missed.contains(&alert.labels) && !is_silenced()
@@ -271,23 +272,23 @@ impl RuleContext<'_> {
         if should_notify {
             let from = if is_firing { AlertState::Pending } else { AlertState::Firing };
             due.notices.push(self.rule_id.notice(self.now_ms, from, alert));
-            self.rule_id.group_changes(changed).push(to_reported());
+            let group = (self.rule_id.file.clone(), self.rule_id.group.clone());
+            changed.entry(group).or_default().push(to_reported());
         }
-        for (index, (sent, resend_ms)) in
-            tracked.sent_ms.iter_mut().zip(&subscriptions.resend_delays_ms).enumerate()
-        {
+        for (index, sent) in tracked.sent_ms.iter_mut().enumerate() {
+            let resend_ms = self.subscriptions.resend_delays_ms[index];
             let is_due = match *sent {
                 None => is_firing || is_first_evaluation,
                 // If the clock went backwards, the time since the last send is unknown, so resend.
                 Some(sent) => {
                     alert.resolved_at_ms.is_some_and(|resolved| resolved > sent)
                         || self.now_ms < sent
-                        || self.now_ms - sent > *resend_ms
+                        || self.now_ms - sent > resend_ms
                 }
             };
             if is_due && !is_silenced() {
                 *sent = Some(self.now_ms);
-                due.postable_alerts[index].push(Arc::new(self.postable_alert(alert, *resend_ms)));
+                due.postable_alerts[index].push(Arc::new(self.postable_alert(alert, resend_ms)));
             }
         }
     }
@@ -302,24 +303,24 @@ impl RuleContext<'_> {
             annotations: alert.annotations.clone(),
             starts_ms: starts_ms(alert),
             ends_ms,
-            generator_url: (self.generator_link)(),
+            generator_url: self.generator_url(),
             is_resolved: alert.state == AlertState::Resolved,
         }
     }
 }
 
 /// Returns notices for the alerts that became pending, or stopped being pending without firing.
-fn pending_notices(evaluation: &Evaluation, rules: &Rules) -> impl Iterator<Item = Arc<Notice>> {
-    let is_pending_change = |state| matches!(state, AlertState::Pending | AlertState::Inactive);
-    let transitions = evaluation.transitions.iter();
-    transitions.filter(move |change| is_pending_change(change.to) && !change.is_silenced).map(
-        |change| {
+fn pending_notices(evaluation: &Evaluation, rules: &Rules) -> Vec<Arc<Notice>> {
+    let mut notices = Vec::new();
+    for change in &evaluation.transitions {
+        if matches!(change.to, AlertState::Pending | AlertState::Inactive) && !change.is_silenced {
             let file = file_of(change, rules);
             let (group, rule) = (change.group.clone(), change.rule.clone());
             let rule_id = RuleId { file, group, occurrence: 0, rule };
-            rule_id.notice(change.time_ms, change.from, &change.alert)
-        },
-    )
+            notices.push(rule_id.notice(change.time_ms, change.from, &change.alert));
+        }
+    }
+    notices
 }
 
 /// Returns the file of the rule whose alert became pending or inactive, or an empty string if its
@@ -342,13 +343,4 @@ fn file_of(change: &Transition, rules: &Rules) -> String {
         (!has_rule, has_alert != should_have_alert)
     });
     best.map(|group_state| group_state.file.clone()).unwrap_or_default()
-}
-
-/// Returns the link to a rule's expression, in the format of Prometheus's graph page.
-fn generator_url(external_url: &str, expr: &str) -> Arc<str> {
-    let mut encoded = String::with_capacity(expr.len() * 2);
-    percent_encode(expr, &mut encoded);
-    // Prometheus uses Go's form encoding, which writes a space as `+`.
-    let encoded = encoded.replace("%20", "+");
-    format!("{}/graph?g0.expr={encoded}&g0.tab=1", external_url.trim_end_matches('/')).into()
 }
