@@ -1,14 +1,13 @@
 //! Self-monitoring metrics for sources, recorded if the engine records its own metrics.
 
 use super::SourceError;
-use super::series::DropReason;
+use super::series::{DropReason, DroppedSeries};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::limits::MAX_LABEL_VALUE_BYTES;
 use tachometer_engine::{Counter, Family, Gauge, Histogram, LabelEnum as _, Precision, Unit};
 use tachometer_support::input::text::truncate;
 use tachometer_support::limits::{MAX_SOURCES, SOURCE_SERIES_IDLE};
-use tachometer_support::sync::Mutex;
 
 /// The series limit for a family with one series per source. It is twice the number of sources,
 /// because the series of removed sources take a while to expire.
@@ -48,24 +47,22 @@ pub fn own_declarations() -> Vec<Bundle> {
 }
 
 /// The metrics of one source. They expire some time after the source is removed.
-#[derive(Debug, Default)]
-pub(super) struct SourceMetrics(Option<Handles>);
-
 #[derive(Debug)]
-struct Handles {
+pub(super) struct SourceMetrics {
     up: Gauge,
     age: Gauge,
     series: Gauge,
     duration: Histogram,
     polls: Counter,
-    failures: Vec<(&'static str, Counter)>,
+    /// In the order of [`REASONS`].
+    failures: [Counter; REASONS.len()],
     /// Indexed by [`DropReason`].
     left_out: Vec<Counter>,
     /// The name of the source.
     name: String,
     problems: Family<Gauge, 2>,
     /// The message and the gauge of the current problem. Dropping the gauge removes its series.
-    problem: Mutex<Option<(String, Gauge)>>,
+    problem: Option<(String, Gauge)>,
 }
 
 /// The values of the `reason` label of a failure: those of [`SourceError::reason`], and
@@ -85,47 +82,37 @@ const REASONS: [&str; 9] = [
 pub(super) const RECEIVER_PANIC_REASON: &str = "receiver";
 
 impl SourceMetrics {
-    /// Creates the handles for `source`. If `metrics` is `None`, nothing is recorded.
-    pub(super) fn new(metrics: Option<&Sources>, source: &str) -> SourceMetrics {
-        SourceMetrics(metrics.map(|metrics| {
-            Handles {
-                up: metrics.up.handle([source]),
-                age: metrics.age.handle([source]),
-                series: metrics.series.handle([source]),
-                duration: metrics.duration.handle([source]),
-                polls: metrics.polls.handle([source]),
-                failures: REASONS
-                    .map(|reason| (reason, metrics.failures.handle([source, reason])))
-                    .into(),
-                left_out: DropReason::VALUES
-                    .iter()
-                    .map(|reason| metrics.left_out.handle([source, reason]))
-                    .collect(),
-                name: source.to_owned(),
-                problems: metrics.problem.clone(),
-                problem: Mutex::default(),
-            }
-        }))
+    pub(super) fn new(metrics: &Sources, source: &str) -> SourceMetrics {
+        let left_out = DropReason::VALUES.iter();
+        SourceMetrics {
+            up: metrics.up.handle([source]),
+            age: metrics.age.handle([source]),
+            series: metrics.series.handle([source]),
+            duration: metrics.duration.handle([source]),
+            polls: metrics.polls.handle([source]),
+            failures: REASONS.map(|reason| metrics.failures.handle([source, reason])),
+            left_out: left_out.map(|reason| metrics.left_out.handle([source, reason])).collect(),
+            name: source.to_owned(),
+            problems: metrics.problem.clone(),
+            problem: None,
+        }
     }
 
     /// Records a poll that completed or timed out.
     pub(super) fn record_poll(&self, took: Duration, error: Option<&SourceError>) {
-        let Some(metrics) = &self.0 else { return };
-        metrics.duration.record_duration(took);
-        metrics.polls.inc();
+        self.duration.record_duration(took);
+        self.polls.inc();
         if let Some(error) = error {
             self.record_failure(error.reason());
         }
     }
 
     /// Sets or clears the current problem.
-    pub(super) fn set_problem(&self, message: Option<&str>) {
-        let Some(metrics) = &self.0 else { return };
-        let mut problem = metrics.problem.lock();
-        if problem.as_ref().map(|(current, _)| current.as_str()) != message {
-            *problem = message.map(|message| {
+    pub(super) fn set_problem(&mut self, message: Option<&str>) {
+        if self.problem.as_ref().map(|(current, _)| current.as_str()) != message {
+            self.problem = message.map(|message| {
                 let truncated = truncate(message, MAX_LABEL_VALUE_BYTES);
-                let gauge = metrics.problems.member([&metrics.name, truncated]);
+                let gauge = self.problems.member([&self.name, truncated]);
                 gauge.set(1.0);
                 (message.to_owned(), gauge)
             });
@@ -133,27 +120,21 @@ impl SourceMetrics {
     }
 
     pub(super) fn record_failure(&self, reason: &str) {
-        let Some(metrics) = &self.0 else { return };
-        if let Some((_, counter)) =
-            metrics.failures.iter().find(|(label_value, _)| *label_value == reason)
-        {
-            counter.inc();
+        if let Some(index) = REASONS.iter().position(|known| *known == reason) {
+            self.failures[index].inc();
         }
     }
 
-    /// Counts dropped series. `series` yields one count for each `DropReason`, in order.
-    pub(super) fn record_left_out(&self, series: impl Iterator<Item = u64>) {
-        let counters = self.0.iter().flat_map(|metrics| &metrics.left_out);
-        for (counter, count) in counters.zip(series) {
-            counter.add(count);
+    pub(super) fn record_left_out(&self, left_out: &DroppedSeries) {
+        for (counter, (count, _)) in self.left_out.iter().zip(&left_out.counts) {
+            counter.add(*count);
         }
     }
 
     /// Updates the gauges before a snapshot. The age is NaN until a poll succeeds.
     pub(super) fn set_gauges(&self, up: bool, age: Option<Duration>, series: usize) {
-        let Some(metrics) = &self.0 else { return };
-        metrics.up.set(f64::from(u8::from(up)));
-        metrics.age.set(age.map_or(f64::NAN, |age| age.as_secs_f64()));
-        metrics.series.set(series as f64);
+        self.up.set(f64::from(up));
+        self.age.set(age.map_or(f64::NAN, |age| age.as_secs_f64()));
+        self.series.set(series as f64);
     }
 }

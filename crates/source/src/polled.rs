@@ -6,7 +6,7 @@
 //! poll fails and its late result is discarded. These three methods hold the state lock, so each
 //! poll is reported exactly once.
 
-use super::metrics::{SourceMetrics, Sources};
+use super::metrics::{RECEIVER_PANIC_REASON, SourceMetrics, Sources};
 use super::series::{DropReason, DroppedSeries, SourceSeries};
 use super::{PollSettings, Samples, Source, SourceError, SourceStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,7 +24,6 @@ pub(super) struct PolledSource {
     /// Locked for the duration of a poll.
     pub(super) source: Mutex<Box<dyn Source>>,
     state: Mutex<State>,
-    pub(super) metrics: SourceMetrics,
     /// Whether the last poll's result has yet to appear in a snapshot.
     awaits_snapshot: AtomicBool,
 }
@@ -52,6 +51,8 @@ struct State {
     /// Reports the source's problems as degraded monitoring. `None` after the source is removed, or
     /// if the application reports them itself.
     condition: Option<Condition>,
+    /// `None` if the engine does not record its own metrics.
+    metrics: Option<SourceMetrics>,
 }
 
 /// The result of [`PolledSource::check`].
@@ -89,6 +90,7 @@ impl PolledSource {
             .then(|| SourceSeries::new(registry, &name, &settings, source.is_distinct()));
         let has_separate_up = settings.up_metric && settings.stale_after.is_some();
         let state = State {
+            metrics: metrics.map(|metrics| SourceMetrics::new(metrics, &name)),
             started: None,
             timed_out: false,
             removed: false,
@@ -101,7 +103,6 @@ impl PolledSource {
                 .then(|| engine.condition(Part::Source, format!("source {name:?} has recovered"))),
         };
         PolledSource {
-            metrics: SourceMetrics::new(metrics, &name),
             name,
             settings,
             source: Mutex::new(source),
@@ -166,21 +167,47 @@ impl PolledSource {
             Ok(samples) => {
                 samples.remove_empty_labels();
                 let oversized = samples.drop_oversized();
-                let left_out = state.publish_success(started, samples, oversized, &self.settings);
-                self.metrics.record_left_out(left_out.counts.iter().map(|count| count.0));
+                state.publish_success(started, samples, oversized, &self.settings);
                 false
             }
             Err(_) => state.publish_failure(started, &self.settings),
         };
-        self.awaits_snapshot.store(state.series.is_some(), Ordering::Relaxed);
-        state.record_poll(took, result.as_ref().err());
-        self.metrics.record_poll(took, result.as_ref().err());
-        // The problem is the poll's error or, if the poll succeeded, its first parse error.
-        let problem = result.as_ref().map_or_else(Some, |samples| samples.malformed().next());
-        state.status.problem = problem.map(ToString::to_string);
-        self.metrics.set_problem(state.status.problem.as_deref());
-        state.report();
+        self.record_poll(&mut state, took, result.as_ref());
         Some(CompletedPoll { started, took, result, ended })
+    }
+
+    /// Records a poll that completed or timed out in the status, the metrics and the log.
+    fn record_poll(
+        &self,
+        state: &mut State,
+        took: Duration,
+        result: Result<&Samples, &SourceError>,
+    ) {
+        let error = result.err();
+        let problem = match result {
+            Ok(samples) => samples.malformed().next(),
+            Err(error) => Some(error),
+        };
+        let status = &mut state.status;
+        status.polls += 1;
+        status.failures += u64::from(error.is_some());
+        status.took = took;
+        status.up = error.is_none();
+        status.error = error.cloned();
+        status.problem = problem.map(ToString::to_string);
+        if let Some(metrics) = &mut state.metrics {
+            metrics.record_poll(took, error);
+            metrics.set_problem(status.problem.as_deref());
+        }
+        state.report();
+        self.awaits_snapshot.store(state.series.is_some(), Ordering::Relaxed);
+    }
+
+    /// Counts a panic in a receiver of this source's polls.
+    pub(super) fn record_receiver_panic(&self) {
+        if let Some(metrics) = &self.state.lock().metrics {
+            metrics.record_failure(RECEIVER_PANIC_REASON);
+        }
     }
 
     /// Fails a poll that has timed out, and ends series that are stale.
@@ -197,12 +224,7 @@ impl PolledSource {
                 let error = SourceError::TimedOut { limit };
                 state.timed_out = true;
                 result.ended = state.publish_failure(started, &self.settings);
-                self.awaits_snapshot.store(state.series.is_some(), Ordering::Relaxed);
-                state.record_poll(limit, Some(&error));
-                self.metrics.record_poll(limit, Some(&error));
-                state.status.problem = Some(error.to_string());
-                self.metrics.set_problem(state.status.problem.as_deref());
-                state.report();
+                self.record_poll(&mut state, limit, Err(&error));
                 result.timed_out = Some((started, limit, error));
             } else {
                 result.next = Some(deadline);
@@ -227,10 +249,12 @@ impl PolledSource {
     pub(super) fn update_gauges(&self, now: Duration) {
         let state = self.state.lock();
         self.awaits_snapshot.store(false, Ordering::Relaxed);
-        if !state.removed {
+        if !state.removed
+            && let Some(metrics) = &state.metrics
+        {
             let age = state.last_good.map(|good| now.saturating_sub(good.elapsed));
             let series = state.series.as_ref().map_or(0, SourceSeries::len);
-            self.metrics.set_gauges(state.status.up && !state.timed_out, age, series);
+            metrics.set_gauges(state.status.up, age, series);
         }
     }
 
@@ -244,14 +268,14 @@ impl PolledSource {
     /// Ends the series permanently. Returns whether there were any to end.
     pub(super) fn remove(&self) -> bool {
         let mut state = self.state.lock();
-        (state.removed, state.condition) = (true, None);
+        state.removed = true;
+        state.condition = None;
         state.end_series()
     }
 
     pub(super) fn status(&self, now: Duration) -> SourceStatus {
         let state = self.state.lock();
         SourceStatus {
-            up: state.status.up && !state.timed_out,
             age: state.last_good.map(|good| now.saturating_sub(good.elapsed)),
             series: state.series.as_ref().map_or(0, SourceSeries::len),
             ..state.status.clone()
@@ -293,7 +317,7 @@ impl State {
         ends_series && !std::mem::replace(&mut self.status.stale, true)
     }
 
-    /// Publishes the samples of a successful poll, and returns the series that were left out.
+    /// Publishes the samples of a successful poll, and reports the series that were left out.
     /// `oversized` is the number of series that `Samples::drop_oversized` has already removed.
     fn publish_success(
         &mut self,
@@ -301,7 +325,7 @@ impl State {
         samples: &Samples,
         oversized: u64,
         settings: &PollSettings,
-    ) -> DroppedSeries {
+    ) {
         let mut up = settings.up_metric.then_some(true);
         if let Some(separate) = &mut self.separate_up {
             separate.update(started.unix, &Samples::new(), up.take());
@@ -318,7 +342,9 @@ impl State {
         self.status.stale = false;
         let reasons = left_out.counts.iter().filter_map(|(n, first)| Some((*n, first.clone()?)));
         self.status.left_out = reasons.collect();
-        left_out
+        if let Some(metrics) = &self.metrics {
+            metrics.record_left_out(&left_out);
+        }
     }
 
     /// Reports monitoring as degraded if the last poll failed or series were left out.
@@ -335,13 +361,6 @@ impl State {
             }
             (None, None) => condition.clear(),
         }
-    }
-
-    fn record_poll(&mut self, took: Duration, error: Option<&SourceError>) {
-        let status = &mut self.status;
-        status.polls += 1;
-        status.failures += u64::from(error.is_some());
-        (status.took, status.up, status.error) = (took, error.is_none(), error.cloned());
     }
 }
 

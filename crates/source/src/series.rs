@@ -178,9 +178,10 @@ impl SourceInfo {
         // The history identifies polls by their times, so the times must increase: if the clock has
         // not advanced, use the previous time plus 1 ms. If the clock goes back by a second or
         // more, treat that as a clock adjustment and accept the earlier time.
-        let would_not_increase =
-            |last: &u64| last.checked_sub(now).is_some_and(|behind| behind < 1_000);
-        self.time_ms = Some(self.time_ms.filter(would_not_increase).map_or(now, |last| last + 1));
+        self.time_ms = Some(match self.time_ms {
+            Some(last) if last >= now && last - now < 1_000 => last + 1,
+            _ => now,
+        });
         self.needs_time = self.needs_time || needs_scrape_times(&self.registry);
     }
 
@@ -199,10 +200,8 @@ impl SourceInfo {
                 let help =
                     "When the source's last scrape started, in seconds since the Unix epoch.";
                 let source = (SCRAPE_TIME_SOURCE.to_owned(), self.name.clone());
-                (
-                    gauge(SCRAPE_TIME, help, Unit::Seconds),
-                    [&self.added_labels[..], &[source]].concat(),
-                )
+                let labels = [&self.added_labels[..], &[source]].concat();
+                (gauge(SCRAPE_TIME, help, Unit::Seconds), labels)
             });
         }
         if let Some(up) = up {
@@ -219,9 +218,9 @@ impl SourceInfo {
         let labels = flat.labels.iter();
         let mut labels: Vec<_> =
             labels.map(|(name, value)| (valid_name(name, false), value.clone())).collect();
-        labels.extend(
-            flat.bound_label.map(|(name, bound)| (name.to_owned(), canonical_bound(bound))),
-        );
+        if let Some((name, bound)) = flat.bound_label {
+            labels.push((name.to_owned(), canonical_bound(bound)));
+        }
         for (name, value) in &self.added_labels {
             let mut renamed = name.clone();
             while labels.iter().any(|(label, _)| *label == renamed) {

@@ -2,7 +2,7 @@
 //! stale series. With a manual clock there are no threads, and the caller does the polling and the
 //! checking.
 
-use super::metrics::{self, RECEIVER_PANIC_REASON};
+use super::metrics;
 use super::polled::{CompletedPoll, PolledSource};
 use super::{PollSettings, Polled, Receiver, Source, SourceError, SourceStatus};
 use std::fmt;
@@ -197,22 +197,18 @@ impl Sources {
         if self.shared.engine.is_foreign() {
             return false;
         }
-        let removed = {
-            let mut entries = self.shared.entries.lock();
-            let at = entries.iter().position(|entry| entry.name == name);
-            at.map(|at| entries.remove(at))
-        };
-        if let Some(entry) = &removed {
-            if entry.remove() {
-                self.shared.notify_ended(entry, self.shared.engine.now());
-            }
-            let mut workers = self.guard.workers.lock();
-            let at = workers.iter().position(|(source_name, _)| source_name == name);
-            let worker = at.map(|at| workers.swap_remove(at));
-            // Release the lock before the worker is stopped.
-            drop((workers, worker));
-        }
-        removed.is_some()
+        let mut entries = self.shared.entries.lock();
+        let Some(at) = entries.iter().position(|entry| entry.name == name) else { return false };
+        let entry = entries.remove(at);
+        drop(entries);
+        self.shared.end_series(&entry);
+        let mut workers = self.guard.workers.lock();
+        let at = workers.iter().position(|(source_name, _)| source_name == name);
+        let worker = at.map(|at| workers.swap_remove(at));
+        // Release the lock before the worker is stopped.
+        drop(workers);
+        drop(worker);
+        true
     }
 
     /// Returns the names of all sources, in the order in which they were added.
@@ -304,6 +300,13 @@ impl SourceSet {
             .min(MAX_SLEEP)
     }
 
+    /// Ends the series of a source that is removed.
+    fn end_series(&self, entry: &PolledSource) {
+        if entry.remove() {
+            self.notify_ended(entry, self.engine.now());
+        }
+    }
+
     fn notify_ended(&self, entry: &PolledSource, now: Moment) {
         self.notify_receivers(entry, |receiver| receiver.ended(&entry.name, now));
     }
@@ -311,7 +314,7 @@ impl SourceSet {
     fn notify_receivers(&self, entry: &PolledSource, call: impl Fn(&dyn Receiver)) {
         for receiver in &self.receivers {
             if catch_unwind(AssertUnwindSafe(|| call(&**receiver))).is_err() {
-                entry.metrics.record_failure(RECEIVER_PANIC_REASON);
+                entry.record_receiver_panic();
             }
         }
     }
@@ -381,9 +384,7 @@ impl Drop for StopGuard {
     fn drop(&mut self) {
         // In a forked child, `entries` is empty.
         for entry in self.shared.entries() {
-            if entry.remove() {
-                self.shared.notify_ended(&entry, self.shared.engine.now());
-            }
+            self.shared.end_series(&entry);
         }
         if let Some(watchdog) = self.shared.watchdog.get() {
             watchdog.stop();
