@@ -41,18 +41,17 @@ pub(super) fn get(
     let headers = [("accept", accept), ("accept-encoding", "gzip")];
     let mut response = client.send(Method::GET, "", &headers, &[], limits.time).map_err(failed)?;
     let status = response.status();
-    let advice = match status {
-        200 => None,
-        300..=399 => Some("redirects are not followed; configure the final URL"),
-        401 | 403 => Some("check the source's credentials"),
-        404 | 405 | 410 => Some("check the path of the URL"),
-        406 => Some("the server supports none of the requested formats"),
-        429 => Some("the server is limiting the rate of requests; increase the interval"),
-        502..=504 => Some("the server is starting or overloaded, or a proxy cannot reach it"),
-        500.. => Some("the server had an internal error"),
-        _ => Some("the server returned no metrics"),
-    };
-    if let Some(advice) = advice {
+    if status != 200 {
+        let advice = match status {
+            300..=399 => "redirects are not followed; configure the final URL",
+            401 | 403 => "check the source's credentials",
+            404 | 405 | 410 => "check the path of the URL",
+            406 => "the server supports none of the requested formats",
+            429 => "the server is limiting the rate of requests; increase the interval",
+            502..=504 => "the server is starting or overloaded, or a proxy cannot reach it",
+            500.. => "the server had an internal error",
+            _ => "the server returned no metrics",
+        };
         return Err(SourceError::Denied { status, advice });
     }
     let header = |name| response.header(name).unwrap_or_default().to_owned();

@@ -23,13 +23,8 @@ pub(super) fn run(
         let program = program.display();
         SourceError::Unreachable { reason: format!("{program} cannot be run: {error}") }
     })?;
-    let (stdout, stderr_tail) = match read_output(&mut child, limits, deadline) {
-        Ok(output) => output,
-        Err(error) => {
-            kill_group(&mut child);
-            return Err(error);
-        }
-    };
+    let output = read_output(&mut child, limits, deadline);
+    let (stdout, stderr_tail) = output.inspect_err(|_| kill_group(&mut child))?;
     let Some(status) = wait(&mut child, deadline) else {
         kill_group(&mut child);
         return Err(SourceError::TimedOut { limit: limits.time });

@@ -7,6 +7,7 @@ use super::super::{
 };
 use super::line::{Line, number};
 use std::collections::HashMap;
+use std::mem::take;
 
 type Labels = Vec<(String, String)>;
 
@@ -104,24 +105,19 @@ impl Families {
 
     pub(super) fn add_sample(&mut self, mut line: Line<'_>) -> Result<(), String> {
         // Try the previous sample's family first.
-        if let Some(builder) = self.builders.get_mut(self.previous) {
-            match builder.try_add(line, self.is_open_metrics)? {
-                AddResult::Added => return Ok(()),
-                AddResult::OtherFamily(returned) => line = returned,
-            }
+        if let Some(builder) = self.builders.get_mut(self.previous)
+            && builder.try_add(&mut line, self.is_open_metrics)?
+        {
+            return Ok(());
         }
         // Then try the full name, and the name without each suffix.
         for suffix in [""].into_iter().chain(SUFFIXES) {
-            let stem = line.name.strip_suffix(suffix);
-            let Some(index) = stem.and_then(|stem| self.find_or_add_declared(stem)) else {
-                continue;
-            };
-            match self.builders[index].try_add(line, self.is_open_metrics)? {
-                AddResult::Added => {
-                    self.previous = index;
-                    return Ok(());
-                }
-                AddResult::OtherFamily(returned) => line = returned,
+            if let Some(stem) = line.name.strip_suffix(suffix)
+                && let Some(index) = self.find_or_add_declared(stem)
+                && self.builders[index].try_add(&mut line, self.is_open_metrics)?
+            {
+                self.previous = index;
+                return Ok(());
             }
         }
         // A histogram or summary cannot hold a plain sample with its own name, so such a sample
@@ -134,7 +130,7 @@ impl Families {
                 index
             }
         };
-        self.builders[self.previous].try_add(line, self.is_open_metrics).map(drop)
+        self.builders[self.previous].try_add(&mut line, self.is_open_metrics).map(drop)
     }
 
     /// Returns the index of the family `name`. A missing family is added only if a `# TYPE` line
@@ -161,23 +157,13 @@ impl SampleKind {
     }
 }
 
-/// The result of [`FamilyBuilder::try_add`].
-enum AddResult<'a> {
-    Added,
-    /// The line belongs to another family.
-    OtherFamily(Line<'a>),
-}
-
 impl FamilyBuilder {
-    /// Adds a line, or returns it if it belongs to another family.
-    fn try_add<'a>(
-        &mut self,
-        line: Line<'a>,
-        is_open_metrics: bool,
-    ) -> Result<AddResult<'a>, String> {
+    /// Adds a line and takes its labels. Returns `false`, and leaves the line unchanged, if it
+    /// belongs to another family.
+    fn try_add(&mut self, line: &mut Line<'_>, is_open_metrics: bool) -> Result<bool, String> {
         use SampleKind::{Counter, GaugeHistogram, Histogram, Info, Summary};
         let Some(suffix) = line.name.strip_prefix(self.family.name.as_str()) else {
-            return Ok(AddResult::OtherFamily(line));
+            return Ok(false);
         };
         let has_label = |name: &str| {
             line.labels.iter().any(|(label, value)| label == name && !value.is_empty())
@@ -188,20 +174,20 @@ impl FamilyBuilder {
             }
             (Summary, "") if has_label("quantile") => self.add_bound("quantile", line)?,
             (Histogram | Summary, "_count") | (GaugeHistogram, "_gcount") => {
-                self.series_mut(line.labels, line.time_ms).set_count(line.value);
+                self.series_mut(take(&mut line.labels), line.time_ms).set_count(line.value);
             }
             (Histogram | Summary, "_sum") | (GaugeHistogram, "_gsum") => {
-                self.series_mut(line.labels, line.time_ms).set_sum(line.value);
+                self.series_mut(take(&mut line.labels), line.time_ms).set_sum(line.value);
             }
             (Counter | Histogram | Summary, "_created") if is_open_metrics => {
-                self.created.push((line.labels, line.value));
+                self.created.push((take(&mut line.labels), line.value));
             }
             (kind, suffix)
                 if suffix.is_empty() && !kind.has_parts()
                     || is_open_metrics
                         && matches!((kind, suffix), (Counter, "_total") | (Info, "_info")) =>
             {
-                let sample = Sample::new(line.labels, SampleValue::Number(line.value));
+                let sample = Sample::new(take(&mut line.labels), SampleValue::Number(line.value));
                 let series =
                     if suffix.is_empty() { &mut self.family.series } else { &mut self.suffixed };
                 // Many families have one series, and the first push would allocate capacity for
@@ -211,22 +197,22 @@ impl FamilyBuilder {
                 }
                 series.push(Sample { time_ms: line.time_ms, ..sample });
             }
-            _ => return Ok(AddResult::OtherFamily(line)),
+            _ => return Ok(false),
         }
-        Ok(AddResult::Added)
+        Ok(true)
     }
 
     /// Adds a bucket or a quantile, whose bound is the value of the label `name` (`le` or
     /// `quantile`).
-    fn add_bound(&mut self, name: &str, line: Line<'_>) -> Result<(), String> {
-        let Line { mut labels, value, time_ms, .. } = line;
+    fn add_bound(&mut self, name: &str, line: &mut Line<'_>) -> Result<(), String> {
+        let mut labels = take(&mut line.labels);
         let index = labels.iter().position(|(label, _)| label == name);
         let bound = index.map(|index| labels.remove(index).1).unwrap_or_default();
         let bound = number(&bound).map_err(|error| format!("{name}: {error}"))?;
         if bound.is_nan() {
             return Err(format!("{name} is NaN"));
         }
-        self.series_mut(labels, time_ms).push(bound, value);
+        self.series_mut(labels, line.time_ms).push(bound, line.value);
         Ok(())
     }
 
@@ -321,7 +307,7 @@ pub(crate) fn complete_histogram(histogram: &mut ClassicHistogram) {
     if histogram.count.is_nan() {
         histogram.count = buckets.last().map_or(0.0, |bucket| bucket.1);
     }
-    if !buckets.is_empty() && buckets.last().is_some_and(|bucket| bucket.0 != f64::INFINITY) {
+    if buckets.last().is_some_and(|bucket| bucket.0 != f64::INFINITY) {
         buckets.push((f64::INFINITY, histogram.count));
     }
 }

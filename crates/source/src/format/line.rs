@@ -25,8 +25,7 @@ pub(super) fn parse(line: &str, open_metrics: bool) -> Result<Line<'_>, String> 
         cursor.labels(&mut name, &mut labels)?;
         cursor.skip_blanks();
     }
-    let name =
-        name.ok_or_else(|| format!("expected a metric name, found {}", cursor.describe_rest()))?;
+    let name = name.ok_or_else(|| cursor.expected("a metric name"))?;
     let value = number(cursor.word()?)?;
     cursor.skip_blanks();
     let mut time_ms = None;
@@ -38,7 +37,7 @@ pub(super) fn parse(line: &str, open_metrics: bool) -> Result<Line<'_>, String> 
         skip_exemplar(&mut cursor)?;
     }
     if !cursor.rest.is_empty() {
-        return Err(format!("expected the end of the line, found {}", cursor.describe_rest()));
+        return Err(cursor.expected("the end of the line"));
     }
     Ok(Line { name, labels, value, time_ms })
 }
@@ -59,20 +58,16 @@ impl<'a> Cursor<'a> {
     }
 
     fn eat(&mut self, expected: char) -> bool {
-        match self.rest.strip_prefix(expected) {
-            Some(rest) => {
-                self.rest = rest;
-                true
-            }
-            None => false,
-        }
+        let Some(rest) = self.rest.strip_prefix(expected) else { return false };
+        self.rest = rest;
+        true
     }
 
-    /// Describes the remaining input for an error message.
-    fn describe_rest(&self) -> String {
+    /// Returns the error for input that does not continue with `what`.
+    fn expected(&self, what: &str) -> String {
         match self.rest {
-            "" => "the end of the line".to_owned(),
-            rest => excerpt(rest, 20),
+            "" => format!("expected {what}, found the end of the line"),
+            rest => format!("expected {what}, found {}", excerpt(rest, 20)),
         }
     }
 
@@ -133,14 +128,13 @@ impl<'a> Cursor<'a> {
             } else if let Some(label) = self.name(|_| false) {
                 Cow::Borrowed(label)
             } else {
-                return Err(format!("expected a label or '}}', found {}", self.describe_rest()));
+                return Err(self.expected("a label or '}'"));
             };
             self.skip_blanks();
             if self.eat('=') {
                 self.skip_blanks();
                 if !self.eat('"') {
-                    let found = self.describe_rest();
-                    return Err(format!("expected '\"' after {label}=, found {found}"));
+                    return Err(self.expected(&format!("'\"' after {label}=")));
                 }
                 let value = self.quoted()?;
                 if label.is_empty() {
@@ -150,14 +144,11 @@ impl<'a> Cursor<'a> {
             } else if quoted && name.is_none() && !label.is_empty() {
                 *name = Some(label);
             } else {
-                return Err(format!(
-                    "expected '=' after label {label:?}, found {}",
-                    self.describe_rest()
-                ));
+                return Err(self.expected(&format!("'=' after label {label:?}")));
             }
             self.skip_blanks();
             if !self.eat(',') && !self.rest.starts_with('}') {
-                return Err(format!("expected ',' or '}}', found {}", self.describe_rest()));
+                return Err(self.expected("',' or '}'"));
             }
         }
         labels.sort_by(|a, b| a.0.cmp(&b.0));
@@ -172,10 +163,7 @@ impl<'a> Cursor<'a> {
 fn skip_exemplar(cursor: &mut Cursor<'_>) -> Result<(), String> {
     cursor.skip_blanks();
     if !cursor.eat('{') {
-        return Err(format!(
-            "expected '{{' of an exemplar after '#', found {}",
-            cursor.describe_rest()
-        ));
+        return Err(cursor.expected("'{' of an exemplar after '#'"));
     }
     // Pass a placeholder name so that a quoted metric name is rejected.
     cursor.labels(&mut Some(Cow::Borrowed("")), &mut Vec::new())?;

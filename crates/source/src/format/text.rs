@@ -66,24 +66,26 @@ pub(super) fn parse(
             None => line::parse(line, open_metrics).and_then(|line| families.add_sample(line)),
         };
         if let Err(reason) = result {
-            let name_and_rest = line
-                .strip_prefix('#')
-                .and_then(split_keyword)
-                .and_then(|(_, body)| split_metric_name(body));
-            let name = name_and_rest.map(|(name, _)| name);
-            let first_word = || line.split(['{', ' ', '\t']).next().unwrap_or_default().into();
-            let name = name.unwrap_or_else(first_word);
-            families.mark_malformed(&name, malformed(line_number, &reason));
+            families.mark_malformed(&name_on_line(line), malformed(line_number, &reason));
         }
         allowance.take(families.bytes() - before).map_err(too_large)?;
     }
     if open_metrics && !saw_eof {
-        return Err(malformed(
-            line_number,
-            "the text does not end with # EOF, so it may have been cut off",
-        ));
+        let reason = "the text does not end with # EOF, so it may have been cut off";
+        return Err(malformed(line_number, reason));
     }
     Ok(families.finish())
+}
+
+/// Returns the metric name of a comment or sample, even if the rest of the line is invalid.
+fn name_on_line(line: &str) -> Cow<'_, str> {
+    if let Some(comment) = line.strip_prefix('#')
+        && let Some((_, body)) = split_keyword(comment)
+        && let Some((name, _)) = split_metric_name(body)
+    {
+        return name;
+    }
+    line.split(['{', ' ', '\t']).next().unwrap_or_default().into()
 }
 
 /// Splits a comment into its keyword, such as `TYPE`, and its body.

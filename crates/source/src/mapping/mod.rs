@@ -217,9 +217,9 @@ impl CompiledMetric {
             allowance.take(size_of::<Sample>() + value.heap_bytes())?;
             let mut labels = self.metric.labels.clone();
             for ((name, path), last_lookup) in self.labels.iter().zip(&mut last_lookups) {
-                labels.extend(
-                    label_value(root, path, matches, last_lookup)?.map(|text| (name.clone(), text)),
-                );
+                if let Some(text) = label_value(root, path, matches, last_lookup)? {
+                    labels.push((name.clone(), text));
+                }
             }
             for (name, value) in &labels {
                 allowance.take_label(name, value)?;
@@ -260,8 +260,11 @@ fn label_value<'a>(
         Some(wildcard) => wildcard.value,
         None => root,
     };
-    let cached = last_lookup.filter(|(from, _)| from.is_same(start));
-    let (_, found) = *last_lookup.insert(cached.unwrap_or_else(|| (start, follow(start, rest))));
+    let found = match *last_lookup {
+        Some((from, found)) if from.is_same(start) => found,
+        _ => follow(start, rest),
+    };
+    *last_lookup = Some((start, found));
     match found.map(Json::value) {
         None | Some(Value::Null) => Ok(None),
         Some(Value::String(text)) => Ok(Some(text.to_owned()).filter(|text| !text.is_empty())),
