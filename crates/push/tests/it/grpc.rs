@@ -106,7 +106,9 @@ fn statuses_are_retried_or_dropped_as_otlp_specifies() {
     script.push(Reply::TrailersOnly(status(3)));
     script.push(accept());
     let (node, total) = (Node::new(), script.len());
-    let server = Server::start(None, move |number| script[number].clone());
+    // The final flush comes after the end of the script.
+    let server =
+        Server::start(None, move |number| script.get(number).cloned().unwrap_or_else(accept));
     let pusher = start(&node, grpc(&server));
     node.step(&pusher);
     wait_until("the first delivery", || pusher.status()[0].sent == 1);

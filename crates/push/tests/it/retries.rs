@@ -30,7 +30,7 @@ fn server_errors_retry_only_the_failed_payload() {
 
 #[test]
 fn retry_after_is_respected() {
-    for status in ["429 Slow Down", "503 Busy"] {
+    let check = |status: &'static str| {
         let node = Node::new();
         let server = FakeServer::answering("127.0.0.1:0", move |number, stream| match number {
             0 => say(stream, &format!("HTTP/1.1 {status}\r\nRetry-After: 1\r\n\r\n")),
@@ -46,7 +46,11 @@ fn retry_after_is_respected() {
         assert!(delay >= Duration::from_millis(900), "{delay:?}");
         assert_eq!(server.values("n_total"), [1, 1]);
         wait_until("the response", || pusher.status()[0].sent == 1);
-    }
+    };
+    std::thread::scope(|scope| {
+        scope.spawn(|| check("429 Slow Down"));
+        check("503 Busy");
+    });
 }
 
 #[test]

@@ -12,11 +12,17 @@ use tachometer_engine::runtime::EngineExt as _;
 use test_support::push::fake::{FakeServer, free_address, say, wait_until};
 use test_support::spool;
 
+/// Like [`start`], for a target that is down when the test ends. The default timeout of the final
+/// flush would only delay the test.
+fn start_with_short_flush(node: &Node, target: Target) -> Pusher {
+    Pusher::builder(&node.engine).target("t", target).flush_within(SHORT_DELAY).start().unwrap()
+}
+
 #[test]
 fn queued_payloads_arrive_once_and_in_order() {
     let node = Node::new();
     let address = free_address();
-    let pusher = start(&node, text_target(format!("http://{address}/push")));
+    let pusher = start_with_short_flush(&node, text_target(format!("http://{address}/push")));
     for _ in 1..=30 {
         node.step(&pusher);
     }
@@ -40,7 +46,8 @@ fn queued_payloads_arrive_once_and_in_order() {
 fn a_full_spool_drops_the_oldest_and_counts_them() {
     let node = Node::new();
     let address = free_address();
-    let pusher = start(&node, text_target(format!("http://{address}/push")).spool(5, 1 << 20));
+    let target = text_target(format!("http://{address}/push")).spool(5, 1 << 20);
+    let pusher = start_with_short_flush(&node, target);
     for _ in 1..=20 {
         node.step(&pusher);
     }
@@ -113,8 +120,7 @@ fn spool_file_survives_a_restart_with_a_torn_tail() {
     let node = Node::new();
     // Three payloads are delivered and five are queued.
     let server = FakeServer::always_ok(&address.to_string());
-    let pusher = Pusher::builder(&node.engine).target("t", target()).flush_within(SHORT_DELAY);
-    let pusher = pusher.start().unwrap();
+    let pusher = start_with_short_flush(&node, target());
     for _ in 1..=3 {
         node.step(&pusher);
     }
@@ -125,7 +131,7 @@ fn spool_file_survives_a_restart_with_a_torn_tail() {
         node.step(&pusher);
     }
     let second = Node::new();
-    let other = Pusher::builder(&second.engine).target("t", target()).start().unwrap();
+    let other = start_with_short_flush(&second, target());
     let in_use = other.status()[0].spool_error.clone().unwrap();
     assert!(
         in_use.contains(&format!("process {} is writing to the file", std::process::id())),
@@ -205,7 +211,8 @@ fn spool_file_size_stays_bounded() {
     let (node, folder) = (Node::new(), Folder::new("small"));
     let file = folder.0.join("spool");
     let target = Target::http_with(format!("http://{}/", free_address()), FixedSizeProtocol);
-    let pusher = start(&node, with_short_delays(target).spool(4, 1 << 20).spool_file(&file));
+    let target = with_short_delays(target).spool(4, 1 << 20).spool_file(&file);
+    let pusher = start_with_short_flush(&node, target);
     let max_len = 5 * 50_000 * 2 + tachometer::limits::PUSH_SPOOL_SLACK_BYTES + 100_000;
     for _ in 0..100 {
         node.step(&pusher);
@@ -219,7 +226,7 @@ fn payloads_stay_in_memory_until_the_directory_exists() {
     let (mount, address) = (folder.0.join("mount"), free_address());
     let file = mount.join("spool");
     let target = || text_target(format!("http://{address}/")).spool_file(&file);
-    let pusher = start(&node, target());
+    let pusher = start_with_short_flush(&node, target());
     let spool_error = || pusher.status()[0].spool_error.clone();
     assert!(spool_error().unwrap().contains("create its directory first"));
     for _ in 1..=3 {
