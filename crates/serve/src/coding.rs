@@ -2,8 +2,8 @@
 //!
 //! gzip is always available, because scrapers request it by default and it shrinks a scrape
 //! response to a tenth of its size. zstd is faster but needs a C compiler, so it is a separate
-//! feature. Both use their fastest level, because compression runs on the thread that serves all
-//! clients.
+//! feature. Both codings use their fastest level, because compression runs on the thread that
+//! serves all clients.
 
 use crate::reply::Reply;
 use std::io::Write as _;
@@ -43,6 +43,7 @@ impl Coding {
         }
     }
 
+    /// Whether `name`, from an `Accept-Encoding` header, refers to this coding.
     pub(super) fn has_name(self, name: &str) -> bool {
         name.eq_ignore_ascii_case(self.name().unwrap_or("identity"))
             || (self == Coding::Gzip && name.eq_ignore_ascii_case("x-gzip"))
@@ -63,7 +64,7 @@ impl Coding {
             #[cfg(feature = "zstd")]
             Coding::Zstd => {
                 let mut encoder = zstd::stream::write::Encoder::new(output, 1).ok()?;
-                // This lets decoders allocate their output up front.
+                // Record the input size, so that decoders can allocate their output up front.
                 encoder.set_pledged_src_size(Some(body.len() as u64)).ok()?;
                 encoder.write_all(body).ok()?;
                 encoder.finish().ok()

@@ -2,7 +2,7 @@
 //!
 //! | From | On | To |
 //! |---|---|---|
-//! | `Reading` | a complete request, including its form | `Pending` |
+//! | `Reading` | a complete request, including any form in its body | `Pending` |
 //! | `Reading` | an invalid, oversized or late request | `Sending` |
 //! | `Pending` | `respond` | `Sending` |
 //! | `Pending` | `open_events` | `Streaming` |
@@ -29,8 +29,8 @@
 //!
 //! The stream is non-blocking and readiness is edge-triggered. `Progress::Waiting` means that the
 //! stream returned `WouldBlock`. After `Progress::Again` the stream has not blocked, so the worker
-//! must step the connection again without an event. Each step handles at most one request, so a
-//! client that pipelines cannot starve the others.
+//! (the listener's event loop) must call `step` again without waiting for an event. Each step
+//! handles at most one request, so a client that pipelines requests cannot starve other clients.
 //!
 //! Time is an argument and the stream is a trait, so tests need neither sockets nor sleeps.
 
@@ -67,11 +67,12 @@ pub(crate) enum Progress {
 
 pub(crate) struct Connection<S: ?Sized = dyn Stream> {
     pub(crate) stream: Box<S>,
+    /// When the current state times out or, between dashboard ticks, when the next tick is due.
     pub(crate) deadline: Instant,
     /// Whether the connection was accepted beyond the connection limit. Such a connection may send
     /// one request, so that a listener at its limit still answers health probes.
     pub(crate) is_extra: bool,
-    /// The head of the current request.
+    /// The properties of the current request that determine how its response is sent.
     pub(crate) head: Head,
     /// The route of a request that has just been read. The worker takes it and must respond.
     pub(crate) route: Option<Route>,
@@ -81,26 +82,31 @@ pub(crate) struct Connection<S: ?Sized = dyn Stream> {
     state: State,
     /// Bytes of the next request, and of any pipelined ones.
     input: Vec<u8>,
-    /// The length of the next request, if its head has arrived but its form has not.
+    /// The total length in bytes of the next request, if its headers have arrived but its body is
+    /// incomplete.
     request_len: Option<usize>,
     /// Whether the client has closed its write half.
     read_closed: bool,
     responses_started: u32,
     /// When the connection was accepted, or last finished reading a request or sending a response.
     last_active: Instant,
-    /// Set while the pool has a call of this connection. Dropping it cancels the call.
+    /// Set while the pool is handling a call for this connection. The pool holds a `Weak` reference
+    /// to the value, so dropping the value cancels the call.
     requester: Option<Arc<()>>,
 }
 
 enum State {
     Reading,
+    /// A request has been read, and the worker has yet to act on it.
     Pending,
-    /// `is_live` is set if the call is the first tick of a stream.
+    /// The pool is handling a call. `is_live` is set if the call is a dashboard's first tick.
     Evaluating {
         is_live: bool,
     },
     Sending,
+    /// Sending alert events.
     Streaming(EventStream),
+    /// Sending dashboard ticks.
     Live(LiveStream),
     Closing,
 }
@@ -148,7 +154,7 @@ impl<S: Stream + ?Sized> Connection<S> {
         }
     }
 
-    /// Responds to the current request, and counts it.
+    /// Responds to the current request, and records the response in the listener's metrics.
     pub(crate) fn respond(&mut self, reply: Reply, now: Instant, service: &Service) -> Progress {
         service.metrics.record_response(self.head.path, reply.code);
         self.responses_started += 1;
@@ -166,8 +172,8 @@ impl<S: Stream + ?Sized> Connection<S> {
         self.start_response(Reply::overloaded("too many open connections"), now, service)
     }
 
-    /// Waits until `deadline` for the pool to handle `call`. The returned reference can be upgraded
-    /// only while the client is waiting.
+    /// Marks the connection as waiting, until `deadline`, for the pool to handle `call`. Returns a
+    /// reference that can be upgraded only while the client is waiting.
     pub(crate) fn await_call(&mut self, call: &Call, deadline: Instant) -> Weak<()> {
         if let State::Pending = self.state {
             self.state = State::Evaluating { is_live: call.is_tick() && !self.head.omits_body };
@@ -192,6 +198,7 @@ impl<S: Stream + ?Sized> Connection<S> {
             State::Evaluating { is_live } if !is_live || reply.code != Code::Ok => {
                 self.respond(reply, now, service)
             }
+            // This is a dashboard's successful first tick, or any later tick.
             _ => self.send_tick(call, reply, now, service),
         }
     }
@@ -215,9 +222,10 @@ impl<S: Stream + ?Sized> Connection<S> {
             State::Pending => Progress::Waiting,
             State::Evaluating { .. } => {
                 self.requester = None;
-                // The result may still arrive, and must not be mistaken for that of a later call.
+                // Close the connection after responding. The call's result may still arrive, and
+                // could otherwise be mistaken for the result of a later call.
                 self.head.keep_alive = false;
-                self.respond(abandoned_call(self.read_closed).into_reply(), now, service)
+                self.respond(expired_call_error(self.read_closed).into_reply(), now, service)
             }
             State::Streaming(_) if is_flushed => {
                 self.output.buffer.extend_from_slice(HEARTBEAT);
@@ -226,7 +234,7 @@ impl<S: Stream + ?Sized> Connection<S> {
             }
             // Between ticks, `take_due_tick` maintains the deadline.
             State::Live(_) if is_flushed && self.requester.is_none() => Progress::Waiting,
-            // The client is not reading, or the source of a dashboard tick hangs.
+            // The client is not reading, or the data source hangs while a tick is evaluated.
             State::Sending | State::Streaming(_) | State::Live(_) => {
                 service.metrics.record_closed(Limit::Write);
                 Progress::Ended
@@ -257,7 +265,7 @@ impl<S: Stream + ?Sized> Connection<S> {
 
     fn send_response(&mut self, now: Instant, service: &Service) -> Progress {
         match self.output.send(&mut self.stream) {
-            Ok(()) if self.output.refill() => return Progress::Again,
+            Ok(()) if self.output.load_next_chunk() => return Progress::Again,
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::WouldBlock => return Progress::Waiting,
             Err(_) => return Progress::Ended,
@@ -285,7 +293,8 @@ impl<S: Stream + ?Sized> Connection<S> {
     fn read_request(&mut self, now: Instant, service: &Service) -> Progress {
         let limits = &service.config.limits;
         loop {
-            // Do not parse the head again for each part of a form.
+            // If the request's length is known, wait for all of it, so that the headers are not
+            // parsed again for each part of the body. Otherwise, parse as soon as there is input.
             if self.input.len() >= self.request_len.unwrap_or(1) {
                 match parse(&self.input, &service.config) {
                     Parsed::Complete { head, route, len } => {
@@ -352,8 +361,8 @@ impl<S: Stream + ?Sized> Connection<S> {
         if self.read_closed { Progress::Ended } else { progress }
     }
 
-    /// Reads from the stream once, so that `input` grows to at most `max_len` bytes. It must be
-    /// shorter than that.
+    /// Reads from the stream once, so that `input` grows to at most `max_len` bytes. The caller
+    /// must ensure that `input` is shorter than `max_len`.
     fn read_input(&mut self, max_len: usize) -> Progress {
         let mut buffer = [0; READ_BYTES];
         let wanted = READ_BYTES.min(max_len - self.input.len());
@@ -368,9 +377,9 @@ impl<S: Stream + ?Sized> Connection<S> {
     }
 }
 
-/// Returns the error for a call that missed its deadline. A half-close usually means that the
-/// client has disconnected.
-fn abandoned_call(is_half_closed: bool) -> ApiError {
+/// Returns the error for a call that missed its deadline. If the client has closed its write half,
+/// it has usually disconnected, so the error is a cancellation rather than a timeout.
+fn expired_call_error(is_half_closed: bool) -> ApiError {
     if is_half_closed {
         let reason =
             "the query was cancelled because the client closed or half-closed the connection";

@@ -1,10 +1,12 @@
 //! `/api/v1/events`: alert state changes as server-sent events.
 //!
 //! The rule evaluation thread serializes each change once (`api::rules`) and appends it to a ring
-//! buffer. Each stream has a cursor into the ring, and continues once its client has received the
-//! previous batch. A `generation` event reports that the rules were evaluated for a snapshot. Only
-//! the latest `generation` event is kept, because it supersedes the earlier ones. The lock is held
-//! only to append and copy text, never during I/O.
+//! buffer. Each stream has a cursor into the ring. A stream reads events in batches, and reads the
+//! next batch only once the previous batch has been sent. The lock is held only to append and copy
+//! text, never during I/O.
+//!
+//! A `generation` event reports that the rules were evaluated for a snapshot. Only the latest
+//! `generation` event is kept, because it supersedes the earlier ones.
 //!
 //! A stream's cursor can fall out of the ring. If a single evaluation produced more changes than
 //! the ring holds, the client receives a `missed` event. If the client was too slow, its connection
@@ -36,7 +38,7 @@ pub(super) struct Events {
     /// The prefix of each event ID. It differs between runs of the process, so that an ID from an
     /// earlier run is not mistaken for a current one.
     run_id: String,
-    /// Has one more reference for each dashboard stream.
+    /// Each open dashboard holds a clone, so a reference count of 1 means that none is open.
     watchers: Arc<()>,
     inner: Mutex<Inner>,
 }
@@ -44,11 +46,11 @@ pub(super) struct Events {
 #[derive(Default)]
 struct Inner {
     ring: VecDeque<Arc<str>>,
-    /// The total size of the events in the ring.
+    /// The total size of the events in the ring, in bytes.
     bytes: usize,
     /// The sequence number of the next event. The newest event in the ring is `next - 1`.
     next: u64,
-    /// The value of `next` before the last evaluation.
+    /// The sequence number at which the events of the latest rule evaluation start.
     evaluation_start: u64,
     /// The number of `generation` events so far.
     generation_count: u64,
@@ -63,6 +65,8 @@ impl Inner {
         self.next - self.ring.len() as u64
     }
 
+    /// Appends an event, and drops the oldest events while the ring exceeds its limits. The newest
+    /// event is always kept.
     fn push(&mut self, text: String) {
         self.bytes += text.len();
         self.ring.push_back(text.into());
@@ -81,7 +85,8 @@ impl Events {
         Events { run_id, watchers: Arc::default(), inner: Mutex::default() }
     }
 
-    /// Appends the events of one evaluation and wakes the subscribers.
+    /// Appends the events of one rule evaluation. Wakes the subscribers if an event stream or a
+    /// dashboard is open.
     pub(super) fn publish(&self, changes: Vec<String>, generation: Option<LazyEvent>) {
         let mut inner = self.inner.lock();
         inner.evaluation_start = inner.next;
@@ -104,28 +109,30 @@ impl Events {
         }
     }
 
-    /// Wakes `subscriber` after each evaluation while any stream is open, until it is dropped.
+    /// Registers `subscriber` to be woken after each rule evaluation while any stream is open. The
+    /// subscription ends when the subscriber is dropped.
     pub(super) fn subscribe<S: Subscriber + 'static>(&self, subscriber: &Arc<S>) {
         let subscriber: Weak<S> = Arc::downgrade(subscriber);
         self.inner.lock().subscribers.push(subscriber);
     }
 
-    /// Returns a guard that counts as an open stream for waking subscribers. A dashboard stream
-    /// reads no events, but must learn of each new snapshot.
+    /// Returns a guard that makes each rule evaluation wake the subscribers, even if no event
+    /// stream is open. An open dashboard holds such a guard: it reads no events, but must be
+    /// updated after each new snapshot.
     pub(super) fn watch(&self) -> Arc<()> {
         self.watchers.clone()
     }
 
-    /// Opens a stream of the events after the ID `last`, or of new events if there is no ID.
+    /// Opens a stream of the events after `last_id`, or of new events if there is no ID.
     /// Returns `None` if too many streams are open.
-    pub(super) fn stream(self: &Arc<Self>, last: Option<&str>) -> Option<EventStream> {
+    pub(super) fn open_stream(self: &Arc<Self>, last_id: Option<&str>) -> Option<EventStream> {
         let mut inner = self.inner.lock();
         if inner.open_streams >= MAX_HTTP_EVENT_STREAMS {
             return None;
         }
         inner.open_streams += 1;
         let oldest = inner.oldest();
-        let (next, missed) = match last.map(|id| self.sequence_number(id)) {
+        let (next, missed) = match last_id.map(|id| self.sequence_number(id)) {
             None => (inner.next, None),
             Some(Some(last)) if last < inner.next => {
                 let missed = oldest.saturating_sub(last + 1);
@@ -144,6 +151,7 @@ impl Events {
     }
 }
 
+/// The result of [`EventStream::read_batch`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ReadOutcome {
     Events,
@@ -152,19 +160,22 @@ pub(super) enum ReadOutcome {
     Lagged,
 }
 
+/// One client's position in the event log.
 pub(super) struct EventStream {
     pub(super) events: Arc<Events>,
     /// The sequence number of the next event to read.
     next: u64,
     /// The value of `Inner::generation_count` when this stream last read a `generation` event.
     generation_count: u64,
-    /// If a `missed` event has yet to be sent, the number of missed events as JSON.
+    /// If a `missed` event has yet to be sent, the number of missed events as JSON, which is `null`
+    /// if the number is unknown.
     missed: Option<String>,
 }
 
 impl EventStream {
-    /// Whether the next event has left the ring because the client was too slow. Events that the
-    /// latest evaluation itself pushed out do not count: no client could have read them.
+    /// Whether the next event has left the ring because the client was too slow. If the latest
+    /// evaluation overflowed the ring, its own lost events do not count, because no client could
+    /// have read them.
     pub(super) fn is_lagging(&self) -> bool {
         let inner = self.events.inner.lock();
         self.next < inner.oldest() && self.next < inner.evaluation_start

@@ -7,16 +7,16 @@ use tachometer_engine::Error;
 use tachometer_export::JsonEncoder;
 use tachometer_export::{CsvEncoder, Encoder, OpenMetricsEncoder, ProtobufEncoder, TextEncoder};
 
-/// The media type under which OpenMetrics is registered.
+/// The media type of the built-in OpenMetrics format.
 pub(super) const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0";
 
 type NewEncoder = fn() -> Box<dyn Encoder>;
 
-/// The built-in formats. The first is the default, for clients that have no preference or accept
-/// none of them.
+/// The media type and encoder of each built-in format. The first format is the default, for clients
+/// that have no preference or accept none of the formats.
 ///
-/// Media type parameters distinguish versions. A client that requests a different parameter value
-/// does not receive the format, but one that omits the parameter does.
+/// Media type parameters distinguish versions. For example, `text/plain; version=0.0.4` matches a
+/// request for `text/plain`, but not a request for `text/plain; version=1.0.0`.
 const BUILT_IN: &[(&str, NewEncoder)] = &[
     ("text/plain; version=0.0.4", || Box::new(TextEncoder::new())),
     (OPENMETRICS, || Box::new(OpenMetricsEncoder::new())),
@@ -35,7 +35,7 @@ struct Format {
     /// The media type as it was written.
     text: String,
     media: MediaType,
-    encoder: Arc<dyn Fn() -> Box<dyn Encoder> + Send + Sync>,
+    new_encoder: Arc<dyn Fn() -> Box<dyn Encoder> + Send + Sync>,
 }
 
 tachometer_engine::debug! { Format { text } }
@@ -54,7 +54,7 @@ impl Default for Formats {
 }
 
 impl Formats {
-    /// Adds a format, or replaces the one of the same media type.
+    /// Adds a format with the media type `text`, replacing any format that has the same media type.
     pub(super) fn add(
         &mut self,
         text: &str,
@@ -66,7 +66,7 @@ impl Formats {
                 "{text:?} is not a media type; write it as in \"text/plain; version=0.0.4\""
             ),
         })?;
-        let format = Format { text: text.to_owned(), media, encoder: Arc::new(encoder) };
+        let format = Format { text: text.to_owned(), media, new_encoder: Arc::new(encoder) };
         match self.0.iter_mut().find(|existing| existing.media == format.media) {
             Some(existing) => *existing = format,
             None => self.0.push(format),
@@ -81,9 +81,10 @@ impl Formats {
 
     /// Creates an encoder for the format at `index`.
     pub(super) fn encoder(&self, index: usize) -> Box<dyn Encoder> {
-        (self.0[index].encoder)()
+        (self.0[index].new_encoder)()
     }
 
+    /// Returns the media type of each format.
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(|format| &*format.text)
     }

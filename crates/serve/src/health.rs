@@ -1,4 +1,4 @@
-//! `/health`, `/health/ready` and `/health/live`.
+//! Responses to the health probes: `/health`, `/health/ready` and `/health/live`.
 
 use crate::json::{self, Value, list, object, optional};
 use crate::metrics::Code;
@@ -10,9 +10,10 @@ use tachometer_engine::Engine;
 use tachometer_engine::diagnostics::Degradation;
 use tachometer_engine::runtime::{EngineHandle, EngineStatus};
 
-/// The health of a node's components. With the `health` feature, this trait is implemented for
-/// `tachometer_health::Health`.
+/// The health of the application's components. With the `health` feature, this trait is implemented
+/// for `tachometer_health::Health`.
 pub(crate) trait NodeHealth: fmt::Debug + Send + Sync {
+    /// Whether this health monitor was started for `engine`.
     fn belongs_to(&self, engine: &Engine) -> bool;
 
     /// Returns whether `probe` succeeds, and its response as JSON.
@@ -31,6 +32,8 @@ impl NodeHealth for tachometer_health::Health {
     }
 }
 
+/// Responds to `probe`, with status 503 if the probe fails. The liveness probe considers only the
+/// engine. The other probes use the listener's [`NodeHealth`], if it has one.
 pub(crate) fn reply(service: &Service, probe: Probe) -> Reply {
     let (is_healthy, json) = match &service.config.health {
         Some(health) if probe != Probe::Live => health.probe(probe),
@@ -43,6 +46,7 @@ pub(crate) fn reply(service: &Service, probe: Probe) -> Reply {
 fn probe_engine(engine: &EngineHandle, probe: Probe) -> (bool, String) {
     let engine_status = engine.current_status();
     let latest = engine.if_alive().map(EngineHandle::latest);
+    // Generation 0 is a placeholder, which the engine returns until it has taken a snapshot.
     let latest = latest.as_ref().filter(|snapshot| snapshot.generation() > 0);
     let interval = engine.if_alive().map(EngineHandle::interval);
     let reason = engine_status.why(interval.unwrap_or_default());
@@ -79,7 +83,8 @@ fn probe_engine(engine: &EngineHandle, probe: Probe) -> (bool, String) {
     (is_healthy, json::to_string(report))
 }
 
-/// The problems that degrade monitoring. Descriptions are included only if `with_text` is set.
+/// Returns the problems that degrade monitoring, as a JSON list. Their descriptions are included
+/// only if `with_text` is set.
 pub(crate) fn degraded(problems: Vec<Degradation>, with_text: bool) -> impl Value {
     list(problems.into_iter().map(move |problem| {
         object! {

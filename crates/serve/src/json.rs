@@ -1,7 +1,7 @@
 //! A small JSON writer for status pages and query API responses.
 //!
-//! Unlike `serde_json`, which the `http` feature does not depend on, it stops at a size limit and
-//! formats numbers as Prometheus does.
+//! Unlike `serde_json`, this writer stops at a size limit and formats numbers as Prometheus does.
+//! It also spares the `http` feature a dependency.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -59,7 +59,8 @@ impl Json {
 }
 
 /// An object with the given fields. The values are evaluated when the object is written, and
-/// variables are captured by move. A final `; ..rest` is a value that writes further fields.
+/// variables are captured by move. A final `; ..rest` adds the fields that `rest` writes, as in
+/// `object! { "a": 1; ..fields(pairs) }`.
 macro_rules! object {
     ($($name:literal: $value:expr),* $(,)? $(; ..$rest:expr)?) => {
         move |out: &mut $crate::json::Json| {
@@ -87,7 +88,8 @@ pub(super) fn map<'a>(pairs: impl IntoIterator<Item = (&'a str, impl Value)>) ->
     object! { ; ..fields(pairs) }
 }
 
-/// The value of a field that is left out if it is `None`. A plain `Option` is written as null.
+/// Wraps the value of a field, so that the field is left out if the value is `None`. Without this
+/// wrapper, `None` is written as null.
 pub(super) fn optional(value: Option<impl Value>) -> impl Value {
     struct Optional<T>(Option<T>);
 
@@ -104,6 +106,7 @@ pub(super) fn optional(value: Option<impl Value>) -> impl Value {
     Optional(value)
 }
 
+/// A list of `items`, which is truncated once the output exceeds its size limit.
 pub(super) fn list(items: impl IntoIterator<Item = impl Value>) -> impl Value {
     |out: &mut Json| {
         out.text.push('[');

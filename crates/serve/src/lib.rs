@@ -1,8 +1,8 @@
 //! The HTTP listener of tachometer.
 //!
-//! Applications use `tachometer::serve`, which has the overview. That module does not re-export
-//! [`configure`], which is for `tachometer-config`, or [`own_declarations`], which is for the
-//! metrics reference.
+//! Applications use this crate through `tachometer::serve`, whose documentation gives an overview.
+//! That module does not re-export [`configure`], which `tachometer-config` uses, or
+//! [`own_declarations`], which is used to generate the metrics reference.
 //!
 //! # Implementation
 //!
@@ -164,7 +164,7 @@ pub struct Listener {
     /// Wakes the worker so that it notices a request to stop.
     waker: Arc<Waker>,
     thread: tachometer_support::worker::Worker,
-    /// Keeps a failure of the worker in health reports until the listener is dropped.
+    /// If the worker thread fails, health reports show the failure for as long as this is held.
     _failure: Arc<Condition>,
 }
 

@@ -1,9 +1,9 @@
-//! One viewer's stream of *ticks*. A tick holds everything that the dashboard shows for one
-//! snapshot.
+//! The stream of updates, or *ticks*, to one open dashboard. A tick holds everything that the
+//! dashboard shows for one snapshot.
 //!
-//! The pool evaluates one tick at a time, and each is sent as a server-sent event. A slow viewer
-//! gets the next tick only after reading the previous one. Every tick is complete, so skipping
-//! snapshots loses nothing.
+//! The thread pool evaluates one tick of a stream at a time, and each tick is sent as a server-sent
+//! event. A slow client gets the next tick only after reading the previous one, so it may skip
+//! snapshots. That loses nothing, because no tick depends on an earlier one.
 
 use crate::calls::Call;
 use crate::events::Events;
@@ -23,7 +23,9 @@ pub(super) struct Pace {
 
 impl Pace {
     /// Returns the pace for an engine's snapshot `interval`. If the listener serves rules, each
-    /// rule evaluation wakes the stream. Without rules, the stream polls once per `interval`.
+    /// rule evaluation wakes the stream. Without rules, the stream polls once per `interval`, or
+    /// once per `HTTP_LIVE_PATIENCE` if that is shorter. Ticks are further apart if queries are
+    /// forwarded to a remote server (`uses_backend`).
     pub(super) fn new(interval: Option<Duration>, has_rules: bool, uses_backend: bool) -> Pace {
         let min_gap = if uses_backend { HTTP_LIVE_BACKEND_GAP } else { HTTP_LIVE_GAP };
         let poll_interval = interval.unwrap_or(HTTP_LIVE_PATIENCE).min(HTTP_LIVE_PATIENCE);
@@ -33,11 +35,11 @@ impl Pace {
 }
 
 pub(super) struct LiveStream {
-    /// The call that produces a tick. It is `None` while the pool has it.
+    /// The request that is repeated to produce each tick. `None` while the pool is evaluating it.
     pub(super) next_call: Option<Call>,
     /// When the last tick was requested.
     pub(super) last_tick: Instant,
-    /// The generation of the latest snapshot at that time.
+    /// The sequence number of the engine's latest snapshot at `last_tick`.
     pub(super) generation: Option<u64>,
     /// Makes each rule evaluation wake the listener.
     _watch: Option<Arc<()>>,

@@ -12,12 +12,12 @@ tachometer_engine::labels! {
     pub(super) enum Path("path") {
         Root = "/",
         Metrics = "/metrics",
-        /// Includes the paths below it.
+        /// Includes `/health/live` and `/health/ready`.
         Health = "/health",
         Stats = "/stats",
         /// A dashboard file.
         Dashboard = "/page",
-        /// Includes the paths below it.
+        /// Any built-in endpoint under `/api/v1`, except for the event stream.
         Api = "/api/v1",
         /// A request for the event stream, whether or not it was accepted.
         Events = "/api/v1/events",
@@ -50,9 +50,13 @@ tachometer_engine::labels! {
 
     /// The limit that made the listener close a connection.
     pub(super) enum Limit("limit") {
+        /// The connection was idle for too long.
         Idle = "idle",
+        /// The response was not sent in time.
         Write = "write",
+        /// Too many scrape responses were being sent, and this connection's was the oldest.
         Scrapes = "pages",
+        /// The connection had served the maximum number of requests.
         Requests = "requests",
         /// The client's address is not in the allow list.
         Network = "network",
@@ -76,7 +80,9 @@ pub(super) struct Totals {
     pub(super) requests: AtomicU64,
     pub(super) errors: AtomicU64,
     pub(super) scrapes: AtomicU64,
+    /// Connections refused because of the connection limit.
     pub(super) refused: AtomicU64,
+    /// Connections closed because they reached a [`Limit`].
     pub(super) closed: AtomicU64,
     /// The number of open connections.
     pub(super) open: AtomicU64,
@@ -113,8 +119,8 @@ impl ListenerMetrics {
         Ok(ListenerMetrics { handles, totals: Totals::default(), scrape_failures })
     }
 
-    /// Reports that a scrape failed.
-    pub(super) fn scrape_failed(&self, reason: &str) {
+    /// Reports a failed scrape in the log and in health reports.
+    pub(super) fn report_failed_scrape(&self, reason: &str) {
         self.scrape_failures.occurred(Level::Warn, format_args!("scrapes fail: {reason}"));
     }
 
@@ -135,7 +141,8 @@ impl ListenerMetrics {
     }
 
     pub(super) fn record_refused(&self) {
-        self.scrape_failed("the listener has reached its connection limit; raise `connections`");
+        let reason = "the listener has reached its connection limit; raise `connections`";
+        self.report_failed_scrape(reason);
         self.totals.refused.fetch_add(1, Ordering::Relaxed);
         if let Some(handles) = &self.handles {
             handles.refused.inc();

@@ -62,7 +62,8 @@ impl FromStr for Network {
     fn from_str(text: &str) -> Result<Network, InvalidNetwork> {
         let excerpt: String = text.chars().take(80).collect();
         let (address, prefix) = text.split_once('/').unzip();
-        // The standard library refuses leading zeros, which other programs read as octal.
+        // Parse the address with the standard library first, because it rejects leading zeros,
+        // which other programs read as octal.
         let address = address.unwrap_or(text).parse::<IpAddr>();
         let invalid = |reason: &str| InvalidNetwork {
             message: format!("{excerpt:?} {reason}"),

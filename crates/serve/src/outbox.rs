@@ -1,5 +1,5 @@
-//! Buffers outgoing responses. The head and a short body share one buffer. A longer body is sent
-//! without copying, or is generated in chunks while it is sent.
+//! Buffers outgoing responses. The head (the status line and headers) and a short body share one
+//! buffer. A longer body is sent without copying, or is generated in chunks while it is sent.
 
 use crate::events::PREAMBLE;
 use crate::metrics::Code;
@@ -34,8 +34,8 @@ pub(crate) struct Outbox {
 impl Outbox {
     /// Buffers a complete response to the request with this `head`.
     pub(crate) fn new(reply: Reply, head: Head) -> Outbox {
-        // A 304 response has no body, and a `Content-Length` would have to be that of the full
-        // file.
+        // Omit `Content-Length` from a 304 response. The header would have to give the length of
+        // the unmodified file, not of the empty body.
         let length = (reply.code != Code::NotModified).then(|| reply.body.length());
         let mut out = Outbox {
             buffer: format_head(&reply, length, head.keep_alive),
@@ -56,6 +56,7 @@ impl Outbox {
 
     /// Starts a response of server-sent events, which ends when the connection closes.
     pub(crate) fn event_stream() -> Outbox {
+        // The head has no `Content-Length`, and disables keep-alive.
         let buffer = [&format_head(&Reply::event_stream(), None, false), PREAMBLE].concat();
         Outbox { buffer, ..Outbox::default() }
     }
@@ -67,7 +68,7 @@ impl Outbox {
 
     /// Generates the next chunk, or returns `false` if there is none. The caller sends the chunk in
     /// a later turn of the event loop, so that other clients are served in between.
-    pub(crate) fn refill(&mut self) -> bool {
+    pub(crate) fn load_next_chunk(&mut self) -> bool {
         let Some(chunk) = self.chunks.as_mut().and_then(Iterator::next) else { return false };
         self.buffer = chunk;
         true
@@ -79,6 +80,7 @@ impl Outbox {
         // application may not ignore.
         loop {
             let shared_body = self.shared_body.as_ref().map_or(&[][..], |shared_body| shared_body);
+            // Send `buffer` first, and then `shared_body`.
             let remaining = match self.sent.checked_sub(self.buffer.len()) {
                 None => &self.buffer[self.sent..],
                 Some(offset) => &shared_body[offset..],
@@ -102,6 +104,7 @@ impl Outbox {
     }
 }
 
+/// Formats the status line and the headers. `length` is the `Content-Length`, if there is one.
 fn format_head(reply: &Reply, length: Option<usize>, keep_alive: bool) -> Vec<u8> {
     // HTTP dates cannot represent times before 1970.
     let now = httpdate::HttpDate::from(SystemTime::now().max(UNIX_EPOCH));

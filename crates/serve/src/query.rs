@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `refresh=0` | the latest snapshot instead of a fresh one; `refresh=1` is the default |
 //! | `name[]=requests_total` | only metrics of this name; repeat it to select several |
-//! | `label[peer]=a` | only series whose label `peer` is `a`; a series must have one of the given values for each given label |
+//! | `label[peer]=a` | only series whose label `peer` is `a`; repeat a label to accept any of several values; with several labels, all must match |
 //!
 //! Names and values are percent-decoded, and `+` is a space. Unknown parameters are errors, so that
 //! a typo does not silently return the wrong series.
@@ -13,8 +13,8 @@ use tachometer_support::limits::MAX_HTTP_FILTERS;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Query {
-    /// Use the latest snapshot instead of taking a new one.
-    pub(super) latest: bool,
+    /// Whether the latest snapshot may be used instead of taking a new one (`refresh=0`).
+    pub(super) allow_cached: bool,
     pub(super) filter: Filter,
 }
 
@@ -52,7 +52,7 @@ pub(super) fn parse(query: &str) -> Result<Query, String> {
         let label = key.strip_prefix("label[").and_then(|rest| rest.strip_suffix(']'));
         match (&*key, label) {
             ("refresh", _) => {
-                parsed.latest = match &*value {
+                parsed.allow_cached = match &*value {
                     "0" => true,
                     "1" => false,
                     _ => {
@@ -112,6 +112,7 @@ pub(super) fn pairs(text: &str) -> impl Iterator<Item = Result<(String, String),
 
 /// Percent-decodes `text`, treating `+` as a space.
 pub(super) fn percent_decode(text: &str) -> Result<String, String> {
+    // `percent_decode_str` passes invalid escapes through, so check the text after each `%` first.
     let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
     if !text.split('%').skip(1).all(is_escape) {
         return Err(format!("{} has a % without two hexadecimal digits", excerpt(text)));
@@ -129,6 +130,6 @@ mod tests {
         let first = parse("name[]=b&label[y]=2&name[]=a&label[x]=1").unwrap();
         assert_eq!(first, parse("&label[x]=1&name[]=a&&label[y]=2&name[]=b&name[]=a").unwrap());
         assert_eq!(parse("refresh=0&refresh=1"), Ok(Query::default()));
-        assert!(parse("refresh=0").unwrap().latest && parse("").unwrap().filter.is_empty());
+        assert!(parse("refresh=0").unwrap().allow_cached && parse("").unwrap().filter.is_empty());
     }
 }

@@ -9,9 +9,11 @@ pub(crate) struct Reply {
     pub(crate) code: Code,
     pub(crate) headers: Vec<(&'static str, String)>,
     pub(crate) body: Body,
-    /// The body's share of the memory budget for requests. It is held until the body is sent.
+    /// The memory that is reserved for the body in the budget for requests. The reservation is held
+    /// until the body has been sent.
     pub(crate) reservation: Option<Arc<Room>>,
-    /// If the body is an encoded snapshot, its ID.
+    /// If this is the response to a scrape, the ID of the body. Responses that share a body have
+    /// the same ID.
     pub(crate) scrape_id: Option<u64>,
 }
 
@@ -76,14 +78,14 @@ impl Reply {
         Reply::uncached(code, "text/plain; charset=utf-8", format!("{}: {reason}\n", code.phrase()))
     }
 
-    /// Creates the response to a request that exceeded a limit, and may succeed if it is retried.
+    /// Creates a 503 response for a request that was rejected at a limit but can be retried.
     pub(crate) fn overloaded(reason: &str) -> Reply {
         Reply::error(Code::Unavailable, reason).with("Retry-After", "1")
     }
 
     /// Creates the response head for server-sent events.
     pub(crate) fn event_stream() -> Reply {
-        // The additional header prevents proxies from buffering the events.
+        // `X-Accel-Buffering` prevents proxies from buffering the events.
         Reply::uncached(Code::Ok, "text/event-stream", String::new())
             .with("X-Accel-Buffering", "no")
     }

@@ -33,6 +33,7 @@ pub(crate) enum Route {
     Scrape(ScrapeKey),
     Health(Probe),
     Stats,
+    /// A potentially slow request to the query API or a custom endpoint.
     Call(Call),
     /// The event stream, with the client's `Last-Event-ID`.
     Events(Option<String>),
@@ -69,7 +70,8 @@ pub(crate) enum Probe {
 }
 
 pub(crate) enum Parsed {
-    /// An incomplete request. Its length in bytes is known if only its form is missing.
+    /// An incomplete request. `len` is its total length in bytes, which is known once the headers
+    /// have arrived.
     Partial { len: Option<usize> },
     /// A request of `len` bytes.
     Complete { head: Head, route: Route, len: usize },
@@ -133,6 +135,7 @@ pub(crate) struct Request<'a> {
 }
 
 impl Request<'_> {
+    /// Determines what the request asks for. The returned [`Head`] has keep-alive turned off.
     pub(crate) fn route(&self, config: &Config) -> (Head, Route) {
         let (path, query) = split_target(self.target, &config.prefix);
         let label = path.map_or(Path::Other, |path| config.path_label(path));
@@ -141,7 +144,8 @@ impl Request<'_> {
         (head, route.unwrap_or_else(Route::Ready))
     }
 
-    /// Returns the route for `path`, or the response that refuses the request.
+    /// Returns the route for `path`, or the response that refuses the request. `label` is the
+    /// path's label in the listener's metrics, and is [`Path::Other`] if nothing is served there.
     fn try_route(
         &self,
         label: Path,
@@ -169,10 +173,12 @@ impl Request<'_> {
                 endpoint,
                 path: path.to_owned(),
                 query: query.to_owned(),
+                // `Route::set_body` fills in the form once the body has arrived.
                 form: self.has_form().then(Vec::new),
                 is_slow: false,
             }));
         }
+        // None of the remaining paths accepts `POST`.
         self.check_method(false)?;
         if config.has_dashboard()
             && let Some(asset) = Asset::from_path(path, &config.prefix)
@@ -210,6 +216,7 @@ impl Request<'_> {
         Err(Reply::error(Code::MethodNotAllowed, reason).with("Allow", allowed))
     }
 
+    /// Returns the client's preferred content coding, or a 406 response if it accepts none.
     fn coding(&self) -> Result<Coding, Reply> {
         accept::preferred_coding(&self.joined_header("accept-encoding")).ok_or_else(|| {
             let reason = "Accept-Encoding rejects every supported encoding, including identity";

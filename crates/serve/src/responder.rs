@@ -15,7 +15,7 @@ use tachometer_engine::{Engine, Error};
 /// Requires the `http` feature.
 ///
 /// Clones share the same state. The listener settings that do not concern connections also apply to
-/// a responder: the prefix, formats, [sums](ListenerBuilder::sum_over) and credentials.
+/// a responder: the prefix, formats, [sums over labels](ListenerBuilder::sum_over) and credentials.
 ///
 /// [`Responder::respond`] takes and encodes a snapshot on the calling thread, which takes
 /// microseconds to milliseconds. In an async runtime, call it where blocking is allowed. Concurrent
@@ -136,7 +136,8 @@ impl Responder {
         self.answer(head.path, route, None)
     }
 
-    /// Handles a routed request and counts it. A query fails soon after `requester` is dropped.
+    /// Handles a routed request, and records it in the metrics under the label `path`. A query
+    /// fails soon after `requester` signals that the client has stopped waiting.
     pub(crate) fn answer(&self, path: Path, route: Route, requester: Requester) -> Answer {
         let started = Instant::now();
         let reply = self.0.reply(route, requester);

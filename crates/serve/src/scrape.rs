@@ -25,7 +25,7 @@ pub(super) struct TimedSnapshot {
 
 /// The parts of a scrape request that determine its response.
 pub(super) struct ScrapeKey {
-    /// Index into the table of formats.
+    /// An index into the listener's [`Formats`].
     pub(super) format: usize,
     pub(super) coding: Coding,
     pub(super) query: Query,
@@ -47,7 +47,9 @@ pub(super) struct Scrape {
     pub(super) bytes: Arc<Vec<u8>>,
     content_type: Arc<str>,
     pub(super) coding: Coding,
+    /// The snapshot's sequence number.
     pub(super) generation: u64,
+    /// The result of [`Snapshot::is_complete`].
     is_complete: bool,
     /// When the snapshot was taken.
     taken_at: Instant,
@@ -87,9 +89,9 @@ pub(super) struct ScrapeRenderer {
     /// Prepares a snapshot for encoding, by omitting the self-monitoring counters that are still
     /// zero.
     outgoing: Outgoing,
-    /// Keyed by format, and created on first use.
+    /// Keyed by format index. Each encoder is created on first use.
     encoders: HashMap<usize, Box<dyn Encoder>>,
-    /// Applies the listener's `sum_over` settings, if it has any.
+    /// Sums series over the labels in the listener's `sum_over` settings, if there are any.
     sums: Option<LabelSums>,
     cache: Arc<ScrapeCache>,
     /// The number of responses rendered so far, which is also the ID of the latest one.
@@ -122,6 +124,7 @@ impl ScrapeRenderer {
         }
     }
 
+    /// Returns the response for `key`, after summing the snapshot's series as configured.
     pub(super) fn render(
         &mut self,
         timed: &TimedSnapshot,
@@ -131,11 +134,13 @@ impl ScrapeRenderer {
             Some(sums) => sums.of(&timed.snapshot),
             None => timed.snapshot.clone(),
         };
-        self.render_in(key.coding, &TimedSnapshot { snapshot, taken_at: timed.taken_at }, key)
+        let summed = TimedSnapshot { snapshot, taken_at: timed.taken_at };
+        self.render_with_coding(key.coding, &summed, key)
     }
 
-    /// Returns the response for `key` in `coding`, from the cache if possible.
-    fn render_in(
+    /// Returns the response for `key`, from the cache if possible. `coding` takes the place of
+    /// `key.coding`, because a compressed response is made from the uncompressed one.
+    fn render_with_coding(
         &mut self,
         coding: Coding,
         timed: &TimedSnapshot,
@@ -149,11 +154,11 @@ impl ScrapeRenderer {
             return Ok(Scrape { taken_at: timed.taken_at, ..cached.clone() });
         }
         let scrape = if coding == Coding::Identity {
-            // Custom encoders are application code and may panic. The panic hook reports it.
+            // Custom encoders are application code and may panic. The panic hook reports the panic.
             let encoded = catch_unwind(AssertUnwindSafe(|| self.encode(timed, key)));
             encoded.unwrap_or(Err(ScrapeError::EncoderPanicked))?
         } else {
-            let plain = self.render_in(Coding::Identity, timed, key)?;
+            let plain = self.render_with_coding(Coding::Identity, timed, key)?;
             let Some(compressed) = coding.compress(&plain.bytes) else { return Ok(plain) };
             let (bytes, reservation) = reserve(compressed)?;
             Scrape { id: self.rendered + 1, bytes, coding, reservation, ..plain }
@@ -169,10 +174,12 @@ impl ScrapeRenderer {
         let TimedSnapshot { snapshot, taken_at } = timed;
         let filter = &key.query.filter;
         let (bytes, content_type) = if filter.is_empty() {
-            // The encoder is put back only if it does not panic, which could corrupt its state.
+            // Take the encoder out of the map while it runs. A panic could corrupt the encoder's
+            // state, and this way the panic also drops the encoder.
             let encoder = self.encoders.remove(&key.format);
             let mut encoder = encoder.unwrap_or_else(|| self.formats.encoder(key.format));
             let mut bytes = self.take_buffer(key.format);
+            // A scrape includes no removed series, so the `is_final` argument has no effect.
             let (outgoing, _) = self.outgoing.of(snapshot, &RemovedSeries::default(), false);
             encoder.encode(&outgoing, &mut bytes);
             let content_type = encoder.content_type().into();
@@ -196,7 +203,8 @@ impl ScrapeRenderer {
         })
     }
 
-    /// Returns an empty buffer with the capacity of the previous response in `format`.
+    /// Removes the previous uncompressed response in `format` from the cache, and returns an empty
+    /// buffer that is large enough for that response.
     fn take_buffer(&self, format: usize) -> Vec<u8> {
         let previous = self.cache.entries.lock().remove(&(format, Coding::Identity));
         let Some(previous) = previous else { return Vec::new() };
@@ -208,10 +216,10 @@ impl ScrapeRenderer {
     }
 }
 
-/// Reserves request memory for `bytes`.
+/// Reserves memory for `bytes` in the budget for requests. Returns the bytes and the reservation.
 fn reserve(mut bytes: Vec<u8>) -> Result<(Arc<Vec<u8>>, Arc<Room>), ScrapeError> {
-    // Release most of the spare capacity. The buffer is reused for the next response, which is
-    // rarely much longer.
+    // Keep only a little spare capacity: a sixteenth of the length, plus 4 KiB. The buffer is
+    // reused for the next response, which is rarely much longer.
     bytes.shrink_to(bytes.len() + bytes.len() / 16 + 4096);
     let mut reservation = Room::default();
     // The second argument is the number of quarters of the budget that this kind of request may

@@ -48,16 +48,17 @@ impl Service {
         })
     }
 
-    /// Handles a request on the current thread. A query fails soon after `requester` is dropped.
+    /// Handles a request on the current thread. A query fails soon after `requester` signals that
+    /// the client has stopped waiting.
     ///
-    /// A listener handles scrapes, calls and events itself, so that it can batch scrapes and never
-    /// blocks on a call.
+    /// A listener does not use this method for scrapes, calls (queries and custom endpoints) or
+    /// event streams, because it batches scrapes and must never block on a call.
     pub(crate) fn reply(&self, route: Route, requester: Requester) -> Reply {
         match route {
             Route::Index => self.index(),
             Route::Scrape(key) => {
                 // Take the snapshot before locking, so that concurrent scrapes can share it.
-                let snapshot = self.snapshot(key.query.latest);
+                let snapshot = self.snapshot(key.query.allow_cached);
                 self.scrape_reply(&self.render(snapshot.as_ref(), &key))
             }
             Route::Health(probe) => health::reply(self, probe),
@@ -71,8 +72,10 @@ impl Service {
         }
     }
 
-    /// Returns the snapshot for a scrape, or `None` once the engine has stopped. A fresh snapshot
-    /// includes every update that happened before this call.
+    /// Returns the snapshot for a scrape, or `None` once the engine has stopped.
+    ///
+    /// If `allow_cached` is set, this is the engine's latest snapshot, if there is one. Otherwise
+    /// it is a fresh snapshot, which includes every update that happened before this call.
     pub(crate) fn snapshot(&self, allow_cached: bool) -> Option<TimedSnapshot> {
         let latest = self.engine.latest();
         let is_usable =
@@ -112,31 +115,32 @@ impl Service {
             Err(ScrapeError::BudgetExhausted) => {
                 let reason = "the request memory budget is exhausted; see /stats, and raise \
                               `memory` in the budget";
-                self.metrics.scrape_failed(reason);
+                self.metrics.report_failed_scrape(reason);
                 Reply::overloaded(reason)
             }
             Err(ScrapeError::EncoderPanicked) => {
                 let reason = "the encoder panicked; see the panic message on standard error";
-                self.metrics.scrape_failed(reason);
+                self.metrics.report_failed_scrape(reason);
                 Reply::error(Code::Internal, reason)
             }
         }
     }
 
-    /// Returns the generation of the latest snapshot, or `None` if the engine was dropped.
+    /// Returns the sequence number of the latest snapshot, or `None` if the engine was dropped.
     pub(crate) fn generation(&self) -> Option<u64> {
         self.engine.if_alive().map(|engine| engine.latest().generation())
     }
 
-    /// Opens an event stream and counts the request. On failure, returns the response, which the
-    /// caller must count.
+    /// Opens an event stream and records the request in the listener's metrics. On failure, returns
+    /// the error response, which the caller must record instead.
     pub(crate) fn open_events(&self, last_id: Option<&str>) -> Result<EventStream, Reply> {
-        let stream = self.events.as_ref().and_then(|events| events.stream(last_id));
+        let stream = self.events.as_ref().and_then(|events| events.open_stream(last_id));
         let stream = stream.ok_or_else(|| Reply::overloaded("too many open event streams"))?;
         self.metrics.record_response(Path::Events, Code::Ok);
         Ok(stream)
     }
 
+    /// Returns an HTML page that lists the main endpoints and the scrape formats.
     fn index(&self) -> Reply {
         let prefix = &self.config.prefix;
         let mut html = format!(

@@ -23,6 +23,7 @@ pub(super) struct Config {
     /// The prefix of every path. Unless it is empty, it has a leading slash and no trailing one.
     pub(super) prefix: String,
     pub(super) formats: Formats,
+    /// The labels over which series are summed before a scrape is encoded.
     pub(super) sum_over: SumOver,
     pub(super) auth: Auth,
     pub(super) limits: Limits,
@@ -32,13 +33,13 @@ pub(super) struct Config {
     pub(super) api: bool,
     /// Whether local rules and alerts are served.
     pub(super) alerts: bool,
-    /// Whether queries go to a backend, which may have its own rules.
+    /// Whether queries are forwarded to a remote server (a backend), which may have its own rules.
     pub(super) has_backend: bool,
     pub(super) dashboard_disabled: bool,
 }
 
 impl Config {
-    /// Whether the dashboard is served. It needs queries or rules to display.
+    /// Whether the dashboard is served. Without queries or rules, it would have nothing to show.
     pub(super) fn has_dashboard(&self) -> bool {
         cfg!(feature = "page") && !self.dashboard_disabled && (self.api || self.alerts)
     }
@@ -51,15 +52,15 @@ impl Config {
         Endpoint::from_path(path).filter(|endpoint| match endpoint {
             Endpoint::Rules | Endpoint::Alerts => self.alerts || self.has_backend,
             Endpoint::Bundles | Endpoint::Heatmap | Endpoint::Live => self.has_dashboard(),
-            // Clients request this before any other endpoint, so it is served even if there are
-            // only rules.
+            // Clients request the build information before anything else, so it is served even if
+            // the listener serves only rules.
             Endpoint::BuildInfo => self.api || self.alerts,
             _ => self.api,
         })
     }
 
-    /// Returns the label under which requests for `path` are counted. It is [`Path::Other`] if
-    /// nothing is served there.
+    /// Returns the label under which the listener's metrics count requests for `path`. The label is
+    /// [`Path::Other`] if nothing is served at `path`.
     pub(super) fn path_label(&self, path: &str) -> Path {
         match (self.endpoint(path), path) {
             (Some(Endpoint::Aggregated), _) => Path::Aggregated,
@@ -84,7 +85,9 @@ pub(super) fn is_plain_path(path: &str) -> bool {
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
+    /// The maximum number of open connections.
     pub(super) connections: usize,
+    /// The maximum size of a request line and its headers.
     pub(super) header_bytes: usize,
     /// The timeout from a request's first byte to its last.
     pub(super) request_time: Duration,

@@ -14,6 +14,7 @@ use tachometer_engine::runtime::EngineHandle;
 use tachometer_engine::{LabelEnum, Snapshot};
 use tachometer_support::limits::{HTTP_IDLE_TIMEOUT, HTTP_WRITE_TIMEOUT, MAX_HTTP_PAGES};
 
+/// Returns the body of `/stats`.
 pub(super) fn report(service: &Service) -> impl Value {
     let usage = ShardUse::now();
     let totals = &service.metrics.totals;
@@ -23,13 +24,15 @@ pub(super) fn report(service: &Service) -> impl Value {
     let not_written = not_written.map(|(what, reason)| object! { "what": what, "reason": reason });
     object! {
         "version": env!("CARGO_PKG_VERSION"),
-        "engine": service.engine.if_alive().map(engine),
+        "engine": service.engine.if_alive().map(engine_stats),
+        // A shard is the storage in which one thread records its updates.
         "shards": object! {
             "all": usage.shards,
             "in_use": usage.in_use,
             "arena_bytes": usage.arena_bytes,
             "reserved_bytes": usage.reserved_bytes,
         },
+        // Updates that went to the storage that all threads share, or to an overflow series.
         "overflow": object! {
             "records": usage.overflow_records,
             "series_records": usage.overflow_series,
@@ -38,6 +41,7 @@ pub(super) fn report(service: &Service) -> impl Value {
             "connections": totals.open.load(Relaxed),
             "requests": totals.requests.load(Relaxed),
             "errors": totals.errors.load(Relaxed),
+            // A page is a scrape response.
             "pages": totals.scrapes.load(Relaxed),
             "refused": totals.refused.load(Relaxed),
             "closed_at_a_limit": totals.closed.load(Relaxed),
@@ -90,7 +94,9 @@ fn cpu(usage: Processor) -> impl Value {
     }
 }
 
-fn engine(handle: &EngineHandle) -> impl Value {
+/// The state of the engine, and the size and cost of its snapshots. A *cut* is the step of a
+/// snapshot that reads a consistent state from all threads.
+fn engine_stats(handle: &EngineHandle) -> impl Value {
     let latest = handle.latest();
     let families = &latest.columns().layout.families;
     let histograms = families.iter().filter(|family| is_histogram(family.definition.kind));

@@ -70,13 +70,13 @@ fn connect(input: &[u8], capacity: usize, now: Instant) -> Connection<Client> {
     Connection::new(Box::new(client), now, &service())
 }
 
-/// A service whose engine has stopped.
+/// Returns a service whose engine has stopped.
 fn service() -> Service {
     let engine = Engine::builder().registry(&Registry::new()).manual(&ManualClock::at(SECOND));
     Service::new(&engine.start().unwrap(), ListenerBuilder::default()).unwrap()
 }
 
-/// Steps the connection, and responds if that reads a request.
+/// Steps the connection once. If the step reads a request, responds to the request.
 fn step(connection: &mut Connection<Client>, now: Instant, service: &Service) -> Progress {
     let progress = connection.step(now, service);
     match connection.route.take() {
@@ -149,6 +149,7 @@ fn idle_timeout_applies_between_requests_and_header_timeout_within_one() {
 #[test]
 fn client_that_does_not_read_is_dropped_at_the_write_timeout() {
     let now = Instant::now();
+    // The client sends three requests, but accepts only 10 bytes of the first response.
     let mut connection = connect(&GET.repeat(3), 10, now);
     assert_eq!(run(&mut connection, now), Progress::Waiting);
     assert_eq!(received(&mut connection).len(), 10);

@@ -12,7 +12,8 @@ use tachometer_engine::Error;
 use tachometer_net::reload::Reloading;
 use tachometer_net::tls::{certificates, key, provider, unusable};
 
-/// Reads a certificate chain and its key. New connections use the files' current contents.
+/// Returns a function that wraps connections in TLS, with the certificate chain and key in the
+/// given files. The files are reloaded when they change, and new connections use the new contents.
 pub(super) fn encryption(certificate: &Path, key_path: &Path) -> Result<Encryption, Error> {
     let (certificate, key_path) = (certificate.to_owned(), key_path.to_owned());
     let paths = vec![certificate.clone(), key_path.clone()];
@@ -23,11 +24,12 @@ pub(super) fn encryption(certificate: &Path, key_path: &Path) -> Result<Encrypti
     }))
 }
 
+/// Reads the certificate chain and its key, and builds a server configuration from them.
 fn config(certificate: &Path, key_path: &Path) -> Result<ServerConfig, Error> {
     let (chain, key) = (certificates(certificate)?, key(key_path)?);
     let config = ServerConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
-        .and_then(|b| b.with_no_client_auth().with_single_cert(chain, key));
+        .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key));
     let mut config = config.map_err(|error| unusable(certificate, key_path, &error))?;
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(config)

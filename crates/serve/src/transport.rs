@@ -35,9 +35,10 @@ pub(crate) type Encryption = Box<dyn Fn(Box<dyn Stream>) -> io::Result<Box<dyn S
 
 /// A listening socket.
 pub(crate) enum Socket {
-    /// An empty allow list allows all clients.
+    /// A TCP socket and its allow list. An empty list allows all clients.
     Tcp(TcpListener, Vec<Network>),
-    /// The permissions of the socket file control access. It is removed with the socket.
+    /// A Unix socket and its file, whose permissions control access. The file is removed when the
+    /// socket is dropped.
     #[cfg(unix)]
     Unix(UnixListener, #[allow(dead_code, reason = "dropped with the socket")] SocketFile),
 }
@@ -65,8 +66,9 @@ impl Socket {
                 if !allowed.is_empty() && !allowed.iter().any(|net| net.contains(peer.ip())) {
                     return Ok(None);
                 }
-                // The head and body are separate writes, so Nagle's algorithm would make each
-                // scrape wait for a delayed ACK. Failing to disable it only costs that latency.
+                // Disable Nagle's algorithm. The headers and the body are separate writes, so it
+                // would make each scrape wait for a delayed ACK. An error is ignored, because the
+                // only consequence is that delay.
                 let _ = stream.set_nodelay(true);
                 registry.register(&mut stream, token, interests)?;
                 Ok(Some(Box::new(stream)))

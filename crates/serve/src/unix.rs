@@ -7,7 +7,7 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use tachometer_engine::Error;
 
-/// The file of a listening socket. It is removed on drop, unless it has been replaced.
+/// The file of a listening socket. It is removed on drop, unless another file has replaced it.
 pub(super) struct SocketFile {
     path: PathBuf,
     /// The device and inode numbers.
@@ -23,13 +23,14 @@ impl Drop for SocketFile {
     }
 }
 
+/// Returns the device and inode numbers of the file at `path`.
 fn identity(path: &Path) -> io::Result<(u64, u64)> {
     let file = fs::symlink_metadata(path)?;
     Ok((file.dev(), file.ino()))
 }
 
-/// Binds to `path` and sets its permissions to `mode`. Replaces a stale socket from an earlier
-/// process, but no other file.
+/// Binds to `path` and sets its permissions to `mode`. A stale socket that an earlier process left
+/// at `path` is replaced. Any other existing file is an error.
 pub(super) fn bind(path: &Path, mode: u32) -> Result<(UnixListener, SocketFile), Error> {
     let bind_error = |error: io::Error| Error::Io {
         attempt: format!("listen on the Unix socket {}", path.display()),
@@ -49,6 +50,7 @@ pub(super) fn bind(path: &Path, mode: u32) -> Result<(UnixListener, SocketFile),
     Ok((socket, file))
 }
 
+/// Removes the file at `path` if it is a socket on which no process is listening. Fails otherwise.
 fn remove_stale(path: &Path) -> io::Result<()> {
     if !fs::symlink_metadata(path)?.file_type().is_socket() {
         return Err(ErrorKind::AlreadyExists.into());

@@ -1,6 +1,6 @@
-//! Chooses windows for rates. A window must contain enough samples, but their spacing varies: a
-//! history keeps recent samples at a finer resolution than old ones, and a backend has its own
-//! scrape interval.
+//! Chooses the window of a rate, such as the `1m` in `rate(x[1m])`. A window must contain enough
+//! samples, but the time between samples (their *spacing*) varies. The history keeps recent samples
+//! at a finer resolution than old ones, and a remote server has its own scrape interval.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub(crate) enum Chart {
 pub(crate) const PROBED_SERIES: usize = 4;
 /// The maximum number of times to widen a window. A wider window may reach into an older tier of
 /// the history, whose samples are further apart, and must then be widened again.
-const MAX_TIERS: usize = 4;
+const MAX_WIDENINGS: usize = 4;
 /// The shortest period over which to measure the spacing of scraped series. A shorter period may
 /// contain fewer than two scrapes.
 pub(crate) const SCRAPE_LOOKBACK_MS: i64 = 5 * 60_000;
@@ -60,7 +60,8 @@ pub fn rate_window(
     (start_ms, end_ms): (i64, i64),
     step: Duration,
 ) -> Duration {
-    // A source that evaluates queries remotely would have to send all of its samples.
+    // Do not measure the spacing in a source that evaluates queries remotely, because the source
+    // would have to send all of the metric's samples.
     let Some(matchers) = equal_to([(METRIC_NAME, metric)]).filter(|_| !source.evaluates()) else {
         return step;
     };
@@ -69,7 +70,7 @@ pub fn rate_window(
     fit_window(spacing_from, start_ms, step, Chart::Line)
 }
 
-/// Returns the matchers for the series that have all of `labels`.
+/// Returns an equality matcher for each name and value in `labels`, or `None` if any is invalid.
 pub(crate) fn equal_to<'a>(
     labels: impl IntoIterator<Item = (&'a str, &'a str)>,
 ) -> Option<Vec<Matcher>> {
@@ -86,8 +87,10 @@ pub(crate) fn fit_window(
 ) -> Duration {
     let mut window = Duration::ZERO;
     // A longer window starts earlier, where samples may be sparser.
-    for _ in 0..MAX_TIERS {
+    for _ in 0..MAX_WIDENINGS {
         let spacing = spacing_from(start_ms.saturating_sub(window.as_millis() as i64));
+        // A rate needs two samples. A window of three or four times the spacing leaves a margin for
+        // late or missing samples.
         let needed = match chart {
             Chart::Line => (step + spacing).max(spacing * 4),
             Chart::Column => step.max(spacing * 3),
@@ -120,12 +123,13 @@ pub(crate) fn max_spacing(
 ) -> Option<Duration> {
     let from_ms = from_ms.min(to_ms.saturating_sub(SCRAPE_LOOKBACK_MS));
     let mut widest = None;
+    // `back_ms` is how far back the selector reads. Returning `true` ends the search.
     query.any_selector(|matchers, back_ms| {
         if back_ms <= 0 {
             return false;
         }
         let selected = source.select(matchers, from_ms, to_ms).unwrap_or_default();
-        // All series of a target have the same interval, so it is enough to measure the first one
+        // All series of a target have the same interval, so measure only the target's first series
         // that has enough samples.
         let mut targets = HashSet::new();
         for series in &selected {
@@ -142,12 +146,13 @@ pub(crate) fn max_spacing(
     widest
 }
 
+/// Returns the typical spacing of a series' samples, or `None` if there are fewer than two.
 fn series_spacing(series: &dyn Series, from_ms: i64, to_ms: i64) -> Option<Duration> {
     if series.content() == Content::Histograms {
         let increase = series.increase(from_ms, to_ms)?;
         let mean =
             (increase.last_ms - increase.first_ms).checked_div(increase.samples as i64 - 1)?;
-        // Pass two samples that are `mean` apart, so that the mean is rounded in the same way.
+        // Pass two samples that are `mean` apart, so that the mean is rounded like any spacing.
         return typical_spacing(&[(0, 0.0), (mean, 0.0)]);
     }
     let mut floats = Vec::new();
@@ -161,8 +166,8 @@ pub(crate) fn typical_spacing(samples: &[(i64, f64)]) -> Option<Duration> {
     let mut gaps: Vec<i64> = samples.windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
     gaps.sort_unstable();
     let gap = *gaps.get(gaps.len() / 2)?;
-    // Round to tenths of a second below 950 ms, and otherwise to seconds. 950 ms is the smallest
-    // gap that would round to a whole second in tenths.
+    // Round a gap below 950 ms to tenths of a second, and a longer gap to seconds. Both methods
+    // round 950 ms to one second.
     let unit = if gap < 950 { 100 } else { 1_000 };
     let ms = ((gap + unit / 2) / unit * unit).max(unit);
     u64::try_from(ms).ok().map(Duration::from_millis)
@@ -194,10 +199,11 @@ mod tests {
         let fit = |start_ms, step, chart| {
             fit_window(spacing_from, start_ms, seconds(step), chart).as_secs()
         };
+        // A line needs `max(step + spacing, 4 * spacing)`, and a column `max(step, 3 * spacing)`.
         assert_eq!(fit(60_000, 1, Chart::Line), 4);
         assert_eq!(fit(60_000, 12, Chart::Line), 13);
         assert_eq!(fit(60_000, 1, Chart::Column), 3);
-        // The initial window would start in the coarse tier.
+        // These windows start before time 0, so the spacing is 15 s.
         assert_eq!(fit(2_000, 1, Chart::Line), 60);
         assert_eq!(fit(-60_000, 12, Chart::Line), 60);
         assert_eq!(fit(-60_000, 288, Chart::Line), 303);

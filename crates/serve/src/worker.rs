@@ -1,9 +1,14 @@
-//! The listener thread's event loop. Each turn accepts connections, reads requests, responds, and
-//! expires overdue connections.
+//! The listener thread's event loop. Each iteration, or *turn*, accepts connections, reads
+//! requests, responds, and expires overdue connections. Requests that may be slow ([`Call`]s) are
+//! passed to a thread pool.
 //!
 //! The order matters. Reading precedes responding, so that the turn's snapshot is taken after all
 //! the requests that it serves have arrived. Reading also precedes expiry, so that a client does
-//! not time out because this thread was slow. Each connection takes one step per turn.
+//! not time out because this thread was slow. Each turn calls [`Connection::step`] at most once for
+//! each connection.
+//!
+//! A few *extra* connections are accepted beyond the connection limit, so that a listener at its
+//! limit still answers health probes.
 
 use crate::calls::{Call, Job, Lane, Pool, too_many_queries, too_many_viewers};
 use crate::connection::{Connection, Progress};
@@ -29,9 +34,10 @@ use tachometer_support::limits::{
 };
 use tachometer_support::worker::Mailbox;
 
-/// Other threads wake the worker with this token when it must stop, or when results or events are
-/// ready.
+/// Other threads wake the worker with this token when it must stop, or when the results of calls or
+/// new alert events are ready.
 const WAKE: Token = Token(0);
+/// The token of the listening socket.
 const ACCEPT: Token = Token(1);
 /// The token of the first connection. Later ones count up from it.
 const FIRST_CONNECTION: usize = 2;
@@ -44,7 +50,7 @@ pub(crate) struct Worker {
     /// When to call `accept` again. It stays set while the backlog may hold connections, because
     /// readiness is edge-triggered and no further event would report them.
     accept_at: Option<Instant>,
-    /// Keyed by token. Tokens are never reused.
+    /// Keyed by ID, which is the connection's token. IDs increase, and are never reused.
     connections: HashMap<usize, Connection>,
     next_token: usize,
     /// Connections to step in the next turn without an event.
@@ -52,6 +58,7 @@ pub(crate) struct Worker {
     /// The pending scrapes, oldest first.
     scrapes: Vec<ScrapeBatch>,
     service: Service,
+    /// `None` if there is neither a query API nor a custom endpoint.
     pool: Option<Pool>,
 }
 
@@ -111,6 +118,7 @@ impl Worker {
                 // Other code in the process closed the poll descriptor, so serving is impossible.
                 Err(error) => return Err(error),
             }
+            // Attribute this thread's CPU time to serving HTTP requests.
             let _working = Working::begin(Work::Pages);
             let now = Instant::now();
             let mut ready = mem::take(&mut self.runnable);
@@ -122,7 +130,7 @@ impl Worker {
                     Token(id) => ready.push(id),
                 }
             }
-            self.turn(ready, now);
+            self.run_turn(ready, now);
         }
     }
 
@@ -136,7 +144,8 @@ impl Worker {
         Some(next.saturating_duration_since(Instant::now()))
     }
 
-    fn turn(&mut self, mut ready: Vec<usize>, now: Instant) {
+    /// Runs one turn of the event loop. `ready` holds the IDs of the connections to step.
+    fn run_turn(&mut self, mut ready: Vec<usize>, now: Instant) {
         if self.accept_at.is_some_and(|at| at <= now) {
             self.accept(&mut ready, now);
         }
@@ -168,19 +177,20 @@ impl Worker {
         self.service.metrics.totals.open.store(self.connections.len() as u64, Ordering::Relaxed);
     }
 
-    /// Accepts pending connections, up to the limit for one turn.
+    /// Accepts pending connections and adds their IDs to `ready`. One turn accepts at most as many
+    /// connections as the connection limit.
     fn accept(&mut self, ready: &mut Vec<usize>, now: Instant) {
         let limit = self.service.config.limits.connections;
         let mut extras = self.ids_where(|connection| connection.is_extra);
         let first_new_token = self.next_token;
         for _ in 0..limit {
-            // Once there are `MAX_HTTP_REFUSALS` connections beyond the limit, a new connection
-            // replaces the oldest of them.
+            // Once there are `MAX_HTTP_REFUSALS` extra connections, a new connection replaces the
+            // oldest extra connection.
             let is_extra = self.connections.len() - extras.len() == limit;
             let must_evict = is_extra && extras.len() == MAX_HTTP_REFUSALS;
             if must_evict && extras.first().is_some_and(|oldest| *oldest >= first_new_token) {
-                // Never evict a connection whose request has not been read yet. The next turn
-                // accepts the remaining connections.
+                // The oldest extra connection was accepted in this turn, so its request has not
+                // been read yet. Keep it, and accept the remaining connections in the next turn.
                 return;
             }
             let id = self.next_token;
@@ -228,8 +238,8 @@ impl Worker {
     /// Returns the route of the request that connection `id` has just read, unless the request is
     /// rejected because of the connection limit.
     ///
-    /// A connection beyond the limit takes a free slot, or replaces the connection that has been
-    /// idle longest. If neither is possible, only a health probe is answered.
+    /// An extra connection becomes a regular one if there is now room within the limit, or if an
+    /// idle connection can be closed to make room. Otherwise, only a health probe is answered.
     fn take_request(&mut self, id: usize, now: Instant) -> Option<Route> {
         let connection = self.connections.get_mut(&id)?;
         let route = connection.route.take()?;
@@ -249,8 +259,8 @@ impl Worker {
     }
 
     /// Closes the connection that has been idle longest, provided that it has been idle for as long
-    /// as the request timeout. A client that has just used its connection is likely to use it
-    /// again.
+    /// as the request timeout. A connection that was used more recently is kept, because its client
+    /// is likely to use it again. Returns whether a connection was closed.
     fn close_longest_idle(&mut self, now: Instant) -> bool {
         let admitted = self.connections.iter().filter(|(_, connection)| !connection.is_extra);
         let idle = admitted.filter_map(|(id, connection)| Some((connection.idle_since()?, *id)));
@@ -263,6 +273,7 @@ impl Worker {
         true
     }
 
+    /// Passes the result of each finished call to the connection that made the call.
     fn deliver_results(&mut self, now: Instant) {
         while let Some((job, reply)) = self.pool.as_ref().and_then(Pool::next_finished) {
             self.with_connection(job.connection, |connection, service| {
@@ -277,11 +288,13 @@ impl Worker {
             return;
         }
         let timeout = self.service.calls.time_limit.saturating_add(HTTP_QUERY_GRACE);
+        // The addition overflows only if the configured timeout is practically unlimited.
         let deadline = now.checked_add(timeout).unwrap_or(now + HTTP_IDLE_TIMEOUT);
         let mut queries = self.ids_where(|connection| connection.is_query).len();
         let mut viewers = self.ids_where(Connection::is_live).len();
         for (id, call) in calls {
             let Some(connection) = self.connections.get_mut(&id) else { continue };
+            // A viewer is an open dashboard. A `HEAD` request does not open one.
             let is_viewer = call.is_tick() && !connection.head.omits_body;
             let is_query = call.lane() == Lane::Queries;
             let refusal = if is_viewer && viewers >= MAX_HTTP_LIVE_STREAMS {
@@ -325,7 +338,7 @@ impl Worker {
         match self.scrapes.iter_mut().find(|batch| batch.key.is_same_response(&key)) {
             Some(batch) => {
                 // Take a fresh snapshot if any of the requests needs one.
-                batch.key.query.latest &= key.query.latest;
+                batch.key.query.allow_cached &= key.query.allow_cached;
                 batch.connections.push(id);
             }
             None => self.scrapes.push(ScrapeBatch { key, connections: vec![id] }),
@@ -341,10 +354,11 @@ impl Worker {
         }
         let batches: Vec<_> = self.scrapes.drain(..count).collect();
         self.evict_oldest_scrapes(count);
-        let snapshot = self.service.snapshot(batches.iter().all(|batch| batch.key.query.latest));
+        let allow_cached = batches.iter().all(|batch| batch.key.query.allow_cached);
+        let snapshot = self.service.snapshot(allow_cached);
         for batch in batches {
             let scrape = self.service.render(snapshot.as_ref(), &batch.key);
-            // Rendering may have taken a while.
+            // Read the clock again, so that rendering does not count towards the write timeout.
             let now = Instant::now();
             for id in batch.connections {
                 self.with_connection(id, |connection, service| {
@@ -355,7 +369,8 @@ impl Worker {
     }
 
     /// Frees capacity for `additional` scrape responses, by closing the connections whose clients
-    /// are still reading the oldest responses.
+    /// are still reading the oldest responses. At most `MAX_HTTP_PAGES` distinct responses may be
+    /// in flight at once.
     fn evict_oldest_scrapes(&mut self, additional: usize) {
         let connections = self.connections.values();
         let mut in_flight: BTreeSet<u64> =
@@ -366,7 +381,7 @@ impl Worker {
             for id in self.ids_where(|reader| reader.output.scrape_in_flight() == Some(oldest)) {
                 self.connections.remove(&id);
                 self.service.metrics.record_closed(Limit::Scrapes);
-                self.service.metrics.scrape_failed(
+                self.service.metrics.report_failed_scrape(
                     "clients read too slowly, so the connections with the oldest responses are \
                      closed",
                 );

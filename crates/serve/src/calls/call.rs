@@ -1,6 +1,7 @@
 //! A call to the query API or a custom endpoint, and the group of threads ([`Lane`]) that handles
 //! it.
 
+/// The endpoint that a [`Call`] is for. [`Endpoint::from_path`] lists the built-in paths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Endpoint {
     Query,
@@ -64,7 +65,7 @@ impl Endpoint {
     }
 }
 
-/// Returns `NAME`, still encoded, if `path` is `/api/v1/label/NAME/values`.
+/// Returns `NAME`, still percent-encoded, if `path` is `/api/v1/label/NAME/values`.
 pub(crate) fn label_in_path(path: &str) -> Option<&str> {
     path.strip_prefix("/api/v1/label/")?.strip_suffix("/values")
 }
@@ -80,6 +81,7 @@ pub(crate) enum Lane {
     Live,
 }
 
+/// A request that may be slow to handle, and that therefore does not run on the listener thread.
 pub(crate) struct Call {
     pub(crate) endpoint: Endpoint,
     /// The path, without the listener's prefix.
@@ -104,7 +106,8 @@ impl Call {
         }
     }
 
-    /// Whether the call produces a dashboard update. A stream repeats it for each event.
+    /// Whether the call produces a dashboard update. An open dashboard repeats the same call for
+    /// each update.
     pub(crate) fn is_tick(&self) -> bool {
         self.endpoint == Endpoint::Live
     }

@@ -106,6 +106,7 @@ const RESERVED_PATHS: [&str; 6] =
 
 type Handler = dyn Fn(&EndpointRequest<'_>) -> Result<EndpointAnswer, EndpointError> + Send + Sync;
 
+/// The handlers that the application has registered, keyed by path.
 #[derive(Clone, Default)]
 pub(crate) struct CustomEndpoints(Arc<BTreeMap<String, Arc<Handler>>>);
 
@@ -149,6 +150,7 @@ impl CustomEndpoints {
         self.0.keys().map(String::as_str)
     }
 
+    /// Runs the handler for `path`, and converts its result into a response.
     pub(super) fn answer(&self, path: &str, form: &Form) -> Result<Reply, ApiError> {
         let handler = self.0.get(path);
         let handler = handler.ok_or_else(|| ApiError::new("not_found", "no such endpoint"))?;

@@ -22,6 +22,7 @@ impl ApiError {
         ApiError::new("bad_data", reason)
     }
 
+    /// Creates the error for an invalid value of the request parameter `name`.
     pub(crate) fn parameter(name: &str, reason: impl fmt::Display) -> ApiError {
         ApiError::bad_data(format_args!("invalid parameter \"{name}\": {reason}"))
     }
@@ -39,13 +40,13 @@ impl ApiError {
     }
 }
 
-/// The response when too many queries are in progress.
+/// Returns the response for when too many queries are in progress.
 pub(crate) fn too_many_queries() -> Reply {
     let reason = format!("{MAX_HTTP_QUERIES} requests are already in progress; try again later");
     ApiError::new("unavailable", reason).into_reply().with("Retry-After", "1")
 }
 
-/// The response when too many dashboards are open.
+/// Returns the response for when too many dashboards are open.
 pub(crate) fn too_many_viewers() -> Reply {
     let reason = format!("{MAX_HTTP_LIVE_STREAMS} dashboards are already open; close one of them");
     ApiError::new("unavailable", reason).into_reply().with("Retry-After", "5")

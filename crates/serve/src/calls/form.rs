@@ -1,5 +1,5 @@
-//! The parameters of a call. Parameters in a POST body take precedence over the query string, as in
-//! Go's `http.Request`.
+//! The parameters of a request to the query API or a custom endpoint. Parameters in a POST body
+//! take precedence over the query string, as in Go's `http.Request`.
 
 use crate::query::pairs;
 use tachometer_support::limits::MAX_HTTP_PARAMETERS;
@@ -13,14 +13,14 @@ impl Form {
     pub(crate) fn parse(body: &[u8], query: &str) -> Result<Form, String> {
         let body = std::str::from_utf8(body)
             .map_err(|_| "the request body is not valid UTF-8".to_owned())?;
-        let mut all = Vec::new();
+        let mut parameters = Vec::new();
         for pair in pairs(body).chain(pairs(query)) {
-            if all.len() == MAX_HTTP_PARAMETERS {
+            if parameters.len() == MAX_HTTP_PARAMETERS {
                 return Err(format!("more than {MAX_HTTP_PARAMETERS} parameters"));
             }
-            all.push(pair?);
+            parameters.push(pair?);
         }
-        Ok(Form(all))
+        Ok(Form(parameters))
     }
 
     /// Returns the first value of a parameter, or `None` if it is missing or empty.
@@ -37,6 +37,7 @@ impl Form {
         Form(self.0.iter().map(|(name, old)| (name.clone(), replace(name, old))).collect())
     }
 
+    /// Returns every value of a parameter, starting with the values from the body.
     pub(crate) fn all(&self, name: &str) -> impl Iterator<Item = &str> {
         self.0.iter().filter(move |pair| pair.0 == name).map(|pair| &*pair.1)
     }

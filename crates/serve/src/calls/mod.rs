@@ -25,13 +25,13 @@ use tachometer_support::limits::{
     DEFAULT_QUERY_TIME_LIMIT, HTTP_LIVE_TIME_LIMIT, MAX_HTTP_QUERIES,
 };
 
-/// A reference that can be upgraded for as long as the client waits for the response. `None` if the
-/// call cannot be cancelled.
+/// A cancellation signal for a call. The reference can be upgraded only while the client waits for
+/// the response. It is `None` if the call cannot be cancelled.
 pub(crate) type Requester = Option<Weak<()>>;
 
 /// Handles calls to the query API.
 pub(crate) trait QueryHandler: Send + Sync {
-    /// Handles a call within `timeout`. Fails soon after `requester` is dropped.
+    /// Handles a call within `timeout`. Fails soon after `requester` signals cancellation.
     fn answer(
         &self,
         call: &Call,
@@ -40,15 +40,15 @@ pub(crate) trait QueryHandler: Send + Sync {
         timeout: Duration,
     ) -> Result<Reply, ApiError>;
 
-    /// The timeout for an evaluation.
+    /// Returns the configured timeout for evaluating one query.
     fn time_limit(&self) -> Duration;
 }
 
 /// Dispatches each call to the query API or to a custom endpoint.
 pub(crate) struct Calls {
-    /// The timeout for an evaluation.
+    /// The timeout for evaluating one query.
     pub(crate) time_limit: Duration,
-    /// Whether queries are forwarded to a backend.
+    /// Whether queries are forwarded to a backend, which is a remote Prometheus-compatible server.
     has_backend: bool,
     api: Option<Box<dyn QueryHandler>>,
     custom: CustomEndpoints,
@@ -77,6 +77,7 @@ impl Calls {
         }
     }
 
+    /// Whether there is neither a query API nor a custom endpoint.
     pub(crate) fn is_empty(&self) -> bool {
         self.api.is_none() && self.custom.is_empty()
     }
@@ -93,8 +94,8 @@ impl Calls {
         if in_progress < MAX_HTTP_QUERIES { answer() } else { too_many_queries() }
     }
 
-    /// Handles a call, and fails soon after `requester` is dropped. A dashboard update must also
-    /// finish within `tick_timeout`.
+    /// Handles a call. A query fails soon after `requester` signals cancellation. A dashboard
+    /// update (a *tick*) must also finish within `tick_timeout`.
     fn answer(&self, call: &Call, requester: Requester, tick_timeout: Duration) -> Reply {
         let timeout = if call.is_tick() { tick_timeout } else { Duration::MAX };
         let form = Form::parse(call.form.as_deref().unwrap_or_default(), &call.query);

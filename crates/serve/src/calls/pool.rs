@@ -1,12 +1,13 @@
-//! The threads that handle calls, so that the listener thread never blocks on one. Each [`Lane`]
-//! has its own threads, so queries cannot delay alerts or the dashboard.
+//! The threads that handle potentially slow requests ([`Call`]s), so that the listener thread never
+//! blocks. Each kind of call has its own group of threads, a [`Lane`], so queries cannot delay
+//! alerts or the dashboard.
 //!
 //! The listener thread submits jobs, and collects the results when it is woken. That thread also
 //! limits the number of jobs, so the channels can be unbounded. A job is cancelled soon after its
 //! client disconnects or the listener stops.
 //!
 //! Once the pool is dropped, each thread exits after its current call. The threads are not joined,
-//! because a source that hangs must not block stopping the listener.
+//! because a data source that hangs must not block stopping the listener.
 
 use super::{ApiError, Call, Calls, Lane};
 use crate::reply::Reply;
@@ -22,14 +23,16 @@ use tachometer_support::limits::{
     HTTP_BACKEND_THREADS, HTTP_LIVE_GAP, HTTP_LIVE_TIME_LIMIT, HTTP_QUERY_THREADS,
 };
 
-/// A call, and the `mio` token of the connection that made it. `requester` can no longer be
-/// upgraded once the client stops waiting.
+/// A call that has been submitted to the pool.
 pub(crate) struct Job {
+    /// The `mio` token of the connection that made the call.
     pub(crate) connection: usize,
     pub(crate) call: Call,
+    /// Can be upgraded only while the client is waiting for the response.
     pub(crate) requester: Weak<()>,
 }
 
+/// A job queue for each lane, and the channel on which all lanes return their results.
 pub(crate) struct Pool {
     queries: Sender<Job>,
     status: Sender<Job>,
@@ -64,7 +67,8 @@ impl Pool {
             }
             io::Result::Ok(sender)
         };
-        // A backend needs more threads, because each one spends most of its time waiting. A request
+        // Forwarding queries to a remote server (a backend) needs more threads, because each thread
+        // spends most of its time waiting. The status lane gets a second thread, because a request
         // for the backend's alerts can block too.
         let (query_threads, status_threads) =
             if calls.has_backend { (HTTP_BACKEND_THREADS, 2) } else { (HTTP_QUERY_THREADS, 1) };
@@ -101,15 +105,17 @@ impl Job {
     /// Handles the call. Returns `None` if it must be retried on the query threads.
     fn run(&mut self, calls: &Calls) -> Option<Reply> {
         let lane = self.call.lane();
+        // Attribute this thread's CPU time to queries or to other HTTP requests (`Pages`).
         let _working = Working::begin(match lane {
             Lane::Queries => Work::Queries,
             Lane::Status | Lane::Live => Work::Pages,
         });
-        // All viewers share the live lane's thread, so a tick must finish before the next is due.
-        let is_hurried = lane == Lane::Live && !calls.has_backend;
-        let tick_timeout = if is_hurried { HTTP_LIVE_GAP } else { HTTP_LIVE_TIME_LIMIT };
+        // All dashboards share the live lane's thread, so a tick that is evaluated locally times
+        // out after `HTTP_LIVE_GAP`, the minimum interval between ticks.
+        let has_short_timeout = lane == Lane::Live && !calls.has_backend;
+        let tick_timeout = if has_short_timeout { HTTP_LIVE_GAP } else { HTTP_LIVE_TIME_LIMIT };
         let started = Instant::now();
-        // Sources are application code and may panic. The panic hook reports it.
+        // Data sources are application code and may panic. The panic hook reports the panic.
         let answer = || calls.answer(&self.call, Some(self.requester.clone()), tick_timeout);
         let reply = catch_unwind(AssertUnwindSafe(answer)).unwrap_or_else(|_| {
             let why =
@@ -118,7 +124,7 @@ impl Job {
         });
         self.call.is_slow =
             self.call.is_tick() && !calls.has_backend && started.elapsed() >= HTTP_LIVE_GAP;
-        // A slow tick may have hit the short timeout, so its reply is discarded.
-        if is_hurried && self.call.is_slow { None } else { Some(reply) }
+        // A slow tick may have hit the short timeout, so discard its reply and retry it.
+        if has_short_timeout && self.call.is_slow { None } else { Some(reply) }
     }
 }

@@ -72,6 +72,7 @@ impl<S: Stream + ?Sized> Connection<S> {
         service: &Service,
     ) -> Progress {
         if let State::Live(live) = &mut self.state {
+            // Keep the call, so that it can be repeated for the next tick.
             live.next_call = Some(call);
         } else {
             service.metrics.record_response(self.head.path, tick.code);
@@ -79,7 +80,7 @@ impl<S: Stream + ?Sized> Connection<S> {
             self.state = State::Live(LiveStream::new(call, now, service));
         }
         self.is_query = false;
-        // The JSON is a single line, because newlines in strings are escaped.
+        // One `data:` line holds all of the JSON, because newlines in strings are escaped.
         self.output.buffer.extend_from_slice(b"event: tick\ndata: ");
         self.output.buffer.extend_from_slice(&tick.body.into_bytes());
         self.output.buffer.extend_from_slice(b"\n\n");
@@ -89,7 +90,7 @@ impl<S: Stream + ?Sized> Connection<S> {
 
     /// Sends pending dashboard data and checks for a disconnect. A dashboard opens a new stream
     /// whenever it is scrolled, so a disconnect must be noticed immediately. Otherwise the previous
-    /// stream would still count towards the limit on viewers.
+    /// stream would still count towards the limit on open dashboards.
     pub(super) fn send_live(&mut self) -> Progress {
         match self.output.send(&mut self.stream) {
             Err(error) if error.kind() != ErrorKind::WouldBlock => Progress::Ended,
@@ -104,6 +105,9 @@ impl<S: Stream + ?Sized> Connection<S> {
 
     /// Returns the call for the next tick if it is due. Otherwise, if the stream is idle, sets the
     /// deadline to the time at which the tick will be due.
+    ///
+    /// `generation` is the sequence number of the engine's latest snapshot. A tick is due sooner if
+    /// there has been a new snapshot since the last tick.
     pub(crate) fn take_due_tick(
         &mut self,
         now: Instant,
@@ -111,6 +115,7 @@ impl<S: Stream + ?Sized> Connection<S> {
         pace: Pace,
     ) -> Option<Call> {
         let State::Live(live) = &mut self.state else { return None };
+        // Wait until the previous tick has been evaluated and sent.
         if live.next_call.is_none() || !self.output.buffer.is_empty() {
             return None;
         }

@@ -21,7 +21,7 @@ impl Session {
     }
 
     /// Processes the TLS records that have been read from the socket.
-    fn process(&mut self) -> io::Result<()> {
+    fn process_records(&mut self) -> io::Result<()> {
         let Err(error) = self.tls.process_new_packets() else { return Ok(()) };
         // Send the TLS alert that describes the error.
         let _ = self.flush();
@@ -32,10 +32,11 @@ impl Session {
 impl Read for Session {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
-            // The next write reports any error.
+            // Send pending TLS data, such as handshake messages. Ignore any error here, because the
+            // next write reports it.
             let _ = self.flush();
             match self.tls.reader().read(buffer) {
-                // Closed without `close_notify`.
+                // The peer closed the connection without sending `close_notify`.
                 Err(error) if error.kind() == ErrorKind::UnexpectedEof => break,
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 read => return read,
@@ -43,10 +44,10 @@ impl Read for Session {
             if self.tls.read_tls(&mut self.inner)? == 0 {
                 break;
             }
-            self.process()?;
+            self.process_records()?;
         }
         // Report end of file, unless the session has already failed.
-        self.process().map(|()| 0)
+        self.process_records().map(|()| 0)
     }
 }
 

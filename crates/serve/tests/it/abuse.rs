@@ -10,6 +10,7 @@ use tachometer::{Counter, Engine, Listener, ManualClock, Registry, limits};
 use test_support::http::client::{Client, get};
 use test_support::process;
 
+/// Starts a listener for one counter, which is returned, and 20 histograms.
 fn fixture() -> (Counter, Engine, Listener) {
     let registry = Registry::new();
     let events = registry.counter("events_total", "Events.").unwrap();
@@ -26,7 +27,7 @@ fn fixture() -> (Counter, Engine, Listener) {
 
 /// The allowed growth of resident memory, in bytes. It covers the header buffers of all
 /// connections, scrape responses, and memory that the allocator retains.
-const MAX_GROWTH: u64 = 48 << 20;
+const MAX_GROWTH_BYTES: u64 = 48 << 20;
 
 /// Sends one byte, unless that would block.
 fn send_byte(client: &mut TcpStream, byte: u8) {
@@ -51,7 +52,8 @@ fn withstands_a_thousand_slow_clients() {
         let mut slow_clients: Vec<_> =
             (0..1_000).filter_map(|_| connect_nonblocking(address)).collect();
         assert!(slow_clients.len() > 900, "{}", slow_clients.len());
-        // Run past the request timeout, so that the first clients are disconnected and replaced.
+        // Eight pauses last longer than the request timeout, so the first clients time out. Before
+        // each pause, every client sends one byte, and every tenth client reconnects.
         let pause = limits::HTTP_HEADER_TIMEOUT / 7;
         for byte in request.iter().cycle().take(8) {
             for client in &mut slow_clients {
@@ -66,11 +68,12 @@ fn withstands_a_thousand_slow_clients() {
             std::thread::sleep(pause);
         }
         let growth = process::resident_bytes().saturating_sub(baseline_bytes);
-        assert!(growth < MAX_GROWTH, "{growth} bytes");
+        assert!(growth < MAX_GROWTH_BYTES, "{growth} bytes");
         let scrape = scraper.get("/metrics");
         let refused: u64 =
             scrape.value("tachometer_http_connections_refused_total").unwrap().parse().unwrap();
-        // On a loaded machine, early clients may time out and free their slots for later ones.
+        // Allow for twice the connection limit. On a loaded machine, early clients may time out and
+        // make room for later clients.
         assert!(refused >= 1_000 - 2 * limits::MAX_HTTP_CONNECTIONS as u64, "{refused}");
     });
 }
@@ -120,20 +123,21 @@ fn withstands_garbage_oversized_headers_and_truncated_requests() {
         let mut scraper = Client::connect(address);
         assert_eq!(scraper.get("/metrics").status, 200);
         let baseline_bytes = process::resident_bytes();
+        // Pseudo-random bytes from Knuth's multiplicative hash.
         let noise: Vec<u8> =
             (0..100_000_u32).map(|i| (i.wrapping_mul(2_654_435_761) >> 24) as u8).collect();
-        let huge = format!("GET / HTTP/1.1\r\nHost: t\r\nX: {}", "x".repeat(1 << 20));
-        let accept = format!(
+        let huge_header = format!("GET / HTTP/1.1\r\nHost: t\r\nX: {}", "x".repeat(1 << 20));
+        let long_accept = format!(
             "GET /metrics HTTP/1.1\r\nHost: t\r\nAccept: {}\r\n\r\n",
             "a/b,;\"".repeat(1_300)
         );
-        let names =
+        let many_filters =
             format!("GET /metrics?{} HTTP/1.1\r\nHost: t\r\n\r\n", "name[]=%61&".repeat(700));
         let requests: [&[u8]; 7] = [
             &noise,
-            huge.as_bytes(),
-            accept.as_bytes(),
-            names.as_bytes(),
+            huge_header.as_bytes(),
+            long_accept.as_bytes(),
+            many_filters.as_bytes(),
             b"GET /metrics HTTP/1.1\r\nHost: t\r\nAccept-Enc",
             b"GET /metrics HTTP/1.1\r\nHost: t\r\n\r\n",
             b"\r\n\r\n\r\n",
@@ -141,7 +145,8 @@ fn withstands_garbage_oversized_headers_and_truncated_requests() {
         for (round, bytes) in requests.iter().cycle().take(1_400).enumerate() {
             let mut client = Client::connect(address);
             client.send(bytes);
-            // Some clients disconnect immediately, and others after the response has started.
+            // Most clients disconnect immediately. Some of the clients that send one of the first
+            // four requests, which always get a response, wait for that response to start.
             if round % 3 == 0 && round % 7 < 4 {
                 client.read_a_little();
             }
@@ -151,7 +156,7 @@ fn withstands_garbage_oversized_headers_and_truncated_requests() {
             }
         }
         let growth = process::resident_bytes().saturating_sub(baseline_bytes);
-        assert!(growth < MAX_GROWTH, "{growth} bytes");
+        assert!(growth < MAX_GROWTH_BYTES, "{growth} bytes");
         assert_eq!(get(address, "/health").status, 200);
     });
 }

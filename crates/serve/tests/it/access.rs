@@ -25,6 +25,7 @@ fn bind(engine: &Engine, builder: ListenerBuilder) -> (Listener, SocketAddr) {
     (listener, address)
 }
 
+/// Sends a GET request with an additional `header` line, which must end with CRLF.
 fn get_with(address: SocketAddr, path: &str, header: &str) -> Response {
     let mut client = Client::connect(address);
     client.send(format!("GET {path} HTTP/1.1\r\nHost: test\r\n{header}\r\n"));
@@ -69,6 +70,7 @@ fn credentials_are_required_except_for_health() {
     }
     let refused = "tachometer_http_requests_total{code=\"401\",path=\"/metrics\"}";
     let scrape = get_with(address, "/metrics", "Authorization: Bearer t0ken\r\n");
+    // `/metrics` was requested twice without credentials, and 11 times with invalid ones.
     assert_eq!(scrape.value(refused), Some("13"));
     for path in ["/health", "/health/live", "/health/ready"] {
         assert_eq!(get(address, path).status, 200, "{path}");
@@ -151,10 +153,10 @@ fn unix_socket_is_served_and_removed_on_stop() {
     assert_eq!(*listener.address(), Address::Unix(path.clone()));
     assert_eq!(listener.local_addr().port(), 0);
     assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o640);
-    let text = path.to_str().unwrap();
+    let socket_path = path.to_str().unwrap();
     let fetch = || {
         let url = "http://any/metrics";
-        let arguments = ["--fail", "--compressed", "--unix-socket", text, url];
+        let arguments = ["--fail", "--compressed", "--unix-socket", socket_path, url];
         assert!(tools::curl_text(&arguments).contains("\nevents_total 7\n"));
     };
     fetch();
@@ -264,9 +266,10 @@ fn invalid_network_error_suggests_a_fix() {
 }
 
 #[test]
-fn the_request_timeout_ends_extra_connections_and_can_be_raised() {
-    // The scenarios share a test, so that they wait for the default timeout together.
+fn the_request_timeout_ends_connections_beyond_the_limit_and_can_be_raised() {
+    // The two scenarios share a test, so that they wait for the default timeout together.
     let engine = engine();
+    // Fill a listener with idle connections, and open one extra connection that sends nothing.
     let (_full, full) = bind(&engine, Listener::builder().connections(3));
     let mut idle: Vec<_> = (0..3).map(|_| Client::connect(full)).collect();
     for client in &mut idle {
@@ -274,18 +277,20 @@ fn the_request_timeout_ends_extra_connections_and_can_be_raised() {
     }
     let mut extra = Client::connect(full);
 
+    // Send part of a request to a listener with a long timeout, and to one with the default.
     let (_long_timeout, long_timeout) =
         bind(&engine, Listener::builder().request_time(HTTP_IDLE_TIMEOUT));
     let (_default_timeout, default_timeout) = bind(&engine, Listener::builder());
-    let [mut first, mut second] = [long_timeout, default_timeout].map(|address| {
+    let [mut in_time, mut timed_out] = [long_timeout, default_timeout].map(|address| {
         let mut client = Client::connect(address);
         client.send("GET /metr");
         client
     });
-    assert_eq!(second.answer().status, 408);
-    first.send("ics HTTP/1.1\r\nHost: test\r\n\r\n");
-    assert_eq!(first.answer().status, 200);
-    // This client sent no request, so it replaced no idle connection.
+    assert_eq!(timed_out.answer().status, 408);
+    in_time.send("ics HTTP/1.1\r\nHost: test\r\n\r\n");
+    assert_eq!(in_time.answer().status, 200);
+    // An extra connection can replace an idle one only by sending a request. This connection sent
+    // none, so it is rejected at the timeout.
     assert_eq!(extra.answer().status, 503);
 }
 

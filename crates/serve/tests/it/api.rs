@@ -29,25 +29,27 @@ struct ServerPair {
 
 impl ServerPair {
     fn new() -> ServerPair {
-        let sent = data::series();
+        let series = data::series();
         let prometheus = Prometheus::with(None, &["--web.enable-remote-write-receiver", FEATURES]);
-        remote::Connection::new(prometheus.address()).write(&sent);
+        remote::Connection::new(prometheus.address()).write(&series);
         let clock = ManualClock::at(Duration::from_millis(NOW as u64));
         let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
         // Match the range semantics of the installed Prometheus, which is version 2.
         let settings = Settings { clock: Arc::new(clock), left_open: false, ..Settings::default() };
-        let source = Arc::new(data::memory(&sent));
+        let source = Arc::new(data::memory(&series));
         let listener =
             Listener::builder().query(source, settings).bind(&engine, "127.0.0.1:0").unwrap();
         ServerPair { _engine: engine, listener, prometheus }
     }
 
+    /// Returns the address of the listener, and then the address of Prometheus.
     fn addresses(&self) -> [SocketAddr; 2] {
         [self.listener.local_addr(), self.prometheus.address()]
     }
 
-    /// Asserts that both servers respond alike to a GET request, and that the listener gives the
-    /// same response to a POST where it is supported.
+    /// Asserts that both servers respond alike to a GET request. If the endpoint supports POST,
+    /// also asserts that the listener responds identically to a POST. Returns the listener's status
+    /// and body.
     fn assert_same(&self, path: &str, form: &str) -> (u16, Value) {
         let target = format!("{path}?{form}");
         let [ours, theirs] =
@@ -65,7 +67,8 @@ impl ServerPair {
     }
 }
 
-/// Asserts that two responses are equivalent, and returns the listener's.
+/// Asserts that the responses of the listener (`ours`) and of Prometheus (`theirs`) are equivalent,
+/// and returns the listener's body. Each response is a status and a body.
 fn assert_equivalent(target: &str, ours: &(u16, String), theirs: &(u16, String)) -> Value {
     assert_eq!(ours.0, theirs.0, "{target}\n{}\n{}", ours.1, theirs.1);
     let [mut ours, mut theirs]: [Value; 2] =
@@ -93,7 +96,8 @@ fn assert_equivalent(target: &str, ours: &(u16, String), theirs: &(u16, String))
     ours
 }
 
-/// Describes the first difference between two responses that is not a rounding error.
+/// Describes the first difference between two JSON values, ignoring rounding errors. `path` is the
+/// position of the values within their responses.
 fn difference(ours: &Value, theirs: &Value, path: &str) -> Option<String> {
     let describe_mismatch = || Some(format!("{path}: {ours:.300}, not {theirs:.300}"));
     let is_close = |a: f64, b: f64| (a - b).abs() <= 1e-9 * a.abs().max(b.abs());
@@ -108,8 +112,8 @@ fn difference(ours: &Value, theirs: &Value, path: &str) -> Option<String> {
         (Value::Number(a), Value::Number(b)) if a.as_f64() == b.as_f64() => None,
         (Value::String(a), Value::String(b)) if a != b => {
             match (a.parse::<f64>(), b.parse::<f64>()) {
-                // Allow a rounding error. If the numbers are equal, however, their text differs
-                // only in formatting, which is a mismatch.
+                // Accept numbers that differ by a rounding error. Reject equal numbers that are
+                // formatted differently, such as `1` and `1.0`.
                 (Ok(a), Ok(b)) if a != b && is_close(a, b) => None,
                 _ => describe_mismatch(),
             }
@@ -218,6 +222,7 @@ fn series_and_labels_match_prometheus() {
     };
     assert_eq!(keys(&ours), keys(&theirs));
     assert!(theirs["data"]["version"].as_str().unwrap().starts_with("2."), "{theirs}");
+    // The listener reports the version of Prometheus whose API it implements.
     assert_eq!(ours["data"]["version"], "3.14.0");
 }
 
@@ -251,6 +256,7 @@ fn formatted_expressions_match_prometheus() {
 fn errors_match_prometheus() {
     let servers = ServerPair::new();
     let duplicate_series_query = "label_replace(temperature, \"room\", \"x\", \"\", \"\")";
+    // The endpoint, its parameters and the expected status.
     type Case<'a> = (&'a str, &'a [(&'a str, &'a str)], u16);
     let cases: [Case; 38] = [
         ("query", &[], 400),
@@ -299,7 +305,8 @@ fn errors_match_prometheus() {
     }
 }
 
-/// Runs `promtool query` against a server, and returns its success and its sorted output lines.
+/// Runs `promtool query ARGUMENTS URL REST` against a server. Returns whether the command
+/// succeeded, and its sorted output lines.
 fn promtool(address: SocketAddr, arguments: &[&str], rest: &[&str]) -> (bool, Vec<String>) {
     let mut command = Command::new("promtool");
     command.arg("query").args(arguments).arg(format!("http://{address}")).args(rest);
@@ -318,6 +325,7 @@ fn promtool_output_matches_prometheus() {
         ((NOW / 1000).to_string(), (START / 1000).to_string(), (START / 1000 + 600).to_string());
     let (time, from, to) =
         (format!("--time={now}"), format!("--start={start}"), format!("--end={end}"));
+    // The arguments before the URL, the arguments after it, and whether the command succeeds.
     let cases: [(&[&str], &[&str], bool); 7] = [
         (&["instant", &time], &["temperature"], true),
         (&["instant", &time], &["max by (job) (queue_length)"], true),
@@ -384,7 +392,8 @@ fn aggregated_statistics_match_prometheus() {
                 );
             }
         }
-        // Extrapolation changes neither the mean nor the quantiles of the values in the window.
+        // `increase` extrapolates to the edges of the window. That changes neither the mean nor the
+        // quantiles, so both can still be compared.
         let native = "native_seconds{job=\"web\"}";
         let increase = format!("increase({native}$)");
         let mean = format!("histogram_sum({increase}) / histogram_count({increase})");
@@ -414,6 +423,8 @@ fn aggregated_statistics_match_prometheus() {
     );
     assert_matches_query(&by_job, "5m", "temperature_min", "min(min_over_time(temperature$))");
     let counter = "http_requests_total{job=\"db\",instance=\"a\",code=\"500\"}";
+    // This computes the increase without extrapolation. The divisor is 1 unless the counter was
+    // reset, in which case the formula does not apply and the division by zero fails the test.
     let increase = format!(
         "(max_over_time({counter}$) - min_over_time({counter}$)) / (resets({counter}$) == bool 0)"
     );

@@ -19,6 +19,7 @@ struct Gate(Arc<GateState>);
 struct GateState {
     is_open: Mutex<bool>,
     opened: Condvar,
+    /// The number of threads that are blocked in `select`.
     waiting: AtomicUsize,
 }
 
@@ -61,6 +62,7 @@ fn slow_queries_do_not_block_scrapes_and_excess_ones_are_rejected() {
     let refused = wait_for("a refusal", || {
         let mut client = Client::connect(address);
         send_request(&mut client);
+        // Pipeline a second request, to check later that a rejection keeps the connection open.
         client.send("GET /health/live HTTP/1.1\r\nHost: test\r\n\r\n");
         extra_clients.push(client);
         let scrape = get(address, "/metrics");
@@ -138,7 +140,8 @@ fn disconnecting_cancels_the_query() {
     };
     // Use more clients than threads, so that some disconnect while they are queued.
     let clients: Vec<_> = (0..3 * HTTP_QUERY_THREADS).map(|_| send_request()).collect();
-    // The listener reads those queries before this probe, which does not need the pool.
+    // Once this probe is answered, the listener has read the queries above. The probe itself does
+    // not need a query thread.
     assert_eq!(get(address, "/health/live").status, 200);
     drop(clients);
     assert_eq!(get(address, "/api/v1/query?query=1").status, 200);
