@@ -1,4 +1,6 @@
-//! Selects the portable back end on targets that the native one does not support.
+//! Selects how the kernel gets its memory. The native back end reserves address space, and needs a
+//! 64-bit Unix or Windows target. Other targets, and Miri, get the portable back end, which uses
+//! the heap.
 
 use std::env::var;
 
@@ -8,7 +10,7 @@ fn main() {
     let is_64_bit = var("CARGO_CFG_TARGET_POINTER_WIDTH").is_ok_and(|width| width == "64");
     if !is_64_bit || !(has_cfg("UNIX") || has_cfg("WINDOWS")) || has_cfg("MIRI") {
         println!("cargo::rustc-cfg=tachometer_portable");
-        // For the engine's build script.
+        // Cargo passes this value to the build script of `tachometer-engine`.
         println!("cargo::metadata=portable=true");
     }
 }

@@ -1,25 +1,25 @@
-//! Binds a handle to the slot that it records in.
+//! Binds a metric's handle to the *slot* that it records in: its index in the recording buffers.
 //!
 //! A `static` handle is registered by the first thread that uses it, while other threads may be
-//! using it too. Its [`Binding`] holds a
-//! [`Route`]: one word with the slot and all other information that an update needs.
+//! using it too. Its [`Binding`] holds a [`Route`]: one word with the slot and all other
+//! information that an update needs.
 //!
 //! The registration makes the slot's memory writable and then stores the route with release
 //! ordering. An update loads the route with acquire ordering. So a thread that sees a slot also
-//! sees the writable memory and, for a histogram, its shape. Racing registrations of one handle are
-//! harmless, because they get the same slot.
+//! sees the writable memory and, for a histogram, its bucket layout. Racing registrations of one
+//! handle are harmless, because they get the same slot.
 
 use crate::limits::MAX_SCALARS;
 use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicU32, Ordering};
 
-/// The bits below this hold the slot. A fast path accepts only values below its *gate*, which is a
-/// number of slots, so a route with any flag set fails every fast path.
+/// The lowest bit of a route that is not part of the slot. A fast path accepts only values below
+/// the number of usable slots, so a route with any flag set fails every fast path.
 const SLOT_END: u32 = 1 << 22;
-/// The slot is a sink, which is shared by all metrics whose registration was refused. A handle that
-/// normally uses several adjacent slots must then use only this one.
+/// Set if the slot is a *sink*, which is shared by all metrics whose registration was refused. A
+/// handle that normally uses several adjacent slots must then use only the sink.
 const SINK: u32 = SLOT_END;
-/// The next use must take the slow path; see [`Binding::divert`].
+/// Set if the handle's next use must take the slow path; see [`Binding::divert`].
 const DIVERTED: u32 = 1 << 23;
 /// The route of an unregistered handle: a sink in the highest slot. No real sink uses that slot, so
 /// no registered handle has this route.
@@ -38,7 +38,7 @@ impl Route {
     pub const UNBOUND: Route = Route(UNBOUND);
 
     /// Creates a route to `slot`. The caller defines the meaning of `tag`, which must be zero for a
-    /// scalar.
+    /// scalar (a counter or a gauge).
     pub const fn new(slot: usize, tag: u8) -> Route {
         Route((tag as u32) << TAG_SHIFT).with_slot(slot)
     }
@@ -67,7 +67,7 @@ impl Route {
         self.0
     }
 
-    /// Like `scalar`, but for a histogram's fast path.
+    /// Like [`Route::scalar`], but for a histogram's fast path. The result omits the tag.
     #[inline(always)]
     pub const fn histogram(self) -> u32 {
         self.0 % (1 << TAG_SHIFT)
@@ -101,7 +101,7 @@ impl Route {
         Route(self.0 & !(SINK | DIVERTED))
     }
 
-    /// The route without its diversion.
+    /// Returns the route without the flag that [`Binding::divert`] sets.
     pub const fn resumed(self) -> Route {
         Route(self.0 & !DIVERTED)
     }
@@ -124,7 +124,7 @@ impl Binding {
         Binding(AtomicU32::new(route.0))
     }
 
-    /// Like the regular constructor, but not `const`, because loom's atomics are not.
+    /// Like the regular constructor, but not `const`, because loom's `AtomicU32::new` is not.
     #[cfg(tachometer_loom)]
     pub fn new(route: Route) -> Binding {
         Binding(AtomicU32::new(route.0))
@@ -147,7 +147,7 @@ impl Binding {
     /// This lets a `const fn` defer work to the handle's next use, at no cost to other handles.
     #[cfg(not(tachometer_loom))]
     pub const fn divert(&mut self) -> bool {
-        // `get_mut` is not `const`.
+        // Replace the whole atomic, because `AtomicU32::get_mut` is not `const`.
         let route = Route(std::mem::replace(&mut self.0, AtomicU32::new(UNBOUND)).into_inner());
         if route.is_bound() {
             self.0 = AtomicU32::new(route.0 | DIVERTED);
@@ -155,8 +155,8 @@ impl Binding {
         route.is_bound()
     }
 
-    /// Ends the diversion of a bound route. Returns `true` to exactly one of the threads that call
-    /// it.
+    /// Undoes [`Binding::divert`] on a bound route. If several threads call this method on a
+    /// diverted route, exactly one of them gets `true`.
     pub fn resume(&self) -> bool {
         // Relaxed: `divert` had exclusive access, so the registration happens before every call of
         // this method.

@@ -1,4 +1,8 @@
 //! The state that all registries and engines of a process share.
+//!
+//! Each thread records in its own *shard*. A shard and the shared storage each lie in an *arena*,
+//! which is a reserved address range. To *open* part of an arena is to make it writable. A *pool*
+//! is the part that holds histogram buckets. The [crate documentation](crate) has the other terms.
 
 use crate::epoch::EpochCell;
 use crate::histogram::Shape;
@@ -19,8 +23,8 @@ const POOL_BYTES_PER_HISTOGRAM: usize = 512;
 /// The pool memory, in bytes, of a histogram whose values span five orders of magnitude, at the
 /// default precision.
 const BUSY_HISTOGRAM_BYTES: usize = 10 << 10;
-/// The maximum size to which a shared pool is opened in advance, unless a thread was prepared
-/// explicitly. It is limited because a later `mlockall` makes all open memory resident.
+/// The maximum size to which a shared pool is opened in advance, unless `Slots::prepare_thread` was
+/// called. The size is limited because a later `mlockall` makes all open memory resident.
 const SHARED_POOL_BYTES: usize = 16 << 20;
 
 /// The recording state of the process: its epoch, its shards and its shared storage.
@@ -30,8 +34,9 @@ pub(crate) struct Domain {
     pub(crate) shards: Shards,
     pub(crate) guests: CachePadded<Guests>,
     shared: AtomicPtr<Shared>,
-    /// The number of slots of each class that arenas should have open.
+    /// The number of counter and gauge slots that arenas should have open.
     scalars: AtomicUsize,
+    /// The number of histogram slots that arenas should have open.
     histograms: AtomicUsize,
     /// Whether the shared pools must have room for every bucket of every histogram.
     pub(crate) opens_worst_case: AtomicBool,
@@ -82,7 +87,8 @@ impl Domain {
     /// The shared storage, which the first registration creates.
     #[inline]
     pub(crate) fn shared(&self) -> Option<&'static Shared> {
-        // SAFETY: null, or released by `create_shared` and never freed.
+        // SAFETY: the pointer is null, or `create_shared` has stored it with release ordering. Its
+        // target is never freed.
         unsafe { self.shared.load(Ordering::Acquire).as_ref() }
     }
 
@@ -95,7 +101,8 @@ impl Domain {
         })
     }
 
-    /// A shard for `thread`. Returns `None` at the limit, or if there is no memory.
+    /// Claims a shard without an owner for `thread`, or creates a new shard. Returns `None` if the
+    /// limit on shards is reached, or if there is no memory.
     pub(crate) fn take_shard(&self, thread: u32) -> Option<&'static Shard> {
         let shard = self.shards.iter().find(|shard| shard.claim(thread)).or_else(|| {
             let (shard, existing) = sizes::while_creating(|concurrent| {
@@ -103,6 +110,8 @@ impl Domain {
                 let plan = sizes::shard_plan(existing);
                 Some((self.shards.add(thread, plan, sizes::max_shards())?, existing))
             })?;
+            // A process has a limited number of memory mappings, and a shard that is opened all at
+            // once takes only one.
             if existing >= sizes::MEDIUM_SHARDS {
                 shard.arena.open_all();
             }
@@ -115,7 +124,7 @@ impl Domain {
         Some(shard)
     }
 
-    /// The slots that are open.
+    /// Returns the numbers of scalar and histogram slots that are open.
     pub(crate) fn extent(&self) -> Extent {
         let [scalars, histograms] =
             [&self.scalars, &self.histograms].map(|size| size.load(Ordering::Acquire));
@@ -134,17 +143,20 @@ impl Domain {
             true => open,
             false => (needed + needed / 4).next_multiple_of(step),
         };
-        // The margin is for blocks that are wasted when threads race to allocate the same one.
-        let pool = match self.opens_worst_case.load(Ordering::Relaxed) {
+        // The extra quarter of `worst_bytes` covers the memory that is wasted when threads race to
+        // allocate the same block of buckets. Pools grow in steps of 64 KiB.
+        let pool_bytes = match self.opens_worst_case.load(Ordering::Relaxed) {
             true => grow(shared.arena.pool(), worst_bytes + worst_bytes / 4, 1 << 16),
             false => grow(shared.arena.pool(), worst_bytes, 1 << 16).min(SHARED_POOL_BYTES),
         };
-        let (open, capacity) = (self.extent(), shared.arena.plan.capacity);
+        let open = self.extent();
+        let capacity = shared.arena.plan.capacity;
+        // The step of 512 scalars is one 4 KiB page of 8-byte words.
         let wanted = Extent {
             scalars: grow(open.scalars, needed.scalars, 512).min(capacity.scalars),
             histograms: grow(open.histograms, needed.histograms, 64).min(capacity.histograms),
         };
-        if !(shared.arena.open_pool(pool) && shared.arena.open_slots(wanted)) {
+        if !(shared.arena.open_pool(pool_bytes) && shared.arena.open_slots(wanted)) {
             return false;
         }
         if wanted != open {
@@ -153,14 +165,15 @@ impl Domain {
             // storage.
             self.scalars.store(wanted.scalars, Ordering::Release);
             self.histograms.store(wanted.histograms, Ordering::Release);
+            // Pairs with the fence in `take_shard`.
             fence(Ordering::SeqCst);
             self.shards.iter().for_each(|shard| open_shard(shard, wanted));
         }
         true
     }
 
-    /// The shape of a histogram whose slot is open. Publishing the route to the slot also publishes
-    /// the shape.
+    /// Returns the bucket layout of a histogram whose slot is open. A relaxed load suffices,
+    /// because publishing the slot to a handle also publishes the figures.
     pub(crate) fn shape(&self, slot: usize) -> Shape {
         Shape::new(self.figures[slot].load(Ordering::Relaxed).max(1))
     }
@@ -179,8 +192,8 @@ fn open_shard(shard: &Shard, extent: Extent) {
     }
 }
 
-/// Estimates the pool size that a thread needs once its journal is full, given the number of
-/// histograms in the process.
+/// Estimates the pool size that a thread needs once its journal (its buffer of histogram values) is
+/// full, given the number of histograms in the process.
 pub(crate) fn busy_pool_bytes(histograms: usize) -> usize {
     BUSY_HISTOGRAM_BYTES * histograms.min(MANY_HISTOGRAMS)
 }

@@ -1,11 +1,14 @@
-//! The epoch: a single word that holds the phase of the cut and determines the snapshot that an
-//! update belongs to.
+//! The *epoch* determines the snapshot that an update belongs to. A [cut](crate::cut) *flips* to
+//! the next epoch, and then reads the updates of the old one.
+//!
+//! A single word holds the epoch's number and two flags for the phase of the cut.
 
 use crate::sync::{AtomicU64, Ordering};
 
-/// The cut is closing the gates that enable the fast path, or keeps them closed. No gate may open.
+/// Set while the cut closes the gates that enable the fast path, or keeps them closed. No gate may
+/// open.
 const CLOSING: u64 = 1;
-/// The cut has flipped to this epoch, and either has not read the gauges yet or may flip again.
+/// Set from the flip to this epoch until the cut has read the gauges and will not flip again.
 const CUTTING: u64 = 2;
 /// The bits above the two flags count the flips.
 const NUMBER_SHIFT: u32 = 2;
@@ -28,16 +31,19 @@ impl Epoch {
         self.0 & CUTTING != 0
     }
 
+    /// Returns the same epoch with [`CLOSING`] set.
     pub(crate) fn closing(self) -> Epoch {
         Epoch(self.0 | CLOSING)
     }
 
+    /// Returns the same epoch with [`CLOSING`] cleared.
     pub(crate) fn reopened(self) -> Epoch {
         Epoch(self.0 & !CLOSING)
     }
 
     /// Returns the next epoch, with the cut still in progress.
     pub(crate) fn flipped(self) -> Epoch {
+        // `number` is the count of flips plus one, which is the count after this flip.
         Epoch(self.number() << NUMBER_SHIFT | CUTTING)
     }
 
@@ -52,8 +58,8 @@ impl Epoch {
 pub(crate) struct EpochCell(pub(crate) AtomicU64);
 
 impl EpochCell {
-    /// Acquires what the cut did before it stored this value: closing the gates, or reading the
-    /// gauges.
+    /// Loads the epoch with acquire ordering, so that the caller sees what the cut did before
+    /// storing it: closing the gates, or reading the gauges.
     pub(crate) fn load(&self) -> Epoch {
         Epoch(self.0.load(Ordering::Acquire))
     }
@@ -63,8 +69,8 @@ impl EpochCell {
     }
 }
 
-/// Returns the index, 0 or 1, of the shared bank and the guest count that the epoch with this
-/// number uses.
+/// Returns 0 for an even epoch number and 1 for an odd one. Consecutive epochs alternate between
+/// two shared buffers, and between two counts of the threads that write them. This is their index.
 pub(crate) fn parity(epoch: u64) -> usize {
     epoch as usize % 2
 }

@@ -1,8 +1,10 @@
-//! Tracks the scalar slots that are float cells.
+//! Tracks which counter slots are float cells.
 //!
-//! A float cell is a counter whose deltas and total are the bits of an `f64`. It is written, marked
-//! and drained like any other counter, so the claims in the crate documentation hold for it, with
-//! one exception: an incomplete cut leaves out the deltas in banks that it cannot drain.
+//! A *float cell* is a counter whose deltas and total are the bits of an `f64`. It is written and
+//! read like any other counter, so the claims in the [crate documentation](crate) hold for it.
+//!
+//! There is one exception. If a stuck thread keeps a cut from emptying a buffer, the cut leaves out
+//! the float deltas in that buffer, because it could not subtract them again exactly.
 
 use crate::slot_set::SlotSet;
 
@@ -18,7 +20,7 @@ pub(crate) fn set(slot: usize, float: bool) {
     FLOATS.set(slot, float);
 }
 
-/// Adds `value` to the `f64` whose bits are `bits`.
+/// Adds `value` to the `f64` whose bits are `bits`, and returns the bits of the sum.
 #[inline(always)]
 pub(crate) fn add(bits: u64, value: f64) -> u64 {
     (f64::from_bits(bits) + value).to_bits()

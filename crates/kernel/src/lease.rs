@@ -8,11 +8,11 @@
 //!         claim
 //! ```
 //!
-//! A thread reads the lease inside its update. To expire a series, the aggregator revokes the
-//! lease, makes a cut, and ends the lease if that cut is [settled](crate::cut::Cut::is_settled) and
-//! shows no change.
+//! A thread reads the lease inside its update. To expire a series, the aggregator (the thread that
+//! makes snapshots) revokes the lease and makes a [cut](crate::cut). It ends the lease if that cut
+//! is [settled](crate::cut::Cut::is_settled) and shows no change to the series.
 //!
-//! The cut flips to a new epoch after the revocation, so an update that found the lease live did
+//! The cut *flips* to a new epoch after the revocation, so an update that found the lease live did
 //! not see the flip and is in the cut. Any other update finds the lease revoked. Then either the
 //! update's `claim` or the aggregator's `end` succeeds, but not both.
 
@@ -20,8 +20,8 @@ use crate::record::Inside;
 use crate::sync::weaken::{Site, is_weak};
 use crate::sync::{AtomicU32, Ordering};
 
-/// Like [`ENDED`], this flag makes the word greater than any slot, so that it fails every fast
-/// path.
+// Each of these flags makes the lease's word greater than any slot, so that every fast path rejects
+// the word.
 const REVOKED: u32 = 1 << 24;
 const ENDED: u32 = 1 << 25;
 
@@ -36,21 +36,23 @@ impl Lease {
     }
 
     /// Returns the value to pass to a fast path: the slot if the lease is live, and otherwise a
-    /// number greater than any slot.
+    /// number greater than any slot. The argument proves that the thread is inside an update.
     #[inline(always)]
     pub fn peek(&self, _: &impl Inside) -> u32 {
         self.word()
     }
 
-    /// Like [`Lease::peek`], for a caller that has set its bank's state and checks the gate
-    /// afterwards.
+    /// Like [`Lease::peek`], for a fast path that is still entering its update. The caller must set
+    /// its bank's state before this call and check the gate after it; see the
+    /// [protocol](crate#the-protocol).
     #[inline(always)]
     pub(crate) fn word(&self) -> u32 {
-        // Acquire: pairs with the release in `renew`, in the same way as for a binding.
+        // Acquire: pairs with the release in `renew`, so a thread that sees a new slot also sees
+        // that the slot's memory is writable.
         self.0.load(Ordering::Acquire)
     }
 
-    /// The slot, unless the lease has ended. A revoked lease becomes live again.
+    /// Returns the slot, or `None` if the lease has ended. A revoked lease becomes live again.
     #[inline]
     pub fn claim(&self) -> Option<u32> {
         let revive = |word| (word & (REVOKED | ENDED) == REVOKED).then_some(word & !REVOKED);

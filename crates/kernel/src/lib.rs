@@ -16,6 +16,8 @@
 //!   until it closes.
 //! - A *guest* is a thread that cannot use a buffer of its own, and writes a shared one.
 //! - Memory is *open* once it has been made writable, and a slot is open once its memory is.
+//! - The *light barrier* only restrains the compiler. The *heavy barrier* is a system call that
+//!   makes every thread pass a fence. Together they order accesses as a pair of fences would.
 //!
 //! # The protocol
 //!
@@ -32,6 +34,9 @@
 //!   *flip* to the next epoch (release) · fence · wait until the state of each old bank has been
 //!   seen clear (acquire) · drain the bank · free it (release).
 //!
+//! The cut *announces closing* by setting a flag in the word that holds the epoch. An *old* bank is
+//! a bank of an epoch that the flip has ended.
+//!
 //! Only the owner of a shard opens its gates, and one cut runs at a time. A cut may flip several
 //! times (claims 5 and 6). From its second flip on, the new epoch begins with closing already
 //! announced, so no gate opens. The cut can end such an epoch with the flip alone, without a
@@ -45,19 +50,21 @@
 //!
 //! *Claim 2: after the wait, nothing writes an old bank, and the cut sees all earlier writes.* A
 //! fast update sets the state before it loads the gate, and the cut closes the gate before it loads
-//! the state, with the light barrier between the first pair and the heavy barrier between the
-//! second. So either the update sees the closed gate, or the cut waits for it. The same holds for a
-//! slow update and the flip, with fences, which suffices for an epoch in which no gate has opened.
-//! Clearing the state releases the writes.
+//! the state. The light barrier separates the update's two steps, and the heavy barrier separates
+//! the cut's. So either the update sees the closed gate, or the cut waits for the update. Likewise,
+//! with fences in place of the barriers, either a slow update sees the flip, or the cut waits for
+//! the update. The fences alone suffice for an epoch in which no gate has opened. Clearing the
+//! state releases the writes.
 //!
 //! *Claim 3: the cut is causal.* Let update X happen before update Y, and let X be in the new
 //! epoch. Then the flip happens before Y, and so does the closing of the gates. So Y cannot pass an
 //! old gate or load the old epoch, and is in the new epoch too. Gauges are not stored in banks;
-//! `shared` extends this claim to them.
+//! the module `shared` extends this claim to them.
 //!
 //! *Claim 4: every update is counted once.* Each update is written to one bank. The cut empties a
-//! bank before freeing it, and a thread acquires a bank only when the bank is free. A bank whose
-//! thread is stuck is added to the totals provisionally, and subtracted again before the next cut.
+//! bank before freeing it, and a thread acquires a bank only when the bank is free. If the cut
+//! stops waiting for a stuck thread, the contents of that thread's bank are added to the totals
+//! provisionally, and subtracted again before the next cut.
 //!
 //! *Claim 5: a group is in a complete cut as a whole, together with everything that happened before
 //! it closed.* A group that writes its bank directly checks, when it closes, that the epoch has not
@@ -67,8 +74,9 @@
 //! The cut stops flipping eventually, because a group that opens during a cut is staged, and so
 //! cannot be torn by the next flip. There are three exceptions: the group of a guest, a group that
 //! exceeds the capacity of `staging`, and an addition to a gauge that another thread saves at the
-//! moment of the flip. If flips keep tearing groups, the cut is incomplete. Flips that only look
-//! for a gap between groups (claim 6) do not count towards the limit on torn flips.
+//! moment of the flip (see the module `shared`). After a limited number of flips that tear a group,
+//! the cut gives up and is incomplete. Flips that only look for a gap between groups (claim 6) do
+//! not count towards that limit.
 //!
 //! *Claim 6: if no group was [deferred](cut::Cut::deferred), a cut that contains an update also
 //! contains every group that sent a message which led to that update.* The condition means that no

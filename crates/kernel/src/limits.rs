@@ -11,7 +11,8 @@ pub const ARENA_BYTES: usize = 256 << 20;
 /// The maximum address space that is reserved for the storage that all threads share: 64 GiB, or 1
 /// GiB in the portable back end.
 pub const SHARED_ARENA_BYTES: usize = (if cfg!(tachometer_portable) { 1 } else { 64 }) << 30;
-/// The maximum number of threads that have a shard at the same time.
+/// The maximum number of threads that have a shard (recording storage of their own) at the same
+/// time.
 pub const MAX_SHARDS: usize = 16_384;
 /// The maximum number of counters, up-down counters and gauges in a process, over all registries.
 /// The limit is lower if address space is scarce.
@@ -19,8 +20,9 @@ pub const MAX_SCALARS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 22 };
 /// The maximum number of histograms in a process, over all registries. The limit is lower if
 /// address space is scarce.
 pub const MAX_HISTOGRAMS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 18 };
-/// From this number of histograms on, journals are also read between cuts. Otherwise a burst could
-/// fill a thread's journal, and its pool of buckets would be too small for the remaining values.
+/// With at least this many histograms, each thread's journal (its buffer of histogram values) is
+/// also read between snapshots. Otherwise a burst could fill the journal, and the thread's memory
+/// for buckets would be too small for the remaining values.
 pub const MANY_HISTOGRAMS: usize = 128;
 /// The maximum number of values in a batch that are guaranteed to be in the same snapshot.
 pub const BATCH_VALUES: usize = 4_096;

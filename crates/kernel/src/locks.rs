@@ -1,9 +1,11 @@
 //! The process-wide locks of registration and aggregation, in the order in which they are taken.
 //!
 //! 1. [`external`]: the state of series whose values are copied in before a snapshot.
-//! 2. [`cutter`]: one cut at a time.
-//! 3. [`setup`]: the slots, and with them every registry's tables.
-//! 4. The list of retired slots and memory.
+//! 2. [`cutter`]: the totals of the process. It ensures that one [cut](mod@crate::cut) runs at a
+//!    time.
+//! 3. [`setup`]: the allocator of slots (the storage positions of series), and every registry's
+//!    tables.
+//! 4. The list of *retired* slots and memory, which wait for a cut to free them.
 //! 5. The locks that dependent crates register with [`join`], one at a time.
 //!
 //! An update of an existing series takes none of them. `fork` takes them all, so a child never
@@ -26,24 +28,26 @@ static SETUP: ForkLock<Slots> = ForkLock::new(Slots::new());
 /// The locks that were registered with [`join`].
 static JOINED_LOCKS: OnceLock<&'static [&'static dyn AcrossForks]> = OnceLock::new();
 
-// Relaxed: changed only in a child that has one thread, or under the cutter's lock.
+// These two counters use relaxed accesses. `FORKS` changes only in a child that has one thread, and
+// `CUTTER_FORKS` only under the cutter's lock.
 static FORKS: AtomicU64 = AtomicU64::new(0);
 /// The value of `FORKS` when the cutter was last locked.
 static CUTTER_FORKS: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    /// The number of prepare handlers that have run on the forking thread. It can exceed one,
-    /// because the handlers can be installed more than once.
+    /// The number of calls of [`before_fork`] on this thread that [`after_fork`] has not yet
+    /// matched. It can exceed one, because the handlers can be installed more than once.
     static PREPARE_DEPTH: Cell<usize> = const { Cell::new(0) };
 }
 
-/// Blocks `fork` while external series are updated. The holder may wait for a cut.
+/// Locks the state of external series, whose values are copied in before a snapshot. This keeps
+/// `fork` from running during an update of that state. The holder may wait for a cut.
 pub fn external() -> Held<'static, ()> {
     watch_forks();
     EXTERNAL.lock()
 }
 
-/// Locks the cutter of this process.
+/// Locks the cutter of this process. The first call in a forked child resets the totals.
 pub fn cutter() -> Held<'static, Cutter> {
     watch_forks();
     let mut cutter = CUTTER.lock();
@@ -70,8 +74,8 @@ pub fn cut(cutter: &mut Cutter, timeout: Duration) -> Cut {
     cut
 }
 
-/// Frees retired slots now, for a registration that found no free slot. Returns `false` if none
-/// were retired or the cut was incomplete.
+/// Makes a cut to free the retired slots now, for a registration that found no free slot. Returns
+/// `false` if no slots were retired, or if the cut was incomplete.
 pub fn reclaim(timeout: Duration) -> bool {
     let mut cutter = cutter();
     cutter.has_retired() && cut(&mut cutter, timeout).is_complete()
@@ -80,10 +84,11 @@ pub fn reclaim(timeout: Duration) -> bool {
 /// Frees retired slots and memory once enough have accumulated. Only a cut can free them, and a
 /// process without an engine might otherwise never cut.
 ///
-/// Does nothing if the calling thread holds one of these locks.
+/// Does nothing if the calling thread holds one of this module's locks.
 pub fn reclaim_if_due() {
     const MAX_RETIRED: usize = 1 << 10;
-    // Short, because the caller may have a group open. The next call frees whatever remains.
+    // The timeout is short, because the caller may have a group of updates open, which the cut
+    // would wait for in vain. The next call frees whatever remains.
     const TIMEOUT: Duration = Duration::from_millis(1);
     let Some(_busy) = Busy::begin() else { return };
     let retired = RETIRED.lock();
@@ -94,11 +99,13 @@ pub fn reclaim_if_due() {
     }
 }
 
-/// Makes `fork` hold these locks too. Call this function before any of them is taken. Only the
+/// Makes `fork` hold `locks` too. Call this function before any of them is taken. Only the
 /// first call has an effect.
 pub fn join(locks: &'static [&'static dyn AcrossForks]) {
     if JOINED_LOCKS.get().is_none() {
         watch_forks();
+        // `fork` takes this lock too, so the list cannot be set between `before_fork` and
+        // `after_fork`.
         let _no_fork = RETIRED.lock();
         let _ = JOINED_LOCKS.set(locks);
     }
@@ -109,12 +116,14 @@ pub fn forks() -> u64 {
     FORKS.load(Ordering::Relaxed)
 }
 
-/// Installs the fork handlers. Racing threads may each install them, because waiting for another
-/// thread could hang a forked child.
+/// Installs the fork handlers, unless they are installed already.
+///
+/// Racing threads may each install them. A thread does not wait for another to finish installing,
+/// because in a forked child that other thread no longer exists.
 pub fn watch_forks() {
     static IS_INSTALLED: AtomicBool = AtomicBool::new(false);
     if !IS_INSTALLED.load(Ordering::Acquire) {
-        platform::thread::on_fork(prepare, release, child);
+        platform::thread::on_fork(before_fork, after_fork, after_fork_in_child);
         IS_INSTALLED.store(true, Ordering::Release);
     }
 }
@@ -124,7 +133,7 @@ fn joined_locks() -> impl Iterator<Item = &'static dyn AcrossForks> {
 }
 
 /// Takes all locks before a fork.
-extern "C" fn prepare() {
+extern "C" fn before_fork() {
     if PREPARE_DEPTH.replace(PREPARE_DEPTH.get() + 1) == 0 {
         EXTERNAL.hold();
         CUTTER.hold();
@@ -135,7 +144,7 @@ extern "C" fn prepare() {
 }
 
 /// Releases all locks after a fork.
-extern "C" fn release() {
+extern "C" fn after_fork() {
     if PREPARE_DEPTH.replace(PREPARE_DEPTH.get() - 1) == 1 {
         joined_locks().for_each(|lock| lock.unlock());
         RETIRED.unlock();
@@ -146,9 +155,9 @@ extern "C" fn release() {
 }
 
 /// Counts the fork and releases all locks, in the child.
-extern "C" fn child() {
+extern "C" fn after_fork_in_child() {
     if PREPARE_DEPTH.get() == 1 {
         FORKS.fetch_add(1, Ordering::Relaxed);
     }
-    release();
+    after_fork();
 }

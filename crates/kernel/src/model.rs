@@ -13,13 +13,13 @@ use std::cell::Cell;
 /// pools small: each word slows down every execution of the model.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
-    /// How recording threads and cuts are ordered.
+    /// Whether updates and cuts synchronize through `membarrier` or through fences.
     pub mode: Mode,
-    /// Whether shards have a journal.
+    /// Whether a shard (the storage of one thread) has a journal, which buffers histogram values.
     pub has_journal: bool,
-    /// The bytes of each pool of a shard.
+    /// The size in bytes of each of a shard's pools, from which histogram buckets are allocated.
     pub pool: usize,
-    /// The bytes of each shared pool.
+    /// The size in bytes of each pool that all threads share.
     pub shared_pool: usize,
 }
 
@@ -39,8 +39,9 @@ pub fn begin_execution(settings: Settings) -> (Cutter, Slots) {
     (Cutter::new(0), Slots::new())
 }
 
-/// Runs `body` after the flip of a cut that has no bank to wait for, so that a model can begin with
-/// a staged group.
+/// Runs `body` as if a cut had just started a new epoch and not yet finished. A group that `body`
+/// opens is therefore *staged*: its updates are held back until it closes. The simulated cut waits
+/// for no thread and reads nothing.
 pub fn during_empty_cut<T>(body: impl FnOnce() -> T) -> T {
     let epoch = &crate::domain::domain().epoch;
     epoch.store(epoch.load().flipped());
@@ -54,9 +55,9 @@ pub fn recycle(cutter: &mut Cutter, slots: &mut Slots) {
     cutter.recycled.drain(..).for_each(|range| slots.recycle(range));
 }
 
-/// Replaces the module that sizes the arenas of a real process.
+/// Replaces the module `sizes`, which decides how much address space a real process reserves.
 pub(crate) mod sizes {
-    use super::settings;
+    use super::{Settings, settings};
     use crate::limits::MAX_SHARDS;
     use crate::shard::Shard;
     use crate::shared::Shared;
@@ -74,12 +75,13 @@ pub(crate) mod sizes {
     }
 
     pub(crate) fn shard_plan(_existing: usize) -> Plan {
-        let (pool, has_journal) = (settings().pool, settings().has_journal);
+        let Settings { pool, has_journal, .. } = settings();
         Plan { capacity: Extent::LARGE, columns: Shard::COLUMNS, pool, has_journal }
     }
 
     pub(crate) fn shared_plans() -> impl Iterator<Item = Plan> {
-        let (columns, pool) = (Shared::COLUMNS, settings().shared_pool);
+        let columns = Shared::COLUMNS;
+        let pool = settings().shared_pool;
         std::iter::once(Plan { capacity: Extent::LARGE, columns, pool, has_journal: false })
     }
 }

@@ -9,8 +9,8 @@
 //! ```
 //!
 //! Each slot is one word. [`Table::begin`] claims a free slot by swapping its start time in, and
-//! the [`Ticket`] that it returns is required to free that slot again. An operation that
-//! finds no free slot is only counted.
+//! returns the [`Ticket`] that is required to free that slot again. An operation that finds no free
+//! slot is counted, but its start time is not stored. A *reading* is one call of [`Table::read`].
 //!
 //! # Correctness
 //!
@@ -32,6 +32,7 @@
 use crate::sync::weaken::{Site, is_weak};
 use crate::sync::{AtomicU64, AtomicUsize, Ordering};
 
+/// The value of a free slot. A start time of zero is therefore stored as one.
 const FREE: u64 = 0;
 
 /// The operations of one kind that are in progress.
@@ -70,20 +71,25 @@ impl Table {
         self.slots.len()
     }
 
-    /// Opens an operation. `start` is its start time. The slot `preferred` is tried first, which
-    /// lets a thread stay in one cache line.
+    /// Opens an operation that started at the time `start`. The slot `preferred`, modulo the
+    /// capacity, is tried first, so that a thread can keep writing the same cache line.
     #[inline]
     pub fn begin(&self, start: u64, preferred: usize) -> Ticket {
-        let (start, slot) = (start.max(FREE + 1), preferred & (self.slots.len() - 1));
+        let start = start.max(FREE + 1);
+        let slot = preferred & (self.slots.len() - 1);
         if self.claim(slot, start) { Ticket(slot) } else { self.search(start) }
     }
 
-    /// Searches for a free slot. The starting position is derived from the time, so that one
-    /// thread's operations do not form a cluster that every search must scan.
+    /// Claims any free slot, or counts the operation as untimed if there is none.
+    ///
+    /// The search begins at a hash of `start`, so that one thread's operations do not form a
+    /// cluster that every search must scan.
     #[inline(never)]
     fn search(&self, start: u64) -> Ticket {
-        // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio.
-        let (first, slots) = (start.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40, self.slots.len());
+        // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio, and the high bits
+        // of the product are the best mixed.
+        let first = start.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40;
+        let slots = self.slots.len();
         let mut candidates = (0..slots).map(|step| (first as usize + step) & (slots - 1));
         Ticket(candidates.find(|slot| self.claim(*slot, start)).unwrap_or_else(|| {
             // Relaxed: a count that publishes nothing. `end` subtracts it again.
@@ -92,6 +98,7 @@ impl Table {
         }))
     }
 
+    /// Stores `start` in `slot`. Returns `false`, and does nothing, if the slot is not free.
     #[inline]
     fn claim(&self, slot: usize, start: u64) -> bool {
         let slot = &self.slots[slot];

@@ -1,8 +1,8 @@
 //! Prefetches memory into the CPU's cache.
 //!
 //! With thousands of histograms, a snapshot mostly waits for memory. Prefetching a batch of
-//! histograms first lets the waits overlap. These functions have no other effect, and do nothing
-//! except on x86-64.
+//! histograms first lets the waits overlap. These functions have no other effect. On CPUs other
+//! than x86-64, they do nothing.
 
 use std::sync::Arc;
 
@@ -10,6 +10,7 @@ use std::sync::Arc;
 pub const BATCH: usize = 16;
 /// The maximum number of bytes prefetched from one range. The CPU prefetches the rest by itself.
 const MAX_BYTES: usize = 1 << 10;
+/// The size of a cache line.
 const LINE_BYTES: usize = 64;
 
 /// Prefetches the beginning of `items`.
@@ -24,7 +25,7 @@ pub fn value<T>(value: &T) {
     slice(std::slice::from_ref(value));
 }
 
-/// Prefetches a shared value and the reference counts before it.
+/// Prefetches the value in an `Arc`, and the two reference counts that precede it in memory.
 #[inline]
 pub fn shared<T: ?Sized>(value: &Arc<T>) {
     let counts_bytes = 2 * size_of::<usize>();
@@ -34,7 +35,7 @@ pub fn shared<T: ?Sized>(value: &Arc<T>) {
     );
 }
 
-/// Prefetches the reference counts of a shared value.
+/// Prefetches the two reference counts of an `Arc`, which precede its value in memory.
 #[inline]
 pub fn reference_counts<T: ?Sized>(value: &Arc<T>) {
     prefetch_line(Arc::as_ptr(value).cast::<u8>().wrapping_sub(2 * size_of::<usize>()));

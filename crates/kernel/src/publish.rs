@@ -1,7 +1,7 @@
 //! Publishes the latest snapshot: readers load it without a lock, and can wait for the next one.
 //!
-//! The swap has release ordering, so a reader sees the whole snapshot. arc-swap keeps the old
-//! snapshot alive until its last reader drops it.
+//! Publishing swaps a pointer with release ordering, so a reader sees the whole snapshot.
+//! `ArcSwap` keeps the old snapshot alive until its last reader drops it.
 
 use crate::platform::thread::HAS_THREADS;
 use crate::platform::time::Instant;
@@ -45,7 +45,8 @@ impl<T> Publisher<T> {
     }
 
     /// Waits for a published value that satisfies `condition`, starting with the latest one.
-    /// Returns `None` if `limit` elapses first, or if there are no other threads to publish one.
+    /// Returns `None` if `limit` elapses first. On a target without threads, only the latest value
+    /// is checked, because nothing could publish another during the wait.
     pub fn wait(&self, limit: Duration, mut condition: impl FnMut(&T) -> bool) -> Option<Arc<T>> {
         let deadline = Instant::now().checked_add(limit);
         loop {
@@ -61,8 +62,8 @@ impl<T> Publisher<T> {
                 if remaining.is_zero() || !HAS_THREADS {
                     return None;
                 }
-                // Check again: a value published since the last check sent its notification before
-                // we took the lock.
+                // Check for a new value before waiting. A value may have been published while this
+                // thread did not hold the lock, and its notification would then have been missed.
                 if !Arc::ptr_eq(&self.latest(), &latest) {
                     break;
                 }

@@ -1,9 +1,10 @@
-//! Dense buckets, which take a bounded amount of memory however many values are recorded.
+//! Dense histogram buckets in a [bank](super). They take a bounded amount of memory however many
+//! values are recorded.
 //!
 //! A histogram's *head* stores its minimum, its maximum and a directory with one entry for each
 //! position of a value's highest bit. The bucket counts of one entry form a *block*. An entry
 //! stores the sum of its values and the *layout* of its block: the block's location and bucket
-//! width. The fast path reads the width from there, so it is the same for every precision.
+//! width. The fast path reads the width from the layout, so the same code serves every precision.
 //!
 //! Counts in a thread's own bank are 32 bits wide, so that more of them fit in the CPU's caches.
 //! Once a count reaches 2³¹, further values go to a shared bank, whose counts are 64 bits wide. A
@@ -11,7 +12,7 @@
 //! a count decrease.
 
 use super::ReadMode;
-use super::pool::{MAX, MIN, Pool, acquire, follow, publish};
+use super::pool::{MAX, MIN, Pool, load_link, publish, resolve_link};
 use crate::histogram::{Extremes, Shape};
 use crate::storage::Cells;
 use crate::storage::layout::{
@@ -32,9 +33,11 @@ const SUM: usize = 8;
 struct Layout(u64);
 
 impl Layout {
-    /// Set for counts of 64 bits.
+    /// The flag that is set if the block's counts are 64 bits wide.
     const WIDE: u64 = 1 << 6;
 
+    /// Returns the base-2 logarithm of the bucket width. The index of a value's bucket is
+    /// `value >> shift`.
     #[inline(always)]
     fn shift(self) -> u32 {
         (self.0 % 64) as u32
@@ -70,11 +73,11 @@ fn entry_offset(value: u64) -> usize {
     DIRECTORY + ENTRY_BYTES * index as usize
 }
 
-/// Returns the head of a histogram in the calling thread's own bank, or the empty head if it is not
-/// allocated.
+/// Returns the head of a histogram in the calling thread's own bank. If the histogram has no head
+/// yet, returns a placeholder that has no blocks.
 #[inline(always)]
 pub(crate) fn own_head(bank: Cells, slot: usize) -> Cells {
-    follow(bank, bank.read_own(head(slot)))
+    resolve_link(bank, bank.read_own(head(slot)))
 }
 
 /// Records a value `n` times in the calling thread's own bank. Returns `false` if `head`, from
@@ -100,8 +103,8 @@ pub(crate) fn try_record(bank: Cells, head: Cells, value: u64, n: u64) -> bool {
     true
 }
 
-/// Records a value in the calling thread's own bank. Returns `false` if the pool or the count is
-/// full.
+/// Like [`try_record`], but allocates the head and the block from `pool` if necessary. Returns
+/// `false` if the pool or the count is full.
 pub(crate) fn record(pool: Pool<'_>, slot: usize, shape: Shape, value: u64, n: u64) -> bool {
     block_for(pool, slot, shape, value, false)
         .is_some_and(|(head, _)| try_record(pool.bank, head, value, n))
@@ -122,7 +125,7 @@ pub(crate) fn record_shared(pool: Pool<'_>, slot: usize, shape: Shape, value: u6
 }
 
 /// Returns the head of a histogram and the layout of the block for `value`, allocating them if
-/// necessary.
+/// necessary. Returns `None` if the pool is full. A new block has 64-bit counts if `is_wide`.
 fn block_for(
     pool: Pool<'_>,
     slot: usize,
@@ -132,15 +135,15 @@ fn block_for(
 ) -> Option<(Cells, Layout)> {
     let head = pool.head(slot)?;
     let word = head.word(entry_offset(value) + LAYOUT);
-    let layout = match acquire(word) {
+    let layout = match load_link(word) {
         0 => {
-            let (bytes, flag) = if is_wide { (8, Layout::WIDE) } else { (NARROW_BYTES, 0) };
+            let (count_bytes, flag) = if is_wide { (8, Layout::WIDE) } else { (NARROW_BYTES, 0) };
             let shift = shape.octave(value);
             let indices = indices((value | 1).ilog2(), shift);
-            let link = pool.allocate(bytes * (indices.end - indices.start) as usize)?;
-            // This cannot underflow: the offset of the pool in its bank exceeds the length of any
-            // block.
-            let base = EMPTY as u64 + link - bytes as u64 * indices.start;
+            let link = pool.allocate(count_bytes * (indices.end - indices.start) as usize)?;
+            // `base` is the offset that the count at index zero would have. The subtraction cannot
+            // underflow: the offset of the pool in its bank exceeds the length of any block.
+            let base = EMPTY as u64 + link - count_bytes as u64 * indices.start;
             publish(word, base << 8 | flag | u64::from(shift))
         }
         layout => layout,
@@ -160,9 +163,9 @@ pub(crate) fn worst_case_bytes(shape: Shape) -> usize {
         // A loom model sizes its pools for the values that it records.
         return POOL_UNIT;
     }
-    let counts = |position: usize| 1usize << position.clamp(1, shape.half_bits() as usize);
-    let block = |position| (8 * counts(position)).next_multiple_of(POOL_UNIT);
-    HEAD_BYTES + (0..POSITIONS).map(block).sum::<usize>()
+    let buckets = |position: usize| 1usize << position.clamp(1, shape.half_bits() as usize);
+    let block_bytes = |position| (8 * buckets(position)).next_multiple_of(POOL_UNIT);
+    HEAD_BYTES + (0..POSITIONS).map(block_bytes).sum::<usize>()
 }
 
 /// Consecutive buckets of one histogram: the input of
@@ -180,7 +183,7 @@ pub(crate) struct Block<'a> {
 }
 
 /// Calls `each` with every block of a bank. Returns the number of blocks and the number of values
-/// in them.
+/// in them. `scratch` is a reusable buffer for the counts of one block.
 pub(crate) fn read(
     pool: Pool<'_>,
     read_mode: ReadMode,
@@ -197,12 +200,13 @@ pub(crate) fn read(
         }
         for position in 0..POSITIONS as u32 {
             let entry = head.at(entry_offset(1 << position));
-            let layout = Layout(acquire(entry.word(LAYOUT)));
+            let layout = Layout(load_link(entry.word(LAYOUT)));
             if layout.0 == 0 {
                 continue;
             }
             blocks += 1;
-            let (shift, mut used) = (layout.shift(), indices(position, layout.shift()));
+            let shift = layout.shift();
+            let mut used = indices(position, shift);
             // Skip the buckets outside the extremes, but only when draining: the extremes of a bank
             // that is being written can lag behind its counts.
             if is_draining {

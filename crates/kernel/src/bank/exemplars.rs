@@ -1,10 +1,11 @@
 //! The last exemplar that a thread recorded in each power-of-two range of a histogram's values.
 //!
-//! Each histogram has a header in the bank's pool, called its *head*, which points to a linked list
-//! of its exemplars. The cut reads them only when it drains a bank, so it never sees a partly
-//! written exemplar. Shared banks store no exemplars.
+//! Each histogram has a header in the pool of the [bank](super), called its *head*, which points to
+//! a linked list of its exemplars. The cut reads exemplars only when it drains a bank, which no
+//! thread is then writing. So it never sees a partly written exemplar. Shared banks store no
+//! exemplars.
 
-use super::pool::{EXEMPLARS, Pool, follow};
+use super::pool::{EXEMPLARS, Pool, resolve_link};
 use crate::storage::Cells;
 
 // The offsets of the fields of a list entry.
@@ -50,21 +51,23 @@ pub fn magnitude(value: u64) -> u32 {
     (value | 1).ilog2()
 }
 
+/// Returns the entries of a histogram's list of exemplars. A link of zero ends the list.
 fn entries(bank: Cells, head: Cells) -> impl Iterator<Item = Cells> {
-    let at = move |link| (link != 0).then(|| follow(bank, link));
-    std::iter::successors(at(head.load(EXEMPLARS)), move |entry| at(entry.load(NEXT)))
+    let entry_at = move |link| (link != 0).then(|| resolve_link(bank, link));
+    std::iter::successors(entry_at(head.load(EXEMPLARS)), move |entry| entry_at(entry.load(NEXT)))
 }
 
-/// Stores an exemplar in the calling thread's own bank. Returns `None` if the pool is full.
+/// Stores an exemplar in the calling thread's own bank, replacing any exemplar of the same
+/// [`magnitude`]. Returns `None` if the pool is full.
 pub(crate) fn keep(pool: Pool<'_>, slot: usize, traced: Traced) -> Option<()> {
     let head = pool.head(slot)?;
     let has_same_magnitude =
         |entry: &Cells| magnitude(entry.load(VALUE)) == magnitude(traced.value);
     let entry = entries(pool.bank, head).find(has_same_magnitude).or_else(|| {
         let link = pool.allocate(ENTRY_BYTES)?;
-        follow(pool.bank, link).store(NEXT, head.load(EXEMPLARS));
+        resolve_link(pool.bank, link).store(NEXT, head.load(EXEMPLARS));
         head.store(EXEMPLARS, link);
-        Some(follow(pool.bank, link))
+        Some(resolve_link(pool.bank, link))
     })?;
     entry.store(VALUE, traced.value);
     entry.store(TRACE, traced.trace[0]);
@@ -73,7 +76,8 @@ pub(crate) fn keep(pool: Pool<'_>, slot: usize, traced: Traced) -> Option<()> {
     Some(())
 }
 
-/// Removes each exemplar of a bank and passes it to `each`. No thread may be writing the bank.
+/// Removes each exemplar of a bank, and passes it to `each` with the slot of its histogram. No
+/// thread may be writing the bank.
 pub(crate) fn drain(pool: Pool<'_>, mut each: impl FnMut(usize, Traced)) {
     for (slot, head) in pool.heads() {
         for entry in entries(pool.bank, head) {

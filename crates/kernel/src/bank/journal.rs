@@ -1,5 +1,5 @@
-//! The journal: a ring of histogram values with one writer, the bank's thread, and one reader, the
-//! aggregator.
+//! The journal of a [bank](super): a ring buffer of histogram values. Its only writer is the bank's
+//! thread, and its only reader is the *aggregator*, the thread that makes cuts.
 //!
 //! Appending touches one cache line, whichever histogram the value is for. The aggregator sorts the
 //! values into buckets.
@@ -7,11 +7,11 @@
 //! The *head* is the write position, and the *tail* is the read position. The writer stores entries
 //! and then the head, with release ordering, and the reader acquires the head. Likewise, the reader
 //! releases the tail, which the writer acquires before it reuses entries. So the aggregator can
-//! read between cuts, without a flip. One word always stays free, so equal positions mean that the
-//! ring is empty.
+//! read between cuts, while the thread keeps writing. One word always stays free, so equal
+//! positions mean that the ring is empty.
 //!
 //! The ring begins at [`JOURNAL`], unless the cut has moved it into the bank's pool to enlarge it.
-//! The cut does that only after draining the bank and before freeing it. Freeing the bank is a
+//! The cut moves it only after draining the bank and before freeing the bank. Freeing is a
 //! release operation, which pairs with the next writer's acquire, so the writer and the reader
 //! always use the same ring.
 
@@ -25,7 +25,8 @@ use crate::sync::weaken::{Site, order};
 
 /// A short entry is one word: the slot in this many low bits, and the value in the other bits.
 const SLOT_BITS: u32 = 20;
-/// Marks the first word of a long entry. The next two words are the value and its weight.
+/// Marks the first word of a long entry, which holds the slot. The next two words are the value and
+/// its *weight*, the number of times that it was recorded.
 const LONG: u64 = 1 << (SLOT_BITS - 1);
 
 /// The location of a ring, in bytes. Like all positions, `start` is relative to [`JOURNAL`].
@@ -36,6 +37,7 @@ struct Ring {
 }
 
 impl Ring {
+    /// Returns the ring that `bank` uses. [`JOURNAL_RING`] is zero unless the ring is in the pool.
     #[inline]
     fn of(bank: Cells) -> Ring {
         match bank.load_stable(JOURNAL_RING) {
@@ -63,24 +65,27 @@ impl Ring {
 }
 
 /// Appends a short entry. Returns `false` if the value does not fit in it, or if the head has
-/// reached [`JOURNAL_END`].
+/// reached the limit that [`append`] last stored at [`JOURNAL_END`].
 #[inline(always)]
 pub(crate) fn try_append(bank: Cells, slot: usize, value: u64) -> bool {
     let head = bank.read_own(JOURNAL_HEAD);
     if head >= bank.read_own(JOURNAL_END) || value >> (u64::BITS - SLOT_BITS) != 0 {
         return false;
     }
-    // The aggregator was the last to access the next cache line, so it is not in this CPU's cache.
+    // Prefetch the next cache line. The aggregator accessed that line last, so the line is not in
+    // this CPU's cache.
     bank.prefetch_for_write::<{ JOURNAL + 64 }>(head as usize);
     bank.store(JOURNAL + head as usize, value << SLOT_BITS | slot as u64);
     bank.word(JOURNAL_HEAD).store(head + 8, order(Site::JournalHead, Ordering::Release));
     true
 }
 
-/// Appends a short or a long entry. Returns `false` if the ring is full.
+/// Appends `value` with the weight `n`, as a short or a long entry. Returns `false` if the ring is
+/// full.
 pub(crate) fn append(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
     let is_short = n == 1 && value >> (u64::BITS - SLOT_BITS) == 0;
-    let (short, long) = ([value << SLOT_BITS | slot as u64], [LONG | slot as u64, value, n]);
+    let short = [value << SLOT_BITS | slot as u64];
+    let long = [LONG | slot as u64, value, n];
     let words: &[u64] = if is_short { &short } else { &long };
     let tail = bank.word(JOURNAL_TAIL).load(order(Site::JournalTail, Ordering::Acquire)) as usize;
     let ring = Ring::of(bank);
@@ -91,6 +96,7 @@ pub(crate) fn append(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
         bank.store(JOURNAL + head, word);
         head = ring.wrap(head + 8);
     }
+    // Let `try_append` fill the free space, up to the point where the ring wraps around.
     bank.store(JOURNAL_END, (head + free_after).min(ring.end()) as u64);
     bank.word(JOURNAL_HEAD).store(head as u64, order(Site::JournalHead, Ordering::Release));
     true
@@ -101,22 +107,23 @@ pub(crate) fn append(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
 #[inline]
 pub(crate) fn read(bank: Cells, mut each: impl FnMut(usize, u64, u64)) -> usize {
     let head = bank.word(JOURNAL_HEAD).load(order(Site::JournalHead, Ordering::Acquire));
-    let (ring, tail) = (Ring::of(bank), bank.load(JOURNAL_TAIL) as usize);
+    let ring = Ring::of(bank);
+    let tail = bank.load(JOURNAL_TAIL) as usize;
     let bytes = ring.distance(tail, ring.wrap(head as usize));
-    let word = |at: usize| bank.load_stable(JOURNAL + ring.wrap(at));
-    let mut at = tail;
-    while at < tail + bytes {
-        let first = word(at);
+    let word = |position: usize| bank.load_stable(JOURNAL + ring.wrap(position));
+    let mut position = tail;
+    while position < tail + bytes {
+        let first = word(position);
         let slot = (first % LONG) as usize;
         if first & LONG == 0 {
             each(slot, first >> SLOT_BITS, 1);
-            at += 8;
+            position += 8;
         } else {
-            each(slot, word(at + 8), word(at + 16));
-            at += 24;
+            each(slot, word(position + 8), word(position + 16));
+            position += 24;
         }
     }
-    let tail = ring.wrap(at) as u64;
+    let tail = ring.wrap(position) as u64;
     bank.word(JOURNAL_TAIL).store(tail, order(Site::JournalTail, Ordering::Release));
     bytes
 }
@@ -143,7 +150,8 @@ pub(crate) fn bytes_in_pool(bank: Cells) -> usize {
 /// Empties a pool and its bank's journal, and gives the journal a capacity of `bytes`.
 ///
 /// The capacity is at least [`JOURNAL_BYTES`]. A larger ring is allocated from the pool, and takes
-/// at most half of it. All entries must have been read, and no thread may be writing the bank.
+/// at most half of the pool. All entries must have been read, and no thread may be writing the
+/// bank.
 pub(crate) fn reset(pool: Pool<'_>, bytes: usize) {
     pool.clear();
     let plan = pool.arena.plan;
@@ -163,8 +171,8 @@ pub(crate) fn reset(pool: Pool<'_>, bytes: usize) {
     rewind(pool.bank);
 }
 
-/// Returns the position of the tail. Once all entries have been read, this is how far beyond
-/// [`JOURNAL`] the ring has been written since it was rewound or last wrapped around.
+/// Returns the position of the tail, in bytes from [`JOURNAL`]. Once all entries have been read,
+/// the tail equals the head, so the result is how far the writer has got in its current lap.
 pub(crate) fn written(bank: Cells) -> usize {
     bank.load(JOURNAL_TAIL) as usize
 }

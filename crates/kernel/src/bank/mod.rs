@@ -1,10 +1,11 @@
-//! The contents of a bank, which buffers the changes of one epoch. Each module implements both the
-//! writer and the reader of one structure.
+//! The contents of a *bank*: a buffer for the changes of one epoch. Recording threads write banks,
+//! and the *cut* reads them into the totals of the process. Each module implements both the writer
+//! and the reader of one structure.
 //!
-//! - [`scalars`]: counter increments, and marks for the scalars that changed.
+//! - [`scalars`]: counter increments, and marks for the counters and gauges that changed.
 //! - [`journal`]: histogram values, in the order in which they were recorded.
 //! - [`buckets`]: dense histogram buckets, for values that arrive faster than the journal is read.
-//! - [`exemplars`]: the traces of some values.
+//! - [`exemplars`]: the trace and span IDs of some histogram values.
 //!
 //! The writer functions may be called only inside an update, which a cut waits for. Accesses are
 //! relaxed unless documented otherwise: the end of the update publishes the writer's stores to the

@@ -1,5 +1,5 @@
-//! A bank's *pool*, which is a bump allocator for histogram storage. Each histogram in the pool has
-//! a *head*, which leads to its buckets and exemplars.
+//! The *pool* of a [bank](super), which is a bump allocator for histogram storage. Each histogram
+//! in the pool has a header, called its *head*, which points to its buckets and exemplars.
 //!
 //! Parts of the pool refer to each other by *links*, which are offsets from [`EMPTY`]. Allocation
 //! is lock-free, because several threads use the pool of a shared bank. A part is initialized
@@ -19,19 +19,19 @@ const NEXT: usize = 0;
 const SLOT: usize = 8;
 /// The offset, within a head, of the link to the histogram's newest exemplar.
 pub(super) const EXEMPLARS: usize = 16;
-/// The offsets, within a head, of the minimum and maximum of the values in its blocks. An empty
-/// head holds `u64::MAX` and zero.
+/// The offset, within a head, of the smallest value in its buckets. An empty head holds `u64::MAX`.
 pub(super) const MIN: usize = 24;
+/// The offset, within a head, of the largest value in its buckets. An empty head holds zero.
 pub(super) const MAX: usize = 32;
 
 /// Returns the part of the pool that `link` points to.
 #[inline(always)]
-pub(super) fn follow(bank: Cells, link: u64) -> Cells {
+pub(super) fn resolve_link(bank: Cells, link: u64) -> Cells {
     bank.at(EMPTY + link as usize)
 }
 
 /// Loads a link that another thread may have published.
-pub(super) fn acquire(word: &AtomicU64) -> u64 {
+pub(super) fn load_link(word: &AtomicU64) -> u64 {
     word.load(order(Site::BlockPublish, Ordering::Acquire))
 }
 
@@ -42,7 +42,8 @@ pub(super) fn publish(word: &AtomicU64, link: u64) -> u64 {
     word.compare_exchange(0, link, success, Ordering::Acquire).err().unwrap_or(link)
 }
 
-/// The pool of one bank, and the arena that determines its position and size.
+/// The pool of one bank. `arena` is the address range that contains the bank, and determines the
+/// pool's position and size.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pool<'a> {
     pub(crate) arena: &'a Arena,
@@ -51,10 +52,11 @@ pub(crate) struct Pool<'a> {
 
 impl Pool<'_> {
     /// Allocates zeroed bytes from the open (accessible) part of the pool, and returns the link to
-    /// them.
+    /// them. Returns `None` if they do not fit, which [`Pool::take_exhausted`] then reports.
     pub(super) fn allocate(self, bytes: usize) -> Option<u64> {
-        let (bytes, open) = (bytes.next_multiple_of(POOL_UNIT) as u64, self.arena.pool() as u64);
-        let grow = |used| Some(used + bytes).filter(|end| *end <= open);
+        let bytes = bytes.next_multiple_of(POOL_UNIT) as u64;
+        let open_bytes = self.arena.pool() as u64;
+        let grow = |used| Some(used + bytes).filter(|end| *end <= open_bytes);
         let used =
             self.bank.word(POOL_USED).fetch_update(Ordering::Relaxed, Ordering::Relaxed, grow);
         if used.is_err() {
@@ -67,12 +69,12 @@ impl Pool<'_> {
     /// slot must be accessible.
     pub(super) fn head(self, slot: usize) -> Option<Cells> {
         let link_word = self.bank.word(head(slot));
-        let link = match acquire(link_word) {
+        let link = match load_link(link_word) {
             0 => {
-                // Add the head to the list before other threads can use it, so that the cut finds
-                // it even if this thread gets stuck.
+                // Add the head to the list of all heads before publishing its link. The cut then
+                // finds what other threads record in the head, even if this thread gets stuck.
                 let link = self.allocate(HEAD_BYTES)?;
-                let head = follow(self.bank, link);
+                let head = resolve_link(self.bank, link);
                 head.store(SLOT, slot as u64);
                 head.store(MIN, u64::MAX);
                 let release = order(Site::BlockPublish, Ordering::Release);
@@ -85,14 +87,14 @@ impl Pool<'_> {
             }
             link => link,
         };
-        Some(follow(self.bank, link))
+        Some(resolve_link(self.bank, link))
     }
 
-    /// All heads, with their slots.
+    /// Returns the slot and the head of each histogram in the pool.
     pub(super) fn heads(self) -> impl Iterator<Item = (usize, Cells)> {
-        let mut link = acquire(self.bank.word(FIRST_HEAD));
+        let mut link = load_link(self.bank.word(FIRST_HEAD));
         std::iter::from_fn(move || {
-            let head = (link != 0).then(|| follow(self.bank, link))?;
+            let head = (link != 0).then(|| resolve_link(self.bank, link))?;
             link = head.load(NEXT);
             Some((head.load(SLOT) as usize, head))
         })
@@ -108,8 +110,10 @@ impl Pool<'_> {
         self.bank.take(POOL_EXHAUSTED) != 0
     }
 
-    /// Frees everything. No thread may be writing the bank. A shard's pool may hold its journal, so
-    /// use [`journal::reset`](super::journal::reset) to free such a pool.
+    /// Frees and zeroes all allocations. No thread may be writing the bank.
+    ///
+    /// The pool of a thread's own bank may hold that bank's journal, so use
+    /// [`journal::reset`](super::journal::reset) to clear such a pool.
     pub(crate) fn clear(self) {
         self.heads().for_each(|(slot, _)| self.bank.store(head(slot), 0));
         self.bank.take(FIRST_HEAD);

@@ -1,5 +1,8 @@
-//! Counter deltas, and dirty marks. A *line* is a run of [`LINE`] adjacent scalars that share one
-//! mark. An update sets the mark, and the cut reads only the marked lines.
+//! The counter deltas and dirty marks of a [bank](super).
+//!
+//! A *scalar* is a counter or a gauge, and a *line* is a run of [`LINE`] adjacent scalars that
+//! share one mark. An update sets the mark, and the cut reads only the marked lines. A *float cell*
+//! is a counter whose delta is stored as the bits of an `f64`.
 
 use super::ReadMode;
 use crate::floats;
@@ -39,6 +42,7 @@ pub(crate) fn add_float(bank: Cells, slot: usize, value: f64) {
 /// Adds to a float cell in a shared bank.
 pub(crate) fn add_float_shared(bank: Cells, slot: usize, value: f64) {
     let add = |bits| Some(floats::add(bits, value));
+    // Only a mutation test takes the first branch, to show that the addition must be atomic.
     if is_weak(Site::SharedFloat) {
         bank.store(cell(slot), floats::add(bank.load(cell(slot)), value));
     } else {
@@ -67,6 +71,7 @@ pub(crate) fn for_each_marked(
     // Each step reads one 8-byte word of marks.
     for first in (0..scalars).step_by(LINE * 8 / MARK_BYTES) {
         let marks = read_word(bank, mark(first), read_mode);
+        // Put the first line's mark in the lowest byte. Under loom, a word holds only one mark.
         let mut marks = if cfg!(tachometer_loom) { marks } else { u64::from_le(marks) };
         while marks != 0 {
             each(first + marks.trailing_zeros() as usize / 8 * LINE);

@@ -1,12 +1,12 @@
-//! Tracks the scalars that changed in recent cuts. An engine uses this to bring the values of an
-//! old snapshot up to date.
+//! Tracks the scalars (counters and gauges) that changed in recent [cuts](super). An engine uses
+//! these lists to bring the values of an old snapshot up to date.
 
 use std::collections::VecDeque;
 
 /// The number of cuts whose changes are kept. An engine needs the changes since its second-to-last
 /// snapshot, and other engines may have made cuts in between.
 const REMEMBERED_CUTS: usize = 8;
-/// The maximum number of changes tracked per cut. Beyond it, reading all scalars is just as fast.
+/// The maximum number of changes tracked per cut. With more, reading all scalars is just as fast.
 const MAX_CHANGES: usize = 1 << 16;
 
 /// The slots that changed in each cut, oldest first. `None` means more than [`MAX_CHANGES`].
@@ -25,6 +25,7 @@ impl Changes {
         self.0.push_back(Some(Vec::new()));
     }
 
+    /// Records that `slot` changed in the current cut.
     #[inline]
     pub(super) fn push(&mut self, slot: usize) {
         match self.0.back_mut() {
@@ -37,8 +38,8 @@ impl Changes {
     /// The slots that changed in the last `cuts` cuts, or `None` if they were not all tracked. A
     /// slot can occur more than once.
     pub(super) fn changed_in_last(&self, cuts: u64) -> Option<impl Iterator<Item = usize>> {
-        let cuts = self.0.range(self.0.len().checked_sub(usize::try_from(cuts).ok()?)?..);
-        let is_known = cuts.clone().all(Option::is_some);
-        is_known.then(|| cuts.flatten().flatten().map(|&slot| slot as usize))
+        let lists = self.0.range(self.0.len().checked_sub(usize::try_from(cuts).ok()?)?..);
+        let are_all_tracked = lists.clone().all(Option::is_some);
+        are_all_tracked.then(|| lists.flatten().flatten().map(|&slot| slot as usize))
     }
 }

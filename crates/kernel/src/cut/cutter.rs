@@ -1,4 +1,8 @@
 //! The steps of a cut. A process runs one cut at a time, which covers all of its registries.
+//!
+//! A cut consists of *rounds*. Each round *flips* to the next epoch, waits for the updates of the
+//! old epoch, and reads the *banks* (buffers) that hold them. The [crate documentation](crate)
+//! describes the protocol, and defines *gate*, *guest*, and *torn* and *staged* groups.
 
 use super::exemplars::Exemplar;
 use super::histograms::Histograms;
@@ -26,11 +30,11 @@ use std::time::Duration;
 const MAX_ROUNDS: u32 = if cfg!(tachometer_loom) { 3 } else { 64 };
 /// A cut does not give up before this many flips have torn a group, even if its timeout has passed.
 const MIN_TORN_ROUNDS: u32 = 16;
-/// A thread's pool of dense buckets is kept for the next epoch only if its blocks had more than
-/// this many values on average.
+/// A thread's pool of dense buckets is kept for the next epoch only if its *blocks* had more than
+/// this many values on average. A block holds one histogram's buckets for one power of two.
 const HOT_BLOCK_VALUES: u64 = 64;
 /// The largest pool that stays in the CPU's cache. Above this size, a thread records faster through
-/// its journal.
+/// its *journal*, a ring buffer of values that the cut sorts into buckets.
 const CACHED_POOL_BYTES: usize = 64 << 10;
 /// A pool above [`CACHED_POOL_BYTES`] is kept only if it received at least this many values, enough
 /// to fill the journal sixteen times.
@@ -82,15 +86,16 @@ pub struct Cutter {
     histograms: Histograms,
     waiter: Waiter,
     trimmer: Trimmer,
-    /// For each of the two shared banks, `Some` if it could not be drained. The value is `true` if
-    /// a stuck guest was the cause.
+    /// For each of the two shared banks, `Some` if a stuck thread kept it from being drained. The
+    /// value is `true` if a guest was among the stuck threads.
     undrained: [Option<bool>; 2],
+    /// Slots and memory that are to be freed once no update can still use them.
     retired: Retired,
     /// The total number of bytes read from journals.
     journal_bytes: u64,
     /// The number of times that a thread's dense buckets were discarded.
     discarded_pools: u64,
-    /// Ranges that were reset and can be allocated again.
+    /// Ranges of slots that were reset and can be allocated again.
     pub(crate) recycled: Vec<Range>,
 }
 
@@ -108,6 +113,7 @@ struct Round {
 }
 
 impl Cutter {
+    /// Creates a cutter with empty totals, for which [`Cutter::cuts`] starts at `cuts`.
     pub(crate) const fn new(cuts: u64) -> Self {
         Cutter {
             scalars: Scalars::new(),
@@ -148,19 +154,22 @@ impl Cutter {
             self.scalars.begin_cut();
         }
         self.histograms.roll_back();
-        let (began, mut cut, mut torn_rounds) = (Instant::now(), Cut::default(), 0);
+        let began = Instant::now();
+        let mut cut = Cut::default();
+        let mut torn_rounds = 0;
         for rounds in 1.. {
             let round = self.round(rounds, timeout, &mut cut);
             if !round.torn.is_empty() {
                 torn_rounds += 1;
-                // The torn group may have been too large to be staged, so provide the large staging
-                // logs that threads have requested.
+                // The torn group may have had too many updates for its thread's small staging log,
+                // so give a large log to each thread that has requested one.
                 for shard in domain().shards.iter() {
                     shard.staging.lend();
                 }
             }
             let has_time = began.elapsed() < timeout;
-            // The shared bank of the new epoch may still hold updates of an earlier epoch.
+            // The shared bank of the new epoch may still hold updates of an earlier epoch. Draining
+            // that bank takes another round.
             let has_earlier_updates = self.undrained[parity(round.epoch + 1)].is_some();
             let is_last = round.stuck.len() > 0
                 || match (round.torn.is_empty(), round.deferred) {
@@ -173,7 +182,7 @@ impl Cutter {
                     (true, 1..) => rounds >= MAX_ROUNDS || rounds > 1 && !has_time,
                     (true, 0) => true,
                 };
-            self.read(&round, is_last);
+            self.read_banks(&round, is_last);
             if is_last {
                 self.conclude(&round, &mut cut);
                 break;
@@ -192,17 +201,18 @@ impl Cutter {
     ///
     /// A cut that flips twice is likely to flip many times, so from the second round on the gates
     /// stay closed, and the next round needs no barrier. Closed gates send every update down the
-    /// slow path, so they reopen if the wait is long.
+    /// slow path, so they are allowed to open again if the wait is long.
     fn round(&mut self, number: u32, timeout: Duration, cut: &mut Cut) -> Round {
-        let (began, epoch_cell) = (Instant::now(), &domain().epoch);
+        let began = Instant::now();
+        let epoch_cell = &domain().epoch;
         let old = epoch_cell.load();
         let epoch = old.number();
         if !(old.is_closing() || number > 2 && is_weak(Site::KeepClosed)) {
             epoch_cell.store(old.closing());
             close_all_gates(epoch, cut);
         }
-        let keeps_closed = number > 1 && !is_weak(Site::KeepClosed);
-        epoch_cell.store(if keeps_closed { old.flipped().closing() } else { old.flipped() });
+        let stays_closed = number > 1 && !is_weak(Site::KeepClosed);
+        epoch_cell.store(if stays_closed { old.flipped().closing() } else { old.flipped() });
         if !is_weak(Site::FlipFence) {
             fence(Ordering::SeqCst);
         }
@@ -216,6 +226,8 @@ impl Cutter {
         cut.read += quiescent.len();
         quiescent.retain(|bank| stuck.banks.iter().all(|(other, _)| other.key() != bank.key()));
 
+        // Collect the reports of groups that were open across the flip. Guests report in the shared
+        // bank, which is skipped while a stuck thread may still write it.
         let shared = domain().shared().filter(|_| stuck.len() == 0);
         let thread_banks = quiescent.iter().map(|bank| (bank.cells(), bank.shard.owner()));
         let (mut torn, mut deferred) = (Vec::new(), 0);
@@ -228,9 +240,9 @@ impl Cutter {
         Round { epoch, quiescent, stuck, torn, deferred }
     }
 
-    /// Reads the banks of a round. Scalars are read first, because gauge updates and groups take
-    /// the slow path until the gauges have been read.
-    fn read(&mut self, round: &Round, is_last: bool) {
+    /// Reads the banks of a round. Scalars (counters and gauges) are read first, because gauge
+    /// updates and groups take the slow path until the gauges have been read.
+    fn read_banks(&mut self, round: &Round, is_last: bool) {
         let is_stuck = round.stuck.len() > 0;
         let shared = domain().shared();
         shared.inspect(|shared| self.read_scalars(round, shared));
@@ -250,6 +262,8 @@ impl Cutter {
         if is_last && !is_weak(Site::Flush) {
             self.histograms.flush();
         }
+        // Pools that a stuck thread may still write cannot be drained, so their values are added
+        // provisionally.
         let stuck_pools = round.stuck.banks.iter().map(|(bank, _)| pool(*bank));
         let shared_pools =
             shared.into_iter().flat_map(|shared| [0, 1].map(|epoch| shared.pool(epoch)));
@@ -258,6 +272,7 @@ impl Cutter {
         }
     }
 
+    /// Adds the counter deltas of a round to the totals, and reads the gauges that changed.
     fn read_scalars(&mut self, round: &Round, shared: &Shared) {
         let open_slots = shared.arena.scalars();
         let quiescent = round.quiescent.iter().map(|&bank| (bank, ReadMode::Drain));
@@ -292,19 +307,24 @@ impl Cutter {
         journal::rewind(bank.cells());
         let pool = pool(bank);
         let (blocks, values) = self.histograms.read_pool(pool, ReadMode::Drain);
+        // Double the usable size of a pool that ran out of space.
         if pool.take_exhausted() {
             pool.arena.open_pool(2 * pool.arena.pool());
         }
         let backlog = self.trimmer.take_backlog(bank);
         let bucket_bytes = pool.used() - journal::bytes_in_pool(pool.bank);
         let prefers_journal = bucket_bytes > CACHED_POOL_BYTES && values < SATURATED_VALUES;
+        // Discard buckets that are no faster than the journal, and resize the journal.
         if values <= HOT_BLOCK_VALUES * blocks || prefers_journal {
             self.discarded_pools += u64::from(blocks > 0);
-            let (used, capacity) = (pool.used(), journal::capacity(pool.bank));
+            let old_used = pool.used();
+            let capacity = journal::capacity(pool.bank);
             journal::reset(pool, next_journal_bytes(capacity, backlog, values, bucket_bytes));
+            // After a resize, return the part of the pool that is no longer used to the system. A
+            // thread that was prepared with `Slots::prepare_thread` keeps its memory resident.
             if journal::capacity(pool.bank) != capacity && !bank.shard.is_prepared() {
                 let start = pool.arena.plan.pool_start();
-                pool.bank.release(start + pool.used()..start + used.max(pool.used()));
+                pool.bank.release(start + pool.used()..start + old_used.max(pool.used()));
             }
         }
         bank.shard.free_bank(bank.index);
@@ -353,8 +373,8 @@ impl Cutter {
         }
     }
 
-    /// Reads the journals between two cuts, so that they do not fill up. Returns the size of the
-    /// largest backlog, as a multiple of a journal's initial capacity.
+    /// Reads the journals between two cuts, so that they do not fill up. Returns the
+    /// most data that one journal held, as a multiple of a journal's initial capacity.
     ///
     /// The caller must not read any histogram until after the next cut.
     pub fn poll(&mut self) -> f64 {
@@ -397,7 +417,7 @@ impl Cutter {
         self.scalars.changes.changed_in_last(self.cuts().checked_sub(since)?)
     }
 
-    /// Returns the counts of a histogram, or `None` if they have not been allocated.
+    /// Returns the cumulative counts of a histogram, or `None` if they have not been allocated.
     pub fn counts(&self, slot: usize) -> Option<&SharedCounts> {
         self.histograms.counts(slot)
     }
@@ -439,12 +459,13 @@ fn close_all_gates(epoch: u64, cut: &mut Cut) {
 /// Returns the capacity that a journal should have in its next epoch.
 ///
 /// In the last epoch, the journal had a size of `capacity` bytes, of which at most `backlog` were
-/// in use. Another `values` values went to dense buckets, which took `bucket_bytes`.
+/// in use at once. Another `values` values went to dense buckets, which took `bucket_bytes`.
 ///
 /// A burst that is spread over thousands of histograms fills each block with a few values. Such
-/// blocks take much more memory than journal entries, and much longer to read. So if the buckets
-/// were large and their values would have taken less space as entries, the journal is sized for all
-/// values plus a quarter. Otherwise it shrinks to at most twice its backlog.
+/// blocks take much more memory than journal entries, and much longer to read. So the journal is
+/// sized for all values plus a quarter if the buckets took more than an eighth of a journal's
+/// initial size, and their values would have taken less space as entries. Otherwise the journal
+/// shrinks to at most twice its backlog.
 fn next_journal_bytes(capacity: usize, backlog: usize, values: u64, bucket_bytes: usize) -> usize {
     // A journal entry takes 8 bytes.
     if bucket_bytes > JOURNAL_BYTES / 8 && (1..bucket_bytes as u64 / 8).contains(&values) {

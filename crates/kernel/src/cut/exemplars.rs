@@ -34,7 +34,7 @@ pub(super) struct Exemplars {
 
 impl Exemplars {
     /// Adds an exemplar. Of several in the same power-of-two range, the largest is kept, so the
-    /// order of the shards does not matter.
+    /// result does not depend on the order in which the threads' buffers are read.
     pub(super) fn add(&mut self, traced: Traced) {
         match self
             .pending
@@ -50,11 +50,11 @@ impl Exemplars {
     /// returned.
     pub(super) fn latest(&mut self, now: Duration) -> Option<Arc<[Exemplar]>> {
         if !self.pending.is_empty() {
-            let before = self.latest.as_deref().unwrap_or_default();
+            let previous = self.latest.as_deref().unwrap_or_default();
             let is_replaced = |old: &&Exemplar| {
                 self.pending.iter().any(|new| magnitude(new.value) == magnitude(old.value))
             };
-            let kept = before.iter().filter(|old| !is_replaced(old)).copied();
+            let kept = previous.iter().filter(|old| !is_replaced(old)).copied();
             let mut all: Vec<Exemplar> =
                 kept.chain(self.pending.iter().map(|pending| pending.to_exemplar(now))).collect();
             all.sort_unstable_by_key(|exemplar| exemplar.value);

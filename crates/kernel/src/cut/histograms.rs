@@ -1,4 +1,7 @@
 //! The cumulative counts of all histograms. Snapshots share them.
+//!
+//! Values arrive from a thread's [bank](crate::bank) in two forms: one by one from its *journal*,
+//! or as blocks of bucket counts from its *pool*.
 
 use super::exemplars::{Exemplar, Exemplars};
 use crate::bank::{Pool, ReadMode, buckets, exemplars, journal};
@@ -9,8 +12,8 @@ use crate::sync::weaken::{Site, is_weak};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The number of histograms that share a *bin*. Journal values are buffered in bins, so that
-/// appending stays within the CPU's cache.
+/// The number of histograms that share a *bin*, which is a buffer of values read from journals.
+/// Appending to a few bins stays within the CPU's cache, unlike updating each value's histogram.
 const BIN: usize = 64;
 /// The values in a bin are added to their histograms when there are this many, and at each cut.
 const BIN_VALUES: usize = 8_192;
@@ -27,14 +30,14 @@ struct Histogram {
 
 #[derive(Debug)]
 pub(super) struct Histograms {
-    /// Indexed by slot.
-    all: Vec<Histogram>,
+    by_slot: Vec<Histogram>,
     /// Each element of a bin is a value times [`BIN`], plus the position of its histogram in the
     /// bin.
     bins: Vec<Vec<u64>>,
     scratch: Vec<u64>,
-    /// The counts of each histogram as they were before the values of undrained banks were added.
-    /// The counts are restored to this state before any other value is added.
+    /// The slot and the earlier counts of each histogram that has *provisional* values: values from
+    /// a bank that could not be drained, and so will be read again. The earlier counts are restored
+    /// before any other value is added.
     provisional: Vec<(usize, Option<SharedCounts>)>,
     /// The version given to each histogram that changes before the end of the next cut.
     pub(super) version: u64,
@@ -43,7 +46,7 @@ pub(super) struct Histograms {
 impl Histograms {
     pub(super) const fn new(version: u64) -> Self {
         Histograms {
-            all: Vec::new(),
+            by_slot: Vec::new(),
             bins: Vec::new(),
             scratch: Vec::new(),
             provisional: Vec::new(),
@@ -51,18 +54,18 @@ impl Histograms {
         }
     }
 
-    fn get(&mut self, slot: usize) -> &mut Histogram {
-        if slot >= self.all.len() {
-            self.all.resize_with(slot + 1, Histogram::default);
+    fn get_or_insert(&mut self, slot: usize) -> &mut Histogram {
+        if slot >= self.by_slot.len() {
+            self.by_slot.resize_with(slot + 1, Histogram::default);
         }
-        &mut self.all[slot]
+        &mut self.by_slot[slot]
     }
 
     /// Returns the counts of a histogram, so that the caller can add a batch of `values` values
     /// that lie within `extremes`.
     fn counts_mut(&mut self, slot: usize, extremes: Extremes, values: usize) -> &mut SharedCounts {
-        self.get(slot).recent.widen(extremes);
-        let histogram = &mut self.all[slot];
+        self.get_or_insert(slot).recent.widen(extremes);
+        let histogram = &mut self.by_slot[slot];
         histogram.version = self.version;
         let empty = || SharedCounts::for_batches_of(domain().shape(slot), values);
         histogram.counts.get_or_insert_with(empty)
@@ -71,6 +74,7 @@ impl Histograms {
     /// Returns the buckets of a histogram, so that the caller can add values that lie within
     /// `extremes`.
     fn buckets_mut(&mut self, slot: usize, extremes: Extremes) -> &mut Counts {
+        // The largest batch size keeps `SharedCounts` from allocating a log for small batches.
         self.counts_mut(slot, extremes, usize::MAX).make_mut()
     }
 
@@ -82,13 +86,16 @@ impl Histograms {
     /// Removes the values that the last cut added provisionally.
     pub(super) fn roll_back(&mut self) {
         while let Some((slot, counts)) = self.provisional.pop() {
-            (self.all[slot].counts, self.all[slot].version) = (counts, self.version);
+            self.by_slot[slot].counts = counts;
+            self.by_slot[slot].version = self.version;
         }
     }
 
     /// Reads the new entries of a journal. Returns their size in bytes.
     pub(super) fn read_journal(&mut self, bank: Cells) -> usize {
         journal::read(bank, |slot, value, n| {
+            // A value that is very large, or that was recorded `n > 1` times, does not fit in an
+            // element of a bin, so it is recorded directly.
             let Some(scaled) = value.checked_mul(BIN as u64).filter(|_| n == 1) else {
                 return self.buckets_mut(slot, Extremes::new(value, value)).record_n(value, n);
             };
@@ -114,10 +121,11 @@ impl Histograms {
         }
     }
 
-    /// Empties a bin with a counting sort.
+    /// Empties a bin: groups its values by histogram with a counting sort, and records each group.
     #[inline(never)]
     fn flush_bin(&mut self, index: usize) {
-        let (mut sorted, bin) = (std::mem::take(&mut self.scratch), &mut self.bins[index]);
+        let mut sorted = std::mem::take(&mut self.scratch);
+        let bin = &mut self.bins[index];
         // Count the values of each histogram, and turn the counts into start positions in `sorted`.
         // After the values are placed, `next` holds the end positions.
         let mut next = [0; BIN];
@@ -131,7 +139,7 @@ impl Histograms {
         }
         // Prefetch the histograms that receive values, so that their cache misses overlap.
         let changing = (index * BIN..).zip(next).scan(0, |start, (slot, end)| {
-            Some(self.all.get(slot).filter(|_| std::mem::replace(start, end) < end))
+            Some(self.by_slot.get(slot).filter(|_| std::mem::replace(start, end) < end))
         });
         let changing = changing.flatten().filter_map(|histogram| histogram.counts.as_ref());
         changing.clone().for_each(SharedCounts::prefetch);
@@ -151,7 +159,8 @@ impl Histograms {
     /// Reads the buckets of a pool. Draining also takes its exemplars. Returns the number of blocks
     /// and the number of values in them.
     ///
-    /// A cut may use [`ReadMode::Peek`] only after its last call of [`Histograms::flush`].
+    /// A cut may use [`ReadMode::Peek`] only after its last call of [`Histograms::flush`],
+    /// because [`Histograms::roll_back`] would discard the values of a later flush.
     pub(super) fn read_pool(&mut self, pool: Pool<'_>, read_mode: ReadMode) -> (u64, u64) {
         let mut scratch = std::mem::take(&mut self.scratch);
         let blocks_and_values = buckets::read(pool, read_mode, &mut scratch, |block| {
@@ -161,7 +170,7 @@ impl Histograms {
             if read_mode == ReadMode::Peek
                 && self.provisional.last().is_none_or(|last| last.0 != block.slot)
             {
-                let counts = self.get(block.slot).counts.clone();
+                let counts = self.get_or_insert(block.slot).counts.clone();
                 self.provisional.push((block.slot, counts));
             }
             let counts = self.buckets_mut(block.slot, block.extremes);
@@ -176,7 +185,7 @@ impl Histograms {
         self.scratch = scratch;
         if read_mode == ReadMode::Drain {
             exemplars::drain(pool, |slot, traced| {
-                self.get(slot).exemplars.get_or_insert_default().add(traced);
+                self.get_or_insert(slot).exemplars.get_or_insert_default().add(traced);
             });
         }
         blocks_and_values
@@ -187,7 +196,7 @@ impl Histograms {
         if let Some(counts) = self.counts(from).cloned() {
             let extremes = self.take_recent_extremes(from);
             self.buckets_mut(to, extremes).merge(&counts);
-            // The values must survive the rollback of an incomplete cut.
+            // Also add the values to the counts that `roll_back` restores, or it would lose them.
             let saved = self.provisional.iter_mut().filter(|(slot, _)| *slot == to);
             for (_, saved) in saved.filter(|_| !is_weak(Site::MergeSaved)) {
                 let empty = || Counts::new(domain().shape(to)).into();
@@ -196,30 +205,30 @@ impl Histograms {
         }
     }
 
-    /// Clears a retired histogram.
+    /// Clears a histogram whose slot is about to be reused.
     pub(super) fn reset(&mut self, slot: usize) {
-        if let Some(histogram) = self.all.get_mut(slot) {
+        if let Some(histogram) = self.by_slot.get_mut(slot) {
             *histogram = Histogram { version: self.version, ..Histogram::default() };
         }
     }
 
     pub(super) fn counts(&self, slot: usize) -> Option<&SharedCounts> {
-        self.all.get(slot)?.counts.as_ref()
+        self.by_slot.get(slot)?.counts.as_ref()
     }
 
     #[inline]
     pub(super) fn version_of(&self, slot: usize) -> u64 {
-        self.all.get(slot).map_or(0, |histogram| histogram.version)
+        self.by_slot.get(slot).map_or(0, |histogram| histogram.version)
     }
 
     pub(super) fn take_recent_extremes(&mut self, slot: usize) -> Extremes {
-        self.all
+        self.by_slot
             .get_mut(slot)
             .map(|histogram| std::mem::take(&mut histogram.recent))
             .unwrap_or_default()
     }
 
     pub(super) fn exemplars(&mut self, slot: usize, now: Duration) -> Option<Arc<[Exemplar]>> {
-        self.all.get_mut(slot)?.exemplars.as_mut()?.latest(now)
+        self.by_slot.get_mut(slot)?.exemplars.as_mut()?.latest(now)
     }
 }

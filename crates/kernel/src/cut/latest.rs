@@ -1,16 +1,18 @@
 //! Reading counters without a cut, and without waiting for one.
 //!
-//! Only a cut moves deltas from banks to the totals, one *line* (a run of adjacent scalars) of one
-//! bank at a time. It publishes each total in the shared storage, and makes the line's *version*
-//! odd for the duration of the move. A reader adds the total and the deltas, and starts again if
-//! the version was odd or has changed. This is a sequence lock. So the reader counts each update in
-//! the total or in one bank, and never in both.
+//! A counter's value is its total plus its deltas in the *banks*, the buffers that threads write.
+//! Only a [cut](super) moves deltas to the totals, one *line* (a run of adjacent counters) of one
+//! bank at a time. The cut publishes each total in the shared storage, and makes the line's
+//! *version* odd for the duration of the move. A reader adds the total and the deltas, and starts
+//! again if the version was odd or has changed. This is a sequence lock. So the reader counts each
+//! update in the total or in one bank, and never in both.
 //!
-//! An update that happens before the read has stamped its bank and stored its cell, and the loads
-//! here see those stores or later ones. A reader that finds a bank free has synchronized with the
-//! cut that drained it, and so sees the versions of that cut's moves. A reader writes no bank, so
-//! the recording protocol is unaffected. A move neither allocates nor blocks, so a reader waits
-//! only while the cutting thread is preempted during a move.
+//! If an update happens before the read, it has already marked its bank as in use and stored its
+//! delta. The reader's loads see those stores or later ones. A reader that finds a bank free has
+//! synchronized with the cut that drained the bank, and so sees the versions of that cut's moves.
+//!
+//! A reader writes no bank, so the recording protocol is unaffected. A move neither allocates nor
+//! blocks, so a reader waits only while the cutting thread is preempted during a move.
 
 use super::Cutter;
 use super::wait::StampedBank;
@@ -38,13 +40,15 @@ pub enum Banks {
 /// The sum of the counters in `slots`, including every update that happens before this call. If
 /// `slots` is one float counter, the result is the bits of an `f64`.
 ///
-/// The values of different slots do not form a consistent cut. Slots that are not open are zero.
+/// The values of different slots do not form a consistent cut. The result is zero if the memory of
+/// any of the slots is not accessible yet.
 pub fn latest(slots: Range<usize>, banks: Banks) -> u64 {
     let Some(shared) = domain().shared().filter(|shared| slots.end <= shared.arena.scalars())
     else {
         return 0;
     };
-    // Versions only increase, so an unchanged sum means that none of them changed.
+    // Returns the sum of the lines' versions, or `None` if a move is in progress. Versions only
+    // increase, so an unchanged sum means that none of them changed.
     let version_sum = |order| {
         let lines = slots.start / LINE..slots.end.div_ceil(LINE);
         lines
@@ -85,7 +89,8 @@ pub(super) fn move_line(shared: &Shared, slot: usize, write: impl FnOnce()) {
     version.store(before + 2, Ordering::Release);
 }
 
-/// Sums `words` as floats if `slot` is a float cell, and otherwise as integers.
+/// Sums `words` as floats if `slot` is a float cell (a counter that holds the bits of an `f64`),
+/// and otherwise as integers.
 fn sum_words(slot: usize, words: impl Iterator<Item = u64>) -> u64 {
     if floats::is_float(slot) {
         words.fold(0, |total, word| floats::add(total, f64::from_bits(word)))
@@ -94,12 +99,14 @@ fn sum_words(slot: usize, words: impl Iterator<Item = u64>) -> u64 {
     }
 }
 
-/// Returns the deltas of `slots` in each bank that can hold updates. The slots must be open.
+/// Returns the deltas of `slots` in each bank that can hold updates. The slots must be accessible
+/// in the shared storage.
 fn deltas(shared: &Shared, slots: Range<usize>, banks: Banks) -> impl Iterator<Item = u64> {
     let thread_banks =
         (banks == Banks::All).then(|| StampedBank::up_to(domain().epoch.load().number()));
     let thread_banks =
         thread_banks.into_iter().flatten().map(|bank| (bank.cells(), bank.shard.arena.scalars()));
+    // Each bank is paired with the number of its accessible slots. The shared banks need no limit.
     thread_banks.chain(shared.arena.banks.map(|bank| (bank, usize::MAX))).flat_map(
         move |(bank, open)| {
             (slots.start..slots.end.min(open)).map(move |slot| bank.load(cell(slot)))
@@ -133,8 +140,7 @@ impl Cutter {
     /// Makes the [`latest`] value of a counter or float cell zero, by setting its total to the
     /// negated sum of its pending deltas.
     ///
-    /// In a float cell, that can leave a rounding error unless nothing [is
-    /// pending](Cutter::is_pending).
+    /// A float cell can be left with a rounding error if a delta [is pending](Cutter::is_pending).
     pub fn clear(&mut self, slot: usize) {
         let pending = sum_words(slot, self.pending(slot));
         let total = match floats::is_float(slot) {
@@ -144,6 +150,7 @@ impl Cutter {
         self.scalars.set_drained(slot, total);
     }
 
+    /// Returns the delta of `slot` in each bank that can hold updates.
     fn pending(&self, slot: usize) -> impl Iterator<Item = u64> {
         let shared = domain().shared().filter(|shared| slot < shared.arena.scalars());
         shared.into_iter().flat_map(move |shared| deltas(shared, slot..slot + 1, Banks::All))

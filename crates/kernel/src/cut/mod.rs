@@ -1,4 +1,7 @@
-//! The cut: it ends an epoch, waits for its updates, and adds them to the totals of the process.
+//! The *cut*, which adds what all threads have recorded to the totals of the process.
+//!
+//! A cut ends the current epoch, waits for the updates of that epoch that are still in progress,
+//! and then reads the threads' buffers. The [crate documentation](crate) describes the protocol.
 
 mod changes;
 mod cutter;

@@ -1,6 +1,7 @@
 //! The totals of all counters and the values of all gauges.
 //!
-//! Banks are read by *line*: a group of [`LINE`] adjacent scalars that share one dirty mark.
+//! A *scalar* is a counter or a gauge. The [banks](crate::bank) that threads write are read by
+//! *line*: a run of [`LINE`] adjacent scalars that share one dirty mark.
 
 use super::changes::Changes;
 use super::latest::move_line;
@@ -18,7 +19,8 @@ use std::ops::Range;
 // `nonzero_gauges` has one byte for each line.
 const _: () = assert!(LINE <= u8::BITS as usize);
 
-/// Adds two words as floats if `slot` is a float cell, and otherwise as integers.
+/// Adds two words as floats if `slot` is a float cell (a counter that holds the bits of an `f64`),
+/// and otherwise as integers.
 #[inline]
 fn add(slot: usize, left: u64, right: u64) -> u64 {
     if floats::is_float(slot) {
@@ -39,8 +41,8 @@ pub(super) struct Scalars {
     marked: Vec<u32>,
     /// For each line, whether it is in `marked`.
     is_marked: Vec<bool>,
-    /// The deltas that were added from banks that could not be drained. They are subtracted again
-    /// before the next cut.
+    /// The slots and deltas that were added from banks that could not be drained. The next cut
+    /// reads those banks again, so it first subtracts these deltas.
     provisional: Vec<(usize, u64)>,
     pub(super) changes: Changes,
 }
@@ -90,6 +92,7 @@ impl Scalars {
         });
     }
 
+    /// Moves the deltas of the line that begins at the slot `first` from `bank` to the totals.
     fn drain_line(&mut self, shared: &Shared, bank: Cells, first: usize) {
         let mut deltas = [0; LINE];
         move_line(shared, first, || {
@@ -107,6 +110,7 @@ impl Scalars {
         }
     }
 
+    /// Adds the deltas of a line to the totals provisionally, and leaves them in `bank`.
     fn peek_line(&mut self, bank: Cells, first: usize) {
         for (slot, delta) in (first..).zip(scalars::read_line(bank, first, ReadMode::Peek)) {
             // A float addition cannot be undone exactly, so it is deferred until the bank is
@@ -124,11 +128,14 @@ impl Scalars {
     pub(super) fn read_gauges(&mut self, shared: &Shared, epoch: Option<u64>) {
         for first in self.marked.drain(..).map(|first| first as usize) {
             self.is_marked[first / LINE] = false;
+            // Skip the sink, which is the slot of all metrics whose registration was refused.
             for slot in (first..first + LINE).filter(|slot| *slot != SINK) {
                 let at_end = |epoch| shared.gauge_at_end(epoch, slot);
                 let value = epoch.map_or_else(|| shared.gauge(slot), at_end);
-                let (nonzero_bits, bit) =
-                    (&mut self.nonzero_gauges[first / LINE], 1 << (slot % LINE));
+                let nonzero_bits = &mut self.nonzero_gauges[first / LINE];
+                let bit = 1 << (slot % LINE);
+                // The slot is either a gauge that stayed zero, or a counter, whose total must not
+                // be overwritten.
                 if value == 0 && *nonzero_bits & bit == 0 {
                     continue;
                 }
@@ -178,6 +185,7 @@ impl Scalars {
         self.changes.push(slot);
     }
 
+    /// Grows the vectors to include the line that begins at the slot `first`.
     #[inline]
     fn grow_to_line(&mut self, first: usize) {
         if first >= self.values.len() {
@@ -187,7 +195,7 @@ impl Scalars {
         }
     }
 
-    /// Resets a retired slot to zero.
+    /// Resets a slot to zero, so that it can be reused.
     pub(super) fn reset(&mut self, shared: &Shared, slot: usize) {
         floats::set(slot, false);
         INHERITED.set(slot, false);

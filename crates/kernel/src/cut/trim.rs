@@ -1,4 +1,7 @@
-//! Releases the memory of idle banks to the operating system.
+//! Releases the memory of idle [banks](crate::bank) to the operating system.
+//!
+//! Each thread records in two banks. Most of a bank's memory is histogram storage: a *journal* of
+//! values, and a *pool* of buckets.
 
 use super::wait::StampedBank;
 use crate::bank::{Pool, journal};
@@ -19,7 +22,7 @@ const KEPT_JOURNAL_BYTES: usize = 16 << 10;
 struct BankUsage {
     bank: StampedBank,
     /// The number of the last cut that read the bank.
-    cut: u64,
+    last_cut: u64,
     /// Whether the bank's pool, or more than [`KEPT_JOURNAL_BYTES`] of its journal, has been used
     /// since the bank was last trimmed.
     is_large: bool,
@@ -40,7 +43,8 @@ impl Trimmer {
         Trimmer { banks: BTreeMap::new(), is_shared_pool_used: [false; 2] }
     }
 
-    /// Records how much was read from a bank during or before `cut`.
+    /// Records that the cut numbered `cut`, or a poll before that cut, read `journal_bytes` from a
+    /// bank's journal, and that `pool_bytes` of the bank's pool were in use.
     pub(super) fn record_use(
         &mut self,
         bank: StampedBank,
@@ -48,10 +52,10 @@ impl Trimmer {
         journal_bytes: usize,
         pool_bytes: usize,
     ) {
-        let unused = BankUsage { bank, cut, is_large: false, backlog: 0 };
+        let unused = BankUsage { bank, last_cut: cut, is_large: false, backlog: 0 };
         let usage = self.banks.entry(bank.key()).or_insert(unused);
         let written = journal::written(bank.cells()).max(journal_bytes);
-        usage.cut = cut;
+        usage.last_cut = cut;
         usage.is_large |= written > KEPT_JOURNAL_BYTES || pool_bytes > 0;
         usage.backlog = usage.backlog.max(journal_bytes);
     }
@@ -68,8 +72,9 @@ impl Trimmer {
         self.banks.retain(|_, usage| {
             let StampedBank { shard, index } = usage.bank;
             let is_owned = shard.is_owned();
-            let is_due = cut - usage.cut >= IDLE_CUTS
+            let is_due = cut - usage.last_cut >= IDLE_CUTS
                 && (usage.is_large && !shard.is_prepared() || !is_owned);
+            // Taking the bank fails unless it is free, and keeps its thread out during the trim.
             if !(is_due && shard.take_bank(index, TRIMMING)) {
                 return true;
             }
@@ -77,8 +82,8 @@ impl Trimmer {
             journal::reset(Pool { arena, bank }, JOURNAL_BYTES);
             let pool = arena.plan.pool_start()..arena.plan.pool_start() + arena.pool();
             if is_owned {
-                let kept = shard.prefaulted_journal().max(KEPT_JOURNAL_BYTES);
-                bank.release(JOURNAL + kept..JOURNAL + JOURNAL_BYTES);
+                let kept_bytes = shard.prefaulted_journal().max(KEPT_JOURNAL_BYTES);
+                bank.release(JOURNAL + kept_bytes..JOURNAL + JOURNAL_BYTES);
                 bank.release(pool);
             } else {
                 bank.release(MARKS..arena.plan.bank_end(arena.pool()));
@@ -86,12 +91,13 @@ impl Trimmer {
             }
             shard.free_bank(index);
             usage.is_large = false;
+            // Stop tracking the bank of an exited thread, which has nothing left to release.
             is_owned
         });
     }
 
     /// Empties the shared pool of an epoch that has been drained. The pool's memory is released if
-    /// that epoch did not use it.
+    /// that epoch did not use the pool, but the pool's previous epoch did.
     pub(super) fn clear_shared(&mut self, shared: &Shared, epoch: u64) {
         let pool = shared.pool(epoch);
         let is_used = pool.used() > 0;

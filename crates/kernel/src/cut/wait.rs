@@ -1,5 +1,8 @@
 //! Waits for the updates of the old epoch, and distinguishes a stuck thread from one that was only
 //! preempted.
+//!
+//! A thread records in a *bank*, whose state is nonzero during an update or a group of updates. A
+//! *guest* is a thread that records in a shared bank instead. See the [crate documentation](crate).
 
 use crate::domain::domain;
 use crate::epoch::parity;
@@ -23,10 +26,13 @@ const LONGEST_SLEEP: Duration = Duration::from_millis(1);
 /// scheduling overhead alone.
 const MIN_CPU_TIME: Duration = Duration::from_millis(10);
 
-/// A bank that is stamped with an epoch, and so may hold updates.
+/// A bank that a thread has *stamped* with the number of an epoch, and that may hold updates of
+/// that epoch.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StampedBank {
+    /// The storage of the bank's thread.
     pub(super) shard: &'static Shard,
+    /// Which of the shard's two banks this is.
     pub(super) index: usize,
 }
 
@@ -37,8 +43,8 @@ impl StampedBank {
             .shards
             .iter()
             .flat_map(|shard| [0, 1].map(|index| StampedBank { shard, index }));
-        let first = if is_weak(Site::EarlierBanks) { epoch } else { FREE + 1 };
-        all.filter(move |bank| (first..=epoch).contains(&bank.shard.stamp(bank.index)))
+        let first_epoch = if is_weak(Site::EarlierBanks) { epoch } else { FREE + 1 };
+        all.filter(move |bank| (first_epoch..=epoch).contains(&bank.shard.stamp(bank.index)))
     }
 
     pub(super) fn cells(self) -> Cells {
@@ -56,7 +62,7 @@ impl StampedBank {
 pub(super) struct Stuck {
     /// Each bank that its thread has not left, and the bank's state.
     pub(super) banks: Vec<(StampedBank, u64)>,
-    /// `Some` if any guest remains, and [`SectionKind::Group`] if one of them has a group open.
+    /// `Some` if any guest remains. It holds [`SectionKind::Group`] if a guest has a group open.
     pub(super) guests: Option<SectionKind>,
 }
 
@@ -86,9 +92,11 @@ struct WaitTimer {
 }
 
 impl WaitTimer {
-    /// Whether the thread counts as stuck. After `timeout`, a blocked thread is stuck at once, and
-    /// a runnable one once it has used `timeout` of CPU time. Any thread is stuck
-    /// [`MAX_PREEMPTION`] after the timeout.
+    /// Whether the thread counts as stuck.
+    ///
+    /// When `timeout` has passed, a blocked thread is stuck at once. A runnable thread is stuck
+    /// when it has used a further `timeout` of CPU time, and at least [`MIN_CPU_TIME`]. Any thread
+    /// is stuck [`MAX_PREEMPTION`] after the timeout, or at once if `timeout` is zero.
     fn has_expired(&mut self, timeout: Duration, activity: impl FnOnce() -> Activity) -> bool {
         let Some(overdue) = self.since.elapsed().checked_sub(timeout) else { return false };
         timeout.is_zero()
@@ -114,7 +122,9 @@ fn guess_if_unknown(activity: Activity, is_group: bool) -> Activity {
 /// again.
 #[derive(Debug)]
 pub(super) struct Waiter {
+    /// The timer of each bank's thread, by [`StampedBank::key`].
     banks: BTreeMap<(usize, usize), WaitTimer>,
+    /// One timer for all guests of even epochs, and one for all guests of odd epochs.
     guests: [Option<WaitTimer>; 2],
 }
 
@@ -134,11 +144,14 @@ impl Waiter {
         timeout: Duration,
         on_long_wait: impl Fn(),
     ) -> Stuck {
+        // Assume that every thread is inside an update. Each poll removes the threads that are not.
         let banks = banks.iter().map(|&bank| (bank, UPDATING)).collect();
         let mut stuck = Stuck { banks, guests: Some(SectionKind::Update) };
-        let (began, mut spins, mut sleep) = (Instant::now(), 0, SHORTEST_SLEEP);
-        // madsim's clock does not advance during a cut, so under madsim the wait is measured by
-        // adding up the sleeps.
+        let began = Instant::now();
+        let mut spins = 0;
+        let mut sleep = SHORTEST_SLEEP;
+        // Under the simulator madsim, the clock does not advance during a cut, so the wait is
+        // measured by adding up the sleeps.
         let mut sleep_left = timeout.saturating_add(MAX_PREEMPTION);
         while stuck.poll(epoch) {
             if cfg!(tachometer_loom) && timeout.is_zero() {
@@ -156,7 +169,8 @@ impl Waiter {
                 || self.are_all_stuck(&stuck, epoch, began, timeout)
                 || cfg!(madsim) && sleep_left.is_zero()
             {
-                // A thread that now looks blocked may have left the epoch before it blocked.
+                // Poll once more: a thread that now looks blocked may have left the epoch before it
+                // blocked.
                 stuck.poll(epoch);
                 break;
             } else {
@@ -172,6 +186,8 @@ impl Waiter {
         stuck
     }
 
+    /// Whether the cut should give up on every thread in `stuck`. A thread that has no timer yet
+    /// gets one that starts at `since`.
     fn are_all_stuck(
         &mut self,
         stuck: &Stuck,
@@ -182,7 +198,8 @@ impl Waiter {
         let new_timer = || WaitTimer { since, cpu_time: None };
         let are_banks_stuck = stuck.banks.iter().all(|&(bank, state)| {
             let owner = bank.shard.owner();
-            // The calling thread cannot close its own group while it waits.
+            // The calling thread is stuck at once, because it cannot close its own group while it
+            // waits.
             (thread::HAS_IDS && owner == thread::id())
                 || (self.banks.entry(bank.key()).or_insert_with(new_timer))
                     .has_expired(timeout, || {

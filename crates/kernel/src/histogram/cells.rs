@@ -1,4 +1,5 @@
-//! Bucket counts, stored in the narrowest integer type that holds them all.
+//! Bucket counts, stored in the narrowest integer type that holds them all. A *cell* is the integer
+//! that stores one bucket's count.
 
 use std::ops::Range;
 
@@ -75,9 +76,9 @@ impl<'a> Cells<'a> {
         any_width!(Cells, self, cells => out.extend(cells.iter().map(|count| count.get())));
     }
 
-    /// Calls `changed` for each bucket whose count differs from that in `before`, in ascending
-    /// order. The arguments are the index, the count in `self` and the count in `before`. `before`
-    /// is the same octave of another histogram.
+    /// Calls `changed` for each bucket whose count differs between `self` and `before`, in
+    /// ascending order. The arguments are the index, the count in `self` and the count in `before`.
+    /// `before` must be the same octave of another histogram.
     #[inline]
     pub fn for_each_change(self, before: Cells<'_>, changed: impl FnMut(usize, u64, u64)) {
         any_width!(Cells, self, now => {
@@ -99,6 +100,7 @@ impl<'a> Cells<'a> {
     }
 }
 
+/// Implements [`Cells::for_each_change`] for one pair of widths.
 fn for_each_change<A: Cell, B: Cell>(
     now: &[A],
     before: &[B],
@@ -160,7 +162,7 @@ impl CellVec {
         }
     }
 
-    /// Inserts `len` empty cells before cell `at`.
+    /// Inserts `len` cells with a count of zero before cell `at`.
     pub(super) fn insert(&mut self, at: usize, len: usize) {
         any_width!(CellVec, self, cells => {
             cells.reserve_exact(len);
@@ -189,7 +191,7 @@ impl CellVec {
 
     /// Caps each count at an equal share of `u64::MAX`, so that their sum fits in 64 bits. The sum
     /// of narrower cells always fits.
-    pub(super) fn limit(&mut self) {
+    pub(super) fn cap_counts(&mut self) {
         if let CellVec::U64(cells) = self {
             let max_count = u64::MAX / cells.len() as u64;
             cells.iter_mut().for_each(|count| *count = (*count).min(max_count));

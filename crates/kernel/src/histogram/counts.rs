@@ -17,8 +17,8 @@ use std::ops::Range;
 /// capacity, and only a new octave or a new width allocates. Equality ignores the width.
 ///
 /// The counts of all buckets add up to [`Counts::count`] without overflow. When the total reaches
-/// `u64::MAX`, which requires an unrealistically large weight, each bucket is limited to an equal
-/// share of `u64::MAX`. Sums saturate.
+/// `u64::MAX`, which takes an unrealistically large `n` in [`Counts::record_n`], each bucket is
+/// capped at an equal share of `u64::MAX`. Sums saturate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Counts {
     shape: Shape,
@@ -42,6 +42,7 @@ struct Entry {
 }
 
 impl Entry {
+    /// Returns the indices of this octave's buckets in [`Counts::cells`].
     #[inline]
     fn range(&self, shape: Shape) -> Range<usize> {
         let start = self.start as usize;
@@ -52,7 +53,7 @@ impl Entry {
 /// An octave that has values.
 #[derive(Clone, Copy, Debug)]
 pub struct Octave<'a> {
-    /// Which octave of the [`Shape`] this is.
+    /// The number of this octave in the [`Shape`], counted from zero.
     pub index: usize,
     /// The number of values.
     pub count: u64,
@@ -151,8 +152,8 @@ impl Counts {
     #[inline]
     pub fn cumulative(&self, bounds: &[u64]) -> impl Iterator<Item = u64> {
         let mut entries = &self.entries[..];
-        // `below` counts the values in the octaves before `entries`. `partial` counts those in the
-        // first `counted` buckets of `entries[0]`.
+        // `below` counts the values in the octaves before `entries`. `partial` counts the values in
+        // the first `counted` buckets of `entries[0]`.
         let (mut below, mut partial, mut counted) = (0, 0, 0);
         bounds.iter().map(move |&bound| {
             let (octave, index) = self.shape.locate(bound);
@@ -205,11 +206,11 @@ impl Counts {
     /// Adds `(bucket index, count)` pairs and the `sum` of their values to an octave. At least one
     /// count must be nonzero.
     ///
-    /// The total count saturates, so the caller must follow up with [`Counts::limit`].
+    /// The total count saturates, so the caller must then call [`Counts::cap_if_saturated`].
     #[inline]
     fn add(&mut self, octave: usize, buckets: impl IntoIterator<Item = (usize, u64)>, sum: u128) {
         let position = self.position(octave).unwrap_or_else(|position| {
-            self.insert(position, octave);
+            self.insert_octave(position, octave);
             position
         });
         let entry = &mut self.entries[position];
@@ -224,8 +225,9 @@ impl Counts {
         self.sum = self.sum.saturating_add(sum);
     }
 
+    /// Inserts an entry for `octave` at `position` in `entries`, with empty buckets.
     #[cold]
-    fn insert(&mut self, position: usize, octave: usize) {
+    fn insert_octave(&mut self, position: usize, octave: usize) {
         let len = self.shape.buckets(octave);
         let start = self.entries.get(position).map_or(self.cells.len() as u32, |next| next.start);
         self.cells.insert(start as usize, len);
@@ -237,11 +239,11 @@ impl Counts {
     /// Caps the count of each bucket if the total count has saturated, so that sums of counts do
     /// not overflow.
     #[inline]
-    fn limit(&mut self) {
+    fn cap_if_saturated(&mut self) {
         if self.count < u64::MAX {
             return;
         }
-        self.cells.limit();
+        self.cells.cap_counts();
         for entry in &mut self.entries {
             let cells = self.cells.slice(entry.range(self.shape));
             entry.count = cells.sum(0..cells.len());

@@ -1,11 +1,11 @@
 //! The smallest and the largest value of a histogram.
 
-/// The largest value and the complement of the smallest. All zeros means that there are no values.
+/// The smallest and the largest of some values. If both fields are zero, there are no values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Extremes {
     /// The largest value.
     pub max: u64,
-    /// The complement of the smallest value, so that zeroed memory means "no values".
+    /// The bitwise complement of the smallest value, so that zeroed memory means "no values".
     pub not_min: u64,
 }
 

@@ -15,7 +15,7 @@ pub struct Shape {
 }
 
 impl Shape {
-    /// The default shape, for histograms that do not specify a precision.
+    /// The shape for two significant figures, which is the default precision.
     pub const COMMON: Shape = Shape::new(2);
 
     /// The shape for 1 to 3 significant figures.
@@ -28,17 +28,19 @@ impl Shape {
             2 => 7,
             _ => 10,
         };
+        // Loom models use very few buckets, because each word slows down every execution.
         let half_bits = if cfg!(tachometer_loom) { 1 } else { half_bits };
         Shape { half_bits, linear_max: (2 << half_bits) - 1 }
     }
 
-    /// The base-2 logarithm of the number of buckets in an octave after the first.
+    /// The base-2 logarithm of the number of buckets in each octave except octave 0, which has
+    /// twice as many.
     #[inline]
     pub const fn half_bits(self) -> u32 {
         self.half_bits
     }
 
-    /// All values up to this one are in octave 0.
+    /// The largest value in octave 0, where each value has its own bucket.
     #[inline]
     pub const fn linear_max(self) -> u64 {
         self.linear_max as u64
@@ -84,7 +86,8 @@ impl Shape {
         (low, low + ((1 << octave) - 1))
     }
 
-    /// The number of buckets in all octaves below `octave`.
+    /// The *ordinal* of the first bucket of `octave`: its position among the buckets of all
+    /// octaves, counted from zero.
     #[inline]
     pub const fn first_ordinal(self, octave: usize) -> usize {
         if octave == 0 { 0 } else { (octave + 1) << self.half_bits }
@@ -100,17 +103,18 @@ mod tests {
         for (figures, half_bits) in [(1, 4), (2, 7), (3, 10)] {
             let shape = Shape::new(figures);
             assert_eq!((shape.half_bits(), shape.linear_max()), (half_bits, (2 << half_bits) - 1));
-            let (mut next, mut ordinal) = (0, 0);
+            let (mut next_low, mut ordinal) = (0, 0);
             for octave in 0..shape.octaves() {
                 assert_eq!(shape.first_ordinal(octave), ordinal);
                 for index in 0..shape.buckets(octave) {
                     let (low, high) = shape.bounds(octave, index);
-                    assert_eq!(u128::from(low), next);
+                    assert_eq!(u128::from(low), next_low);
                     assert_eq!([low, high].map(|end| shape.locate(end)), [(octave, index); 2]);
-                    (next, ordinal) = (u128::from(high) + 1, ordinal + 1);
+                    next_low = u128::from(high) + 1;
+                    ordinal += 1;
                 }
             }
-            assert_eq!(next, 1 << 64);
+            assert_eq!(next_low, 1 << 64);
         }
     }
 }

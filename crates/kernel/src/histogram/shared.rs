@@ -35,15 +35,15 @@ pub struct SharedCounts {
 /// The buckets and the log that handles share.
 ///
 /// All accesses are relaxed. An entry is written once, by the handle that claimed it, and is read
-/// only through that handle and its later clones, which another thread can obtain only by
-/// synchronizing.
+/// only through that handle and its later clones. Another thread can obtain one of those handles
+/// only by synchronizing with the writer, and so sees the entry.
 #[repr(C)]
 struct Inner<Log: ?Sized = [AtomicU64]> {
     /// The number of log entries in use, or [`CLOSED`]. It is the first field so that it is
     /// adjacent to the `Arc`'s reference counts, which are accessed at the same time.
     claimed: AtomicUsize,
-    /// Identifies a chain of logs, each of which begins where the previous one ends. The handles of
-    /// a lineage are therefore prefixes of one sequence of values.
+    /// Identifies a *lineage*: a chain of logs, each of which begins where the previous one ends.
+    /// So each handle of a lineage holds a prefix of the same sequence of values.
     lineage: u64,
     /// The number of log entries that may be used.
     limit: usize,
@@ -58,6 +58,7 @@ impl From<Counts> for SharedCounts {
 }
 
 impl SharedCounts {
+    /// Wraps `counts`, and allocates a closed log of `VALUES` entries.
     fn with_log<const VALUES: usize>(counts: Counts) -> Self {
         let log = [const { AtomicU64::new(0) }; VALUES];
         let claimed = AtomicUsize::new(CLOSED);
@@ -106,6 +107,7 @@ impl SharedCounts {
     /// Returns the size in bytes of the allocations that clones share, excluding the cached merged
     /// buckets.
     pub fn heap(&self) -> usize {
+        // The two words are the `Arc`'s reference counts.
         2 * size_of::<usize>() + size_of_val(&*self.inner) + self.inner.counts.heap()
     }
 
@@ -113,6 +115,7 @@ impl SharedCounts {
     /// the one that contains the bound.
     pub fn cumulative(&self, bounds: &[u64]) -> impl Iterator<Item = u64> {
         let shape = self.shape();
+        // The lower bound of each logged value's bucket.
         let mut lows = [0; LOG_VALUES];
         for (low, value) in lows.iter_mut().zip(self.logged(0)) {
             let octave = shape.octave(value);
@@ -128,14 +131,15 @@ impl SharedCounts {
         })
     }
 
-    /// Returns the values recorded since `earlier`, or `None` unless `earlier` is a prefix of
-    /// `self` and the log has all of those values.
+    /// Returns the values recorded since `earlier`. Returns `None` if `earlier` is not an earlier
+    /// state of `self`, or if some of those values are no longer in the log.
     #[inline]
     pub fn logged_since(&self, earlier: &Self) -> Option<impl Iterator<Item = u64> + Clone> {
         let Inner { lineage, counts, .. } = &*self.inner;
         let start = if Arc::ptr_eq(&self.inner, &earlier.inner) {
             earlier.len
         } else {
+            // The whole log is new if it began exactly where `earlier` ends.
             let is_related = *lineage != NO_LINEAGE && *lineage == earlier.inner.lineage;
             (is_related && counts.count() == earlier.count()).then_some(0)?
         };
@@ -163,6 +167,7 @@ impl SharedCounts {
 
     /// Returns the merged buckets for modification, after copying them if they are shared.
     pub fn make_mut(&mut self) -> &mut Counts {
+        // With the largest batch size, a copy gets no log.
         &mut self.unshare(usize::MAX).counts
     }
 
@@ -174,6 +179,8 @@ impl SharedCounts {
         }
     }
 
+    /// Appends `values` to the log. Returns `false` if they do not fit, or if this handle cannot
+    /// [claim](Self::claim) the entries.
     #[inline]
     fn try_append(&mut self, values: &[u64]) -> bool {
         let (start, end) = (self.len, self.len + values.len());
@@ -199,11 +206,12 @@ impl SharedCounts {
     /// Merges the log into the buckets, and records `values` in a new log if they fit in one.
     fn record_in_new_log(&mut self, values: &[u64]) {
         static LINEAGES: AtomicU64 = AtomicU64::new(NO_LINEAGE + 1);
-        // Only one handle can close a log, so a lineage never forks.
+        // The new log continues the lineage only if this handle is the one that closes the old log.
+        // Only one handle can do that, so a lineage never forks.
         let lineage = self.claim(CLOSED).then_some(self.inner.lineage);
         let inner = self.unshare(values.len());
-        // Bucket arithmetic saturates, but adding the log to the count and the sum does not. Open
-        // a log only if it cannot make them overflow.
+        // `Counts` saturates its totals, but `count` and `sum` add the logged values without a
+        // check. So open a log only if those additions cannot overflow.
         let can_overflow =
             inner.counts.count() >= u64::MAX / 2 || inner.counts.sum() >= u128::MAX / 2;
         if can_overflow || values.len() > inner.log.len() {
@@ -252,6 +260,7 @@ impl SharedCounts {
         }
     }
 
+    /// Returns this handle's logged values, from the index `start` on.
     #[inline]
     fn logged(&self, start: usize) -> impl Iterator<Item = u64> + Clone + use<'_> {
         self.inner.log[start..self.len].iter().map(|entry| entry.load(Ordering::Relaxed))
@@ -265,11 +274,13 @@ impl SharedCounts {
 /// snapshot. The limit is a hash of the values, so that histograms with equal rates are not all
 /// copied in the same snapshot.
 fn first_limit(values: &[u64], len: usize) -> usize {
+    // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio.
     let mix = |hash: u64, value: &u64| (hash ^ value).wrapping_mul(0x9E37_79B9_7F4A_7C15);
     let hash = values.iter().fold(0, mix) >> 32;
     values.len() + hash as usize % (len - values.len() + 1)
 }
 
+/// Records each value of `log` in `counts`.
 fn record_log(counts: &mut Counts, log: &[AtomicU64]) {
     if !log.is_empty() {
         let mut values = [0; LOG_VALUES];
@@ -318,6 +329,7 @@ mod tests {
     /// Any clone may be changed, so handles compete for one log.
     #[test]
     fn every_clone_equals_a_plain_histogram_of_its_own_values() {
+        // A xorshift generator with an arbitrary seed.
         let mut state = 0x2545_F491_4F6C_DD1D_u64;
         let mut random = move |below: u64| {
             state ^= state << 13;
@@ -330,6 +342,7 @@ mod tests {
         let mut logged = 0;
         for round in 0..40 {
             let shape = Shape::new(1 + round % 2);
+            // Each handle, with a plain histogram of the same values.
             let mut all = vec![(SharedCounts::for_batches_of(shape, 1), Counts::new(shape))];
             for _ in 0..100 {
                 // Pick the last handle half of the time, and otherwise a random one.
@@ -361,6 +374,7 @@ mod tests {
                 assert_eq!((&*shared.to_counts(), &**shared), (plain, plain));
             }
         }
+        // Make sure that the comparison with `logged_since` ran often enough to be meaningful.
         assert!(logged > 500, "{logged}");
     }
 
@@ -381,6 +395,8 @@ mod tests {
             }
             max_copies = max_copies.max(copies);
         }
+        // A log holds six batches of ten values, so about a sixth of the 600 histograms should be
+        // copied in each round.
         assert!((100..150).contains(&max_copies), "{max_copies}");
     }
 

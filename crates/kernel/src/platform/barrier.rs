@@ -7,7 +7,8 @@ pub(crate) use system::{register, run};
 
 #[cfg(all(target_os = "linux", not(tachometer_portable)))]
 mod system {
-    /// A forked child inherits the registration.
+    /// Registers the process for `membarrier`, and checks that the barrier works. A forked child
+    /// inherits the registration.
     pub(crate) fn register() -> bool {
         call(libc::MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED) && run()
     }
@@ -30,7 +31,7 @@ mod system {
     /// Returns `false` under Wine, where `FlushProcessWriteBuffers` can be a stub that does
     /// nothing.
     pub(crate) fn register() -> bool {
-        // SAFETY: both names end with a zero, and `ntdll` is loaded for as long as the process
+        // SAFETY: both names are NUL-terminated, and `ntdll` is loaded for as long as the process
         // runs.
         unsafe {
             let library = GetModuleHandleA(c"ntdll.dll".as_ptr().cast());
@@ -53,6 +54,7 @@ mod system {
 
     /// An upper bound on the number of registers of a thread, on x86-64 and on ARM.
     const REGISTERS: usize = 128;
+    // Error codes from `<mach/message.h>` and `<mach/mig_errors.h>`.
     const MACH_SEND_INVALID_DEST: kern_return_t = 0x1000_0003;
     const MIG_SERVER_DIED: kern_return_t = -308;
     /// The maximum number of attempts to read a thread's registers. The call can be aborted, or can
@@ -79,7 +81,8 @@ mod system {
     /// Whether Rosetta runs this process. The sysctl does not exist on systems without Rosetta.
     fn is_translated() -> bool {
         let mut value: libc::c_int = 0;
-        let (name, mut size) = (c"sysctl.proc_translated", size_of_val(&value));
+        let name = c"sysctl.proc_translated";
+        let mut size = size_of_val(&value);
         // SAFETY: the name is NUL-terminated, and the call writes at most `size` bytes to `value`.
         let result = unsafe {
             let value = (&raw mut value).cast();
@@ -90,8 +93,8 @@ mod system {
 
     pub(crate) fn run() -> bool {
         let (mut threads, mut count) = (std::ptr::null_mut(), 0);
-        // SAFETY: on success, `task_threads` returns `count` ports in memory that the caller must
-        // free, and a reference to each.
+        // SAFETY: on success, `task_threads` returns an array of `count` ports, one for each
+        // thread. The caller must free the array, and release one reference to each port.
         unsafe {
             let task = mach_task_self_;
             if libc::task_threads(task, &mut threads, &mut count) != libc::KERN_SUCCESS {
@@ -130,11 +133,13 @@ mod system {
     /// Whether a thread has exited.
     ///
     /// Calls on an exiting thread return various errors as its port is torn down. One of them,
-    /// `KERN_INVALID_ARGUMENT`, could also mean that the request for registers is unsupported, so
-    /// this calls `thread_info`, which succeeds for every live thread.
+    /// `KERN_INVALID_ARGUMENT`, could also mean that the request for registers is unsupported. So
+    /// this function does not rely on the error of that request. It calls `thread_info`, which
+    /// succeeds for every live thread.
     fn has_ended(thread: mach_port_t) -> bool {
         let mut info = [0; libc::THREAD_BASIC_INFO_COUNT as usize];
-        let (flavor, mut count) = (libc::THREAD_BASIC_INFO as _, libc::THREAD_BASIC_INFO_COUNT);
+        let flavor = libc::THREAD_BASIC_INFO as _;
+        let mut count = libc::THREAD_BASIC_INFO_COUNT;
         // SAFETY: writes at most `count` integers.
         let result = unsafe { libc::thread_info(thread, flavor, info.as_mut_ptr(), &mut count) };
         matches!(
@@ -147,6 +152,7 @@ mod system {
     }
 }
 
+/// The fallback for systems without such a barrier, on which every update uses a fence instead.
 #[cfg(any(tachometer_portable, not(any(target_os = "linux", target_os = "macos", windows))))]
 mod system {
     pub(crate) fn register() -> bool {

@@ -29,6 +29,8 @@ pub fn process_time() -> Duration {
     Duration::ZERO
 }
 
+/// The signature of `GetThreadTimes` and `GetProcessTimes`. They write the creation time, the exit
+/// time, the system CPU time and the user CPU time.
 #[cfg(all(windows, not(miri)))]
 type GetTimes = unsafe extern "system" fn(
     HANDLE,
@@ -38,7 +40,7 @@ type GetTimes = unsafe extern "system" fn(
     *mut FILETIME,
 ) -> i32;
 
-/// Returns the system and user CPU time that `get` reports for a thread or process.
+/// Returns the sum of the system and user CPU time that `get` reports for a thread or process.
 #[cfg(all(windows, not(miri)))]
 fn cpu_time(get: GetTimes, handle: HANDLE) -> Duration {
     let [mut start, mut end, mut system, mut user] = [FILETIME::default(); 4];
@@ -74,15 +76,17 @@ pub fn monotonic() -> Duration {
     }
 }
 
+/// Reads a POSIX clock. Returns `None` if the clock is not available.
 #[cfg(all(unix, not(miri)))]
 pub(super) fn read(clock: libc::clockid_t) -> Option<Duration> {
-    // madsim replaces `clock_gettime`, and panics on CPU clocks. The CPU clock of another thread
-    // has a negative ID.
+    // The simulator madsim replaces `clock_gettime` with a version that panics on CPU clocks, so do
+    // not read them there. A negative ID is the CPU clock of a particular thread.
     let cpu_clocks = [libc::CLOCK_THREAD_CPUTIME_ID, libc::CLOCK_PROCESS_CPUTIME_ID];
     if cfg!(madsim) && (cpu_clocks.contains(&clock) || i64::from(clock) < 0) {
         return None;
     }
-    // SAFETY: the structure is plain data. Some 32-bit targets give it private padding.
+    // SAFETY: the structure is plain data, so all zeros is valid. A struct literal would not
+    // compile on the 32-bit targets that give it private padding.
     let mut time: libc::timespec = unsafe { std::mem::zeroed() };
     // SAFETY: writes only to `time`.
     let succeeded = unsafe { libc::clock_gettime(clock, &mut time) } == 0;

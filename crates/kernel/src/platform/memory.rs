@@ -1,7 +1,7 @@
 //! Address space that is reserved once and *opened* (made writable) on demand.
 //!
-//! Until then, pages are *closed*. Closed pages do not count against the commit limit under strict
-//! overcommit, and `mlockall` does not make them resident. On Unix, every function here is
+//! A page is *closed* until it is opened. Closed pages do not count against the commit limit under
+//! strict overcommit, and `mlockall` does not make them resident. On Unix, every function here is
 //! async-signal-safe.
 
 pub(crate) use system::*;
@@ -20,7 +20,7 @@ mod system {
     /// Ends a reservation.
     ///
     /// # Safety
-    /// The arguments are those of one call of [`reserve`], and the memory is not used again.
+    /// `base` was returned by [`reserve`] for the same `bytes`, and the memory is not used again.
     pub(crate) unsafe fn unreserve(base: NonNull<u8>, bytes: usize) {
         // SAFETY: the caller's contract.
         unsafe { libc::munmap(base.as_ptr().cast(), bytes) };
@@ -34,7 +34,8 @@ mod system {
         let page = page_bytes();
         let (start, end) = (range.start / page * page, range.end.next_multiple_of(page));
         let access = libc::PROT_READ | libc::PROT_WRITE;
-        // SAFETY: pages of our own mapping, whose length the kernel has rounded up too.
+        // SAFETY: the pages belong to our own mapping. Rounding `end` up stays within the mapping,
+        // because the kernel has also rounded its length up to whole pages.
         unsafe { libc::mprotect(base.as_ptr().add(start).cast(), end - start, access) == 0 }
     }
 
@@ -42,7 +43,7 @@ mod system {
     /// keep their content or become zero.
     ///
     /// # Safety
-    /// As for [`open`]. Nothing relies on non-zero content there.
+    /// As for [`open`]. The caller must accept that the range may become zero.
     pub(crate) unsafe fn release(base: NonNull<u8>, range: Range<usize>) {
         let page = page_bytes();
         let (start, end) = (range.start.next_multiple_of(page), range.end / page * page);
@@ -90,6 +91,8 @@ mod system {
         unsafe { libc::sysconf(libc::_SC_PAGESIZE) as usize }
     }
 
+    /// Maps `bytes` of closed, anonymous memory. `flags` are passed to `mmap` with the usual ones.
+    ///
     /// # Safety
     /// With `MAP_FIXED` in `flags`, the range is ours and not in use.
     unsafe fn map(at: *mut u8, bytes: usize, flags: i32) -> Option<NonNull<u8>> {
@@ -99,12 +102,14 @@ mod system {
         if base == libc::MAP_FAILED {
             return None;
         }
-        // SAFETY: our own mapping. After `mlockall(MCL_FUTURE)`, opening a page would otherwise
-        // make it resident.
+        // Unlock the mapping. After `mlockall(MCL_FUTURE)`, opening a page would otherwise make it
+        // resident.
+        // SAFETY: the range is our own mapping.
         unsafe { libc::munlock(base, bytes) };
         #[cfg(target_os = "linux")]
-        // SAFETY: advice on our own mapping. With huge pages, a thread with one counter would use 2
-        // MiB. Debuggers would otherwise write closed pages to core dumps.
+        // Disable huge pages, with which a thread that has one counter would use 2 MiB. Also
+        // exclude the range from core dumps, or debuggers would write the closed pages to them.
+        // SAFETY: advice on our own mapping.
         unsafe {
             libc::madvise(base, bytes, libc::MADV_NOHUGEPAGE);
             libc::madvise(base, bytes, libc::MADV_DONTDUMP);
@@ -113,7 +118,7 @@ mod system {
     }
 }
 
-/// The Windows implementation. Its functions have the same contracts as those for Unix.
+/// The Windows implementation. Its functions have the same contracts as the Unix functions.
 #[cfg(windows)]
 mod system {
     use std::ops::Range;

@@ -2,10 +2,10 @@
 //!
 //! | | Linux | macOS | other Unix | Windows |
 //! |---|---|---|---|---|
-//! | [`memory`] | `mmap`, opened as needed | the same | the same | `VirtualAlloc`, committed as needed |
+//! | [`memory`] | `mmap`, made writable as needed | as on Linux | as on Linux | `VirtualAlloc`, committed as needed |
 //! | [`barrier`] | `membarrier` | reads each thread's registers, except under Rosetta | none: updates use fences | `FlushProcessWriteBuffers` |
 //! | [`thread`] | exit hook, ID, scheduler state | exit hook, ID | exit hook | exit hook, ID |
-//! | [`clock`] | boot time, CPU time | monotonic time, CPU time | the same | the same |
+//! | [`clock`] | boot time, CPU time | monotonic time, CPU time | as on macOS | as on macOS |
 
 pub(crate) mod barrier;
 pub mod clock;

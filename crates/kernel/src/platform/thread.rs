@@ -33,7 +33,7 @@ struct BlockedSignals(libc::sigset_t);
 #[cfg(all(unix, not(miri)))]
 impl BlockedSignals {
     /// The signals that a thread causes itself. Blocking a fault would bypass crash handlers, and
-    /// blocking a profiling timer would charge this thread's CPU time to another one.
+    /// blocking a profiling timer would charge this thread's CPU time to another thread.
     const SYNCHRONOUS: [libc::c_int; 9] = [
         libc::SIGABRT,
         libc::SIGBUS,
@@ -82,8 +82,8 @@ pub(crate) fn id() -> u32 {
         let mut id = 0;
         // SAFETY: writes only to `id`.
         unsafe { libc::pthread_threadid_np(libc::pthread_self(), &mut id) };
-        // The ID has 64 bits and counts the threads since the system started. Zero stands for no
-        // thread.
+        // The ID has 64 bits and counts the threads since the system started, so the low 32 bits
+        // are distinct in practice. Avoid zero, which callers use to mean "no thread".
         (id as u32).max(1)
     }
     #[cfg(any(miri, not(any(target_os = "linux", target_os = "macos", windows))))]
@@ -105,14 +105,17 @@ pub(crate) enum Activity {
     Runnable(Duration),
     /// The thread is sleeping, is stopped or has exited.
     Blocked,
+    /// The system does not report the state.
     Unknown,
 }
 
 /// The activity of a thread of this process.
 #[cfg(all(target_os = "linux", not(miri)))]
 pub(crate) fn activity(thread: u32) -> Activity {
-    // The ID of a thread's CPU clock, as `pthread_getcpuclockid` computes it.
+    // The ID of a thread's CPU clock, as `pthread_getcpuclockid` computes it. The low bits are
+    // the kernel's `CPUCLOCK_PERTHREAD_MASK` (4) and `CPUCLOCK_SCHED` (2).
     let clock = (!thread << 3 | 6) as libc::clockid_t;
+    // A thread that has exited has no clock.
     let Some(cpu_time) = super::clock::read(clock) else { return Activity::Blocked };
     let Ok(stat) = std::fs::read(format!("/proc/self/task/{thread}/stat")) else {
         return Activity::Unknown;
@@ -144,25 +147,27 @@ pub(crate) fn activity(_: u32) -> Activity {
 pub(crate) fn on_exit(hook: fn(usize), token: usize) -> bool {
     // Relaxed: the value never changes, and each thread stores it before it loads it.
     EXIT_HOOK.store(hook as *mut (), Ordering::Relaxed);
-    // A destructor is not called for a null value.
+    // Add one to the token, because a key's destructor is not called for a null value.
     let value = std::ptr::without_provenance(token + 1);
     // SAFETY: the key is valid.
     exit_key().is_some_and(|key| unsafe { libc::pthread_setspecific(key, value) } == 0)
 }
 
-/// Returns the token that the calling thread has passed to [`on_exit`], until its hook is called.
+/// Returns the token that the calling thread has passed to [`on_exit`]. Returns `None` if there is
+/// none, or once the hook has been called.
 #[cfg(all(unix, not(miri)))]
 pub(crate) fn exit_token() -> Option<usize> {
     // SAFETY: the key is valid.
     unsafe { libc::pthread_getspecific(exit_key()?) }.addr().checked_sub(1)
 }
 
-/// Does the work that the first call of [`on_exit`] would otherwise do.
+/// Creates the pthread key now, so that the first call of [`on_exit`] does not have to.
 #[cfg(all(unix, not(miri)))]
 pub(crate) fn prepare_exit_hooks() {
     exit_key();
 }
 
+/// The `fn(usize)` that was passed to [`on_exit`].
 #[cfg(all(unix, not(miri)))]
 static EXIT_HOOK: AtomicPtr<()> = AtomicPtr::new(std::ptr::null_mut());
 
@@ -192,8 +197,8 @@ fn exit_key() -> Option<libc::pthread_key_t> {
     Some(KEY.load(Ordering::Acquire) as libc::pthread_key_t)
 }
 
-/// Prevents `dlclose` from unloading the shared library that contains `code`, which threads call
-/// when they end.
+/// Prevents `dlclose` from unloading the shared library that contains `code`, because threads call
+/// that code when they end. Does nothing if `code` is part of the main program.
 #[cfg(all(unix, not(miri)))]
 fn keep_loaded(code: *const libc::c_void) {
     #[cfg(all(target_os = "linux", target_env = "gnu", not(target_feature = "crt-static")))]
@@ -209,6 +214,7 @@ fn keep_loaded(code: *const libc::c_void) {
     let _ = code;
 }
 
+/// Like the Unix version, but calls `hook` from the destructor of a thread-local.
 #[cfg(any(miri, not(unix)))]
 pub(crate) fn on_exit(hook: fn(usize), token: usize) -> bool {
     struct Hook(std::cell::Cell<(fn(usize), usize)>);

@@ -1,4 +1,8 @@
 //! The general path of an update. It works on any thread and in any state, at the cost of a fence.
+//!
+//! A thread normally writes a *bank* (buffer) of its own. A thread that cannot is a *guest*, and
+//! writes a shared bank. The [crate documentation](crate) describes the protocol, and defines
+//! *cut*, *flip*, *gate* and *staged* groups.
 
 use super::fork;
 use super::local::{ActiveBank, LOCAL, leave, usable_slots};
@@ -14,7 +18,7 @@ use crate::update::{GaugeChange, Update};
 use std::cell::Cell;
 use std::marker::PhantomData;
 
-/// An update in progress. The cut waits until it is dropped.
+/// An update in progress. A cut waits until the `Access` is dropped.
 #[derive(Debug)]
 pub struct Access {
     pub(super) target: Target,
@@ -41,8 +45,11 @@ impl Access {
         Access::enter_for(SectionKind::Update)
     }
 
+    /// Like [`Access::enter`]. If the thread enters as a guest, `section` tells the cut whether it
+    /// is waiting for a single update or for a group.
     pub(super) fn enter_for(section: SectionKind) -> Access {
         LOCAL.with(|local| {
+            // A thread that has a group open as a guest stays in the epoch of that group.
             if let (1.., epoch) = local.guest_groups.get() {
                 return Access::new(None, epoch, Exit::Nothing);
             }
@@ -69,6 +76,7 @@ impl Access {
         access
     }
 
+    /// Enters the current epoch as a guest.
     fn guest(section: SectionKind) -> Access {
         Access::new(None, domain().guests.enter(&domain().epoch, section), Exit::Guest(section))
     }
@@ -76,14 +84,14 @@ impl Access {
     /// Begins an update inside the thread's open group, whose state is `state`.
     fn join(active: ActiveBank, state: u64) -> Access {
         active.bank.store(STATE, UPDATING);
-        // A cut that gives up on this group must see this store. Otherwise the cut would assume
-        // that the thread is between two updates (see `Cut::is_settled`), and could expire the
-        // series that this update uses.
+        // A cut that gives up on this group must see the store above. Otherwise the cut would
+        // assume that the thread is between two updates (see `Cut::is_settled`), and could expire
+        // the series that this update uses.
         barrier::light_in_any_mode();
         let gates = [SCALAR_GATE, HISTOGRAM_GATE].map(|gate| active.bank.load(gate) as usize);
         if usable_slots(active.shard) != (Extent { scalars: gates[0], histograms: gates[1] }) {
-            // More slots were opened after the gates were set. The next group takes the slow path,
-            // which raises the gates to include the new slots.
+            // More slots have become usable since the gates were set. Closing the gauge gate makes
+            // the next group open by the slow path, which raises the gates to include those slots.
             active.bank.store(GAUGE_GATE, 0);
         }
         Access::new(Some(active), active.epoch(), Exit::State(state))
@@ -94,18 +102,19 @@ impl Access {
         Access { target, exit: Cell::new(exit), is_cutting: false, not_send: PhantomData }
     }
 
-    /// Applies an update.
+    /// Applies an update, or holds it back if it belongs to a staged group.
     pub fn apply(&self, update: Update) {
+        let is_commit = false;
         if let (Exit::State(STAGED), Some(active)) = (self.exit.get(), self.target.active) {
             if domain().epoch.load().is_cutting() && active.shard.staging.push(update) {
                 return;
             }
             // The staging log is full, or the cut has ended. The group writes its bank directly
             // from now on.
-            self.target.write_staged(active, false);
+            self.target.write_staged(active, is_commit);
             self.exit.set(Exit::State(GROUPED));
         }
-        self.target.write(update, false);
+        self.target.write(update, is_commit);
     }
 }
 
@@ -148,9 +157,10 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// Writes the staged updates of `from`. `is_commit` must be set if the group is closing. No
-    /// later step then checks whether the writes straddle a flip, so each gauge write has to check
-    /// that itself.
+    /// Writes the updates that the thread of `from` has staged.
+    ///
+    /// `is_commit` must be set if the group is closing. In that case no later step checks whether a
+    /// flip happened during the writes, so each gauge write makes that check itself.
     pub(super) fn write_staged(self, from: ActiveBank, is_commit: bool) {
         from.shard.staging.drain(|update| self.write(update, is_commit));
     }
@@ -190,16 +200,20 @@ impl Target {
         }
     }
 
+    /// Returns the thread's own bank, if it has one with room for this counter or gauge.
     fn bank_for_scalar(self, slot: u32) -> Option<ActiveBank> {
         self.active.filter(|active| (slot as usize) < usable_slots(active.shard).scalars)
     }
 
+    /// Returns the histogram storage of the thread's own bank, if it has one with room for `slot`.
     fn pool_for(self, slot: u32) -> Option<Pool<'static>> {
         let active =
             self.active.filter(|active| (slot as usize) < usable_slots(active.shard).histograms)?;
         Some(Pool { arena: &active.shard.arena, bank: active.bank })
     }
 
+    /// Changes a gauge and marks it as changed. Reports the group as torn if `is_commit` is set and
+    /// the change might miss the snapshot of this epoch.
     fn change_gauge(self, shared: &Shared, slot: u32, change: GaugeChange, is_commit: bool) {
         if slot as usize >= shared.arena.scalars() {
             return;

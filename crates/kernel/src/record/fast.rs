@@ -1,9 +1,12 @@
 //! The fast paths, which are inlined into the application.
 //!
-//! Each compares its slot with a *gate*, a limit stored in the bank. If the slot is below the gate,
-//! the update proceeds. Otherwise the function does nothing and returns `false`. This one
-//! comparison rules out a handle that is not registered, a thread without a shard, an open group,
-//! an interrupted update, and a cut in progress.
+//! Each fast path compares its slot with a *gate*, a limit stored in the thread's current *bank*
+//! (buffer). If the slot is below the gate, the update proceeds. Otherwise the function does
+//! nothing and returns `false`. This one comparison rules out a handle that is not registered, a
+//! thread without a bank, an open group, an interrupted update, and a cut in progress.
+//!
+//! A bank's *state* is nonzero while its thread is writing it, so `leave(bank, 0)` ends an update.
+//! The [crate documentation](crate) describes the protocol.
 
 use super::access::{Access, Target};
 use super::local::{LOCAL, current_bank, leave};
@@ -62,7 +65,7 @@ pub fn try_add_leased(lease: &Lease, n: u64) -> bool {
     true
 }
 
-/// Adds to a float cell.
+/// Adds to a float cell, which is a counter that holds an `f64`.
 #[inline(always)]
 pub fn try_add_float(slot: u32, value: f64) -> bool {
     let Some((bank, slot)) = enter::<SCALAR_GATE>(slot) else { return false };
@@ -72,7 +75,7 @@ pub fn try_add_float(slot: u32, value: f64) -> bool {
 }
 
 /// Adds `value` to the float cell in `slot` and one to the counter `offset` slots after it, as one
-/// update.
+/// update. These are the sum and one bucket of a float histogram.
 #[inline(always)]
 pub fn try_observe(slot: u32, offset: u16, value: f64) -> bool {
     // Only the counter is checked against the gate, because it has the higher of the two slots.
@@ -135,15 +138,18 @@ pub(super) fn record(bank: Cells, slot: usize, value: u64, n: u64, state: u64) {
     record_slow(slot, value, n, state);
 }
 
+/// Records in buckets that are already allocated, or else appends to the bank's journal of values.
+/// Returns `false` if neither is possible.
 #[inline(always)]
 fn try_record_fast(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
+    // `FIRST_HEAD` is zero if the bank has no buckets for any histogram.
     bank.read_own(FIRST_HEAD) != 0
         && buckets::try_record(bank, buckets::own_head(bank, slot), value, n)
         || n == 1 && journal::try_append(bank, slot, value)
 }
 
-/// The slow path of [`record`]. It is `extern "C"` so that it cannot unwind, which lets a caller
-/// keep its group in registers.
+/// The slow path of [`record`]. It is `extern "C"` so that it cannot unwind. A caller then needs
+/// no cleanup code for its open `Group`, and can keep the group in registers.
 #[cold]
 #[inline(never)]
 extern "C" fn record_slow(slot: usize, value: u64, n: u64, state: u64) {
@@ -154,7 +160,8 @@ extern "C" fn record_slow(slot: usize, value: u64, n: u64, state: u64) {
 /// Applies an update of any kind to the current bank, which the thread has entered.
 fn write(update: Update) {
     if let Some(active) = LOCAL.with(|local| local.active()) {
-        Target { active: Some(active), epoch: active.epoch() }.write(update, false);
+        let is_commit = false;
+        Target { active: Some(active), epoch: active.epoch() }.write(update, is_commit);
     }
 }
 
@@ -171,6 +178,7 @@ pub fn record_all(slot: u32, values: &[u64]) {
     }
 }
 
+/// Records each of `values` once in `bank`, which the thread has entered.
 pub(super) fn record_batch(bank: Cells, slot: usize, values: &[u64]) {
     let mut head = buckets::own_head(bank, slot);
     // The compiler does not unroll this loop by itself.
@@ -186,6 +194,8 @@ pub(super) fn record_batch(bank: Cells, slot: usize, values: &[u64]) {
     }
 }
 
+/// Records one value of a batch. `head` caches the location of the histogram's buckets, and is
+/// reloaded after the slow path, which may allocate them.
 #[inline(always)]
 fn record_in_batch(bank: Cells, slot: usize, head: &mut Cells, value: u64) {
     if !(buckets::try_record(bank, *head, value, 1) || journal::try_append(bank, slot, value)) {
@@ -206,6 +216,7 @@ impl Entry {
     /// Begins an update. Returns `None` if the thread must use an [`Access`].
     #[inline(always)]
     pub fn try_enter() -> Option<Entry> {
+        // Slot zero passes any open gate. `try_apply` checks the real slot.
         enter::<SCALAR_GATE>(0).map(|(bank, _)| Entry { bank, not_send: PhantomData })
     }
 

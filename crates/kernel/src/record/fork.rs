@@ -1,5 +1,7 @@
 //! Fork handlers for recorded data. The child starts from zero, so it never reports what its parent
 //! has recorded.
+//!
+//! The [crate documentation](crate) defines *bank*, *shard*, *group* and *guest*.
 
 use super::local::{LOCAL, Ownership};
 use crate::bank::scalars;
@@ -31,17 +33,20 @@ fn replace_gauges(gauges: Vec<(usize, u64)>) -> Vec<(usize, u64)> {
     ManuallyDrop::into_inner(GAUGES_AT_FORK.replace(ManuallyDrop::new(gauges)))
 }
 
-/// Installs the handlers. Racing threads may each install them, which is harmless. Waiting for
-/// another thread could hang a forked child.
+/// Installs the fork handlers, unless they are installed already or this is a loom model.
+///
+/// Racing threads may each install them, which is harmless. A thread does not wait for another to
+/// finish installing, because in a forked child that other thread no longer exists.
 pub(super) fn install_handlers() {
     static IS_INSTALLED: AtomicBool = AtomicBool::new(cfg!(tachometer_loom));
     if !IS_INSTALLED.load(Ordering::Acquire) {
-        platform::thread::on_fork(prepare, parent, child);
+        platform::thread::on_fork(before_fork, after_fork_in_parent, after_fork_in_child);
         IS_INSTALLED.store(true, Ordering::Release);
     }
 }
 
-extern "C" fn prepare() {
+/// Saves what the child keeps: the inherited gauges, and the state of this thread's bank.
+extern "C" fn before_fork() {
     if let Some(shared) = domain().shared() {
         let gauges =
             INHERITED.members_below(shared.arena.scalars()).map(|slot| (slot, shared.gauge(slot)));
@@ -51,17 +56,19 @@ extern "C" fn prepare() {
         .set(LOCAL.with(|local| local.active()).map_or(0, |active| active.bank.load(STATE)));
 }
 
-extern "C" fn parent() {
+/// Frees the saved gauges.
+extern "C" fn after_fork_in_parent() {
     replace_gauges(Vec::new());
 }
 
-/// Empties everything, and reopens the groups that the forking thread had open.
-extern "C" fn child() {
+/// Discards all recorded data, restores the inherited gauges, and reopens the groups that the
+/// forking thread had open.
+extern "C" fn after_fork_in_child() {
     let domain = domain();
     domain.shards.iter().for_each(|shard| shard.wipe());
     domain.shared().inspect(|shared| shared.wipe());
     domain.guests.clear();
-    // A cut in the parent may have been under way.
+    // Start a new epoch with no cut in progress, because the parent may have been in a cut.
     domain.epoch.store(domain.epoch.load().flipped().finished());
     let epoch = domain.epoch.load().number();
     let gauges = replace_gauges(Vec::new());
@@ -71,8 +78,8 @@ extern "C" fn child() {
             scalars::set_mark(shared.pool(epoch).bank, slot);
         }
     }
-    // The handlers can be installed twice, and the second call wipes everything again, so it needs
-    // the gauges too.
+    // Put the gauges back. If the handlers were installed twice, this function runs again, wipes
+    // the gauges, and must restore them again.
     replace_gauges(gauges);
     LOCAL.with(|local| {
         if let Ownership::Owns(shard) | Ownership::Orphaned(shard) = local.ownership.get() {

@@ -6,8 +6,9 @@ use crate::sync::AtomicPtr;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
-fn timer_after(time: Duration) -> WaitTimer {
-    WaitTimer { since: Instant::now() - time, cpu_time: None }
+/// Returns a timer that has been running for `elapsed`.
+fn timer_after(elapsed: Duration) -> WaitTimer {
+    WaitTimer { since: Instant::now() - elapsed, cpu_time: None }
 }
 
 #[test]
@@ -20,6 +21,8 @@ fn the_timer_expires_at_the_timeout() {
 #[test]
 fn a_preempted_thread_gets_more_time() {
     let millis = Duration::from_millis;
+    // `needed` is the CPU time after which a runnable thread counts as stuck. `HOUR` stands for the
+    // CPU time that the thread had used before the timeout, which does not count.
     for (timeout, needed) in [(millis(1), MIN_CPU_TIME), (millis(50), millis(50))] {
         let mut timer = timer_after(timeout);
         assert!(!timer.has_expired(timeout, || Activity::Unknown));
@@ -42,8 +45,11 @@ fn unknown_activity_counts_as_blocked_only_inside_a_group() {
 #[test]
 fn a_stuck_thread_is_remembered_until_it_finishes_its_update() {
     let shards = Shards(AtomicPtr::new(std::ptr::null_mut()));
-    let shard = shards.add(u32::MAX, crate::sizes::shard_plan(0), 1).unwrap();
-    let (banks, mut waiter) = ([0, 1].map(|index| StampedBank { shard, index }), Waiter::new());
+    let (other_thread, max_shards) = (u32::MAX, 1);
+    let shard = shards.add(other_thread, crate::sizes::shard_plan(0), max_shards).unwrap();
+    let banks = [0, 1].map(|index| StampedBank { shard, index });
+    let mut waiter = Waiter::new();
+    // Each step sets the states of the shard's two banks. Zero means that the update has finished.
     for states in [[UPDATING, UPDATING], [0, UPDATING], [0, 0]] {
         banks.iter().zip(states).for_each(|(bank, state)| bank.cells().store(STATE, state));
         let mut stuck = waiter.wait(&banks, 1, Duration::ZERO, || ());
@@ -59,6 +65,7 @@ fn a_wait_clears_only_the_guest_timer_of_its_epoch() {
         let mut waiter = Waiter::new();
         waiter.guests = [0; 2].map(|_| Some(timer_after(Duration::ZERO)));
         assert_eq!(waiter.wait(&[], epoch, HOUR, || ()).len(), 0);
+        // An epoch uses the timer at `epoch % 2`, so only the other timer remains.
         assert_eq!(waiter.guests.each_ref().map(Option::is_some), [epoch % 2 == 1, epoch % 2 == 0]);
     }
 }

@@ -11,21 +11,22 @@ impl Counts {
             self.add(octave.index, octave.cells.non_empty(), octave.sum);
         }
         self.extremes.widen(other.extremes);
-        self.limit();
+        self.cap_if_saturated();
     }
 
     /// The values that were added since `earlier`, which has the same shape. `None` if a bucket has
     /// fewer values than in `earlier`.
     ///
-    /// The extremes of the result are the bounds of its buckets, narrowed to the extremes of
-    /// `self`.
+    /// The exact extremes of the added values are unknown. The result uses the bounds of its lowest
+    /// and highest non-empty buckets instead, narrowed to the extremes of `self`.
     pub fn since(&self, earlier: &Counts) -> Option<Counts> {
         debug_assert_eq!(self.shape, earlier.shape);
         if earlier.octaves().any(|octave| self.octave(octave.index).is_none()) {
             return None;
         }
         let mut added = Counts::new(self.shape);
-        let mut buckets = Vec::new();
+        // The index and the increase of each bucket that grew in the current octave.
+        let mut increases = Vec::new();
         for now in self.octaves() {
             let Some(before) = earlier.octave(now.index) else {
                 added.add(now.index, now.cells.non_empty(), now.sum);
@@ -34,25 +35,27 @@ impl Counts {
             let mut has_decreased = false;
             now.cells.for_each_change(before.cells, |index, now, before| {
                 match now.checked_sub(before) {
-                    Some(increase) => buckets.push((index, increase)),
+                    Some(increase) => increases.push((index, increase)),
                     None => has_decreased = true,
                 }
             });
             if has_decreased {
                 return None;
             }
-            if !buckets.is_empty() {
-                added.add(now.index, buckets.drain(..), now.sum.saturating_sub(before.sum));
+            if !increases.is_empty() {
+                added.add(now.index, increases.drain(..), now.sum.saturating_sub(before.sum));
             }
         }
-        let first_bucket_and_high = added.buckets().next().zip(added.bound_at_rank(added.count));
-        if let Some(((low, _, _), high)) = first_bucket_and_high {
+        let lowest_bound = added.buckets().next().map(|(low, _, _)| low);
+        let highest_bound = added.bound_at_rank(added.count);
+        if let Some((low, high)) = lowest_bound.zip(highest_bound) {
             added.extremes =
                 Extremes::new(low.max(!self.extremes.not_min), high.min(self.extremes.max));
         }
         Some(added)
     }
 
+    /// Returns the octave (power-of-two range) with this index, or `None` if it has no values.
     fn octave(&self, octave: usize) -> Option<Octave<'_>> {
         self.position(octave).ok().map(|position| self.view(&self.entries[position]))
     }

@@ -1,4 +1,5 @@
-//! Adds values and buckets to a histogram.
+//! Adds values and buckets to a histogram. An *octave* is a power-of-two range of values; see
+//! [`Shape`].
 
 use super::{Counts, Entry};
 use crate::histogram::cells::{Cell, CellVec, any_width};
@@ -9,6 +10,8 @@ impl Counts {
     pub fn record_all(&mut self, mut values: &[u64]) {
         let len = values.len() as u64;
         let max_added_sum = u128::from(len) * u128::from(u64::MAX);
+        // `record_in_place` does not check for overflow. If the totals could saturate, record the
+        // values one by one instead.
         if self.count.saturating_add(len) == u64::MAX
             || self.sum.checked_add(max_added_sum).is_none()
         {
@@ -22,6 +25,7 @@ impl Counts {
             self.count += recorded as u64;
             self.sum = self.entries.iter().map(|entry| entry.sum).sum();
             let Some((&value, rest)) = values[recorded..].split_first() else { return };
+            // This value needs a new octave or wider counts, which `record_n` allocates.
             self.record_n(value, 1);
             values = rest;
         }
@@ -35,14 +39,14 @@ impl Counts {
         let (octave, index) = self.shape.locate(value);
         self.add(octave, [(index, n)], u128::from(value) * u128::from(n));
         self.extremes.widen(Extremes::new(value, value));
-        self.limit();
+        self.cap_if_saturated();
     }
 
     /// Adds `n` values that add up to `sum` to the bucket of `value`. The extremes grow to include
     /// the whole bucket.
     ///
-    /// This restores a stored histogram, so the buckets are capped only if the total count would
-    /// exceed `u64::MAX`, and not if it is exactly that.
+    /// This method is for restoring a stored histogram, which must come back unchanged. So it caps
+    /// the buckets only if the total count would exceed `u64::MAX`, not if it equals `u64::MAX`.
     pub fn add_bucket(&mut self, value: u64, n: u64, sum: u128) {
         if n == 0 {
             return;
@@ -53,7 +57,7 @@ impl Counts {
         let (low, high) = self.shape.bounds(octave, index);
         self.extremes.widen(Extremes::new(low, high));
         if overflows {
-            self.limit();
+            self.cap_if_saturated();
         }
     }
 
@@ -65,16 +69,16 @@ impl Counts {
     /// bucket is below 2⁶⁴. Otherwise the result is a lower bound. A sum that is inconsistent with
     /// the buckets is replaced by the nearest consistent sum.
     ///
-    /// If `settled`, `extremes` are the exact smallest and largest value. Otherwise the block was
-    /// read in the middle of an update, and the extremes are fitted to the first and the last
-    /// bucket that is not empty.
+    /// If `has_exact_extremes`, `extremes` are the exact smallest and largest value. Otherwise the
+    /// buckets may have been read in the middle of an update, and `extremes` are adjusted to lie in
+    /// the first and the last bucket that is not empty.
     pub fn add_block(
         &mut self,
         first: u64,
         buckets: &[u64],
         sum: u64,
         extremes: Extremes,
-        settled: bool,
+        has_exact_extremes: bool,
     ) {
         let shape = self.shape;
         let (octave, offset) = shape.locate(first);
@@ -90,13 +94,13 @@ impl Counts {
         // Each value exceeds the lower bound of its bucket by at most the bucket's width minus one.
         let slack = count.saturating_mul((1 << octave) - 1);
         self.add(octave, counts(), recover_sum(sum, min_sum, slack));
-        self.extremes.widen(match settled {
+        self.extremes.widen(match has_exact_extremes {
             true => extremes,
             false => {
                 fit_extremes(extremes, shape.bounds(octave, lowest), shape.bounds(octave, highest))
             }
         });
-        self.limit();
+        self.cap_if_saturated();
     }
 }
 
@@ -111,7 +115,7 @@ fn record_in_place<T: Cell>(
     values: &[u64],
 ) -> usize {
     // For each octave: its position in `entries` (`u8::MAX` if it has none), and what to add to
-    // `value >> octave` to get the index of the cell.
+    // `value >> octave` to get the index of the value's count in `cells`.
     let mut positions = [u8::MAX; 64];
     let mut offsets = [0u32; 64];
     for (position, entry) in entries.iter().enumerate() {
@@ -138,14 +142,18 @@ fn record_in_place<T: Cell>(
 
 /// Returns the number in `min_sum..=min_sum + slack` that is nearest to `sum` modulo 2⁶⁴.
 fn recover_sum(sum: u64, min_sum: u128, slack: u64) -> u128 {
-    let above = sum.wrapping_sub(min_sum as u64);
-    let is_nearer_to_min = above.wrapping_neg() < above.saturating_sub(slack);
-    min_sum.saturating_add(if is_nearer_to_min { 0 } else { above.min(slack).into() })
+    let excess = sum.wrapping_sub(min_sum as u64);
+    // Modulo 2⁶⁴, `sum` is `-excess` below the start of the range and `excess - slack` above its
+    // end. The second distance is zero if `sum` is in the range.
+    let is_nearer_to_min = excess.wrapping_neg() < excess.saturating_sub(slack);
+    min_sum.saturating_add(if is_nearer_to_min { 0 } else { excess.min(slack).into() })
 }
 
-/// Fits the minimum into the `first` bucket and the maximum into the `last`, which are given by
-/// their bounds. The maximum is clamped. A minimum outside its bucket, and an extreme that is
-/// missing, become the lower bound of the bucket.
+/// Moves the minimum into the `first` bucket and the maximum into the `last` bucket. Each bucket is
+/// given as its lower and upper bound.
+///
+/// A maximum outside its bucket is clamped, and a minimum outside its bucket becomes the bucket's
+/// lower bound. If `extremes` is empty, both become the lower bounds of their buckets.
 fn fit_extremes(extremes: Extremes, first: (u64, u64), last: (u64, u64)) -> Extremes {
     let min = Some(!extremes.not_min).filter(|min| (first.0..=first.1).contains(min));
     let min = min.filter(|_| !extremes.is_empty()).unwrap_or(first.0);

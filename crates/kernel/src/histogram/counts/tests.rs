@@ -21,6 +21,7 @@ impl Random {
     }
 }
 
+/// Returns a histogram in which each `(value, n)` of `values` was recorded `n` times.
 fn counts_of(shape: Shape, values: &[(u64, u64)]) -> Counts {
     let mut counts = Counts::new(shape);
     values.iter().for_each(|&(value, n)| counts.record_n(value, n));
@@ -49,6 +50,7 @@ fn assert_matches(counts: &Counts, values: &[(u64, u64)]) {
     assert_eq!(counts.sum(), octaves.values().map(|totals| totals.1).sum());
     assert_eq!((counts.extremes(), counts.extremes().is_empty()), (extremes, values.is_empty()));
 
+    // Check ranks and cumulative counts at both ends of each bucket, and in the gaps between them.
     let (mut bounds, mut cumulative, mut below) = (Vec::new(), Vec::new(), 0);
     for (&(low, high), &n) in &buckets {
         if low > 0 && bounds.last().is_none_or(|&last| last < low) {
@@ -66,9 +68,10 @@ fn assert_matches(counts: &Counts, values: &[(u64, u64)]) {
 }
 
 #[test]
-fn matches_a_list_of_values() {
+fn recording_merging_and_subtracting_match_a_list_of_values() {
     for seed in 0..24 {
-        let (shape, mut random) = (Shape::new(seed as u8 % 3 + 1), Random(seed));
+        let shape = Shape::new(seed as u8 % 3 + 1);
+        let mut random = Random(seed);
         let (mut counts, mut model) = (Counts::new(shape), Vec::new());
         assert_matches(&counts, &model);
         for step in 0..4 {
@@ -78,7 +81,9 @@ fn matches_a_list_of_values() {
                 counts.record_all(values);
                 model.extend(values.iter().map(|&value| (value, 1)));
             }
-            let (value, n) = (random.value(), 1 + random.next() % (1 << (12 * step)));
+            let value = random.value();
+            // The weight grows with each step, so that the counts need ever wider integers.
+            let n = 1 + random.next() % (1 << (12 * step));
             counts.record_n(value, n);
             model.push((value, n));
             assert_matches(&counts, &model);
@@ -96,6 +101,7 @@ fn matches_a_list_of_values() {
 
 #[test]
 fn cells_widen_when_a_count_needs_it() {
+    // The largest count that fits in each width, and that width in bytes.
     for (max_count, width) in [(0xFF, 1), (0xFFFF, 2), (0xFFFF_FFFF, 4)] {
         let mut counts = counts_of(SHAPE, &[(1_000, max_count - 1), (5, 7)]);
         // The value 5 is in octave 0, which has 256 buckets. Every other octave has 128.
@@ -150,11 +156,12 @@ fn adding_blocks_matches_recording_their_values() {
             extremes.widen(Extremes::new(value, value));
             model.push((value, n));
         }
-        let mut unsettled = counts.clone();
-        unsettled.add_block(first, &buckets, sum, extremes, false);
+        // Adjusting extremes that are already exact must not change them.
+        let mut adjusted = counts.clone();
+        adjusted.add_block(first, &buckets, sum, extremes, false);
         counts.add_block(first, &buckets, sum, extremes, true);
         assert_matches(&counts, &model);
-        assert_eq!(unsettled, counts);
+        assert_eq!(adjusted, counts);
     }
 }
 
@@ -171,14 +178,15 @@ fn sums_are_clamped_to_the_buckets() {
         counts.add_block(512, &[0, 3], sum, NO_EXTREMES, false);
         assert_eq!(counts.sum(), expected.into(), "{sum}");
     }
-    // Equally far from both ends of 512..=518.
+    // Two values in 512..=515 have a sum in 1024..=1030. Modulo 2⁶⁴, the given sum is equally far
+    // from both ends of that range, and the upper end wins.
     let mut counts = Counts::new(SHAPE);
     counts.add_block(512, &[2], (1 << 63) + 1_027, NO_EXTREMES, false);
     assert_eq!(counts.sum(), 1_030);
 }
 
 #[test]
-fn unsettled_extremes_are_fitted_to_the_buckets() {
+fn inexact_extremes_are_fitted_to_the_buckets() {
     let fitted = |first, buckets: &[u64], extremes| {
         let mut counts = Counts::new(SHAPE);
         counts.add_block(first, buckets, 0, extremes, false);
@@ -197,6 +205,7 @@ fn unsettled_extremes_are_fitted_to_the_buckets() {
 
 #[test]
 fn counts_that_overflow_are_limited() {
+    // Each of the 256 buckets of octave 0 is capped at an equal share of `u64::MAX`.
     let max_count = u64::MAX / 256;
     let full = counts_of(SHAPE, &[(1, 5), (2, u64::MAX - 6)]);
     assert_eq!(full.count(), u64::MAX - 1);
@@ -215,6 +224,7 @@ fn counts_that_overflow_are_limited() {
         assert_eq!([counts.count(), counts.octaves().next().unwrap().count], [max_count + 5; 2]);
         assert!(counts.sum() > full.sum());
     }
+    // `add_bucket` allows a total of exactly `u64::MAX`.
     let mut restored = full.clone();
     restored.add_bucket(2, 1, 2);
     assert_eq!(restored.count(), u64::MAX);
@@ -233,6 +243,7 @@ fn sums_saturate() {
 #[test]
 fn stored_buckets_and_sums_are_restored() {
     let mut counts = Counts::new(SHAPE);
+    // 1,001 is in the bucket 1000..=1003.
     counts.add_bucket(1_001, 2, 2_003);
     assert_eq!((counts.sum(), counts.extremes()), (2_003, Extremes::new(1_000, 1_003)));
     counts.add_bucket(3, 1, 0);
@@ -250,8 +261,11 @@ fn since_bounds_the_extremes_and_detects_resets() {
         later.since(&earlier).unwrap().extremes()
     };
     assert_eq!(extremes(&[]), NO_EXTREMES);
+    // The extremes are the bounds of the buckets, which are 4 wide in this range, unless the
+    // extremes of the whole histogram are narrower.
     assert_eq!(extremes(&[601, 701]), Extremes::new(600, 703));
     assert_eq!(extremes(&[514, 1_000]), Extremes::new(513, 1_001));
+    // A histogram that lacks some of the earlier values must have been reset.
     assert_eq!(counts_of(SHAPE, &[(513, 9)]).since(&earlier), None);
     assert_eq!(counts_of(SHAPE, &[(5, 9)]).since(&earlier), None);
 }
