@@ -3,7 +3,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// The number of steps into which the window is divided.
+/// The number of steps into which the window is divided. Expiry times are rounded up to a whole
+/// step, which limits the number of entries.
 const STEPS: u128 = 16;
 
 /// The largest of the values that were recorded recently. A value counts for the length of the
@@ -31,12 +32,14 @@ impl<T: Copy + PartialOrd> RecentMax<T> {
         let (now, window) = (now.as_nanos(), window.as_nanos());
         let expiry = (now + window).next_multiple_of((window / STEPS).max(1));
         // Drop expired entries. Also drop entries that expire later than a new entry would, which
-        // are from an earlier engine whose clock was ahead.
+        // can happen if the entries were recorded under an earlier engine whose clock was ahead.
         self.0.retain(|(_, entry_expiry)| (now..=expiry + window / STEPS).contains(entry_expiry));
         for value in values {
+            // An older value that is not larger than `value` can never be the maximum again.
             while self.0.back().is_some_and(|last| last.0 <= value) {
                 self.0.pop_back();
             }
+            // Skip `value` if a larger value stays in the window at least as long.
             if self.0.back().is_none_or(|last| last.1 < expiry) {
                 self.0.push_back((value, expiry));
             }
@@ -64,10 +67,12 @@ mod tests {
             let value = (random.below(4) > 0).then(|| 10_000 - round + random.magnitude(6));
             all.extend(value.map(|value| (now, value)));
             recent.advance(Duration::from_millis(now), Duration::from_millis(window), value);
-            let within = |span| {
+            let max_within = |span| {
                 all.iter().filter(|sample| sample.0 + span >= now).map(|sample| sample.1).max()
             };
-            assert!((within(window)..=within(window + 100)).contains(&recent.get()), "{round}");
+            // One step is 1,600 / 16 = 100 ms.
+            let expected = max_within(window)..=max_within(window + 100);
+            assert!(expected.contains(&recent.get()), "{round}");
             assert!(recent.0.len() <= STEPS as usize + 1);
         }
     }

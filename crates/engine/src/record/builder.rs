@@ -28,7 +28,9 @@ pub struct MetricBuilder<'a> {
     pub(crate) registry: &'a Registry,
     pub(crate) name: String,
     help: String,
+    /// The names and values of the constant labels.
     pub(crate) labels: Vec<(String, String)>,
+    /// The names of a family's dynamic labels, whose values are only known at run time.
     pub(crate) keys: Vec<String>,
     pub(crate) options: Options,
 }
@@ -185,7 +187,7 @@ impl MetricBuilder<'_> {
     /// Returns an error if a name is invalid, the metric is already registered with a different
     /// definition, or there are too many series.
     pub fn counter(self) -> Result<Counter, Error> {
-        self.single()
+        self.register_single()
     }
 
     /// Registers an up-down counter.
@@ -193,7 +195,7 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// See [`MetricBuilder::counter`].
     pub fn up_down_counter(self) -> Result<UpDownCounter, Error> {
-        self.single()
+        self.register_single()
     }
 
     /// Registers a gauge.
@@ -201,15 +203,15 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// See [`MetricBuilder::counter`].
     pub fn gauge(self) -> Result<Gauge, Error> {
-        self.single()
+        self.register_single()
     }
 
     /// Registers a gauge whose value comes from `read`. The function is called for each snapshot,
-    /// after the cut. It runs on a thread of the engine, or on the thread that takes the snapshot
-    /// if the engine has a manual clock.
+    /// after the recorded metrics have been collected. It runs on a thread of the engine, or on the
+    /// thread that takes the snapshot if the engine has a manual clock.
     ///
     /// If `read` blocks for longer than [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT),
-    /// snapshots continue without it, the gauge is NaN until it returns, and the health report
+    /// snapshots stop waiting for it. The gauge is NaN until `read` returns, and the health report
     /// names the metric. With a manual clock there is no timeout.
     ///
     /// If `read` panics, the panic is caught, the gauge is NaN, and
@@ -267,10 +269,11 @@ impl MetricBuilder<'_> {
     /// Returns the errors of [`MetricBuilder::counter`], or an error if the bucket boundaries are
     /// not finite and ascending.
     pub fn histogram(self) -> Result<Histogram, Error> {
-        self.single()
+        self.register_single()
     }
 
-    fn single<M: Metric>(self) -> Result<M, Error> {
+    /// Registers a metric that has one series, and returns its handle.
+    fn register_single<M: Metric>(self) -> Result<M, Error> {
         Ok(M::handle(HandleSlot::bound(register_slot(self, M::KIND)?)))
     }
 
@@ -283,8 +286,10 @@ impl MetricBuilder<'_> {
         Ok(EnumFamily::from_bound(self.bind_combinations(M::KIND, L::COUNT, L::pairs)?))
     }
 
-    /// Registers the series of an enum family. This function is not generic, so it is compiled only
-    /// once.
+    /// Registers the series of an enum family, which has `count` combinations of label values.
+    /// `pairs` returns the label names and values of the combination at an index.
+    ///
+    /// This function is not generic, so it is compiled only once.
     fn bind_combinations(
         mut self,
         kind: Kind,
@@ -333,6 +338,7 @@ impl MetricBuilder<'_> {
         self.keyed_typed_family()
     }
 
+    /// Like [`MetricBuilder::typed_family`], but uses the label names from [`MetricBuilder::keys`].
     pub(crate) fn keyed_typed_family<M: Metric, L: TypedLabels>(
         mut self,
     ) -> Result<TypedFamily<M, L>, Error> {
@@ -340,8 +346,8 @@ impl MetricBuilder<'_> {
         Ok(TypedFamily::from_members(self.members(M::KIND, L::ENCODINGS.len())?))
     }
 
-    /// Registers a family that must have `width` labels. This function is not generic, so it is
-    /// compiled only once.
+    /// Registers a family that must have `width` dynamic labels, and returns the table of its
+    /// series. This function is not generic, so it is compiled only once.
     pub(crate) fn members(mut self, kind: Kind, width: usize) -> Result<Arc<Members>, Error> {
         if self.keys.len() != width {
             return Err(Error::InvalidSetting {
@@ -355,7 +361,7 @@ impl MetricBuilder<'_> {
     }
 }
 
-/// Registers one series of `kind`, and returns its slot.
+/// Registers one series of `kind`, and returns its slot: the storage that it records in.
 ///
 /// # Errors
 /// See [`MetricBuilder::counter`].

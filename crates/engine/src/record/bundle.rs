@@ -1,7 +1,7 @@
 //! Bundles: [`bundle!`](crate::bundle) declares a struct of handles together with the names, units,
-//! help texts and labels of its metrics. The macro writes the struct, a function that returns the
-//! declaration as data, and a table of the fields. One loop, which all bundles share, registers the
-//! fields of that table.
+//! help texts and labels of its metrics. The macro generates the struct, a function that returns
+//! the declaration as data, and a list with a [`Field`] for each metric. [`Fields::register`],
+//! which all bundles share, registers the metrics in that list.
 
 use super::builder::MetricBuilder;
 use super::family::Metric;
@@ -22,7 +22,7 @@ use std::cell::LazyCell;
 /// scope](Registry::unregister), which also removes the component's callbacks and other metrics.
 /// Use this trait to remove only a part of a scope.
 ///
-/// This is a trait so that a bundle can also have a method of its own with the same name.
+/// This is a trait so that an application can still define its own `unregister` method on a bundle.
 pub trait Unregister {
     /// Unregisters every metric of the bundle. Their final values appear in one more snapshot, and
     /// the bundle can be registered again.
@@ -54,7 +54,8 @@ pub trait BundleField: Sized {
     fn unregister_field(&self) {}
 }
 
-/// Implements [`BundleField`] for the handle of one series, which `$register` registers.
+/// Implements [`BundleField`] for a handle type that has one series. `$register` is the builder
+/// method that returns such a handle.
 macro_rules! single_series_field {
     ($handle:ident, $register:path) => {
         impl BundleField for $handle {
@@ -167,11 +168,12 @@ pub struct Fields(std::vec::IntoIter<Box<dyn Any>>);
 impl Fields {
     /// Registers the `fields` of the bundle `name` under `prefix`.
     ///
-    /// Building the declaration, with its panels and alerts, costs about as much as the
-    /// registration, so it is skipped if the registry already has the declaration.
+    /// `declaration` builds the bundle's declaration, with its panels and alerts. That costs about
+    /// as much as the registration, so it is called only if needed: usually only if the registry
+    /// does not have the declaration yet.
     ///
     /// # Errors
-    /// As [`MetricBuilder::counter`].
+    /// See [`MetricBuilder::counter`].
     pub fn register(
         registry: &Registry,
         (name, prefix): (&str, &str),
@@ -182,6 +184,8 @@ impl Fields {
         let declared = LazyCell::new(|| declaration(prefix));
         let mut handles = Vec::with_capacity(fields.len());
         for (index, field) in fields.iter().enumerate() {
+            // A name in the style of a recording rule, `level:metric:operation`, does not start
+            // with the prefix. The declaration puts the prefix in the right place.
             let full_name = if field.name.contains(':') {
                 declared.series()[index].full_name().to_owned()
             } else {
@@ -196,8 +200,8 @@ impl Fields {
         Ok(Fields(handles.into_iter()))
     }
 
-    /// Returns the next field. The macro requests the types that it passed to [`Fields::register`],
-    /// in the same order.
+    /// Returns the next field. `F` must be the type that the field was registered as. The macro
+    /// ensures this by taking the fields in the order in which it listed them.
     ///
     /// `extern "C"` guarantees that this does not unwind, so the caller needs no code to drop the
     /// fields that it has already taken.

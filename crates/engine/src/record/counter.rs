@@ -58,7 +58,7 @@ impl CounterRef<'_> {
     }
 }
 
-/// Adds to a counter or an up-down counter.
+/// Adds `n` to the counter or up-down counter that is stored in `slot`.
 #[inline(always)]
 pub(crate) fn add(slot: u32, n: u64) {
     if !try_add(slot, n) {
@@ -66,8 +66,11 @@ pub(crate) fn add(slot: u32, n: u64) {
     }
 }
 
-/// The slow path of [`add`]. `extern "C"` guarantees that it does not unwind, so a caller can keep
-/// an open group in registers instead of spilling it for cleanup.
+/// The slow path of [`add`].
+///
+/// `extern "C"` guarantees that this function does not unwind. A caller with an open
+/// [`Group`](crate::Group) then needs no cleanup code to drop the group, so the compiler can keep
+/// the group in registers.
 #[cold]
 #[inline(never)]
 pub(crate) extern "C" fn add_slowly(slot: u32, n: u64) {

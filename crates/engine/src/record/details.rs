@@ -1,7 +1,8 @@
 //! A handle's data other than its route, packed into 20 bytes.
 //!
-//! An update reads only the route, which is the handle's slot and flags. Smaller handles put more
-//! routes in each cache line, so everything else is kept as small as possible.
+//! An update reads only the *route*: a word with flags and the *slot*, which is the index of the
+//! series' storage. Smaller handles put more routes in each cache line, so everything else is kept
+//! as small as possible.
 
 use super::ignored::{IgnoredSetters, Setter};
 use crate::limits::{MAX_HELP_BYTES, MAX_NAME_BYTES};
@@ -31,6 +32,7 @@ const UNIT: Field = Field { shift: 23, width: 3 };
 const FIGURES: Field = Field { shift: 26, width: 2 };
 /// One bit for each [`Setter`] that had no effect.
 const IGNORED: Field = Field { shift: 28, width: 3 };
+/// Whether the handle owns a [`HeldSlot`], which keeps its slot allocated.
 const IS_HELD: Field = Field { shift: 31, width: 1 };
 
 // A name or help text whose length does not fit its field is truncated. The truncated text must
@@ -43,13 +45,14 @@ const _: () = assert!(HELP_LEN.max() as usize > MAX_HELP_BYTES + 4);
 /// records which setters were ignored because the handle was already registered.
 #[repr(C, packed(4))]
 pub(super) struct Details {
+    /// The bit fields, from [`NAME_LEN`] to [`IS_HELD`].
     bits: u32,
     /// If [`IS_HELD`] is set, an owning pointer from [`HeldSlot::into_raw`]. Otherwise the metric's
     /// name, a `&'static str` of [`NAME_LEN`] bytes.
-    first: *const u8,
-    /// If any setter is [`IGNORED`], the `&'static Location` of the last one. Otherwise the help
-    /// text, a `&'static str` of [`HELP_LEN`] bytes.
-    second: *const u8,
+    name_or_slot: *const u8,
+    /// If any setter is [`IGNORED`], the `&'static Location` of the last ignored call. Otherwise
+    /// the help text, a `&'static str` of [`HELP_LEN`] bytes.
+    help_or_location: *const u8,
 }
 
 // SAFETY: the pointers stand for `&'static` references and a `HeldSlot`, all of which are `Send`
@@ -69,14 +72,19 @@ const fn fitting_len(text: &str, field: Field) -> u32 {
 
 impl Details {
     pub(super) const fn declared(name: &'static str, help: &'static str) -> Details {
-        let mut details = Details { bits: 0, first: name.as_ptr(), second: help.as_ptr() };
+        let mut details =
+            Details { bits: 0, name_or_slot: name.as_ptr(), help_or_location: help.as_ptr() };
         details.set(NAME_LEN, fitting_len(name, NAME_LEN));
         details.set(HELP_LEN, fitting_len(help, HELP_LEN));
         details
     }
 
     pub(super) fn holding(held: HeldSlot) -> Details {
-        Details { bits: 1 << IS_HELD.shift, first: held.into_raw().cast(), second: "".as_ptr() }
+        Details {
+            bits: 1 << IS_HELD.shift,
+            name_or_slot: held.into_raw().cast(),
+            help_or_location: "".as_ptr(),
+        }
     }
 
     const fn get(&self, field: Field) -> u32 {
@@ -102,7 +110,7 @@ impl Details {
     pub(super) const fn ignore(&mut self, setter: Setter) {
         assert!((setter as u32) < IGNORED.width);
         self.set(IGNORED, self.get(IGNORED) | 1 << setter as u32);
-        self.second = std::ptr::from_ref(Location::caller()).cast();
+        self.help_or_location = std::ptr::from_ref(Location::caller()).cast();
     }
 
     pub(super) fn unit(&self) -> Unit {
@@ -117,27 +125,32 @@ impl Details {
     pub(super) fn ignored(&self) -> IgnoredSetters {
         match self.get(IGNORED) {
             0 => IgnoredSetters::NONE,
-            // SAFETY: see `second`.
-            setters => IgnoredSetters::new(setters as u8, unsafe { &*self.second.cast() }),
+            setters => {
+                // SAFETY: a setter was ignored, so `help_or_location` is a `&'static Location`.
+                IgnoredSetters::new(setters as u8, unsafe { &*self.help_or_location.cast() })
+            }
         }
     }
 
     /// The declared name; empty for a handle from a registry.
     pub(super) fn name(&self) -> &'static str {
-        // SAFETY: see `first`. With a held slot the length is zero, and the pointer is not null.
-        unsafe { text(self.first, self.get(NAME_LEN)) }
+        // SAFETY: without a held slot, `name_or_slot` points to the name. With a held slot, the
+        // length is zero and the pointer is not null.
+        unsafe { text(self.name_or_slot, self.get(NAME_LEN)) }
     }
 
     /// The declared help text, unless a setter was ignored.
     pub(super) fn help(&self) -> Option<&'static str> {
-        // SAFETY: see `second`.
-        (self.get(IGNORED) == 0).then(|| unsafe { text(self.second, self.get(HELP_LEN)) })
+        let has_help = self.get(IGNORED) == 0;
+        // SAFETY: if no setter was ignored, `help_or_location` points to the help text.
+        has_help.then(|| unsafe { text(self.help_or_location, self.get(HELP_LEN)) })
     }
 
     /// Returns a clone of the held slot, if there is one.
     pub(super) fn held(&self) -> Option<HeldSlot> {
-        // SAFETY: see `first`. The value that is rebuilt from the pointer is not dropped.
-        let borrow = || ManuallyDrop::new(unsafe { HeldSlot::from_raw(self.first.cast()) });
+        // SAFETY: `borrow` is called only if `IS_HELD` is set, so `name_or_slot` comes from
+        // `HeldSlot::into_raw`. The value that is rebuilt from the pointer is not dropped.
+        let borrow = || ManuallyDrop::new(unsafe { HeldSlot::from_raw(self.name_or_slot.cast()) });
         (self.get(IS_HELD) == 1).then(|| HeldSlot::clone(&borrow()))
     }
 }
@@ -151,16 +164,17 @@ unsafe fn text(start: *const u8, len: u32) -> &'static str {
 
 impl Clone for Details {
     fn clone(&self) -> Details {
-        let first = self.held().map_or(self.first, |held| held.into_raw().cast());
-        Details { bits: self.bits, first, second: self.second }
+        let name_or_slot = self.held().map_or(self.name_or_slot, |held| held.into_raw().cast());
+        Details { bits: self.bits, name_or_slot, help_or_location: self.help_or_location }
     }
 }
 
 impl Drop for Details {
     fn drop(&mut self) {
         if self.get(IS_HELD) == 1 {
-            // SAFETY: see `first`. It is not used again.
-            drop(unsafe { HeldSlot::from_raw(self.first.cast()) });
+            // SAFETY: `IS_HELD` is set, so `name_or_slot` comes from `HeldSlot::into_raw`. The
+            // pointer is not used again.
+            drop(unsafe { HeldSlot::from_raw(self.name_or_slot.cast()) });
         }
     }
 }
@@ -174,6 +188,7 @@ mod tests {
     fn handles_are_small() {
         let sizes = (size_of::<Counter>(), size_of::<Histogram>());
         if cfg!(target_pointer_width = "64") {
+            // A route takes 4 bytes and `Details` takes 20. A histogram adds 16 for its `Buckets`.
             assert_eq!(sizes, (24, 40));
         } else {
             assert!(sizes.0 <= 24 && sizes.1 <= 40, "{sizes:?}");
@@ -199,6 +214,7 @@ mod tests {
     fn long_text_is_truncated_at_a_character_boundary() {
         let text = "é".repeat(5_000).leak();
         let details = Details::declared(text, text);
+        // The length fields hold at most 1,023 and 8,191, and each `é` takes two bytes.
         assert_eq!((details.name(), details.help()), (&text[..1_022], Some(&text[..8_190])));
     }
 

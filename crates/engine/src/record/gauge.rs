@@ -7,9 +7,10 @@ use tachometer_kernel::slots::SINK;
 scalar_handle! {
     /// A value that can be set, such as a term, a temperature or a size.
     ///
-    /// A gauge is a single value that all threads share. It is part of the consistent cut and can
-    /// be updated in a [`Group`](crate::Group). If `applied <= committed` is always true in the
-    /// program, it is true in every complete snapshot.
+    /// A gauge is a single value that all threads share. It can be updated in a
+    /// [`Group`](crate::Group), and is consistent with the other metrics in a snapshot. For
+    /// example, if two gauges always satisfy `applied <= committed` in the program, they also do so
+    /// in every complete snapshot.
     ///
     /// `set` is a store to a shared cache line, and `add` is a compare-and-swap loop. If many
     /// threads add and subtract in hot loops, use an [`UpDownCounter`](crate::UpDownCounter).
@@ -88,8 +89,10 @@ fn change_slowly(slot: u32, change: GaugeChange) {
     record::apply(Update::Gauge { slot, change });
 }
 
-/// Returns the bits of a gauge or a state set. Unrelated handles that have no slot of their own
-/// share the slot [`SINK`]. Its contents are meaningless, so this returns zero for it.
+/// Returns the bits of the gauge or state set that is stored in `slot`.
+///
+/// Returns zero for the slot [`SINK`]. All handles that have no storage of their own write to that
+/// slot, so its contents are meaningless.
 pub(crate) fn bits(slot: u32) -> u64 {
     if slot as usize == SINK { 0 } else { record::gauge(slot) }
 }

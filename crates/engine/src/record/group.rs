@@ -15,12 +15,13 @@ use tachometer_kernel::record;
 /// [`Snapshot::deferred_groups`](crate::Snapshot::deferred_groups).
 ///
 /// Every update that the thread makes while the group is open is part of it, including updates
-/// through a plain handle. Those are slower than the group's methods. Groups nest: the inner one
-/// joins the outer one.
+/// through a plain handle, although the group's methods are faster. Groups can be nested: the inner
+/// group becomes part of the outer group.
 ///
 /// A gauge that is set in a group may be written only when the group closes. If several threads set
-/// the same gauge, close the group before releasing the lock that orders them. Additions to the
-/// same gauge or float metric may be added up first, which can change the rounding of the result.
+/// the same gauge, close the group before releasing the lock that orders their writes. Several
+/// additions to the same gauge or float metric may be combined into one, which can change the
+/// rounding of the result.
 ///
 /// A group can have up to [`MAX_STAGED_UPDATES`](crate::limits::MAX_STAGED_UPDATES) updates without
 /// the risk of an incomplete snapshot. Close it quickly, and do not block while it is open. A
@@ -114,8 +115,9 @@ impl Group {
 impl Drop for Group {
     #[inline(always)]
     fn drop(&mut self) {
-        // SAFETY: the group is dropped only once, and the engine runs no code of the application
-        // while it has an `Access`.
+        // SAFETY: `close` must be called once, and not during an update (an `Access`). The group is
+        // dropped only once. The application cannot drop it during an update, because the engine
+        // runs no application code while it has an `Access`.
         unsafe { self.open.close() };
     }
 }

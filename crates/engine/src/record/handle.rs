@@ -1,4 +1,5 @@
-//! The part common to all handles: a slot that is bound at registration or on first use.
+//! The part common to all handles: a *slot*, which is the index of the series' storage. A handle is
+//! bound to its slot at registration or on first use.
 //!
 //! A handle records through its *route*: the slot, with flags that decide whether an update may
 //! take the fast path. A route is *unbound* until the handle is registered. It is *diverted* to the
@@ -16,7 +17,7 @@ use tachometer_kernel::binding::{Binding, Route};
 use tachometer_kernel::slots::{NOWHERE, SINK};
 use tachometer_kernel::sync::held::Busy;
 
-/// The labels of each series that a handle registers.
+/// The label names and values of each series that a handle registers.
 pub(crate) type Combinations = Vec<Vec<(String, String)>>;
 
 /// The labels of a handle that has one series.
@@ -26,8 +27,8 @@ pub(crate) fn single() -> Combinations {
 
 /// A handle's slot, and the reference that keeps it alive.
 ///
-/// A bound route never changes. The route comes from the registry, so no setter can affect where
-/// the handle records. The global registry never frees the slot of a `static`.
+/// The slot of a bound route never changes. It comes from the registry, so no setter can affect
+/// where the handle records. The global registry never frees the slot of a `static`.
 #[repr(C)]
 pub struct HandleSlot {
     binding: Binding,
@@ -93,7 +94,8 @@ impl HandleSlot {
         self.binding.load()
     }
 
-    /// The slot of a scalar, which is registered now if necessary.
+    /// Returns the slot of a metric that holds a single number, such as a counter or a gauge.
+    /// Registers the handle if necessary.
     #[inline(always)]
     pub(crate) fn scalar(&self, kind: Kind, combinations: impl FnOnce() -> Combinations) -> u32 {
         match self.route() {
@@ -103,7 +105,7 @@ impl HandleSlot {
     }
 
     /// Returns the definition of a `static` handle. Returns `None` if a setter was ignored after
-    /// the handle was registered, because recording that call overwrites the help text.
+    /// the handle was registered, because [`Details::ignore`] overwrites the help text.
     fn definition(&self, kind: Kind, buckets: Buckets) -> Option<Definition> {
         let (name, help) = (self.details.name(), self.details.help()?);
         let (unit, precision) = (self.details.unit(), self.details.precision());
@@ -118,6 +120,7 @@ impl HandleSlot {
         buckets: &Buckets,
         combinations: impl Fn() -> Combinations,
     ) -> Result<(), Error> {
+        // A handle without a declared name came from a registry, so it needs no registration.
         if !self.details.name().is_empty() {
             if let Some(definition) = self.definition(kind, *buckets) {
                 Registry::global().bind(&definition, &combinations())?;
@@ -166,7 +169,8 @@ impl HandleSlot {
         }
     }
 
-    /// Whether `setter` can still take effect. If not, the handle's next use logs a warning.
+    /// Returns whether `setter` can still take effect. If it cannot, records the call, so that the
+    /// handle's next use logs a warning.
     #[track_caller]
     pub(crate) const fn accepts(&mut self, setter: Setter) -> bool {
         let is_bound = self.binding.divert();
@@ -203,7 +207,7 @@ impl HandleSlot {
     }
 }
 
-/// Calibrates the clock when a histogram is registered, so that its first timer does not have to.
+/// Calibrates the clock when a histogram is registered, so that its first timer is not delayed.
 fn prepare_timers(kind: Kind) {
     if kind == Kind::Histogram {
         clock::calibrate();
@@ -215,7 +219,8 @@ pub(crate) fn discard_route(kind: Kind) -> Route {
     Route::new(if kind == Kind::Histogram { NOWHERE } else { SINK }, 0).into_sink()
 }
 
-/// Defines the parts that all scalar handle types share.
+/// Defines the handle type `$name` and its borrowed form `$reference`, for a metric that holds a
+/// single number. `$kind` is a variant of [`Kind`].
 macro_rules! scalar_handle {
     ($(#[$doc:meta])* $name:ident, $(#[$ref_doc:meta])* $reference:ident, $kind:ident) => {
         $(#[$doc])*
@@ -306,8 +311,8 @@ macro_rules! scalar_handle {
 }
 pub(crate) use scalar_handle;
 
-/// Defines the setters of a handle that can hold histograms. It has the fields `place`, a
-/// [`HandleSlot`], and `buckets`.
+/// Defines the setters of a handle type that can hold histograms. The type must have the fields
+/// `place: HandleSlot` and `buckets: Buckets`.
 macro_rules! histogram_setters {
     () => {
         /// Sets the unit; see [`Unit`](crate::Unit) for the suffix that the name must have.

@@ -17,8 +17,8 @@ use tachometer_model::durations::DurationScale;
 /// figures. By default, buckets are at most 0.8 % wide. The count, sum, minimum and maximum are
 /// exact, and describe the same observations in every complete snapshot.
 ///
-/// Each thread appends values to a journal, or counts them in its own buckets if the histogram is
-/// updated frequently. Every complete snapshot taken after an observation includes it.
+/// Each thread appends values to a buffer of its own, or counts them in buckets of its own if the
+/// histogram is updated frequently. Every complete snapshot taken after an observation includes it.
 ///
 /// ```
 /// use tachometer::{Histogram, Unit};
@@ -38,7 +38,9 @@ pub struct Histogram {
 /// methods accept it.
 #[derive(Clone, Copy, Debug)]
 pub struct HistogramRef<'a> {
+    /// The index of the series' storage.
     pub(crate) slot: u32,
+    /// How durations are converted, and whether they are stored in a second slot.
     pub(crate) scale: DurationScale,
     pub(crate) handle: PhantomData<&'a ()>,
 }
@@ -133,8 +135,9 @@ impl Histogram {
     /// snapshot. If the trace ID is all zeros, only the value is recorded.
     ///
     /// This method takes no lock and does not allocate on the heap. Each exemplar takes 40 bytes in
-    /// the thread's shard. If the shard is full or the thread has none, the value is still
-    /// recorded, but the exemplar is dropped and counted in `tachometer_dropped_exemplars_total`.
+    /// the thread's private storage. If that storage is full or the thread has none, the value is
+    /// still recorded, but the exemplar is dropped and counted in
+    /// `tachometer_dropped_exemplars_total`.
     ///
     /// ```
     /// # let registry = tachometer::Registry::new();
@@ -202,8 +205,8 @@ impl Histogram {
         self.as_ref().time(f)
     }
 
-    /// Starts a timer that samples one in `one_in` calls on average and records with that weight;
-    /// see [`SampledTimer`].
+    /// Starts a timer that samples one in `one_in` calls on average, and records each sample
+    /// `one_in` times; see [`SampledTimer`].
     #[inline(always)]
     pub fn start_sampled(&self, one_in: NonZeroU32) -> SampledTimer<'_> {
         self.as_ref().start_sampled(one_in)
@@ -219,7 +222,8 @@ impl<'a> HistogramRef<'a> {
         HistogramRef { slot, scale, handle: PhantomData }
     }
 
-    /// The slot that holds the series' durations, and the value to record there for `duration`.
+    /// Returns a reference to the slot that holds the series' durations, and the value to record
+    /// there for `duration`.
     #[inline(always)]
     pub(crate) fn convert(self, duration: Duration) -> (Self, u64) {
         (HistogramRef { slot: self.scale.slot(self.slot), ..self }, self.scale.value(duration))
@@ -295,16 +299,21 @@ fn record(slot: u32, value: u64, n: u64) {
     }
 }
 
-/// Records a duration in a histogram that does not store nanoseconds in `slot`. It takes the fields
-/// separately, because passing a [`HistogramRef`] would force callers to spill it to the stack.
+/// Records a duration in a histogram that does not store nanoseconds in `slot`.
+///
+/// `slot` and `scale` are separate arguments, because passing a whole [`HistogramRef`] would force
+/// callers to spill it to the stack.
 #[cold]
 #[inline]
 fn record_converted(slot: u32, scale: DurationScale, duration: Duration, n: u64) {
     record(scale.slot(slot), scale.value(duration), n);
 }
 
-/// The slow path of [`record`]. `extern "C"` guarantees that it does not unwind, so a caller can
-/// keep an open group in registers instead of spilling it for cleanup.
+/// The slow path of [`record`].
+///
+/// `extern "C"` guarantees that this function does not unwind. A caller with an open
+/// [`Group`](crate::Group) then needs no cleanup code to drop the group, so the compiler can keep
+/// the group in registers.
 #[cold]
 #[inline(never)]
 pub(crate) extern "C" fn record_slowly(slot: u32, value: u64, n: u64) {

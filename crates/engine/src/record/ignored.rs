@@ -1,7 +1,7 @@
 //! Warnings about setters that were called on a handle that is already registered.
 //!
-//! Setters are `const fn` and cannot log. They record the call here and divert the handle's next
-//! use to its slow path, which logs the warning.
+//! Setters are `const fn` and cannot log. An ignored setter therefore stores its call in
+//! [`IgnoredSetters`], and makes the handle's next use take the slow path, which logs the warning.
 
 use crate::logging::{Level, log_message};
 use std::collections::BTreeSet;
@@ -28,6 +28,7 @@ const NAMES: [&str; 5] = ["unit", "precision", "buckets", "limit", "expire_after
 pub(crate) struct IgnoredSetters {
     /// One bit for each [`Setter`].
     setters: u8,
+    /// Where the most recent ignored setter was called.
     last_call: Option<&'static Location<'static>>,
 }
 

@@ -1,13 +1,14 @@
 //! Turns the application's label values into plain text before a lookup.
 //!
-//! `AsRef<str>` runs application code. During a lookup, that code could close a group and so leave
-//! the critical section that keeps the family's table alive. It could also return a different
-//! string each time. `as_ref` is therefore called once for each value, before the lookup begins.
+//! `AsRef<str>` runs application code. A lookup runs in a critical section that keeps the family's
+//! table alive, and application code could end that section by dropping a [`Group`](crate::Group).
+//! The code could also return a different string each time. `as_ref` is therefore called once for
+//! each value, before the lookup begins.
 
 use crate::registry::members::key::Packed;
 
 /// The number of values that are converted without an allocation.
-const INLINE: usize = 8;
+const MAX_INLINE_VALUES: usize = 8;
 
 /// Converts all `values` to the form that a family's table compares, and calls `then` once with the
 /// result.
@@ -17,8 +18,8 @@ pub(crate) fn with_packed<T>(
     then: impl FnOnce(&[Packed<'_>]) -> T,
 ) -> T {
     let (mut inline, spilled);
-    let packed = if values.len() <= INLINE {
-        inline = [Packed::text(""); INLINE];
+    let packed = if values.len() <= MAX_INLINE_VALUES {
+        inline = [Packed::text(""); MAX_INLINE_VALUES];
         for (packed, value) in inline.iter_mut().zip(values) {
             *packed = Packed::text(value.as_ref());
         }

@@ -1,5 +1,7 @@
-//! Recording in a slot that can be reclaimed while handles to it exist.
-//! [`tachometer_kernel::lease`] explains why no update is lost.
+//! Recording in a series whose storage, its *slot*, can be reclaimed while handles to it exist.
+//!
+//! Reclaiming a slot takes two steps with a *cut* between them. A cut collects the updates of all
+//! threads for a snapshot. [`tachometer_kernel::lease`] explains why no update is lost.
 
 use super::float::bounds::Bounds;
 use super::float::cells::BucketCells;
@@ -61,7 +63,7 @@ impl Lease {
         self.apply(|slot| Update::Add { slot, n })
     }
 
-    /// Records in a histogram, like [`Lease::add`].
+    /// Records in a histogram. Returns `false` without an effect if the lease has ended.
     pub fn record(&self, value: u64, n: u64) -> bool {
         self.apply(|slot| Update::Record { slot, value, n })
     }
@@ -81,20 +83,20 @@ impl Lease {
 /// The state that a float histogram needs in addition to its [`Lease`].
 #[derive(Debug)]
 pub struct LeasedBuckets {
-    /// The slot of the HDR histogram that gets the same values. Relaxed: it is stored before the
-    /// lease is renewed, and loaded after the lease is claimed.
+    /// The slot of the HDR histogram that also records each value. Relaxed: this field is stored
+    /// before the lease is renewed and loaded after the lease is claimed, so the lease orders it.
     detail: AtomicU32,
     bounds: &'static Bounds,
-    /// The number of HDR units in one exported unit.
+    /// The factor that converts a value to the integer that the HDR histogram stores.
     scale: f64,
 }
 
 impl LeasedBuckets {
     /// Creates the state for the float histogram in `held`.
     pub fn new(held: &HeldSlot) -> LeasedBuckets {
-        let (detail, definition) = (AtomicU32::new(held.detail()), held.definition());
+        let definition = held.definition();
         LeasedBuckets {
-            detail,
+            detail: AtomicU32::new(held.detail()),
             bounds: Bounds::for_definition(definition),
             scale: definition.unit.divisor() as f64,
         }
@@ -105,7 +107,7 @@ impl LeasedBuckets {
         self.bounds.as_slice()
     }
 
-    /// Moves to the series in `held`, which has the same bounds and unit. Call this before
+    /// Switches to the series in `held`, which must have the same bounds and unit. Call this before
     /// [`Lease::renew`].
     pub fn renew(&self, held: &HeldSlot) {
         assert_eq!(

@@ -3,8 +3,8 @@
 //! A handle has a slot: the index of its series in every *shard*, which is one thread's private
 //! storage. A `static` handle gets its slot from the global registry on first use, and a handle
 //! from a [`Registry`](crate::Registry) gets its slot when it is created. An update tries the
-//! kernel's inlined fast path, and otherwise makes one cold call. Recording returns no errors and
-//! does not panic.
+//! kernel's inlined fast path, and calls one `#[cold]` function if that fails. Recording returns no
+//! errors and does not panic.
 //!
 //! The kernel bounds-checks every slot, so a wrong slot cannot corrupt memory. This module keeps
 //! slots valid: a slot is not released for reuse while its handle, or a reference that borrows the

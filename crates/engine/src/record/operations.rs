@@ -1,5 +1,5 @@
-//! Tracks operations while they are in progress. The protocol is in the kernel's `operations`
-//! module.
+//! Tracks operations while they are in progress. The lock-free table of their start times is in
+//! [`tachometer_kernel::operations`].
 
 use crate::logging::{Level, log_message};
 use crate::registry::attached::attached;
@@ -41,8 +41,8 @@ use tachometer_kernel::operations::{Table, Ticket};
 ///
 /// The capacity is the number of simultaneous operations whose age is known. It is rounded up to a
 /// power of two, and each unit of capacity takes 8 bytes. Further operations are counted but have
-/// no age, so the age of the oldest can be too low. The first snapshot that finds such an operation
-/// in a registered tracker logs a warning.
+/// no age, so the reported age of the oldest operation can be too low. The first snapshot that
+/// finds an operation without an age in a registered tracker logs a warning.
 #[derive(Clone)]
 pub struct Operations(Arc<Table>);
 
@@ -52,14 +52,16 @@ struct ExportedTracker {
     operations: Operations,
     count: Gauge,
     oldest_age: Gauge,
+    /// Ensures that the warning about an exceeded capacity is logged only once.
     warning: Once,
 }
 
 impl ExportedTracker {
     fn update_gauges(&self) {
-        let (reading, capacity) = (self.operations.0.read(), self.operations.0.capacity());
-        let (count, untimed) = (reading.timed + reading.untimed, reading.untimed);
-        self.count.set(count as f64);
+        let reading = self.operations.0.read();
+        let capacity = self.operations.0.capacity();
+        let untimed = reading.untimed;
+        self.count.set((reading.timed + untimed) as f64);
         self.oldest_age.set(self.operations.oldest_age().as_secs_f64());
         // An operation that started while the table was full is untimed: its age is unknown. It
         // stays untimed even after the count drops below the capacity.
@@ -86,7 +88,7 @@ impl Operations {
 
     /// Creates a tracker that is exported as the gauges `{name}_in_progress` and
     /// `{name}_oldest_age_seconds`, until the scope is [unregistered](Registry::unregister). If the
-    /// scope already has a tracker with this name, returns that one.
+    /// scope already has a tracker with this name, returns the existing tracker.
     ///
     /// # Errors
     /// See [`MetricBuilder::gauge`](crate::MetricBuilder::gauge).
@@ -118,7 +120,7 @@ impl Operations {
     #[inline]
     pub fn start(&self) -> Operation<'_> {
         let start = clock::ticks();
-        let ticket = Some(self.0.begin(start, preferred_slot()));
+        let ticket = Some(self.0.begin(start, thread_hash()));
         Operation { operations: Cow::Borrowed(self), ticket, start }
     }
 
@@ -130,7 +132,8 @@ impl Operations {
 
     /// Returns the age of the oldest operation in progress, or zero if there is none.
     pub fn oldest_age(&self) -> Duration {
-        // The clock is read first, so that an operation cannot seem older than it ever was.
+        // Read the clock before the table. Otherwise an operation could end between the two reads,
+        // and its reported age would exceed its real duration.
         let now = clock::ticks();
         Duration::from_nanos(self.0.read().oldest.map_or(0, |start| clock::ns_between(start, now)))
     }
@@ -145,23 +148,26 @@ impl fmt::Debug for Operations {
 /// Returns a hash of the calling thread's identity, so that threads start their search for a free
 /// entry at different places in the table.
 #[inline]
-fn preferred_slot() -> usize {
+fn thread_hash() -> usize {
+    // The address of a thread-local variable identifies the thread.
     thread_local!(static ANCHOR: u8 = const { 0 });
     let address = ANCHOR.with(|anchor| std::ptr::from_ref(anchor).addr()) as u64;
-    // Fibonacci hashing, in which the high bits are the best mixed.
+    // Fibonacci hashing: multiply by 2⁶⁴ divided by the golden ratio, and keep the top 24 bits,
+    // which are the best mixed.
     (address.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40) as usize
 }
 
 /// An operation in progress. Created by [`Operations::start`].
 ///
-/// It ends when it is stopped or dropped, on any thread. A future that holds it across an `await`
-/// therefore also ends it when the future is cancelled.
+/// The operation ends when this value is stopped or dropped, on any thread. If a future holds this
+/// value across an `await`, cancelling the future therefore ends the operation.
 #[derive(Debug)]
 #[must_use = "an operation that is dropped immediately is never seen in progress"]
 pub struct Operation<'a> {
     operations: Cow<'a, Operations>,
-    /// `None` after `into_owned` has moved the ticket out.
+    /// Identifies the operation in the table. `None` after `into_owned` has moved the ticket out.
     ticket: Option<Ticket>,
+    /// The start time, in clock ticks.
     start: u64,
 }
 

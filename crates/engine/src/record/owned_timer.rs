@@ -18,13 +18,15 @@ pub struct OwnedTimer {
     start: Stamp,
 }
 
-/// A running timer of a series in a [`Family`](crate::Family). The series is created when the timer
-/// starts. If the series is removed before the timer stops, it stays removed and nothing is
-/// recorded. If the series expires instead, it is created again. The exception is when 1,024 or
-/// more series of the family were removed while the timer ran, because the family then no longer
-/// knows whether this series was among them.
+/// A running timer of a series in a [`Family`](crate::Family). It records its
+/// [duration](Histogram::record_duration) when it is stopped or dropped.
 ///
-/// It records its [duration](Histogram::record_duration) when it is stopped or dropped.
+/// The series is created when the timer starts. If the application removes the series before the
+/// timer stops, the series stays removed and nothing is recorded. If the series expires instead,
+/// the timer creates it again.
+///
+/// A family keeps a record of only its latest removals. If 1,024 or more of its series are removed
+/// while the timer runs, an expired series is therefore treated as removed.
 #[derive(Debug)]
 #[must_use = "a timer that is dropped immediately measures nothing"]
 pub struct LookupTimer<'a, const N: usize> {
@@ -37,6 +39,7 @@ pub struct LookupTimer<'a, const N: usize> {
 #[derive(Debug)]
 struct ReservedSeries<'a, const N: usize> {
     lookup: Lookup<'a, Histogram, N>,
+    /// Used to detect whether the series was removed after the timer started.
     reservation: Reservation,
 }
 
@@ -47,6 +50,7 @@ impl<const N: usize> ReservedSeries<'_, N> {
     }
 }
 
+/// Implements the methods and `Drop` of a timer type that has the fields `histogram` and `start`.
 macro_rules! timer {
     ([$($generics:tt)*] $timer:ty) => {
         impl<$($generics)*> $timer {
@@ -115,7 +119,8 @@ impl Histogram {
 }
 
 pin_project_lite::pin_project! {
-    /// The future of [`Histogram::time_future`]. An `async` block would store `future` twice.
+    /// The future of [`Histogram::time_future`]. It is written by hand because an `async` block
+    /// would store `future` twice, and so be larger.
     struct TimedFuture<F> {
         #[pin]
         future: F,
@@ -133,6 +138,8 @@ pin_project_lite::pin_project! {
 }
 
 impl<F> TimedFuture<F> {
+    /// Records the time since the first poll, unless the future was never polled or its time has
+    /// already been recorded.
     fn finish(self: Pin<&mut Self>) {
         let this = self.project();
         if let Some((histogram, start)) = this.histogram.take().zip(this.start.take()) {

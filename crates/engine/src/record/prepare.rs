@@ -14,11 +14,11 @@ use tachometer_kernel::record::Access;
 ///
 /// This function also makes the thread's storage resident in memory, up to 3.5 MiB for histograms,
 /// and the thread keeps that memory until it exits. Without the call, a thread's first update
-/// reserves its shard with a few system calls.
+/// reserves that storage with a few system calls.
 ///
 /// Register `static` handles first, with their `register` method: the first use of an unregistered
 /// handle registers it, which locks and allocates. Calling `prepare_thread` again is harmless, and
-/// makes the memory of newer series resident.
+/// also makes the memory of series that were registered since the previous call resident.
 ///
 /// ```
 /// use tachometer::Counter;
@@ -36,6 +36,7 @@ use tachometer_kernel::record::Access;
 pub fn prepare_thread() -> Result<(), Error> {
     clock::calibrate();
     locks::setup().prepare_thread()?;
+    // Make an empty update, so that the first real update has no one-time work left to do.
     drop(Access::enter());
     Ok(())
 }

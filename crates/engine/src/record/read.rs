@@ -11,9 +11,10 @@ impl Counter {
     /// Returns the current count, which includes every update that happens before the call. It
     /// needs no engine.
     ///
-    /// This reads one word from the shard of each recording thread. It takes no lock, does not
+    /// This reads one word from the storage of each recording thread. It takes no lock, does not
     /// allocate and does not wait for a snapshot, but a signal handler must not call it. Values
-    /// that are read one after another are not a consistent cut; use a snapshot to compare series.
+    /// that are read one after another may be inconsistent with each other; use a snapshot to
+    /// compare series.
     ///
     /// ```
     /// let commits = tachometer::Registry::new().counter("commits_total", "Commits.")?;
@@ -36,8 +37,8 @@ impl CounterRef<'_> {
 impl UpDownCounter {
     /// Returns the current count; see [`Counter::value`].
     ///
-    /// While other threads update it, the result can include a decrement without the increment that
-    /// caused it.
+    /// While other threads update the counter, the result can include a decrement but miss the
+    /// matching increment that happened before it.
     pub fn value(&self) -> i64 {
         self.as_ref().value()
     }
@@ -50,14 +51,17 @@ impl UpDownCounterRef<'_> {
     }
 }
 
-/// Returns the current total of a slot. Unrelated handles that have no slot of their own share the
-/// slot [`SINK`]. Its contents are meaningless, so this returns zero for it.
+/// Returns the current total of the counter that is stored in `slot`.
+///
+/// Returns zero for the slot [`SINK`]. All handles that have no storage of their own write to that
+/// slot, so its contents are meaningless.
 pub(crate) fn latest(slot: u32) -> u64 {
     let slot = slot as usize;
     if slot == SINK { 0 } else { cut::latest(slot..slot + 1, Banks::All) }
 }
 
-/// Makes a cut, and passes it to `read` together with the cutter, which holds the totals.
+/// Makes a *cut*, which collects the pending updates of all threads into the totals. Then calls
+/// `read` with the [`Cutter`], which holds those totals, and with the outcome of the cut.
 pub(crate) fn with_cut<T>(read: impl FnOnce(&Cutter, &Cut) -> T) -> T {
     let mut cutter = locks::cutter();
     let cut = locks::cut(&mut cutter, DEFAULT_CUT_TIMEOUT);
@@ -67,6 +71,7 @@ pub(crate) fn with_cut<T>(read: impl FnOnce(&Cutter, &Cut) -> T) -> T {
 impl HistogramRef<'_> {
     /// Returns the count, and the sum in the declared unit.
     pub(super) fn totals(self) -> (u64, f64) {
+        // These slots are shared by handles that have no storage of their own.
         if [SINK, NOWHERE].contains(&(self.slot as usize)) {
             return (0, 0.0);
         }
@@ -79,6 +84,8 @@ impl HistogramRef<'_> {
             counts.map_or((0, 0.0), |counts| (counts.count(), counts.sum() as f64))
         };
         let (count, sum) = read(self.slot);
+        // A histogram in a unit such as seconds has a pair of slots. The second slot holds its
+        // durations, in billionths of the unit.
         let (duration_count, billionths) =
             if self.scale.is_paired() { read(self.scale.slot(self.slot)) } else { (0, 0.0) };
         (count.saturating_add(duration_count), sum + billionths / Unit::Billionths.divisor() as f64)

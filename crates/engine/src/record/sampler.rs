@@ -6,9 +6,9 @@ use std::num::NonZeroU32;
 
 /// Selects one in N events on average. Each selected event then represents N events.
 ///
-/// Use a sampler for events that are too frequent to measure individually when
-/// [`Histogram::start_sampled`](crate::Histogram::start_sampled) does not fit: for example, if an
-/// event starts on one thread and ends on another, or is recorded in several metrics.
+/// Use a sampler for events that are too frequent to measure individually. Unlike
+/// [`Histogram::start_sampled`](crate::Histogram::start_sampled), it also works for an event that
+/// starts on one thread and ends on another, or that is recorded in several metrics.
 ///
 /// The gaps between selected events are uniformly random from 1 to 2N − 1, and the first gap is
 /// drawn as if sampling had already been running for a long time. Sampling therefore does not
@@ -35,7 +35,7 @@ pub struct Sampler {
     /// The number of events up to and including the next selected one.
     remaining: u32,
     one_in: NonZeroU32,
-    /// The generator's state, which is never zero.
+    /// The state of the random number generator, which is never zero.
     random: u64,
 }
 
@@ -56,17 +56,17 @@ impl Sampler {
     #[inline]
     pub fn draw(&mut self) -> Option<NonZeroU32> {
         self.remaining -= 1;
-        if self.remaining == 0 { Some(self.next_gap()) } else { None }
+        if self.remaining == 0 { Some(self.start_next_gap()) } else { None }
     }
 
     /// Draws the gap to the next selected event, and returns the weight of the current event.
     #[cold]
-    fn next_gap(&mut self) -> NonZeroU32 {
+    fn start_next_gap(&mut self) -> NonZeroU32 {
         self.remaining = 1 + (self.next_random() >> 32) as u32 % (2 * self.one_in.get() - 1);
         self.one_in
     }
 
-    /// xorshift64 (Marsaglia 2003).
+    /// Returns the next number from an xorshift64 generator (Marsaglia 2003).
     fn next_random(&mut self) -> u64 {
         self.random ^= self.random << 13;
         self.random ^= self.random >> 7;

@@ -1,5 +1,5 @@
-//! Times operations stage by stage, and keeps the slowest operations. The protocol is in the
-//! kernel's `slowest` module.
+//! Times operations stage by stage, and keeps the slowest operations. The lock-free table that
+//! keeps them is in [`tachometer_kernel::slowest`].
 
 use crate::limits::MAX_STAGES;
 use crate::registry::HeldSlot;
@@ -41,13 +41,15 @@ use std::time::Duration;
 ///
 /// Each snapshot contains the [`SLOWEST_OPERATIONS`](crate::limits::SLOWEST_OPERATIONS) slowest
 /// operations of each metric since the previous snapshot, over all of the metric's series. See
-/// [`Snapshot::slowest`](crate::Snapshot::slowest). A history stores them.
+/// [`Snapshot::slowest`](crate::Snapshot::slowest). If history is enabled, it stores these
+/// operations too.
 ///
 /// Recording takes no lock and does not allocate. A metric takes 6 KiB, however many series it has.
 #[derive(Clone)]
 pub struct Stages<S: LabelEnum> {
     total: Histogram,
-    /// The registration of `total`, unless it is a `static`.
+    /// The registration of `total`, used to check whether it was unregistered. `None` for a
+    /// `static`.
     held: Option<HeldSlot>,
     stages: StageSeries<S>,
     slowest: Arc<Slowest>,
@@ -60,21 +62,23 @@ enum StageSeries<S: LabelEnum> {
 }
 
 impl<S: LabelEnum> Stages<S> {
-    /// Creates a recorder that records the duration of each operation in `total`, and that of each
-    /// of its stages in `stages`. The slowest operations have the name and the labels of `total`.
+    /// Creates a recorder that records the duration of each operation in `total`, and the duration
+    /// of each stage in `stages`. The slowest operations are reported under the name and the labels
+    /// of `total`.
     ///
     /// `stages` is a family of histograms or of counters. Counters only add up the time in each
     /// stage, and take far less memory if there are thousands of label sets.
     ///
     /// # Errors
-    /// Returns an error if a metric is not registered with [`Unit::Nanoseconds`], `stages` has
-    /// another type, there are more than [`MAX_STAGES`] stages, or another series of `total` has
-    /// different stages.
+    /// Returns an error if a metric is not registered with [`Unit::Nanoseconds`], `stages` holds
+    /// neither histograms nor counters, there are more than [`MAX_STAGES`] stages, or another
+    /// series of the same metric as `total` has different stages.
     pub fn new<M: Metric>(total: &Histogram, stages: &EnumFamily<M, S>) -> Result<Self, Error> {
         let invalid = |reason| Err(Error::InvalidSetting { setting: "stages", reason });
-        // Cloning registers a `static`.
+        // Cloning a `static` handle also registers it.
         let (total, stages) = (total.clone(), stages.clone());
-        let (name, count) = (total.place().name(), S::VALUES.len());
+        let name = total.place().name();
+        let count = S::VALUES.len();
         for place in [total.place(), stages.place()] {
             if place.unit() != Unit::Nanoseconds {
                 let name = place.name();
@@ -91,21 +95,24 @@ impl<S: LabelEnum> Stages<S> {
             return invalid(format!("the stages of {name} must be histograms or counters"));
         };
         let registry = total.place().registry().unwrap_or_default();
-        let (slowest, held) = (registry.slowest_of(&name, S::VALUES)?, total.place().held());
+        let slowest = registry.slowest_of(&name, S::VALUES)?;
+        let held = total.place().held();
         Ok(Stages { total, held, stages, slowest })
     }
 
     /// Records an operation and returns its duration, which is the sum of its stages. `id`
     /// identifies it among the slowest operations; use a log index or request number, for example.
     ///
-    /// The total and all stages are recorded in one [`group`], so their sums agree in every complete
-    /// snapshot. A stage that the operation skipped counts as zero. This does not read the clock,
-    /// so the time since the last stage ended is not included.
+    /// The total and all stages are recorded in one [`group`], so their sums agree in every
+    /// complete snapshot. A stage that the operation skipped counts as zero. This method does not
+    /// read the clock, so the time since the last stage ended is not included.
     #[inline]
     pub fn finish(&self, timer: StageTimer<S>, id: u64) -> Duration {
-        let (total, nanos) = (self.total.as_ref(), &timer.nanos[..S::VALUES.len()]);
+        let total = self.total.as_ref();
+        let nanos = &timer.nanos[..S::VALUES.len()];
         let sum = nanos.iter().fold(0u64, |sum, nanos| sum.wrapping_add(*nanos));
-        let (durations, group) = (S::ALL.iter().zip(nanos), group());
+        let durations = S::ALL.iter().zip(nanos);
+        let group = group();
         match &self.stages {
             StageSeries::Histograms(family) => {
                 durations.for_each(|(stage, nanos)| group.record(family.at(*stage), *nanos));
@@ -116,8 +123,8 @@ impl<S: LabelEnum> Stages<S> {
         }
         group.record(total, sum);
         drop(group);
-        // Skip an operation whose series was unregistered. It cannot be reported, and would
-        // displace one that can.
+        // Skip an operation whose series was unregistered. Snapshots cannot report it, and it could
+        // displace another operation from the list of the slowest.
         if self.slowest.admits(sum) && !self.held.as_ref().is_some_and(HeldSlot::is_unregistered) {
             self.slowest.offer(total.slot, id, timer.start, sum, nanos);
         }

@@ -17,9 +17,9 @@ use tachometer_kernel::record::GaugeChange;
 /// must also be a valid label name. The type is `stateset` in OpenMetrics and gauge in other
 /// formats.
 ///
-/// Like a gauge, a state set is shared by all threads and is part of the consistent cut. Exactly
-/// one state is active in every snapshot, initially the first. Setting the state costs one store to
-/// a shared cache line.
+/// Like a gauge, a state set is shared by all threads and is consistent with the other metrics in a
+/// snapshot. Exactly one state is active in every snapshot, initially the first. Setting the state
+/// costs one store to a shared cache line.
 ///
 /// ```
 /// use tachometer::{Engine, Registry, StateSet};
@@ -68,7 +68,8 @@ impl<S: LabelEnum> StateSet<S> {
         StateSet { place: HandleSlot::bound(bound), states: PhantomData }
     }
 
-    /// Returns the slot of the gauge that holds the index of the active state.
+    /// Returns the slot (the storage index) of the gauge that holds the index of the active state.
+    /// Registers a `static` if necessary.
     #[inline(always)]
     fn slot(&self) -> u32 {
         self.place.scalar(Kind::StateSet, || states::<S>(&self.place.name()))

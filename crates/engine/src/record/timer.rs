@@ -27,6 +27,7 @@ use tachometer_kernel::sync::Ordering;
 #[must_use = "a timer that is dropped immediately measures nothing"]
 pub struct Timer<'a> {
     histogram: HistogramRef<'a>,
+    /// The start time, in clock ticks.
     start: u64,
 }
 
@@ -71,7 +72,8 @@ impl<'a> Timer<'a> {
     /// ```
     #[inline(always)]
     pub fn lap<'b>(self, next: impl Into<HistogramRef<'b>>) -> Timer<'b> {
-        let (histogram, now) = (next.into(), clock::ticks());
+        let histogram = next.into();
+        let now = clock::ticks();
         self.histogram.record_nanos(clock::ns_between(self.start, now), 1);
         mem::forget(self);
         Timer { histogram, start: now }
@@ -118,15 +120,16 @@ impl Drop for Timer<'_> {
 /// the first call is as likely to be sampled as any other. The count and sum are therefore unbiased
 /// estimates, even for a timer that is rarely started.
 ///
-/// N is capped at [`MAX_SAMPLE_EVERY`]. A thread without a shard times every call instead of
-/// sampling. So does a simulation, whether under madsim or with a
-/// [`TimerClock`](crate::TimerClock).
+/// N is capped at [`MAX_SAMPLE_EVERY`]. Every call is timed, instead of a sample, on a thread that
+/// has no recording storage of its own. Every call is also timed in a simulation, whether under
+/// madsim or with a [`TimerClock`](crate::TimerClock).
 #[derive(Debug)]
 #[must_use = "a timer that is dropped immediately measures nothing"]
 pub struct SampledTimer<'a> {
     histogram: HistogramRef<'a>,
+    /// The start time, in clock ticks.
     start: u64,
-    /// The number of calls that this one represents, or zero if it is not timed.
+    /// The number of calls that this sample represents, or zero if the call is not sampled.
     weight: u32,
 }
 
@@ -168,26 +171,27 @@ impl Drop for SampledTimer<'_> {
 /// Returns this call's weight, or zero if it is not sampled.
 ///
 /// Each thread has a *sampling word* for each histogram. Its low 32 bits count down to the next
-/// sample. The high bits hold the N with which the current gap was drawn. That N is the weight of
-/// the next sample, so that call sites with different N stay unbiased on one histogram.
+/// sample. The high bits hold the N with which the current gap was drawn. The next sample uses that
+/// N as its weight, not the N of its own call site. The estimates then stay unbiased even if call
+/// sites with different N share a histogram.
 #[inline(always)]
 fn draw(slot: u32, one_in: u32) -> u32 {
     let Some(word) = sampling_word(slot) else { return 1 };
-    // Relaxed, here and below: the word belongs to this thread and is not part of any cut.
+    // Relaxed, here and below: the word belongs to this thread, and snapshots do not read it.
     let countdown = word.load(Ordering::Relaxed);
     if countdown as u32 > 1 {
         word.store(countdown - 1, Ordering::Relaxed);
         return 0;
     }
-    next_gap(slot, one_in, countdown)
+    start_next_gap(slot, one_in, countdown)
 }
 
 /// The slow path of [`draw`]: draws the gap to the next sample, and returns this call's weight.
 #[cold]
 #[inline(never)]
-fn next_gap(slot: u32, one_in: u32, countdown: u64) -> u32 {
-    // A simulation times every call. Countdowns outlive threads and histograms, so sampling would
-    // differ between two runs.
+fn start_next_gap(slot: u32, one_in: u32, countdown: u64) -> u32 {
+    // A simulation times every call. A sampling word keeps its countdown when it is reused by
+    // another thread or histogram, so sampling would differ between two runs.
     if cfg!(madsim) || manual_time::is_installed() {
         return 1;
     }
@@ -196,7 +200,8 @@ fn next_gap(slot: u32, one_in: u32, countdown: u64) -> u32 {
     let one_in = one_in.min(MAX_SAMPLE_EVERY);
     let n = u64::from(one_in);
     let weight = match countdown as u32 {
-        // This thread's first call on this histogram is sampled only if the first gap is 1.
+        // A countdown of zero means that no gap has been drawn yet. Draw the first gap, and sample
+        // this call only if that gap is 1.
         0 => match first_gap(random(), n) {
             1 => one_in,
             gap => {
@@ -211,13 +216,15 @@ fn next_gap(slot: u32, one_in: u32, countdown: u64) -> u32 {
     weight
 }
 
-/// Draws the first gap so that the first call is as likely to be sampled as any other. With gaps
-/// uniform from 1 to 2N - 1, an arbitrary call is k calls from the next sample with probability
-/// `(2N - k) / N(2N - 1)`. That is the distribution of the smaller of two distinct numbers from 1
-/// to 2N.
+/// Draws the first gap so that the first call is as likely to be sampled as any other.
+///
+/// With gaps uniform from 1 to 2N - 1, an arbitrary call is k calls from the next sample with
+/// probability `(2N - k) / (N * (2N - 1))`. The smaller of two distinct random numbers from 1 to 2N
+/// has the same distribution, so this function draws two such numbers and returns the smaller.
 pub(super) fn first_gap(random: u64, n: u64) -> u64 {
     let first = (random >> 32) % (2 * n);
     let second = u64::from(random as u32) % (2 * n - 1);
+    // Make `second` skip over the value of `first`, so that the two numbers are distinct.
     1 + first.min(if second < first { second } else { second + 1 })
 }
 
@@ -225,6 +232,7 @@ pub(super) fn first_gap(random: u64, n: u64) -> u64 {
 fn random() -> u64 {
     thread_local!(static STATE: Cell<u64> = const { Cell::new(0) });
     let mut x = match STATE.get() {
+        // Zero means unseeded. Seed from this thread's address and the clock, and avoid zero.
         0 => {
             (STATE.with(|state| state.as_ptr().addr()) as u64 ^ clock::ticks().rotate_left(32)) | 1
         }

@@ -8,9 +8,10 @@ scalar_handle! {
     /// A count that can increase and decrease, such as the number of connections, queued items or
     /// bytes in use.
     ///
-    /// It is sharded like a [`Counter`](crate::Counter), has the same cost, and is exported as a
-    /// gauge. One thread may subtract what another added. A complete snapshot does not show a
-    /// decrement without the increment that happened before it.
+    /// As with a [`Counter`](crate::Counter), each thread keeps its own part of the count, and an
+    /// update has the same cost. The count is exported as a gauge. One thread may subtract what
+    /// another added. If a complete snapshot includes a decrement, it also includes every increment
+    /// that happened before that decrement.
     ///
     /// ```
     /// use tachometer::UpDownCounter;

@@ -1,5 +1,7 @@
-//! Allocates the slots of a series. The *detail* of a float histogram is a further slot that holds
-//! its HDR buckets.
+//! Allocates the *slots* of a series: its positions in each thread's storage.
+//!
+//! A float histogram counts values at its declared bounds. It also has a *detail* slot, which holds
+//! fine-grained HDR buckets of the same values.
 
 use tachometer_kernel::retire;
 use tachometer_kernel::slots::{Class, Full, Range, Slots};
@@ -7,7 +9,8 @@ use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::durations::DurationScale;
 use tachometer_model::{Definition, Kind, Precision};
 
-/// The detail slot of a float histogram for which no histogram slot was available.
+/// Stands in for the detail slot of a series that has none, either because the series is not a
+/// float histogram or because no slot was available.
 pub(crate) const NO_DETAIL: u32 = u32::MAX;
 
 /// The class of slots that a metric needs.
@@ -36,17 +39,19 @@ pub(super) fn is_float(kind: Kind) -> bool {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Allocation {
     pub(super) range: Range,
+    /// The detail slot, or [`NO_DETAIL`].
     pub(super) detail: u32,
 }
 
 impl Allocation {
-    /// Allocates the slots of `series_count` series. Float metrics are registered one series at a
-    /// time.
+    /// Allocates the slots of `series_count` series. For a float metric, `series_count` must be 1,
+    /// because only the first slot is set up to hold an `f64`.
     pub(super) fn new(
         slots: &mut Slots,
         definition: &Definition,
         series_count: usize,
     ) -> Result<Self, Full> {
+        // All series of a state set share one slot, which holds the index of the active state.
         let len =
             if definition.kind == Kind::StateSet { 1 } else { series_count * width_of(definition) };
         let range = if is_float(definition.kind) {
@@ -59,6 +64,7 @@ impl Allocation {
         } else {
             NO_DETAIL
         };
+        // The detail adds a histogram, so prepare the calling thread's memory again to cover it.
         if detail != NO_DETAIL {
             slots.prepare_for(range);
         }
@@ -66,8 +72,8 @@ impl Allocation {
     }
 }
 
-/// Allocates the detail slot of a float histogram, which holds its HDR buckets. Without that slot,
-/// the histogram still counts exactly at its bounds.
+/// Allocates the detail slot of a float histogram, which holds its HDR buckets. Returns
+/// [`NO_DETAIL`] if no slot is available. The histogram then still counts exactly at its bounds.
 pub(crate) fn allot_detail(slots: &mut Slots, definition: &Definition) -> u32 {
     let range = slots.allot_unprepared(Class::Histogram(definition.precision.figures()), 1);
     range.map_or(NO_DETAIL, |range| slot_to_u32(range.slot))

@@ -1,5 +1,5 @@
-//! State that collectors and adapters keep in a registry, so that registering one of them again
-//! finds the state from its first registration.
+//! State that collectors and adapters keep in a registry. A collector or adapter that is registered
+//! a second time can then find the state from its first registration.
 
 use super::Registry;
 use super::contents::Attached;
@@ -16,9 +16,11 @@ impl Registry {
 /// Returns the value of type `T` that is stored under `key` in this scope of the registry. If there
 /// is none, stores and returns the result of `make`.
 ///
-/// The value lives until everything in the scope is unregistered, so it must hold the registry
-/// [weakly](Registry::downgrade) or not at all. `make` runs without a lock; if two threads race,
-/// both get the same value and the losing thread's value is dropped.
+/// The registry owns the value until everything in the scope is unregistered. To avoid a reference
+/// cycle, the value may hold only a [weak reference](Registry::downgrade) to the registry.
+///
+/// `make` runs without a lock. If two threads race, both get the value that was stored first, and
+/// the other value is dropped.
 pub fn attached<T: Any + Send + Sync>(
     registry: &Registry,
     key: &str,

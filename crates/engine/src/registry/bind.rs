@@ -1,5 +1,7 @@
-//! Binds a metric to its series and their slots, by finding or creating them. A series' *own*
-//! labels are those that it has in addition to the labels of its scope.
+//! Binds a metric to storage: finds or creates its series, and returns their *slots*, which are
+//! their positions in each thread's storage.
+//!
+//! A series' *own* labels are the labels that it has in addition to the labels of its scope.
 
 use super::allocation::{Allocation, class_of};
 use super::held::Flag;
@@ -46,6 +48,8 @@ impl Registry {
         let mut slots = locks::setup();
         let mut tables = self.inner.lock();
         let labels: Vec<_> = own.iter().map(|own| tables.labels.intern_pairs(own)).collect();
+        // The application's metrics take precedence, so evict any conflicting series that were
+        // imported from another library or process.
         tables.evict_conflicting(definition);
         for own in &labels {
             tables.evict(&definition.name, SeriesLabels::new(&self.scope, own));
@@ -81,8 +85,8 @@ impl Registry {
         Ok(own)
     }
 
-    /// Registers a series whose value comes from `source` instead of a slot. Only an info metric or
-    /// a statistic of the process can be registered again.
+    /// Registers a series whose value comes from `source` instead of a slot. Registering the same
+    /// series again succeeds only for an info metric or a statistic of the process.
     pub(crate) fn bind_without_slot(
         &self,
         definition: &Definition,
@@ -131,11 +135,12 @@ impl Registry {
     ) -> Route {
         match self.bind(definition, combinations) {
             Ok(held) => {
+                // If another thread has just unregistered the series, register them again.
                 if !self.pin(&held) {
                     return self.bind_static(definition, combinations);
                 }
-                // A `static` cannot store a `HeldSlot`, so leak one. Otherwise a family or an
-                // adapter that shares the series could find it idle and remove it.
+                // A `static` cannot store the `HeldSlot`, so leak it to keep the series in use.
+                // Otherwise a family or an adapter that shares the series could expire it as idle.
                 std::mem::ManuallyDrop::new(held).route()
             }
             Err(error) => self.reject(definition, combinations.len().max(1), error).route(),
@@ -181,15 +186,16 @@ impl Registry {
         }
         let has_capacity = tables.rejected.len() < MAX_REJECTED;
         let range = has_capacity.then(|| slots.allot(class, len).ok()).flatten();
-        // Only the number of updates is exported. With the unit set to nanoseconds, a histogram
-        // needs no second slot for durations.
+        // Only the number of updates is exported, so the unit does not matter. Use nanoseconds,
+        // because a histogram in some other units needs a second slot for durations.
         let count_only = Arc::new(Definition { unit: Unit::Nanoseconds, ..definition.clone() });
         let held = match range {
             Some(range) => HeldSlot::unlabelled(count_only, range),
             None => HeldSlot::sink(count_only),
         };
-        // Handles without slots of their own share one slot, the sink. They are exported together,
-        // under the name of the first such handle.
+        // Handles without slots of their own share a slot called a *sink*. There is one sink for
+        // histograms and one for all other kinds. The updates of a sink are exported under the name
+        // of its first handle, so only that handle is added to the list.
         let shares_sink = |entry: &Rejected| {
             entry.bound.range().is_none()
                 && (entry.kind == Kind::Histogram) == (class != Class::Scalar)
@@ -198,6 +204,7 @@ impl Registry {
         if is_new {
             let (name, kind) = (definition.name.clone(), definition.kind);
             tables.rejected.push(Rejected { name, error, bound: held.clone(), kind });
+            // Make the next snapshot rebuild its list of series, so that it includes the new entry.
             tables.edits.stop();
         }
         (held, is_new)

@@ -1,5 +1,6 @@
-//! The registry's side of [standalone](crate::standalone) series. These series own their slots, and
-//! the registry only borrows them.
+//! The registry's side of [standalone](crate::standalone) series, which are created outside any
+//! registry and can be included in several. Such a series owns its storage, its *slots*, and a
+//! registry only borrows the slots.
 
 use super::borrowed_slots::BorrowedSlots;
 use super::held::Flag;
@@ -14,9 +15,9 @@ use tachometer_kernel::slots::Slots;
 /// [continue](super::resume) the series.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Ending {
-    /// The series was removed from its `SeriesMap`. A new series with its labels starts from zero.
+    /// The series was removed from its metric. A new series with the same labels starts from zero.
     Removed,
-    /// All series of its `SeriesMap` were removed, and may be recreated with the same totals.
+    /// All series of its metric were removed at once, and may be recreated with the same totals.
     Cleared,
     /// Its metric is no longer included in the registry. The series keeps its value, and may be
     /// included again.
@@ -48,12 +49,14 @@ impl Registry {
         // An integer counter can join a float counter, and is then exported as a float.
         let is_widened =
             (definition.kind, family.definition.kind) == (Kind::Counter, Kind::FloatCounter);
-        let shape = |metric: &Definition| (metric.unit.divisor(), metric.precision, metric.buckets);
+        let storage_format =
+            |metric: &Definition| (metric.unit.divisor(), metric.precision, metric.buckets);
         let is_compatible = (is_widened || definition.kind == family.definition.kind)
-            && shape(definition) == shape(&family.definition);
+            && storage_format(definition) == storage_format(&family.definition);
         if !is_compatible {
             return false;
         }
+        // If a series with these labels exists, it must be this same series, included once more.
         if let Some(live) = family.live((&labels).into()) {
             let Some(borrowed) = live.borrowed_at(slot) else { return false };
             borrowed.state().extra_inclusions += 1;
@@ -71,15 +74,16 @@ impl Registry {
     }
 
     /// Turns the integer counter `name` into a float counter, so that standalone float series can
-    /// join it. Returns `false` unless all of its series are standalone.
+    /// join it. This requires that all existing series of the counter are standalone. Returns
+    /// `false` if they are not.
     pub(crate) fn widen_counter(&self, name: &str) -> bool {
         let can_widen = |family: &Family| {
             family.is_external
                 && family.definition.kind == Kind::Counter
                 && family.all().all(|series| series.registration.borrowed().is_some())
         };
-        // Check before taking the cutter's lock, which waits for a snapshot in progress. The check
-        // is repeated under that lock.
+        // Check before calling `locks::cutter`, which has to wait for any snapshot in progress. The
+        // check is repeated under that lock.
         if !self.inner.with_tables(|tables| tables.families.get(name).is_some_and(can_widen)) {
             return false;
         }
@@ -92,6 +96,7 @@ impl Registry {
             for borrowed in family.all().filter_map(|series| series.registration.borrowed()) {
                 borrowed.state().is_widened = true;
             }
+            // Make the next snapshot rebuild its list of series, and check its counters for resets.
             tables.edits.stop();
             note_discontinuity(&cutter);
         }

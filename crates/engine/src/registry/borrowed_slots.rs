@@ -1,7 +1,10 @@
 //! The state of a [standalone](crate::standalone) series in one registry.
 //!
-//! Standalone metrics are built on registries, so a registry knows their series only through the
-//! trait [`StandaloneSeries`].
+//! A standalone series is created outside any registry. It owns its storage, its *slots*, and lends
+//! them to each registry that includes it.
+//!
+//! The `standalone` module depends on the `registry` module. To avoid a dependency cycle, a
+//! registry accesses standalone series only through the trait [`StandaloneSeries`].
 
 use once_cell::race::OnceBox;
 use std::any::Any;
@@ -24,8 +27,8 @@ pub(crate) trait StandaloneSeries: Any + Debug + Send + Sync {
     /// Returns the bits of a counter, including every update that happens before the call.
     fn bits(&self) -> u64;
 
-    /// Whether this series belongs to the same metric as `old`, and each of its counts in the last
-    /// cut is at least that of `old`.
+    /// Whether this series belongs to the same metric as `old`, and none of its counts is lower
+    /// than the same count of `old`. The counts are read from the totals in `cutter`.
     fn continues(&self, old: &dyn StandaloneSeries, cutter: &Cutter) -> bool;
 }
 
@@ -34,24 +37,26 @@ pub(crate) trait StandaloneSeries: Any + Debug + Send + Sync {
 #[derive(Debug)]
 pub(crate) struct BorrowedSlots {
     series: Arc<dyn StandaloneSeries>,
-    /// The list that receives the series if the registry evicts it.
+    /// The list to which the series is added if the registry *evicts* it: removes it in favour of
+    /// a conflicting metric of the application.
     refused: Weak<RefusedSeries>,
     /// Allocated on first use, because most series never need it.
     state: OnceBox<Mutex<State>>,
 }
 
+/// The rarely needed state of a standalone series in one registry.
 #[derive(Debug, Default)]
 pub(super) struct State {
     /// Whether the series has ended but must be kept until a snapshot has included it.
     pub(super) is_deferred: bool,
     /// Whether the series is an integer counter that snapshots report as a float counter.
     pub(super) is_widened: bool,
-    /// The number of inclusions beyond the first. The series is registered once, and ends with the
-    /// last inclusion.
+    /// How many times the series was included in the registry, minus one. The series is registered
+    /// only once, and ends when its last inclusion is removed.
     pub(super) extra_inclusions: u32,
     /// The registration ID that the series was given when it last [restarted](super::resume).
     pub(super) restarted_id: Option<u64>,
-    /// The earlier series that readers treat this one as a continuation of.
+    /// An earlier series that this series continues. Readers of snapshots treat both as one series.
     pub(super) predecessor: Option<Predecessor>,
 }
 
@@ -114,7 +119,8 @@ impl BorrowedSlots {
 pub(crate) struct RefusedSeries {
     /// Locked only under [`locks::setup`] or [`locks::cutter`], which `fork` waits for.
     list: Mutex<Vec<Weak<dyn StandaloneSeries>>>,
-    /// Relaxed: if a load misses a refusal, the series is published for the next snapshot.
+    /// Whether `list` has entries. Relaxed: if a load misses a new entry, that series is only
+    /// exported one snapshot later.
     has_series: AtomicBool,
 }
 
@@ -130,7 +136,8 @@ impl RefusedSeries {
         !self.has_series.load(Ordering::Relaxed)
     }
 
-    /// Keeps and returns the series that still exist and for which `keep` returns `true`.
+    /// Removes the series that no longer exist or for which `keep` returns `false`. Returns the
+    /// remaining series.
     pub(crate) fn retain<S: StandaloneSeries>(&self, keep: impl Fn(&S) -> bool) -> Vec<Arc<S>> {
         let _setup = locks::setup();
         let mut kept = Vec::new();

@@ -1,4 +1,4 @@
-//! Collectors: functions of the application that are called before each cut.
+//! Collectors: functions of the application that are called before each snapshot.
 
 use super::hook::{Deferred, Hook};
 use super::{Inner, Registry};
@@ -28,10 +28,10 @@ impl Collector {
 
 impl Registry {
     /// Registers `collect` to be called before each snapshot, until this scope is unregistered. It
-    /// runs on the same thread as gauge callbacks. Use it to read a source of many series once,
-    /// such as a file in `/proc` or a library's statistics, and to record the values through
-    /// handles. The snapshot includes the callback's updates, and any series that the callback
-    /// registers.
+    /// runs on the same thread as gauge callbacks. Use it when a single read, such as of a file in
+    /// `/proc` or of a library's statistics, gives the values of many series. The callback records
+    /// those values through handles. The snapshot includes the callback's updates, and any series
+    /// that the callback registers.
     ///
     /// A snapshot waits for the callback, up to
     /// [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT), so the callback should take only
@@ -66,6 +66,8 @@ impl Registry {
         self.add_hook(Arc::new(collect), None, None)
     }
 
+    /// Registers `call` as a collector. `name` identifies it in logs, and the collector is removed
+    /// once `owner` has been dropped.
     fn add_hook(
         &self,
         call: Arc<dyn Fn() + Send + Sync>,
@@ -121,20 +123,22 @@ pub fn when_running(registry: &Registry, start: impl FnOnce() + Send + 'static) 
 }
 
 impl Inner {
-    /// Runs the deferred callbacks. Called when an engine has claimed the registry.
+    /// Runs the callbacks that [`when_running`] has deferred. Called when an engine starts on the
+    /// registry.
     pub(crate) fn run_deferred(&self) {
         for Deferred(start) in self.with_tables(|tables| std::mem::take(&mut tables.deferred)) {
             start();
         }
     }
 
-    /// Returns the hooks to call before a cut. Takes the cutter's lock, unless the registry has
-    /// never had a collector.
+    /// Returns the collectors to call before a snapshot, and removes those whose owner has been
+    /// dropped. Takes [`locks::cutter`], unless the registry has never had a collector.
     pub(crate) fn collectors(&self) -> Vec<Hook> {
         if !self.had_collectors.load(Ordering::Relaxed) {
             return Vec::new();
         }
         let (mut live, mut dead) = (Vec::new(), Vec::new());
+        // `fork` waits for this lock, so a child never inherits the registry's tables locked.
         let no_fork = locks::cutter();
         self.for_each(
             |tables| &mut tables.collectors,
@@ -155,7 +159,8 @@ impl Inner {
     }
 
     fn remove_collector(&self, id: u64) {
-        // Dropped after the locks: a callback's destructor may use the registry.
+        // Drop the callback only after the locks are released, because its destructor may use the
+        // registry.
         let _removed = {
             let _setup = locks::setup();
             let mut tables = self.lock();
@@ -185,6 +190,7 @@ mod tests {
         let owner = Arc::new((registry.clone(), calls));
         add_weak_collector(&registry, &owner, |(_, calls): &(Registry, Gauge)| calls.add(1.0));
         registry.before_snapshots(|| ());
+        // Each snapshot calls the collector once.
         assert_eq!([1.0, 2.0], [(); 2].map(|()| engine.refresh().gauge("calls").unwrap()));
         assert_eq!(registry.inner.collectors().len(), 2);
         drop(owner);

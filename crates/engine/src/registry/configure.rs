@@ -33,8 +33,11 @@ impl Registry {
         Ok(())
     }
 
-    /// Returns the precision of the metric `name`, whose own setting is `explicit`. The settings are
-    /// final after this call.
+    /// Returns the precision of the metric `name`. `explicit` is the precision that was set on the
+    /// metric itself, if any.
+    ///
+    /// For a histogram, this call makes the registry's settings final: [`Registry::configure`] can
+    /// no longer change them.
     pub(crate) fn precision_of(
         &self,
         kind: Kind,
@@ -54,8 +57,8 @@ impl Registry {
     }
 }
 
-/// Returns the configured [family limit](RegistrySettings::family_limit). Reading it does not make
-/// the settings final.
+/// Returns the configured [family limit](RegistrySettings::family_limit). The settings can still
+/// be changed after this call.
 pub fn configured_family_limit(registry: &Registry) -> usize {
     registry.inner.with_tables(|tables| tables.settings.configured.family_limit)
 }

@@ -1,5 +1,5 @@
-//! Tracks the registrations of each scope, so that unregistering or sweeping one scope does not
-//! scan the others.
+//! Tracks the registrations of each scope, so that unregistering a scope or expiring its idle
+//! series does not scan other scopes.
 
 use super::held::Registration;
 use super::members::Members;
@@ -12,16 +12,18 @@ use std::hash::{BuildHasher, Hash};
 use std::sync::{Arc, Weak};
 use tachometer_model::layout::Labels;
 
-/// The values that are attached to one scope, with their types and keys.
+/// The values that are [attached](super::attached::attached) to one scope. Each entry is
+/// `((type, key), value)`, and the entries are sorted by type and key.
 pub(super) type Attached = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
 
 /// The current registrations of a scope.
 #[derive(Debug)]
 pub(super) struct Contents {
     pub(super) scope: Arc<Scope>,
-    /// The registrations, except for those of family members. This list stays empty for the scope
+    /// The registrations, except for the series in `families`. This list stays empty for the scope
     /// without labels, because that scope cannot be unregistered.
     pub(super) registrations: SortedList<Weak<Registration>>,
+    /// The families with dynamic labels.
     pub(super) families: Vec<Arc<Members>>,
     /// Keys in the registry's list of collectors.
     pub(super) collectors: Vec<u64>,
@@ -85,11 +87,11 @@ impl Scopes {
         self.by_labels.get(&key_of(&scope.labels)).map_or(&[], |contents| &contents.families)
     }
 
-    /// Calls `remove` on the contents of a scope. If that empties the scope, removes it and
-    /// returns it.
+    /// Calls `remove` on the contents of the scope with `labels`. If the scope is then empty,
+    /// removes the scope and returns its contents. The scope without labels is never removed.
     ///
-    /// The result must be dropped outside the locks, because attached values have destructors of
-    /// their own.
+    /// The result must be dropped after the registry's locks are released, because the destructor
+    /// of an attached value may use the registry.
     #[must_use]
     pub(super) fn leave(
         &mut self,
@@ -126,8 +128,9 @@ impl Scopes {
             let from = self.label_index.range((hash, Labels::default())..);
             from.take_while(move |entry| entry.0 == hash).map(|entry| &entry.1)
         };
-        // Each label has a list of the scopes that have it. Advancing all lists in turn finds the
-        // shortest list without reading the long ones to their end.
+        // A matching scope has every label, so it is enough to check the scopes that have the
+        // rarest label. To find that label, advance the list of scopes of each label in turn until
+        // one list ends. This avoids reading the longer lists to their end.
         let mut lists: Vec<_> = labels.iter().map(scopes_with).collect();
         let rarest = (0..lists.len()).cycle().find(|&index| lists[index].next().is_none());
         let candidates = rarest.into_iter().flat_map(|index| scopes_with(&labels[index]));

@@ -1,5 +1,8 @@
 //! Detects when a histogram with a [pair of slots](tachometer_model::durations) records its first
 //! duration.
+//!
+//! A histogram in a unit such as seconds is *paired*: each series has two storage slots, one for
+//! integers in whole units and one for durations in billionths of the unit.
 
 use super::Inner;
 use super::scan::{CHUNK, Cursor, Progress, after};
@@ -10,16 +13,20 @@ use tachometer_model::durations::second_of_pair;
 use tachometer_model::layout::ValueSource;
 
 impl Inner {
-    /// Finds the paired histograms that have recorded their first duration. From then on, snapshots
-    /// show their values in billionths of the declared unit. Called after each cut; `has_values`
+    /// Finds the paired histograms that have recorded their first duration, and makes snapshots
+    /// show their values in billionths of the declared unit from now on.
+    ///
+    /// Called for each snapshot, once the updates of all threads have been collected. `has_values`
     /// returns whether a slot is non-empty.
     pub(crate) fn find_first_durations(&self, has_values: impl Fn(usize) -> bool) {
         let mut last_name: Option<String> = None;
         loop {
+            // Scan in chunks, so that the lock is held only briefly.
             let tables = self.lock();
             let chunk = after(&tables.paired, last_name.as_deref()).take(CHUNK);
             let (mut without_durations, mut resume_after) = (Vec::new(), None);
             for (index, (name, paired_definition)) in chunk.enumerate() {
+                // A histogram gets its paired definition with its first duration.
                 if paired_definition.is_none() {
                     without_durations.push(tables.families[name].definition.clone());
                 }
@@ -27,7 +34,7 @@ impl Inner {
             }
             drop(tables);
             for definition in without_durations.iter() {
-                self.find_first_duration(definition, &has_values);
+                self.switch_unit_if_has_durations(definition, &has_values);
             }
             if resume_after.is_none() {
                 return;
@@ -36,7 +43,9 @@ impl Inner {
         }
     }
 
-    fn find_first_duration(
+    /// If any series of the histogram has recorded a duration, stores the definition with the finer
+    /// unit that snapshots use from now on.
+    fn switch_unit_if_has_durations(
         &self,
         definition: &Arc<Definition>,
         has_values: impl Fn(usize) -> bool,
@@ -50,10 +59,12 @@ impl Inner {
         let paired_definition = Arc::new(Definition { unit, ..(**definition).clone() });
         let mut tables = self.lock();
         let family = tables.families.get(name);
+        // The metric may have been unregistered or replaced while the lock was released.
         if !family.is_some_and(|family| Arc::ptr_eq(&family.definition, definition)) {
             return;
         }
         tables.paired.insert(name.clone(), Some(paired_definition));
+        // Make the next snapshot rebuild its list of series, with the new definition.
         tables.edits.stop();
         drop(tables);
         if self.any_slot(definition, has_values) {

@@ -1,4 +1,7 @@
 //! The series that were added and removed since the latest layout.
+//!
+//! A *layout* lists the series of a snapshot. The next layout is usually made by applying these
+//! edits to the previous layout, which is cheaper than building it from scratch.
 
 use super::series::Series;
 use super::series_labels::Labelled as _;
@@ -20,14 +23,16 @@ pub(super) struct Edit {
     /// The labels other than those of `scope`.
     pub(super) labels: Labels,
     pub(super) registration_id: u64,
-    /// `None` for a removal.
+    /// Where snapshots find the value of an added series; `None` for a removal.
     pub(super) source: Option<ValueSource>,
 }
 
 impl Edit {
-    /// Returns the addition of `series`. If it belongs to a histogram that has recorded durations
-    /// in the second of its [pair of slots](tachometer_model::durations), `with_durations` is the
-    /// definition that snapshots use instead of `definition`.
+    /// Returns the edit that adds `series`.
+    ///
+    /// Some histograms [change their unit](tachometer_model::durations) when they record their
+    /// first duration. After that change, `with_durations` is the definition with the new unit, and
+    /// snapshots use it instead of `definition`.
     pub(super) fn add(
         definition: &Arc<Definition>,
         with_durations: Option<&Arc<Definition>>,
@@ -63,6 +68,7 @@ pub(super) struct EditLog {
 }
 
 impl EditLog {
+    /// Appends the result of `edit`, if edits are being logged. Discards the log if it is full.
     pub(super) fn push(&mut self, edit: impl FnOnce() -> Edit) {
         match self.since {
             Some(_) if self.edits.len() < self.capacity => self.edits.push(edit()),

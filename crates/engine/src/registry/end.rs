@@ -2,8 +2,11 @@
 //!
 //! Unregistering a *live* series marks and queues its [`Registration`]. The series has then
 //! *ended*: snapshots still include it, but a new registration does not find it. It is *removed*
-//! once a snapshot has its final value. That requires a *settled* cut that began after the series
-//! ended. A cut is settled if it includes every update that had already looked up its slot.
+//! once a snapshot has its final value.
+//!
+//! A snapshot gets its values from a *cut*, which collects the updates of all threads. The final
+//! value requires a cut that began after the series ended and that is *settled*: the cut includes
+//! every update that had looked up its *slot*, the series' storage, before the cut began.
 //!
 //! Handles keep the registration, and with it the slots, so an old handle cannot update a series
 //! that is registered later. The slots are reused once the series is removed and the last handle is
@@ -22,8 +25,8 @@ use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::locks;
 use tachometer_model::layout::ValueSource;
 
-/// The items removed from a registry. Drop this outside the locks, because a callback's destructor
-/// may use the registry.
+/// The items removed from a registry. Drop this after the registry's locks are released, because a
+/// callback's destructor may use the registry.
 #[derive(Debug, Default)]
 #[must_use]
 pub(super) struct Removed {
@@ -36,10 +39,10 @@ impl Registry {
     /// any other view of the registry that has all of its labels: series, families, gauge callbacks
     /// and [collectors](Registry::before_snapshots).
     ///
-    /// The series appear with their final values in one more snapshot, and are then removed. For
-    /// that snapshot, gauge callbacks are called once more, and collectors are not. Summaries
-    /// are read for the last time during this call. If no engine is running, the
-    /// series are removed at once.
+    /// The series appear with their final values in one more snapshot, and are then removed. Gauge
+    /// callbacks are called once more for that snapshot, but collectors are not called again.
+    /// Summaries are read for the last time during this call. If no engine is running, the series
+    /// are removed at once.
     ///
     /// Handles that still exist remain safe to use, but their updates are no longer exported after
     /// that snapshot. Their memory is freed when they are dropped.
@@ -49,7 +52,7 @@ impl Registry {
     /// snapshot has reported the old one's final value. Updates made in the meantime are kept.
     /// Until that snapshot, a metric's name cannot be registered with a different definition.
     ///
-    /// A view without labels cannot be unregistered. Calling this method on one only logs a
+    /// A view without labels cannot be unregistered. On such a view, this method only logs a
     /// warning.
     ///
     /// ```
@@ -130,8 +133,8 @@ impl HeldSlot {
 }
 
 impl Inner {
-    /// Calls `end` under the locks. Without an engine, no snapshot would ever remove the ended
-    /// series, so they are removed immediately.
+    /// Locks the registry and calls `end`, which ends some series. If no engine is running, removes
+    /// the ended series immediately, because no snapshot would ever remove them.
     pub(super) fn unregister<T>(&self, end: impl FnOnce(&mut Tables, &mut Removed) -> T) -> T {
         let mut removed = Removed::default();
         let setup = locks::setup();
@@ -147,18 +150,19 @@ impl Inner {
         result
     }
 
-    /// The number of registrations that have ended and are still exported. The caller holds the
-    /// cutter's lock.
+    /// The number of registrations that have ended and are still exported. The caller holds
+    /// [`locks::cutter`].
     pub(crate) fn ended(&self) -> usize {
         self.lock().ended.len()
     }
 
-    /// An ended series may still be waiting behind an older series with the same labels, which
-    /// snapshots show instead. This adds the final value of each such series to that of the older
-    /// one. Only the oldest `ended_count` ended registrations are considered.
+    /// Adds the final values of waiting series to the exported series that have the same labels.
     ///
     /// A counter or histogram can be registered and unregistered many times between two snapshots.
-    /// One snapshot then shows the sum.
+    /// Snapshots export only the oldest series with those labels, and the newer series *wait*
+    /// behind it. Merging lets one snapshot show the sum of all that have ended.
+    ///
+    /// Only the oldest `ended_count` ended registrations are considered.
     pub(crate) fn merge_ended(&self, ended_count: usize, cutter: &mut Cutter) {
         for start in (0..ended_count).step_by(CHUNK) {
             let mut merges = Vec::new();
@@ -169,6 +173,7 @@ impl Inner {
                 let Some(family) = family.filter(|family| !family.waiting.is_empty()) else {
                     continue;
                 };
+                // A later registration continues this one, so there is no final value to merge.
                 if registration.is(Flag::Superseded) {
                     continue;
                 }
@@ -205,7 +210,8 @@ impl Inner {
     }
 
     /// Removes the oldest `ended_count` registrations that have ended. Their final values must be
-    /// in a snapshot. The caller holds the cutter's lock, and must drop the result outside it.
+    /// in a snapshot. The caller holds [`locks::cutter`], and must drop the result after releasing
+    /// that lock.
     #[must_use]
     pub(crate) fn remove_ended(&self, ended_count: usize) -> Vec<Arc<Registration>> {
         let mut removed = Vec::new();
@@ -216,7 +222,7 @@ impl Inner {
     }
 }
 
-/// Adds the value of the series `from` to that of `to`. Each has `width` neighbouring slots.
+/// Adds the value of the series `from` to the series `to`. Each has `width` neighbouring slots.
 fn merge_value(cutter: &mut Cutter, from: &ValueSource, to: &ValueSource, width: usize) {
     use ValueSource::{Buckets, External, Histogram, Integer, Scalar};
     match (from, to) {
@@ -242,12 +248,13 @@ fn merge_value(cutter: &mut Cutter, from: &ValueSource, to: &ValueSource, width:
 }
 
 impl Tables {
-    /// Ends the series of `registration`. Returns `false` if they have already ended, or cannot
-    /// end.
+    /// Ends the series of `registration`. Also removes them from any family with dynamic labels.
+    /// Returns `false` if the series have already ended, or [cannot end](Registration::can_end).
     pub(super) fn end(&mut self, registration: &Arc<Registration>, removed: &mut Removed) -> bool {
         let name = &registration.definition.name;
         if registration.is(Flag::Adopted) && registration.can_end() {
-            // The series can be a member in any scope.
+            // The series was registered outside the family that now contains it. That family can
+            // belong to any scope, so search all families of the metric.
             let family = self.families.get(name);
             for entry in family.into_iter().flat_map(|family| family.dynamic.iter()) {
                 entry.members.remove_members_of(registration);
@@ -279,9 +286,11 @@ impl Tables {
         true
     }
 
-    /// Sets the ended quantile series `to` to the quantile of its own values combined with those of
-    /// the later series `from`. If the values are unknown, as for another library's summary, the
-    /// later quantile is used.
+    /// Merges the quantile series `from` into the older series `to`. Both have ended.
+    ///
+    /// Quantiles cannot be added, so this recomputes the quantile from the observations of both
+    /// series. If the observations are unknown, as for another library's summary, `to` takes the
+    /// quantile of `from`.
     fn merge_quantile(&mut self, from: &Registration, to: &Registration) {
         let (ValueSource::External(later), ValueSource::External(exported)) =
             (from.source(0), to.source(0))
@@ -305,7 +314,7 @@ impl Tables {
     }
 
     /// Removes the oldest registrations that have ended, at most `limit`. The result must be
-    /// dropped outside the locks.
+    /// dropped after the registry's locks are released.
     #[must_use]
     pub(super) fn remove_ended(&mut self, limit: usize) -> Vec<Arc<Registration>> {
         let registrations: Vec<_> = self.ended.drain(..limit.min(self.ended.len())).collect();
@@ -313,6 +322,7 @@ impl Tables {
             self.ended.shrink_to(CHUNK);
         }
         for registration in &registrations {
+            // A deferred series still needs a snapshot of its own, so queue it again.
             let state = registration.borrowed().and_then(BorrowedSlots::existing_state);
             if state.is_some_and(|mut state| std::mem::take(&mut state.is_deferred)) {
                 self.ended.push_back(registration.clone());
@@ -332,8 +342,11 @@ impl Registration {
     /// Whether the final value of this registration needs a snapshot of its own, because it cannot
     /// be added to that of `exported`.
     fn needs_own_snapshot(&self, exported: &Registration) -> bool {
-        // Merging would change the totals of a standalone series, which its handles can still read.
         let is_float = |slots: &BorrowedSlots| slots.series().is_float_counter();
+        // Only standalone series, whose slots the registry borrows, can prevent a merge:
+        // - The application could register this series again, and would then continue its count.
+        // - Merging would change the totals of `exported`, which its handles can still read.
+        // - One counter stores a float and the other an integer.
         self.is_resumable()
             || exported.borrowed().is_some_and(|exported| {
                 exported.is_shared()
@@ -341,6 +354,8 @@ impl Registration {
             })
     }
 
+    /// Whether the series are live and may be unregistered. Only series that were registered
+    /// through a scope may be, and only if no `static` handle has pinned them.
     fn can_end(&self) -> bool {
         self.scope.is_some() && !self.is(Flag::Ended) && !self.is(Flag::Pinned)
     }

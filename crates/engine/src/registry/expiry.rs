@@ -1,11 +1,13 @@
-//! Expiry of idle series: members of families, and series that an adapter holds.
+//! Expiry of idle series, in families with dynamic labels and in adapters for other libraries.
 //!
-//! After each cut, each series that can expire takes one [step](super::idle::Idle::step).
+//! Each snapshot begins with a *cut*, which collects the updates of all threads. After each cut, a
+//! *sweep* [advances the expiry state](super::idle::Idle::step) of each series that can expire.
 //!
-//! When a series has been idle for its expiry time, its lease is revoked and it is *expiring*. If a
-//! [settled](super::idle::Generation::settled) cut that began after the revocation finds no new
-//! update, the lease ends and the series is removed. An update or a lookup in between keeps the
-//! series. [`tachometer_kernel::lease`] explains why nothing is lost.
+//! Updates reach such a series through a *lease*, a revocable claim on its storage. When the series
+//! has been idle for its expiry time, its lease is revoked and the series is *expiring*. The series
+//! is removed if a later cut finds no new update. That cut must have begun after the revocation and
+//! be [settled](super::idle::Generation::settled). An update or a lookup before the removal keeps
+//! the series. [`tachometer_kernel::lease`] explains why no update is lost.
 
 use super::held::Flag;
 use super::idle::{Generation, Sweep};
@@ -27,9 +29,9 @@ impl Inner {
             |_, sweeper| sweeper.upgrade(),
             |sweeper| sweeper.sweep(generation),
         );
-        // Free unused label sets. Continue only while each pass frees more than an eighth of the
-        // label sets that it checks. The work is then proportional to the number of label sets that
-        // are freed.
+        // Free unused label sets. `prune` checks one batch of sets, and returns `true` if it freed
+        // more than an eighth of them. The work of this loop is therefore proportional to the
+        // number of sets that are freed.
         while self.lock().labels.prune() {}
     }
 
@@ -62,9 +64,12 @@ pub fn add_sweeper(registry: &Registry, sweeper: Weak<dyn Sweep>) {
     registry.inner.with_tables(|tables| tables.sweepers.push(sweeper));
 }
 
-/// Removes the series of `held` immediately, unless another handle shares it. That can happen when
-/// an adapter converts two different names to the same metric name. Returns `true` if the series is
-/// no longer registered. Its slot is freed when the last [`HeldSlot`] is dropped.
+/// Removes the series of `held` immediately, unless another handle shares it. A series can be
+/// shared when an adapter converts two different names to the same metric name. `own` has the
+/// series' labels other than those of the registry's scope.
+///
+/// Returns `true` if the series is no longer registered. Its storage is freed when the last
+/// [`HeldSlot`] is dropped.
 pub fn unbind(
     registry: &Registry,
     name: &str,
@@ -83,7 +88,8 @@ pub fn unbind(
     let Some(series) = family.and_then(|family| family.series.get((&labels).into())) else {
         return false;
     };
-    // No new holder can be added while the lock is held.
+    // The result of `has_other_holders` stays valid, because no new handle to the series can be
+    // created while the lock is held.
     if !Arc::ptr_eq(&series.registration, held.registration()) || held.has_other_holders() {
         return false;
     }

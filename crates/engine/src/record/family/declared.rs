@@ -17,6 +17,7 @@ use tachometer_kernel::sync::held::Busy;
 /// The state and logic common to [`Family`](crate::Family) and [`TypedFamily`](crate::TypedFamily).
 /// `K` is the array of label names.
 pub(super) struct Declared<K> {
+    /// The table of the family's series. It is set when the family is registered.
     members: OnceBox<Arc<Members>>,
     /// A setter that is called after registration moves `members` here, so that the next use takes
     /// the slow path and logs a warning.
@@ -57,18 +58,20 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
     pub(super) fn from_members(members: Arc<Members>, keys: K) -> Self {
         let mut family = Self::new(members.definition().kind, "", "", keys, &[]);
         family.is_bound = AtomicBool::new(true);
-        // The cell is fresh: this cannot fail.
+        // `members` is still empty, so this cannot fail.
         let _ = family.members.set(Box::new(members));
         family
     }
 
-    /// Whether `setter` can still take effect. If not, the family's next use logs a warning.
+    /// Returns whether `setter` can still take effect. If it cannot, records the call, so that the
+    /// family's next use logs a warning.
     #[track_caller]
     pub(super) const fn accepts(&mut self, setter: Setter) -> bool {
         if mem::replace(&mut self.is_bound, AtomicBool::new(false)).into_inner() {
             let members = mem::replace(&mut self.members, OnceBox::new());
-            // A `const fn` cannot drop the old cell. That cell, the previous `parked`, is normally
-            // empty, so this leaks only if an earlier setter was already ignored and logged.
+            // A `const fn` cannot drop the previous value of `parked`, so forget it. That value is
+            // empty unless an earlier setter was ignored and its warning was logged, so leaks are
+            // rare.
             mem::forget(mem::replace(&mut self.parked, members));
         } else if self.ignored.is_empty() {
             return true;
@@ -79,7 +82,8 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
 
     /// Registers a `static` family now, and returns the reason if the registry refuses it.
     pub(super) fn register(&self) -> Result<(), Error> {
-        // A family that came from a registry or from `clone` has no name of its own.
+        // A family that came from a registry or from `clone` is already registered, and its `name`
+        // field is empty.
         if !self.name.is_empty() || self.registered().is_none() {
             let (registry, definition) = (Registry::global(), self.definition());
             Members::register(registry, Vec::new(), &definition, self.keys.as_ref(), self.options)?;
@@ -92,6 +96,7 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         self.options.definition(Registry::global(), self.kind, self.name, self.help)
     }
 
+    /// Returns the table of the family's series, and registers the family if necessary.
     #[inline(always)]
     pub(super) fn members(&self) -> &Arc<Members> {
         match self.members.get() {
@@ -100,6 +105,7 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         }
     }
 
+    /// Returns the table of the family's series if the family is already registered.
     fn registered(&self) -> Option<&Arc<Members>> {
         self.members.get().or_else(|| self.parked.get())
     }
@@ -112,19 +118,20 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         self.members.get().or_else(|| self.bind_for_record()).map(|members| &**members)
     }
 
+    /// The slow path of [`Self::members_for_record`].
     #[cold]
     #[inline(never)]
     fn bind_for_record(&self) -> Option<&Arc<Members>> {
         Busy::begin().map(|_busy| self.bind()).or_else(|| self.registered())
     }
 
-    /// Sets `members` by registering the family. If an ignored setter has parked the members, logs
-    /// the warning and restores them instead.
+    /// Sets `members` by registering the family. If an ignored setter has moved the table to
+    /// `parked`, logs the warning and restores `members` from `parked` instead.
     #[cold]
     #[inline(never)]
     fn bind(&self) -> &Arc<Members> {
         self.members.get_or_init(|| {
-            // Relaxed: read only with exclusive access.
+            // Relaxed: only `accepts` reads the flag, and it has exclusive access.
             self.is_bound.store(true, Ordering::Relaxed);
             Box::new(match self.parked.get() {
                 Some(members) => {
@@ -140,6 +147,7 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
 
     /// Returns a handle to the series of `values`. If the thread is already inside the engine,
     /// creating a series would deadlock, so this returns a handle to the overflow series instead.
+    /// That series is shared by all label values that have no series of their own.
     pub(super) fn handle<M: Metric>(&self, values: &[Packed<'_>], purpose: Purpose) -> M {
         M::handle(match (Busy::begin(), self.registered()) {
             (Some(_busy), _) => {
@@ -211,9 +219,11 @@ macro_rules! family_setters {
         /// Removes series that have no handle and have not been updated for the given time.
         ///
         /// An [`UpDownCounter`](crate::UpDownCounter) series expires only when its value is zero,
-        /// because any other value means that it is still in use. A [`Gauge`](crate::Gauge) stays
-        /// valid until it is set again, so its series expires only after a [handle](Self::handle)
-        /// to it has been created and dropped, or after a call to [`forget`](Self::forget).
+        /// because any other value means that the series is still in use.
+        ///
+        /// The value of a [`Gauge`](crate::Gauge) stays valid without updates. A gauge series
+        /// therefore expires only after a [handle](Self::handle) to it has been created and
+        /// dropped, or after a call to [`forget`](Self::forget).
         ///
         /// Has no effect on a registered family, whose next use then logs a warning.
         #[track_caller]

@@ -116,9 +116,9 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// [`Family::expire_after`]. Store the handle with the thing that it describes, such as a peer.
     ///
     /// The last update appears in at least one complete snapshot. Two snapshots later, the series
-    /// is removed and push targets are notified that it has ended. A new handle restores the
-    /// series: it continues from its previous value if it has not been removed yet, and starts from
-    /// zero otherwise. Updates through [`Family::at`] also keep the series alive, but only until
+    /// is removed and push targets are notified that it has ended. If a new handle is created
+    /// before the removal, the series continues from its previous value. After the removal, it
+    /// starts from zero. Updates through [`Family::at`] also keep the series alive, but only until
     /// the first snapshot without a new update.
     ///
     /// ```
@@ -159,9 +159,9 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// if there is no such series.
     ///
     /// The series ends as described for [`Registry::unregister`](crate::Registry::unregister): its
-    /// final value appears in one more snapshot, and its handles are detached. It immediately stops
-    /// counting towards the family's limit, and using the same values again starts a new series
-    /// from zero.
+    /// final value appears in one more snapshot, and later updates through its handles are not
+    /// exported. The series immediately stops counting towards the family's limit, and using the
+    /// same values again starts a new series from zero.
     ///
     /// If label values come and go, prefer [`Family::expire_after`], which removes idle series
     /// automatically.

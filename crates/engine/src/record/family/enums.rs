@@ -1,5 +1,8 @@
 //! Families whose labels are Rust enums. Registration creates every series, and a lookup is an
 //! index calculation.
+//!
+//! The series are stored in consecutive *slots*. The family keeps a [`Route`] to the first series:
+//! its slot, with flags that decide whether an update may take the fast path.
 
 use super::{Metric, SeriesAt};
 use crate::declaration::Label;
@@ -46,8 +49,8 @@ fn pair<L: LabelEnum>(index: usize) -> (String, String) {
     (L::NAME.to_owned(), L::VALUES[index].to_owned())
 }
 
-/// Returns the index of the combination of `outer` and `inner`. If either is out of range, so is
-/// the result, which therefore never aliases another combination.
+/// Returns the index of the combination of `outer` and `inner`. If either index is out of range,
+/// returns `usize::MAX`, so that an invalid value never selects the series of a valid combination.
 #[inline(always)]
 fn combined_index<O: EnumLabels, I: LabelEnum>(outer: O, inner: I) -> usize {
     let (outer, inner) = (EnumLabels::index(outer), LabelEnum::index(inner));
@@ -178,6 +181,7 @@ macro_rules! labels {
 /// Registration creates a series for every combination, starting at zero. A lookup is an index
 /// calculation, so an update costs about as much as one through a plain handle.
 pub struct EnumFamily<M: Metric, L: EnumLabels> {
+    /// The slot of the first series.
     place: HandleSlot,
     buckets: Buckets,
     /// Invariant in `L`: a subtype could have more combinations than there are slots.
@@ -224,8 +228,9 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         Self::from_slot(HandleSlot::bound(bound))
     }
 
-    /// Returns the route to the series of the first combination. If the family has no slots of its
-    /// own, returns the route to a sink: a shared slot that all combinations then use.
+    /// Registers the family if necessary, and returns the route to the series of the first
+    /// combination. If the family has no slots of its own, returns the route to a *sink*: a shared
+    /// slot that all combinations then use.
     fn resolve(&self) -> Route {
         self.place.resolve(M::KIND, &self.buckets, combinations::<L>)
     }
@@ -258,13 +263,13 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     /// Returns a reference to the series for `labels`.
     #[inline(always)]
     pub fn at(&self, labels: L) -> M::Ref<'_> {
-        let at = |route, offset| M::at(SeriesAt { route, offset, family: PhantomData });
+        let reference = |route, offset| M::at(SeriesAt { route, offset, family: PhantomData });
         let (first, index) = (self.place.route(), labels.index());
         // The compiler removes the check of the index for enums that `labels!` declares.
         if first.is_ready() && index < L::COUNT {
-            at(first, (index * Self::stride(first)) as u32)
+            reference(first, (index * Self::stride(first)) as u32)
         } else {
-            at(self.route_to(index).without_flags(), 0)
+            reference(self.route_to(index).without_flags(), 0)
         }
     }
 

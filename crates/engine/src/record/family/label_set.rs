@@ -27,7 +27,7 @@ impl<'a, const N: usize> LabelSet<'a, N> {
     /// Hashes `values`, which must be in the order of the families' labels.
     #[inline(always)]
     pub fn new(values: [&'a str; N]) -> Self {
-        // Unlike `map`, a loop is always inlined.
+        // Use a loop, because the compiler does not always inline `array::map`.
         let mut packed = [Packed::text(""); N];
         for (packed, value) in packed.iter_mut().zip(&values) {
             *packed = Packed::text(value);

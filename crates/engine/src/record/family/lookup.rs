@@ -37,6 +37,8 @@ impl<'a, M: Metric, const N: usize> Lookup<'a, M, N> {
         Lookup { members, labels, metric: PhantomData }
     }
 
+    /// Updates the series. `update` takes the series' slot, which is the index of its storage, and
+    /// returns the update to make.
     #[inline(always)]
     fn apply(self, update: impl Fn(u32) -> Update) {
         if let Some(members) = self.members {
@@ -44,6 +46,8 @@ impl<'a, M: Metric, const N: usize> Lookup<'a, M, N> {
         }
     }
 
+    /// Like [`Self::apply`], but does not create the series again if it was removed after it was
+    /// `reserved`.
     #[inline(always)]
     fn apply_to(self, members: &Members, reserved: Reservation, update: impl Fn(u32) -> Update) {
         let LabelSet { hash, values } = self.labels;
@@ -51,13 +55,15 @@ impl<'a, M: Metric, const N: usize> Lookup<'a, M, N> {
             && let Some(member) = members.get(&entry, hash, &values)
             && entry.try_apply(update(member.lease.peek(&entry)))
         {
+            // Mark a gauge as used. Expiry cannot detect its updates from the value, because a
+            // gauge can be set to the same value repeatedly.
             if M::KIND == Kind::Gauge {
                 member.touch();
             }
             return;
         }
-        // Only these copies have their address taken, so the fast path can keep the originals in
-        // registers.
+        // The slow path takes references, which forces their targets into memory. Pass it copies,
+        // so that the fast path can keep the originals in registers.
         let (values, update) = (values, update);
         apply_slowly(members, hash, &values, reserved, &update);
     }
@@ -74,6 +80,7 @@ fn apply_slowly(
     update: &dyn Fn(u32) -> Update,
 ) {
     let access = Access::enter();
+    // Discard the update if the application has removed the series since it was reserved.
     if reserved.is_reserved()
         && members.get(&access, hash, values).is_none()
         && !members.may_create(reserved, hash)
@@ -87,7 +94,8 @@ fn apply_slowly(
         return;
     }
     let Some(_busy) = Busy::begin() else {
-        // The thread is already inside the engine, so creating the series could deadlock.
+        // The thread is already inside the engine, so creating the series could deadlock. Use the
+        // overflow series, which is shared by all label values that have no series of their own.
         return access.apply(update(members.overflow().slot() as u32));
     };
     drop(access);
@@ -155,7 +163,8 @@ impl<const N: usize> Lookup<'_, Histogram, N> {
         self.record_reserved(duration, Reservation::NONE);
     }
 
-    /// Creates the series for a duration that is recorded later.
+    /// Creates the series now, for a duration that is recorded later. Pass the result to
+    /// [`Self::record_reserved`].
     #[inline]
     pub(crate) fn reserve(&self) -> Reservation {
         let LabelSet { hash, values } = &self.labels;
@@ -167,7 +176,8 @@ impl<const N: usize> Lookup<'_, Histogram, N> {
     pub(crate) fn record_reserved(self, duration: Duration, reserved: Reservation) {
         let Some(members) = self.members else { return };
         // Some histograms store durations in a second slot, `offset` slots after the series' first.
-        let (offset, value) = (members.scale.slot(0), members.scale.value(duration));
+        let offset = members.scale.slot(0);
+        let value = members.scale.value(duration);
         self.apply_to(members, reserved, move |slot| Update::Record {
             slot: slot + offset,
             value,

@@ -2,8 +2,8 @@
 //!
 //! [`EnumFamily`] takes its label values from Rust enums and finds a series by index, without
 //! hashing. [`Family`] takes values that are known only at run time, and finds an existing series
-//! in a shared table without locking or allocating. It limits the number of series and can expire
-//! idle ones. [`TypedFamily`] does the same for labels that are not all strings.
+//! in a shared table without locking or allocating. A [`Family`] limits the number of its series
+//! and can expire idle series. [`TypedFamily`] does the same for labels that are not all strings.
 
 mod declared;
 pub(crate) mod dynamic;
@@ -43,7 +43,7 @@ pub trait Metric: sealed::Sealed + fmt::Debug + Sized + 'static {
 /// The location of one series of an enum family. The family is borrowed for `'a`.
 #[derive(Debug)]
 pub struct SeriesAt<'a> {
-    /// The route to the family's first series.
+    /// The route to the family's first series: its *slot*, or storage index, and some flags.
     route: Route,
     /// The distance from the first series, in slots.
     offset: u32,
@@ -51,7 +51,7 @@ pub struct SeriesAt<'a> {
 }
 
 impl HeldSlot {
-    /// A handle that records in this slot; `None` if the slot is of another kind.
+    /// Converts this slot to a handle, or returns `None` if its metric is not of the type `M`.
     pub fn into_handle<M: Metric>(self) -> Option<M> {
         (self.definition().kind == M::KIND).then(|| M::handle(HandleSlot::bound(self)))
     }
@@ -65,6 +65,7 @@ mod sealed {
     impl Sealed for super::Histogram {}
 }
 
+/// Implements [`Metric`] for a handle type whose series holds a single number.
 macro_rules! scalar_metric {
     ($handle:ident, $reference:ident) => {
         impl Metric for $handle {

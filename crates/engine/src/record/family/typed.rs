@@ -12,8 +12,8 @@ use std::sync::Arc;
 /// A family whose labels have the types `L`: one [`LabelValue`](crate::LabelValue), or a tuple of
 /// up to six.
 ///
-/// A value is formatted only when its series is created. In all other respects this is a
-/// [`Family`](crate::Family), with the same limit, overflow series and expiry.
+/// A label value is formatted only when its series is created. In all other respects this type
+/// behaves like a [`Family`](crate::Family), with the same limit, overflow series and expiry.
 ///
 /// ```
 /// use tachometer::{Counter, TypedFamily};

@@ -24,7 +24,8 @@ mod sealed {
 /// | an enum from [`labels!`](crate::labels), or another [`LabelEnum`] | the text of its variant |
 /// | `&'static str`, for which lookups accept any `&str` | itself |
 ///
-/// A `LabelEnum` whose index is out of range is counted in the overflow series.
+/// If the index of a `LabelEnum` value is out of range, its updates go to the family's series that
+/// is labelled `overflow="true"`.
 ///
 /// This trait is sealed and cannot be implemented for other types.
 pub trait LabelValue: sealed::Value + 'static {
@@ -36,6 +37,7 @@ pub trait LabelValue: sealed::Value + 'static {
     fn pack<'a>(value: Self::Value<'a>) -> Packed<'a>;
 }
 
+/// Implements [`LabelValue`] for types that can be cast to a `u64`.
 macro_rules! numbers {
     ($encoding:expr => $($type:ty),+) => {$(
         impl sealed::Value for $type {}
@@ -97,6 +99,9 @@ pub trait TypedLabels: sealed::Labels + 'static {
 #[derive(Debug)]
 pub struct Target<'a>(pub(super) Option<&'a Members>);
 
+/// Implements [`TypedLabels`] for `$labels`, which has `$len` labels. A lookup takes the type
+/// `$values`, and `$pattern` destructures it into one variable `$value` for each label `$type`.
+/// The second rule is a shorthand for tuples.
 macro_rules! typed_labels {
     ($len:literal, $labels:ty, $values:ty, $pattern:pat, $($type:ident $value:ident),+) => {
         impl<$($type: LabelValue),+> sealed::Labels for $labels {}

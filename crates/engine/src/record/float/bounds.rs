@@ -7,36 +7,39 @@ use tachometer_kernel::locks;
 use tachometer_kernel::sync::held::lock;
 use tachometer_model::definition::DefinitionExt as _;
 
-/// The maximum size of the lookup table.
-const MAX_TABLE_LEN: i64 = 256;
-/// At its finest, the table distinguishes values by sign, exponent and the top four mantissa bits.
+/// The largest allowed difference between the keys of the highest and the lowest positive bound.
+/// This limits the size of the lookup table in [`Bounds`].
+const MAX_KEY_SPAN: i64 = 256;
+/// The smallest shift. It leaves the sign, the exponent and the top four mantissa bits in a key.
 const FINEST_SHIFT: u32 = 48;
-/// The table distinguishes at least the powers of two, unless that would make it too large.
+/// The shift that leaves only the sign and the exponent in a key. A larger shift is used only to
+/// stay within [`MAX_KEY_SPAN`].
 const COARSEST_SHIFT: u32 = 52;
 
 /// The ascending upper bounds of a histogram's buckets, without `+Inf`.
 ///
 /// The bit patterns of positive floats are ordered like their values. The leading bits of a value
-/// are its *key*, and a table indexed by key holds the candidate bounds for that value. The table
-/// has the lowest resolution that separates all bounds, so it takes few cache lines, and a lookup
-/// has no unpredictable branch.
+/// are its *key*, and a table indexed by key holds the candidate bounds for that value. Keys use
+/// as few bits as possible while still giving each bound its own key. The table then takes few
+/// cache lines, and a lookup has no unpredictable branch.
 #[derive(Debug)]
 pub struct Bounds {
     bounds: Box<[f64]>,
-    /// An entry for each key from `first_key` on. Lower keys share the first entry, and higher ones
-    /// the last.
+    /// An entry for each key from `first_key` on. Keys below that range use the first entry, and
+    /// keys above it use the last entry.
     entries: Box<[Entry]>,
     first_key: i64,
     /// The number of low bits that are dropped from a value to get its key.
     shift: u32,
 }
 
+/// The candidate bounds for the values that have one key.
 #[derive(Debug)]
 struct Entry {
     /// The number of bounds below all values with the entry's key.
     start: usize,
     /// The bounds at the indices `start` and `start + 1`, or infinity where there is no such bound.
-    next: [f64; 2],
+    candidates: [f64; 2],
 }
 
 /// Returns the leading bits of `value`. The key of a negative value is negative.
@@ -51,31 +54,37 @@ impl Bounds {
         let mut positive = bounds.iter().copied().filter(|bound| *bound > 0.0);
         let low = positive.next().unwrap_or(1.0);
         let high = positive.fold(low, f64::max);
-        let separates = |shift| {
+        let has_distinct_keys = |shift| {
             bounds
                 .windows(2)
                 .all(|pair| pair[0] <= 0.0 || key(pair[0], shift) < key(pair[1], shift))
         };
+        // Shorten the keys while the table is too large, or while shorter keys would still be
+        // distinct for all positive bounds.
         let mut shift = FINEST_SHIFT;
-        while key(high, shift) - key(low, shift) > MAX_TABLE_LEN
-            || shift < COARSEST_SHIFT && separates(shift + 1)
+        while key(high, shift) - key(low, shift) > MAX_KEY_SPAN
+            || shift < COARSEST_SHIFT && has_distinct_keys(shift + 1)
         {
             shift += 1;
         }
         let first_key = key(low, shift) - 1;
-        let start = |key: i64| {
+        let bounds_below = |key: i64| {
             let lowest = f64::from_bits((key << shift) as u64);
             bounds.partition_point(|bound| *bound < lowest)
         };
-        let starts = [0].into_iter().chain((first_key + 1..=key(high, shift) + 1).map(start));
+        // The first entry also serves all lower keys, so it starts at the first bound.
+        let starts =
+            [0].into_iter().chain((first_key + 1..=key(high, shift) + 1).map(bounds_below));
         let bound = |index: usize| bounds.get(index).copied().unwrap_or(f64::INFINITY);
-        let entries = starts.map(|start| Entry { start, next: [bound(start), bound(start + 1)] });
+        let entries =
+            starts.map(|start| Entry { start, candidates: [bound(start), bound(start + 1)] });
         Bounds { bounds: bounds.into(), entries: entries.collect(), first_key, shift }
     }
 
     /// Returns the bucket lookup for a float metric's bounds. A table is stored for each distinct
     /// list of bounds, and never freed.
     pub(crate) fn for_definition(definition: &Definition) -> &'static Bounds {
+        // Keyed by the address and the length of the bounds, which are `'static`.
         static TABLES: Mutex<BTreeMap<(usize, usize), &'static Bounds>> =
             Mutex::new(BTreeMap::new());
         let bounds =
@@ -93,12 +102,12 @@ impl Bounds {
     }
 
     /// Returns the index of the first bound that is at least `value`, or the number of bounds if
-    /// there is no such bound, as for NaN.
+    /// there is no such bound or `value` is NaN.
     #[inline(always)]
     pub fn bucket(&self, value: f64) -> usize {
         let last = self.entries.len() as i64 - 1;
         let index = (key(value, self.shift) - self.first_key).max(0).min(last);
-        let Entry { start, next: [first, second] } = self.entries[index as usize];
+        let Entry { start, candidates: [first, second] } = self.entries[index as usize];
         if value <= second {
             start + 1 - usize::from(value <= first)
         } else {
@@ -106,6 +115,7 @@ impl Bounds {
         }
     }
 
+    /// The slow path of [`Bounds::bucket`]: a linear search from the bound at index `start`.
     #[cold]
     fn search(&self, start: usize, value: f64) -> usize {
         let offset = self.bounds[start..].iter().position(|bound| value <= *bound);

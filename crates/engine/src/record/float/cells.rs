@@ -1,8 +1,11 @@
 //! The cells of a float histogram, and how a value is added to them.
 //!
-//! A *cell* is one word of a series' storage. A series has consecutive cells: an `f64` for the sum,
-//! and a counter for each bucket. The *detail* of a series is an HDR histogram that gets the same
-//! values in the same update, so a complete cut has each value in both or in neither.
+//! A *cell* is one word of a series' storage. A *slot* is the index of that storage. A series has
+//! consecutive cells: an `f64` for the sum, and a counter for each bucket.
+//!
+//! The *detail* of a series is an HDR histogram of the same values, which gives accurate quantiles.
+//! One update writes both the cells and the detail, so a complete snapshot has each value in both
+//! or in neither.
 
 use super::bounds::Bounds;
 use crate::registry::allocation::NO_DETAIL;
@@ -15,17 +18,17 @@ pub(crate) struct BucketCells {
     pub(crate) slot: u32,
     /// The slot of the HDR histogram, or [`NO_DETAIL`].
     pub(crate) detail: u32,
-    /// The number of HDR units in one exported unit.
+    /// The factor that converts a value to the integer that the HDR histogram stores, such as 10⁹.
     pub(crate) scale: f64,
 }
 
 impl BucketCells {
-    /// Records `value` on the fast path. If it returns `false`, nothing was recorded and the caller
-    /// must apply the [updates](Self::updates).
+    /// Records `value` on the fast path. If this method returns `false`, nothing was recorded and
+    /// the caller must apply the [updates](Self::updates).
     #[inline(always)]
     pub(crate) fn try_observe(self, bounds: &Bounds, value: f64) -> bool {
-        // The cast is lossless, because a histogram with too many buckets for a `u16` gets no
-        // slots. The first cell is the sum, so the buckets start at offset 1.
+        // The cast is lossless, because a histogram with too many buckets for a `u16` is never
+        // given slots. The first cell is the sum, so the buckets start at offset 1.
         let offset = (bounds.bucket(value) + 1) as u16;
         match self.in_detail(value) {
             Some(rounded) => try_observe_in_detail(self.slot, offset, value, self.detail, rounded),
@@ -48,11 +51,11 @@ impl BucketCells {
         [sum, bucket].into_iter().chain(detail)
     }
 
-    /// Converts `value` to the unit of the detail. Returns `None` if there is no detail or it
-    /// cannot hold the value.
+    /// Converts `value` to the unit of the detail. Returns `None` if there is no detail, or if the
+    /// detail cannot hold the value.
     ///
-    /// Rounding to a whole number may move a value by at most 0.2 %. If it would move further, the
-    /// result is `None`. With buckets that are 0.8 % wide, quantiles are then accurate to 1 %.
+    /// The detail stores whole numbers, and a value is rejected if rounding would change it by more
+    /// than 0.2 %. HDR buckets are 0.8 % wide, so the total error of a quantile is at most 1 %.
     #[inline(always)]
     pub(crate) fn in_detail(self, value: f64) -> Option<u64> {
         if self.detail == NO_DETAIL {
@@ -60,8 +63,8 @@ impl BucketCells {
         }
         let exact = value * self.scale;
         let rounded = (exact + 0.5) as i64;
-        // The allowed error is 1/512. For values of at least 256, rounding to a whole number never
-        // exceeds it.
+        // The allowed relative error is 1/512. Rounding changes a value by at most 0.5, so values
+        // of at least 256 are always accurate enough.
         let is_accurate = exact >= 256.0 || (rounded as f64 - exact).abs() <= exact / 512.0;
         let fits = is_accurate && exact < i64::MAX as f64;
         fits.then_some(rounded as u64)
@@ -88,6 +91,7 @@ mod tests {
         let cells = BucketCells { slot: 0, detail: 2, scale: 1e9 };
         let kept = [0.0, -0.0, 37e-9, 0.49, 9e9].map(|value| cells.in_detail(value).unwrap());
         assert_eq!(kept, [0, 0, 37, 490_000_000, 9_000_000_000_000_000_000]);
+        // These values are negative, too small to round accurately, too large, or not finite.
         for value in [-1e-12, -3.0, 1e-12, 1.5e-9, 1e10, f64::INFINITY, f64::NAN] {
             assert_eq!(cells.in_detail(value), None, "{value}");
         }

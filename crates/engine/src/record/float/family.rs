@@ -18,13 +18,15 @@ pub trait FloatMetric: Sealed {}
 impl FloatMetric for FloatCounter {}
 impl FloatMetric for FloatHistogram {}
 
+/// The private part of [`FloatMetric`].
 pub trait Sealed: Clone + Send + Sync + 'static {
     const SERIES_KIND: Kind;
     /// Other crates cannot call this, because they cannot construct the argument.
     fn from_series(series: Series) -> Self;
 }
 
-/// One series of a family, with the family's kind and bounds.
+/// The storage of one series of a family, and the family's bucket bounds, which are empty for
+/// counters.
 #[derive(Debug)]
 pub struct Series(HeldSlot, &'static Bounds);
 
@@ -79,7 +81,7 @@ impl<M: FloatMetric> fmt::Debug for FloatFamily<M> {
 }
 
 impl<M: FloatMetric> FloatFamily<M> {
-    /// `members` must have the same kind as `M`.
+    /// Wraps the table of a registered family, whose metric kind must be that of `M`.
     pub(super) fn new(members: Arc<Members>) -> Self {
         FloatFamily {
             bounds: Bounds::for_definition(members.definition()),
@@ -100,8 +102,8 @@ impl<M: FloatMetric> FloatFamily<M> {
     /// Removes a series, and returns whether it existed; see
     /// [`Family::remove`](crate::Family::remove).
     ///
-    /// The next snapshot shows its final value. Its handles keep working, but are not exported
-    /// after that.
+    /// The next snapshot shows the series' final value. Its handles remain safe to use, but their
+    /// later updates are not exported.
     ///
     /// If label values come and go, prefer [`expire_after`](crate::MetricBuilder::expire_after),
     /// which removes idle series automatically.

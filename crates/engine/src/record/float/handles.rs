@@ -13,9 +13,9 @@ use tachometer_kernel::record::{Access, Update, apply, try_add_float};
 
 /// A total that only increases and can have a fraction, such as an amount of money or of CPU time.
 ///
-/// It records like a [`Counter`](crate::Counter), is part of the consistent cut, and joins the
-/// thread's open [group](crate::group). Each thread adds up its own part of the total, so
-/// floating-point rounding happens separately for each thread.
+/// Like a [`Counter`](crate::Counter), it is consistent with the other metrics in a snapshot, and
+/// its updates join the thread's open [group](crate::group). Each thread adds up its own part of
+/// the total, so floating-point rounding happens separately for each thread.
 ///
 /// ```
 /// let registry = tachometer::Registry::new();
@@ -26,7 +26,9 @@ use tachometer_kernel::record::{Access, Update, apply, try_add_float};
 /// ```
 #[derive(Clone, Debug)]
 pub struct FloatCounter {
+    /// The index of the series' storage.
     slot: u32,
+    /// Keeps `slot` allocated.
     held: HeldSlot,
 }
 
@@ -36,8 +38,8 @@ impl FloatCounter {
         FloatCounter { slot: held.slot() as u32, held }
     }
 
-    /// Adds `value`. A value that is negative, infinite or NaN is ignored; the first one in the
-    /// process logs a warning.
+    /// Adds `value`. A value that is negative, infinite or NaN is ignored. The first such value
+    /// in the process logs a warning.
     #[inline]
     pub fn add(&self, value: f64) {
         if !(0.0..f64::INFINITY).contains(&value) {
@@ -70,11 +72,14 @@ fn warn_invalid(value: f64) {
 /// A distribution of `f64` values, which may be negative, with exact counts at the bounds that it
 /// was registered with.
 ///
-/// It is part of the consistent cut, and joins the thread's open [group](crate::group). It also
-/// counts its values in HDR buckets. Snapshots and queries therefore report quantiles with a
-/// relative error of at most 1 %, and the minimum and maximum to nine decimal places. If a time
-/// range contains a value that those buckets [cannot hold](crate::HistogramSnapshot), such as a
-/// negative one, its quantiles come from the bounds instead.
+/// It is consistent with the other metrics in a snapshot, and its updates join the thread's open
+/// [group](crate::group).
+///
+/// The histogram also counts its values in fine-grained HDR buckets. Snapshots and queries
+/// therefore report quantiles with a relative error of at most 1 %, and the minimum and maximum to
+/// nine decimal places. The HDR buckets [cannot hold](crate::HistogramSnapshot) some values, such
+/// as negative numbers. For a time range that contains such a value, quantiles are estimated from
+/// the registered bounds instead.
 ///
 /// ```
 /// let registry = tachometer::Registry::new();
@@ -88,6 +93,7 @@ fn warn_invalid(value: f64) {
 pub struct FloatHistogram {
     cells: BucketCells,
     bounds: &'static Bounds,
+    /// Keeps the storage in `cells` allocated.
     held: HeldSlot,
 }
 
@@ -129,7 +135,7 @@ impl FloatHistogram {
         f()
     }
 
-    /// Returns the slots of the buckets, including that of `+Inf`.
+    /// Returns the slots of the buckets, including the `+Inf` bucket. They follow the sum's slot.
     fn bucket_slots(&self) -> std::ops::Range<usize> {
         let first = self.cells.slot as usize + 1;
         first..first + self.bounds.as_slice().len() + 1

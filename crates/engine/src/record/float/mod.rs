@@ -1,8 +1,8 @@
 //! Metrics with the data model of Prometheus: `f64` values, and histograms that count exactly at
 //! given bounds.
 //!
-//! They are registered, recorded and read like integer metrics. Their totals are *float cells*:
-//! scalars that hold the bits of an `f64`.
+//! They are registered, recorded and read like integer metrics. The value of a counter and the sum
+//! of a histogram are each stored in a *float cell*: one word that holds the bits of an `f64`.
 
 pub(crate) mod bounds;
 pub(crate) mod cells;
