@@ -1,4 +1,5 @@
-//! Enables `tachometer_portable` if the kernel crate uses its portable back end.
+//! Sets the cfg `tachometer_portable` if `tachometer_kernel` uses its portable back end. The build
+//! script of that crate reports its choice through `DEP_TACHOMETER_PORTABLE`.
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");

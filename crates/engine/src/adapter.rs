@@ -1,8 +1,8 @@
 //! Building blocks for crates that record on behalf of another metrics API.
 //!
-//! - [`register_slot`] registers a series whose type is known only at run time. A [`Lease`] records
-//!   updates in the series' storage slot, and lets a [`Sweep`] reclaim the slot once the series is
-//!   [`Idle`].
+//! - [`register_slot`] registers a series whose type is known only at run time, and gives it a
+//!   *slot*: its position in each thread's storage. A [`Lease`] records updates in that slot. The
+//!   lease can be revoked, so that a [`Sweep`] can reclaim the slot once the series is [`Idle`].
 //! - [`Summaries`] records summaries.
 //! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice
 //!   finds the same series.

@@ -4,8 +4,8 @@
 //! each series its index in them. Snapshots share a layout until a series is added or removed, so a
 //! reader renders names and labels once for each layout and then reads only numbers.
 //!
-//! A [`Cursor`] reports which series have started, changed, reset or ended since the snapshot that
-//! a reader last committed.
+//! A [`Cursor`] remembers the last snapshot that a reader has processed, and reports which series
+//! have started, changed, reset or ended since then.
 //!
 //! [`Outgoing`] and [`LabelSums`] derive snapshots that have a different set of series. [`Parts`],
 //! [`HistogramCells`] and [`Gain`] give access to histogram buckets. An *octave* is a power-of-two

@@ -1,10 +1,11 @@
 //! Bundle declarations as data: series, dashboard panels and alerts.
 //!
 //! [`bundle!`](crate::bundle) declares a struct of handles. After `=>`, each metric can also
-//! declare the question that it answers, its panel and its alerts. That one declaration produces
-//! the handles, the exported series, the panels of the built-in dashboard and of Grafana, the rules
-//! for this process and for Prometheus, and a documentation page. [`Bundle`] gives access to the
-//! declaration:
+//! declare the question that it answers, its panel and its alerts.
+//!
+//! That one declaration produces the handles, the exported series and a documentation page. It also
+//! produces panels for the built-in dashboard and for Grafana, and rules for this process and for
+//! Prometheus. [`Bundle`] gives access to the declaration:
 //!
 //! ```
 //! use std::time::Duration;

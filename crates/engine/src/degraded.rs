@@ -5,9 +5,9 @@
 //! [`EngineHandle::degradations`](crate::runtime::EngineHandle::degradations) lists the problem for
 //! health reports, and `tachometer_degradations` counts it.
 //!
-//! A problem that returns soon after it ended is flapping. Such a problem ends only after it has
-//! been absent for a while, and that time doubles each time it returns, so neither the log nor the
-//! health status follows every oscillation.
+//! A problem that returns soon after it ended is *flapping*. Such a problem ends only after it has
+//! been absent for a while, and the required absence doubles each time the problem returns. This
+//! keeps the log and the health status from changing with every oscillation.
 
 use crate::limits::{DEFAULT_INTERVAL, DEGRADATION_QUIET, DEGRADATION_RELAPSE};
 use crate::logging::{Level, log_message};
@@ -64,7 +64,8 @@ pub struct Degradation {
 /// the affected component no longer exists.
 #[derive(Debug)]
 pub struct Condition {
-    list: Arc<Conditions>,
+    conditions: Arc<Conditions>,
+    /// The key of this condition's [`Entry`].
     id: u64,
 }
 
@@ -73,7 +74,7 @@ pub struct Condition {
 pub(crate) struct Conditions {
     clock: Arc<EngineClock>,
     /// How long after its last [event](Condition::occurred) a problem ends.
-    quiet: Duration,
+    quiet_period: Duration,
     /// The value of [`locks::forks`] at creation. A forked child must not use `state`, because a
     /// thread that no longer exists may hold its lock.
     fork_generation: u64,
@@ -95,12 +96,12 @@ struct Entry {
     /// The line that is logged when the problem ends.
     recovery: String,
     active: Option<Active>,
-    /// The start time and description of a problem from [`Condition::raise_after`].
+    /// A problem that [`Condition::raise_after`] has scheduled: its start time and description.
     pending: Option<(Duration, String)>,
     /// When the problem last ended.
-    ended: Option<Duration>,
+    ended_at: Option<Duration>,
     /// How long the problem must be absent before it ends. Zero unless the problem is flapping.
-    hold: Duration,
+    required_absence: Duration,
     /// Whether an active problem stays listed after its condition is dropped.
     persists: bool,
     /// Whether the condition was dropped while its problem persists.
@@ -113,36 +114,38 @@ struct Active {
     since: Moment,
     /// When the problem ends unless it is reported again. `None` for a raised problem that has not
     /// been cleared.
-    until: Option<Duration>,
+    ends_at: Option<Duration>,
 }
 
 /// Lines to log once the lock is released.
-type Lines = Vec<(Level, String)>;
+type LogLines = Vec<(Level, String)>;
 
 impl Entry {
-    /// Starts or continues the problem. If `quiet` is set, the problem ends by itself once it has
-    /// not been reported for that long. Returns `true` if this call started the problem.
-    fn raise(&mut self, what: String, now: Moment, quiet: Option<Duration>) -> bool {
+    /// Starts or continues the problem. If `quiet_period` is set, the problem ends by itself once
+    /// it has not been reported for that long. Returns `true` if this call started the problem.
+    fn raise(&mut self, what: String, now: Moment, quiet_period: Option<Duration>) -> bool {
         let since = self.active.as_ref().map(|active| active.since);
         if since.is_none() {
+            // The problem is starting. If it ended only recently, it is flapping.
             let is_recent = |ended| now.elapsed.saturating_sub(ended) < DEGRADATION_RELAPSE;
-            self.hold = if self.ended.is_some_and(is_recent) {
-                (self.hold * 2).clamp(DEGRADATION_QUIET * 2, DEGRADATION_RELAPSE)
+            self.required_absence = if self.ended_at.is_some_and(is_recent) {
+                (self.required_absence * 2).clamp(DEGRADATION_QUIET * 2, DEGRADATION_RELAPSE)
             } else {
                 Duration::ZERO
             };
         }
-        let until = quiet.map(|quiet| now.elapsed.saturating_add(quiet.max(self.hold)));
-        self.active = Some(Active { what, since: since.unwrap_or(now), until });
+        let ends_at = quiet_period
+            .map(|period| now.elapsed.saturating_add(period.max(self.required_absence)));
+        self.active = Some(Active { what, since: since.unwrap_or(now), ends_at });
         since.is_none()
     }
 
     /// Ends the problem if it has been absent for long enough.
-    fn expire(&mut self, now: Duration, lines: &mut Lines) {
+    fn expire(&mut self, now: Duration, lines: &mut LogLines) {
         if let Some(active) =
-            self.active.take_if(|active| active.until.is_some_and(|end| end <= now))
+            self.active.take_if(|active| active.ends_at.is_some_and(|end| end <= now))
         {
-            self.ended = active.until;
+            self.ended_at = active.ends_at;
             lines.push((Level::Info, self.recovery.clone()));
         }
     }
@@ -155,11 +158,11 @@ impl Conditions {
         registry: Option<&Registry>,
     ) -> Conditions {
         // Wait for at least two intervals, because some events are only detected once per snapshot.
-        let quiet = DEGRADATION_QUIET.max(interval.saturating_mul(2));
+        let quiet_period = DEGRADATION_QUIET.max(interval.saturating_mul(2));
         let registry = registry.map(Registry::conditions);
         Conditions {
             clock,
-            quiet,
+            quiet_period,
             fork_generation: locks::forks(),
             registry,
             state: Mutex::default(),
@@ -168,11 +171,11 @@ impl Conditions {
 
     /// Calls `change` under the lock, and then logs the lines that it added. Does nothing in a
     /// forked child.
-    fn change<T: Default>(&self, change: impl FnOnce(&mut State, &mut Lines) -> T) -> T {
+    fn with_state<T: Default>(&self, change: impl FnOnce(&mut State, &mut LogLines) -> T) -> T {
         if self.fork_generation != locks::forks() {
             return T::default();
         }
-        let mut lines = Lines::new();
+        let mut lines = LogLines::new();
         let mut state = self.state.lock();
         let result = change(&mut state, &mut lines);
         // Unlock before logging, because standard error can block and health reports must not.
@@ -183,10 +186,12 @@ impl Conditions {
         result
     }
 
-    /// Adds a condition that logs `recovery` when its problem ends. It replaces any dropped
-    /// condition with the same part and message whose problem [persists](Condition::persist).
+    /// Adds a condition that logs `recovery` when its problem ends.
+    ///
+    /// A dropped condition may have left a [persisting](Condition::persist) problem behind. That
+    /// problem ends now if it has the same `part` and `recovery`.
     pub(crate) fn add(self: &Arc<Self>, part: Part, recovery: String) -> Condition {
-        let id = self.change(|state, lines| {
+        let id = self.with_state(|state, lines| {
             state.entries.retain(|_, old| {
                 let is_replaced = old.is_orphan && old.part == part && old.recovery == recovery;
                 if is_replaced && old.active.is_some() {
@@ -200,22 +205,23 @@ impl Conditions {
                 recovery,
                 active: None,
                 pending: None,
-                ended: None,
-                hold: Duration::ZERO,
+                ended_at: None,
+                required_absence: Duration::ZERO,
                 persists: false,
                 is_orphan: false,
             };
             state.entries.insert(state.next_id, entry);
             state.next_id
         });
-        Condition { list: self.clone(), id }
+        Condition { conditions: self.clone(), id }
     }
 
-    /// Ends the problems that are over and returns the others, oldest first.
+    /// Returns the active problems, oldest first. Before that, ends the problems that are over and
+    /// starts the scheduled problems that are due.
     pub(crate) fn current(&self) -> Vec<Degradation> {
         let moment = self.clock.now();
         let now = moment.elapsed;
-        let mut problems: Vec<_> = self.change(|state, lines| {
+        let mut problems: Vec<_> = self.with_state(|state, lines| {
             let active = state.entries.values_mut().filter_map(|entry| {
                 entry.expire(now, lines);
                 if let Some((_, what)) = entry.pending.take_if(|(start, _)| *start <= now)
@@ -242,8 +248,8 @@ impl Registry {
     }
 }
 
-/// Returns a new condition for code that has no engine. It uses the system's clock, and any engine
-/// of this registry lists it.
+/// Returns a new condition for code that has no engine. The condition uses the system's clock, and
+/// any engine of `registry` lists its problem. `recovery` is logged when the problem ends.
 pub fn registry_condition(
     registry: &Registry,
     part: Part,
@@ -261,14 +267,14 @@ impl Condition {
 
     /// Like [`raise`](Condition::raise), but the problem starts only after `delay`.
     pub fn raise_after(&self, delay: Duration, what: impl Display) {
-        let pending = (self.list.clock.elapsed().saturating_add(delay), what.to_string());
-        self.change(|entry, _| entry.pending = Some(pending));
+        let pending = (self.conditions.clock.elapsed().saturating_add(delay), what.to_string());
+        self.with_entry(|entry, _| entry.pending = Some(pending));
     }
 
     /// Reports an event, such as a dropped row. The problem ends once no event has occurred for
     /// [`DEGRADATION_QUIET`](crate::limits::DEGRADATION_QUIET).
     pub fn occurred(&self, level: Level, what: impl Display) {
-        self.report(Some(level), what.to_string(), Some(self.list.quiet));
+        self.report(Some(level), what.to_string(), Some(self.conditions.quiet_period));
     }
 
     /// Like [`raise`](Condition::raise), for a problem whose start is logged elsewhere.
@@ -277,13 +283,13 @@ impl Condition {
     }
 
     /// Reports that a [raised](Condition::raise) problem is over, and cancels a
-    /// [delayed](Condition::raise_after) one. Does nothing if there is none.
+    /// [delayed](Condition::raise_after) one. Does nothing if there is no problem.
     pub fn clear(&self) {
-        self.change(|entry, lines| {
+        self.with_entry(|entry, lines| {
             entry.pending = None;
             if let Some(active) = &mut entry.active {
-                let now = self.list.clock.elapsed();
-                active.until.get_or_insert(now.saturating_add(entry.hold));
+                let now = self.conditions.clock.elapsed();
+                active.ends_at.get_or_insert(now.saturating_add(entry.required_absence));
                 entry.expire(now, lines);
             }
         });
@@ -292,21 +298,23 @@ impl Condition {
     /// Keeps the problem listed after this condition is dropped, but only while the engine has no
     /// other condition with the same part and recovery message.
     pub fn persist(&self) {
-        self.change(|entry, _| entry.persists = true);
+        self.with_entry(|entry, _| entry.persists = true);
     }
 
-    fn report(&self, level: Option<Level>, what: String, quiet: Option<Duration>) {
-        let now = self.list.clock.now();
-        self.change(|entry, lines| {
+    /// Starts or continues the problem. Its start is logged at `level`, or not at all if that is
+    /// `None`. See [`Entry::raise`] for `quiet_period`.
+    fn report(&self, level: Option<Level>, what: String, quiet_period: Option<Duration>) {
+        let now = self.conditions.clock.now();
+        self.with_entry(|entry, lines| {
             entry.expire(now.elapsed, lines);
-            if entry.raise(what.clone(), now, quiet) {
+            if entry.raise(what.clone(), now, quiet_period) {
                 lines.extend(level.map(|level| (level, what)));
             }
         });
     }
 
-    fn change(&self, change: impl FnOnce(&mut Entry, &mut Lines)) {
-        self.list.change(|state, lines| {
+    fn with_entry(&self, change: impl FnOnce(&mut Entry, &mut LogLines)) {
+        self.conditions.with_state(|state, lines| {
             if let Some(entry) = state.entries.get_mut(&self.id) {
                 change(entry, lines);
             }
@@ -316,7 +324,7 @@ impl Condition {
 
 impl Drop for Condition {
     fn drop(&mut self) {
-        self.list.change(|state, _| {
+        self.conditions.with_state(|state, _| {
             let Some(entry) = state.entries.remove(&self.id) else { return };
             let replaces =
                 |other: &Entry| other.part == entry.part && other.recovery == entry.recovery;

@@ -1,8 +1,8 @@
 //! Logs messages and reports degraded monitoring.
 //!
 //! [`log_message`] writes one line to the application's log. An ongoing problem, such as dropped
-//! data, is a [`Condition`]: it is logged when it starts and when it ends, and health lists it as a
-//! [`Degradation`] in between.
+//! data, is reported through a [`Condition`]. The problem is logged when it starts and when it
+//! ends. In between, health reports list it as a [`Degradation`].
 
 pub use crate::degraded::{Condition, Degradation, Part, registry_condition};
 pub use crate::logging::escape::{escape, escape_lines, needs_escape};

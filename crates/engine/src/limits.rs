@@ -1,5 +1,5 @@
-//! The engine's limits on registration, families and cuts. `tachometer::limits` documents the
-//! behaviour at each limit.
+//! The engine's limits on registration, families, snapshots and resources. `tachometer::limits`
+//! documents the behaviour at each limit.
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ pub const DEFAULT_CUT_TIMEOUT: Duration = Duration::from_millis(100);
 /// The maximum number of `tachometer_straggler_seconds` series, each of which names a thread that
 /// delayed snapshots.
 pub const STRAGGLER_SERIES: usize = 64;
-/// How long a straggler's series remains after the thread continues.
+/// How long a `tachometer_straggler_seconds` series remains after its thread continues.
 pub const STRAGGLER_SERIES_IDLE: Duration = Duration::from_secs(15 * 60);
 /// How long a snapshot waits for a gauge's callback, or for a `Registry::before_snapshots`
 /// callback.
@@ -40,8 +40,9 @@ pub const DEGRADATION_QUIET: Duration = Duration::from_secs(30);
 /// absent for twice [`DEGRADATION_QUIET`]. The required absence doubles each time the degradation
 /// returns, up to the value of this constant.
 pub const DEGRADATION_RELAPSE: Duration = Duration::from_secs(10 * 60);
-/// The maximum number of sums that keep including the final values of series that have ended.
-/// Beyond this limit, sums without a live series are dropped.
+/// When an export sums series over a label, each sum keeps the final values of its series that have
+/// ended. This is the maximum number of sums that keep such values. Beyond it, sums without a live
+/// series are dropped.
 pub const MAX_ENDED_SUMS: usize = 10_000;
 /// The default interval between snapshots.
 pub const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);
@@ -50,7 +51,7 @@ pub const MIN_INTERVAL: Duration = Duration::from_millis(1);
 /// How far the wall clock may differ from the engine's clock before the difference counts as a
 /// jump.
 pub const CLOCK_TOLERANCE: Duration = Duration::from_secs(1);
-/// How long a jump of the wall clock must last before the engine follows it.
+/// How long a jump of the wall clock must last before the engine's clock adopts the new time.
 pub const CLOCK_PATIENCE: Duration = Duration::from_secs(5 * 60);
 /// The largest backward jump that the engine absorbs by running its clock 0.1 % slower. If the wall
 /// clock is further behind, the engine's clock steps back.

@@ -10,7 +10,9 @@ pub(crate) struct Options {
     pub(crate) unit: Unit,
     pub(crate) precision: Option<Precision>,
     pub(crate) buckets: Buckets,
+    /// The maximum number of series in a family.
     pub(crate) limit: Option<usize>,
+    /// How long a series of a family may go without updates before it is removed.
     pub(crate) expire_after: Option<Duration>,
     /// The encoding of each label of a typed family.
     pub(crate) encodings: &'static [Encoding],

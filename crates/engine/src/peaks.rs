@@ -1,8 +1,8 @@
 //! Recent extremes of gauges and histograms, exported as ordinary gauges.
 //!
-//! These extremes are called peaks. The peaks of both gauges and histograms come from the minimum
-//! and maximum that the cut already finds for each histogram, so they need no synchronization of
-//! their own, and add no cost to recording other metrics.
+//! These extremes are called *peaks*. Each snapshot already finds the minimum and maximum of every
+//! histogram's new values, and a [`PeakGauge`] records its values in a hidden histogram. Peaks
+//! therefore need no synchronization of their own, and add no cost to recording other metrics.
 
 mod gauge;
 mod histograms;
@@ -56,8 +56,8 @@ impl Peaks {
         /// Sets how long a peak is exported. A peak can outlast the window by up to 1/16 of its
         /// length. Use at least the longest scrape or push interval.
         ///
-        /// A history extends the window to two steps of its coarsest tier, so that every tier has
-        /// every peak.
+        /// A history extends the window to twice the time between the samples of its coarsest
+        /// tier, so that every peak is stored at every resolution.
         window(window: Duration) => window;
     }
 
@@ -67,9 +67,10 @@ impl Peaks {
     /// The gauge is the largest value within the window, in the exported unit, or 0 if there is
     /// none. It appears one snapshot after the histogram's series.
     ///
-    /// The maximum is exact, except for an external histogram, and for a float histogram with a
-    /// value that its HDR buckets [omit](crate::HistogramSnapshot). In those cases it is the upper
-    /// bound of the value's bucket, or the highest bound if the value is above that.
+    /// The maximum is exact, with two exceptions: a histogram that was recorded outside tachometer,
+    /// and a float histogram with a value that its HDR buckets [omit](crate::HistogramSnapshot). In
+    /// those cases the maximum is the upper bound of the value's bucket. For a value above all
+    /// bounds, it is the highest bound.
     pub fn histograms(mut self, patterns: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.histograms.extend(patterns.into_iter().map(Into::into));
         self

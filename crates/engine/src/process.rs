@@ -1,4 +1,5 @@
-//! Process-wide settings, and the current use of shards.
+//! Process-wide settings, and the current use of shards. A *shard* is the storage in which one
+//! thread records.
 
 use crate::{Error, Mode};
 use tachometer_kernel::limits::{ARENA_BYTES, MAX_SHARDS};
@@ -36,17 +37,18 @@ impl ProcessSettings {
         ProcessSettings { arena_bytes: None, max_shards: MAX_SHARDS, barrier: None }
     }
 
-    /// Sets the most address space that a recording thread reserves, from
-    /// [`ProcessSettings::MIN_ARENA_BYTES`] to [`ARENA_BYTES`]. Only the pages in use take memory.
+    /// Sets the most address space that a thread reserves for its *shard*, the storage in which it
+    /// records. The range is [`ProcessSettings::MIN_ARENA_BYTES`] to [`ARENA_BYTES`]. Only the
+    /// pages in use take memory.
     ///
     /// The default is [`ARENA_BYTES`] or, under `ulimit -v`, a thousandth of that address space
     /// limit but at least 8 MiB. Shards after the first 64 reserve at most 32 MiB, and those after
     /// the first 1,024 at most 8 MiB. A shard that is smaller than 8.4 MiB still reserves that
     /// much, and leaves the rest unused.
     ///
-    /// With less than 128 MiB, the process has room for 1,048,575 counters and gauges, and 131,070
-    /// histograms. With less than 32 MiB, it has room for 131,071 counters and gauges, and 8,190
-    /// histograms.
+    /// A small size also limits the number of series. Below 128 MiB, the process has room for
+    /// 1,048,575 counters and gauges, and 131,070 histograms. Below 32 MiB, it has room for 131,071
+    /// counters and gauges, and 8,190 histograms.
     pub fn arena_bytes(mut self, bytes: usize) -> Self {
         self.arena_bytes = Some(bytes);
         self
@@ -115,7 +117,8 @@ pub struct ShardUse {
     pub reserved_bytes: usize,
     /// Updates that went to the storage that all threads share.
     pub overflow_records: u64,
-    /// Updates that went to a family's overflow series.
+    /// Updates that went to the series `overflow="true"` of a family, because the family was full
+    /// or a label value was too long.
     pub overflow_series: u64,
 }
 

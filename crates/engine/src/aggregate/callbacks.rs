@@ -1,8 +1,8 @@
 //! Calls the application's gauge callbacks and *collectors* (`before_snapshots` callbacks) in such
 //! a way that a blocked callback cannot stop snapshots.
 //!
-//! A helper thread calls them in order while the thread that takes the snapshot waits. If a call
-//! times out, its helper is abandoned and a new helper continues with the next callback. The
+//! A helper thread runs the callbacks in order while the thread that takes the snapshot waits. If a
+//! call times out, its helper is abandoned and a new helper continues with the next callback. The
 //! blocked callback is skipped until it returns. An engine with a manual clock has no threads and
 //! calls the callbacks directly.
 
@@ -24,8 +24,8 @@ use tachometer_kernel::time::Instant;
 use tachometer_model::layout::GaugeCallback;
 use tachometer_support::worker::{Mailbox, Worker};
 
-/// The timeout is split into this many short waits. A pause of the whole process then uses up only
-/// one wait, instead of causing a timeout.
+/// [`CALLBACK_TIMEOUT`] is split into this many short waits. A pause of the whole process then uses
+/// up only one wait, instead of causing a timeout.
 const WAITS_PER_TIMEOUT: u32 = 20;
 /// The number of waits before a timeout, once another call has timed out in the current snapshot.
 /// It is lower than [`WAITS_PER_TIMEOUT`] because callbacks often block on the same lock, so
@@ -33,9 +33,9 @@ const WAITS_PER_TIMEOUT: u32 = 20;
 const WAITS_AFTER_TIMEOUT: u32 = 4;
 /// After this many calls of a snapshot have timed out, the timeout is a single wait.
 const MANY_TIMEOUTS: usize = 16;
-/// Once this many callbacks of one metric are blocked, its other callbacks are skipped. This leaves
-/// threads for other metrics.
-const BLOCKED_PER_METRIC: usize = 4;
+/// Once this many callbacks of one metric are blocked, its other callbacks are skipped. One metric
+/// then cannot use up the limit of [`MAX_BLOCKED_CALLBACKS`].
+const MAX_BLOCKED_PER_METRIC: usize = 4;
 
 thread_local! {
     /// On a helper thread, the address of its engine's heartbeat, which identifies the engine. Zero
@@ -51,13 +51,15 @@ pub(super) fn is_helper_of(heartbeat: &Arc<Heartbeat>) -> bool {
 /// A callback of the application.
 #[derive(Clone)]
 pub(super) enum Callback {
+    /// Returns the value of one series of the gauge with this definition.
     Gauge(Arc<Definition>, Arc<GaugeCallback>),
+    /// Updates metrics before a snapshot. The optional name identifies it in logs if it blocks.
     Collector(Option<Arc<str>>, Arc<dyn Fn() + Send + Sync>),
 }
 
 impl std::fmt::Debug for Callback {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("Callback").field(&self.metric()).finish()
+        f.debug_tuple("Callback").field(&self.metric_name()).finish()
     }
 }
 
@@ -75,6 +77,7 @@ impl Callback {
         catch_unwind(AssertUnwindSafe(call)).ok()
     }
 
+    /// Returns the address of the closure, which identifies the callback across snapshots.
     fn address(&self) -> usize {
         match self {
             Callback::Gauge(_, read) => Arc::as_ptr(read).addr(),
@@ -82,7 +85,8 @@ impl Callback {
         }
     }
 
-    fn metric(&self) -> Option<&str> {
+    /// Returns the name of the gauge, or the name that was given to the collector.
+    fn metric_name(&self) -> Option<&str> {
         match self {
             Callback::Gauge(definition, _) => Some(&definition.name),
             Callback::Collector(name, _) => name.as_deref(),
@@ -108,14 +112,15 @@ impl Results {
 /// Runs the callbacks of one engine.
 #[derive(Debug)]
 pub(super) struct Callbacks {
-    /// `None` if the engine has no threads.
+    /// The engine's heartbeat, or `None` if the engine has no threads.
     heartbeat: Option<Arc<Heartbeat>>,
-    /// Started when it is first needed.
+    /// The helper for the next calls. It is started when it is first needed.
     helper: Option<Helper>,
     /// Calls that timed out, and the helpers that they block.
     blocked: Vec<(Callback, Helper)>,
     /// Calls that timed out in an earlier snapshot but have since returned, and their values.
-    late: Vec<(Callback, f64)>,
+    late_results: Vec<(Callback, f64)>,
+    /// Reports monitoring as degraded while any callback is blocked.
     condition: Condition,
 }
 
@@ -126,16 +131,22 @@ impl Callbacks {
     ) -> Callbacks {
         let condition =
             conditions.add(Part::Engine, "metric callbacks are no longer blocked".into());
-        Callbacks { heartbeat, helper: None, blocked: Vec::new(), late: Vec::new(), condition }
+        Callbacks {
+            heartbeat,
+            helper: None,
+            blocked: Vec::new(),
+            late_results: Vec::new(),
+            condition,
+        }
     }
 
-    /// Begins a snapshot: calls the collectors and returns how many panicked.
-    pub(super) fn collect(&mut self, collectors: Vec<Hook>) -> u64 {
-        self.late.clear();
-        // Move the blocked calls that have returned to `late`.
+    /// Calls the collectors at the start of a snapshot, and returns how many panicked.
+    pub(super) fn run_collectors(&mut self, collectors: Vec<Hook>) -> u64 {
+        self.late_results.clear();
+        // Move the blocked calls that have returned to `late_results`.
         self.blocked.retain(|(callback, helper)| {
             let value = helper.0.mailbox().lock().results.values.pop();
-            self.late.extend(value.map(|value| (callback.clone(), value)));
+            self.late_results.extend(value.map(|value| (callback.clone(), value)));
             value.is_none()
         });
         let callbacks =
@@ -143,11 +154,12 @@ impl Callbacks {
         self.run(callbacks.collect()).panics
     }
 
-    /// Ends a snapshot: calls the callbacks of its gauges.
-    pub(super) fn read(&mut self, gauges: Vec<Callback>) -> Results {
+    /// Calls the gauge callbacks at the end of a snapshot, and reports any callbacks that are
+    /// blocked.
+    pub(super) fn read_gauges(&mut self, gauges: Vec<Callback>) -> Results {
         let results = self.run(gauges);
-        self.late.clear();
-        self.report();
+        self.late_results.clear();
+        self.report_blocked();
         results
     }
 
@@ -159,6 +171,7 @@ impl Callbacks {
         }
     }
 
+    /// Calls `callbacks` in order, and returns one value for each.
     fn run(&mut self, callbacks: Vec<Callback>) -> Results {
         let callbacks = Arc::<[Callback]>::from(callbacks);
         let mut results = Results::default();
@@ -176,19 +189,22 @@ impl Callbacks {
                 results.push(if self.blocked.is_empty() { next.call() } else { Some(f64::NAN) });
                 continue;
             };
+            // Give the helper all callbacks up to the next one that must be skipped.
             let from = results.values.len();
             let count = callbacks[from..].iter().take_while(|next| !self.should_skip(next)).count();
             let batch = Batch { callbacks: callbacks.clone(), from, count, is_tick: is_tick() };
-            let done = helper.run(batch, max_waits, heartbeat);
-            results.panics += done.panics;
-            results.values.extend(&done.values);
-            if done.values.len() == count {
+            let batch_results = helper.run(batch, max_waits, heartbeat);
+            results.panics += batch_results.panics;
+            results.values.extend(&batch_results.values);
+            if batch_results.values.len() == count {
                 self.helper = Some(helper);
                 continue;
             }
-            // A callback that is always slow reports the value of its previous call.
+            // A call timed out. Use the late result of the callback's previous call, if any, so
+            // that a callback that is always slow still has a value.
             let slow = &callbacks[results.values.len()];
-            let late = self.late.iter().find(|(earlier, _)| earlier.address() == slow.address());
+            let late =
+                self.late_results.iter().find(|(earlier, _)| earlier.address() == slow.address());
             results.values.push(late.map_or(f64::NAN, |(_, value)| *value));
             self.blocked.push((slow.clone(), helper));
             max_waits = if self.blocked.len() - blocked_before < MANY_TIMEOUTS {
@@ -204,22 +220,23 @@ impl Callbacks {
     /// in total or for the same metric.
     fn should_skip(&self, callback: &Callback) -> bool {
         let blocked = || self.blocked.iter().map(|(blocked, _)| blocked);
-        let is_sibling =
-            |other: &&Callback| other.metric().is_some_and(|_| other.metric() == callback.metric());
+        let has_same_metric = |other: &&Callback| {
+            other.metric_name().is_some_and(|_| other.metric_name() == callback.metric_name())
+        };
         self.blocked.len() >= MAX_BLOCKED_CALLBACKS
             || blocked().any(|other| other.address() == callback.address())
-            || blocked().filter(is_sibling).count() >= BLOCKED_PER_METRIC
+            || blocked().filter(has_same_metric).count() >= MAX_BLOCKED_PER_METRIC
     }
 
     /// Raises or clears the condition that names the blocked callbacks.
-    fn report(&self) {
+    fn report_blocked(&self) {
         if self.blocked.is_empty() {
             return self.condition.clear();
         }
-        let names = self.blocked.iter().map(|(callback, _)| callback.metric());
+        let names = self.blocked.iter().map(|(callback, _)| callback.metric_name());
         let names: BTreeSet<_> =
             names.map(|name| name.unwrap_or("a `before_snapshots` callback")).collect();
-        let others = if self.blocked.len() >= MAX_BLOCKED_CALLBACKS {
+        let limit_note = if self.blocked.len() >= MAX_BLOCKED_CALLBACKS {
             "; too many are blocked to call any other callback"
         } else {
             ""
@@ -227,7 +244,7 @@ impl Callbacks {
         let names = format_names(names.into_iter());
         let message = format!(
             "metrics are not updated because their callback is blocked or takes longer than \
-             {CALLBACK_TIMEOUT:?}: {names}{others}"
+             {CALLBACK_TIMEOUT:?}: {names}{limit_note}"
         );
         self.condition.raise(Level::Warn, message);
     }
@@ -243,6 +260,7 @@ struct Helper(Worker<Calls>);
 struct Calls {
     batch: Option<Batch>,
     results: Results,
+    /// Whether the helper is inside a callback.
     is_calling: bool,
 }
 
@@ -252,6 +270,7 @@ struct Batch {
     callbacks: Arc<[Callback]>,
     from: usize,
     count: usize,
+    /// Whether the calls are for a periodic snapshot, as opposed to a requested one.
     is_tick: bool,
 }
 
@@ -281,6 +300,7 @@ impl Helper {
             let done_before = state.results.values.len();
             let began = Instant::now();
             state = mailbox.wait_timeout(state, WAIT);
+            // Count a wait only if it ran to its end and one call was in progress throughout.
             let is_same_call = was_calling && done_before == state.results.values.len();
             stalled_waits =
                 if is_same_call { stalled_waits + u32::from(began.elapsed() >= WAIT) } else { 0 };
@@ -303,10 +323,12 @@ impl Drop for Helper {
 /// The main loop of a helper's thread.
 fn helper_loop(mailbox: &Mailbox<Calls>) {
     let mut state = mailbox.lock();
+    // While it is set, this guard charges the thread's CPU time to taking snapshots.
     let mut working = None;
     while !mailbox.is_stopping() {
         let done = state.results.values.len();
         let Some(batch) = state.batch.as_ref().filter(|batch| done < batch.count) else {
+            // No call is left. Wake the thread that waits for the results, and sleep.
             working = None;
             mailbox.wake();
             state = mailbox.wait(state, None);

@@ -1,8 +1,11 @@
 //! Takes an engine's snapshots: on a background thread at each interval, and on demand.
 //!
 //! Snapshots are taken one at a time: lock the engine's state, build the snapshot (see the
-//! `snapshot` module), and publish it. Refresh requests are coalesced: a request builds a snapshot
-//! on the calling thread, unless another thread's cut began after the request.
+//! `snapshot` module), and publish it. Building starts with a *cut*, which reads a consistent state
+//! from all recording threads. A *tick* is a periodic snapshot.
+//!
+//! A refresh request builds a snapshot on the calling thread. If another thread's cut began after
+//! the request, the request returns that thread's snapshot instead.
 
 use super::callbacks::Callbacks;
 use super::heartbeat::{EngineStatus, Heartbeat};
@@ -42,9 +45,10 @@ pub(super) struct Core {
     pub(super) interval: Duration,
     pub(super) clock: Arc<EngineClock>,
     /// The self-monitoring metrics, if they are enabled.
-    pub(super) own: Option<OwnMetrics>,
+    pub(super) own_metrics: Option<OwnMetrics>,
     /// The aggregator thread's liveness, or `None` with a manual clock.
     pub(super) heartbeat: Option<Arc<Heartbeat>>,
+    /// The problems that degrade monitoring.
     pub(super) conditions: Arc<Conditions>,
     /// The value of [`locks::forks`] in the process that started the engine.
     pub(super) fork_generation: u64,
@@ -53,7 +57,7 @@ pub(super) struct Core {
     /// The setting of [`export_worst`](crate::EngineBuilder::export_worst).
     pub(super) worst: Option<Arc<Worst>>,
     /// The sources of the alerts that `worst` uses to rank label values.
-    pub(super) alerts: Mutex<Vec<Weak<dyn ActiveAlerts>>>,
+    pub(super) alert_sources: Mutex<Vec<Weak<dyn ActiveAlerts>>>,
     state: Mutex<State>,
     /// The number of snapshots whose cut has started.
     started_cuts: AtomicU64,
@@ -67,13 +71,14 @@ struct State {
     builder: SnapshotBuilder,
     /// The value of `started_cuts` for the last published snapshot.
     last_published_cut: u64,
-    /// The number of wall clock jumps seen.
+    /// The total number of wall clock jumps, as of the last snapshot.
     jumps: u64,
     /// When a jump was last logged, on the engine's monotonic clock.
     jump_logged_at: Option<Duration>,
     /// The process's CPU time that has already been added to the self-monitoring metrics.
     recorded_cpu_time: [Duration; WORK_KINDS],
-    /// The gauges of the last snapshot's stragglers, by thread name.
+    /// The gauges of the last snapshot's stragglers, by thread name. A *straggler* is a thread that
+    /// was still inside an update or a group when the cut timed out.
     stragglers: BTreeMap<String, Gauge>,
     losses: Losses,
 }
@@ -101,12 +106,12 @@ impl State {
 /// Returns the first tick after `now`, and the number of ticks missed since the one at `due`. Ticks
 /// stay whole intervals apart, so they never drift.
 fn next_tick(due: Instant, interval: Duration, now: Instant) -> (Option<Instant>, u64) {
-    let behind = now.saturating_duration_since(due).as_nanos();
+    let behind_ns = now.saturating_duration_since(due).as_nanos();
     let interval_ns = interval.as_nanos();
     // The cast cannot truncate, because the value is at most the machine's uptime.
-    let since_last = Duration::from_nanos((behind % interval_ns) as u64);
-    let next = now.max(due).checked_add(interval - since_last);
-    (next, (behind / interval_ns) as u64)
+    let since_last_tick = Duration::from_nanos((behind_ns % interval_ns) as u64);
+    let next = now.max(due).checked_add(interval - since_last_tick);
+    (next, (behind_ns / interval_ns) as u64)
 }
 
 impl Core {
@@ -119,6 +124,7 @@ impl Core {
         clock: Option<ManualClock>,
     ) -> Result<Core, Error> {
         locks::watch_forks();
+        // `base` is the last complete snapshot of the registry's previous engine, if there was one.
         let base = registry.inner.claim_engine(locks::forks())?;
         // From here on, dropping the core releases the registry.
         let has_thread = HAS_THREADS && clock.is_none();
@@ -146,13 +152,13 @@ impl Core {
             registry,
             interval,
             clock,
-            own: None,
+            own_metrics: None,
             heartbeat,
             fork_generation: locks::forks(),
             publisher: Arc::new(Publisher::new(Arc::new(Snapshot::none(Moment::default())))),
             subscribers: Subscribers::default(),
             worst: None,
-            alerts: Mutex::default(),
+            alert_sources: Mutex::default(),
             state: Mutex::new(State {
                 builder,
                 last_published_cut: 0,
@@ -177,7 +183,8 @@ impl Core {
         // `None` means that the next tick is too far away for `Instant` to represent.
         let mut due = Instant::now().checked_add(self.interval);
         loop {
-            if sleeper.sleep_until(due) {
+            let is_stopping = sleeper.sleep_until(due);
+            if is_stopping {
                 return;
             }
             self.tick();
@@ -190,9 +197,9 @@ impl Core {
             let (next, missed) = next_tick(tick, self.interval, Instant::now());
             due = next;
             if missed > 0
-                && let Some(own) = &self.own
+                && let Some(own_metrics) = &self.own_metrics
             {
-                own.dropped_ticks.add(missed);
+                own_metrics.dropped_ticks.add(missed);
             }
         }
     }
@@ -248,6 +255,7 @@ impl Core {
         self.subscribers.add(subscriber);
     }
 
+    /// Calls `change` while no snapshot is being built.
     pub(super) fn with_peaks(&self, change: impl FnOnce(&mut HistogramPeaks)) {
         change(&mut self.state.lock().builder.peaks);
     }
@@ -264,6 +272,8 @@ impl Core {
         }
     }
 
+    /// Returns a snapshot that contains every update made before this call. If the engine has
+    /// stopped or was inherited through `fork`, returns its last snapshot.
     pub(super) fn refresh(&self) -> Arc<Snapshot> {
         if self.is_foreign() {
             return self.publisher.latest();
@@ -293,15 +303,16 @@ impl Core {
         let (start, _working) = (Instant::now(), Working::begin(Work::Cuts));
         // Relaxed: the cut's heavy barrier orders this before the cut's reads. Pairs with
         // `refresh`.
-        let number = self.started_cuts.fetch_add(1, Ordering::Relaxed) + 1;
+        let cut_number = self.started_cuts.fetch_add(1, Ordering::Relaxed) + 1;
         let last = self.publisher.latest();
-        let BuiltSnapshot { snapshot, cut, panics } = state.builder.next(&*self.clock, &last);
+        let BuiltSnapshot { snapshot, cut, panics } = state.builder.build(&*self.clock, &last);
         self.publisher.publish(snapshot.clone());
         state.losses.check(&snapshot, &last, self.interval, panics);
         let panics = panics + self.subscribers.notify(&snapshot);
+        // Drop `last` first, because the counts of a snapshot are released only if it is unshared.
         drop(last);
         state.builder.release_old_counts();
-        state.last_published_cut = number;
+        state.last_published_cut = cut_number;
         if cut.lost_barrier {
             let message = "the system no longer allows membarrier(): every update now uses a memory fence, \
                            which is slower; allow membarrier() in the sandbox to avoid that";
@@ -311,13 +322,13 @@ impl Core {
         // counted.
         let jumps = self.clock.jumps();
         let degradations = self.conditions.current();
-        if let Some(own) = &self.own {
-            own.record_degradations(&degradations);
-            own.record_snapshot(&snapshot, &cut, start.elapsed());
-            own.record_stragglers(&snapshot, cut.waited, &mut state.stragglers);
-            own.callback_panics.add(panics);
-            own.record_clock(jumps, state.jumps);
-            own.record_usage(&mut state.recorded_cpu_time);
+        if let Some(own_metrics) = &self.own_metrics {
+            own_metrics.record_degradations(&degradations);
+            own_metrics.record_snapshot(&snapshot, &cut, start.elapsed());
+            own_metrics.record_stragglers(&snapshot, cut.waited, &mut state.stragglers);
+            own_metrics.callback_panics.add(panics);
+            own_metrics.record_clock(jumps, state.jumps);
+            own_metrics.record_usage(&mut state.recorded_cpu_time);
         }
         state.log_clock_jump(jumps, snapshot.elapsed());
         snapshot

@@ -39,8 +39,8 @@ use tachometer_support::worker::{Mailbox, Worker};
 #[must_use = "the engine stops when it is dropped"]
 pub struct Engine {
     pub(super) core: Arc<Core>,
-    /// The aggregator thread. The worker has no thread if the clock is manual or the platform has
-    /// no threads.
+    /// The aggregator thread, which takes the periodic snapshots. The worker has no thread if the
+    /// clock is manual or the platform has no threads.
     thread: Worker<WakeState>,
 }
 
@@ -81,8 +81,8 @@ impl Engine {
     /// Takes a snapshot, which contains every update that happened before this call.
     ///
     /// The snapshot is built on the calling thread, which takes microseconds to milliseconds
-    /// depending on the number of series and shards. If another thread starts a snapshot after this
-    /// call begins, that snapshot may be returned instead.
+    /// depending on the number of series and recording threads. If another thread starts a snapshot
+    /// after this call begins, that snapshot may be returned instead.
     ///
     /// If the engine has stopped or was inherited through `fork`, this method returns its last
     /// snapshot.
@@ -121,7 +121,7 @@ impl Engine {
         !self.core.is_stopped() && !self.core.is_foreign()
     }
 
-    /// Stops the aggregator and returns a final snapshot.
+    /// Stops the background thread and returns a final snapshot.
     ///
     /// The snapshot contains every update that finished before this call. Later updates are not
     /// reported. Calling `stop` again returns the same snapshot.
@@ -134,8 +134,8 @@ impl Engine {
         }
         self.thread.stop();
         if self.thread.is_forked() || self.thread.is_current() {
-            // A subscriber that stops the engine runs inside a snapshot, so it cannot wait for the
-            // final one.
+            // Skip the final snapshot. A forked child cannot take it. On the aggregator thread, the
+            // caller is a subscriber, which runs during a snapshot and cannot wait for another.
             return self.snapshot();
         }
         // The final snapshot is taken even if the aggregator thread panicked.
@@ -152,9 +152,9 @@ impl Engine {
     /// this finished within `limit`. Unfinished work continues until the process exits.
     ///
     /// Without this call, such an exit loses the updates since the last snapshot and any data
-    /// queued in memory. It is not needed if destructors run, as they do at the end of `main`.
-    /// There is no `atexit` hook, because it would run concurrently with other threads and delay
-    /// the exit by waiting for servers.
+    /// queued in memory. The call is not needed if destructors run, as they do at the end of
+    /// `main`. There is no `atexit` hook, because it would run concurrently with other threads and
+    /// delay the exit by waiting for servers.
     ///
     /// ```no_run
     /// # use std::time::Duration;
@@ -165,6 +165,7 @@ impl Engine {
     pub fn shutdown(&self, limit: Duration) -> bool {
         self.stop();
         let is_done = self.core.is_foreign() || self.core.subscribers.finish(limit);
+        // Give pending log messages time to reach the application's logger.
         settle();
         is_done
     }
@@ -191,7 +192,8 @@ impl EngineBuilder {
         /// spends waiting for a CPU does not count, up to
         /// [`MAX_PREEMPTION`](crate::limits::MAX_PREEMPTION).
         cut_timeout(limit: Duration) => cut_timeout;
-        /// Selects the histograms that export their recent maximum, and sets the window of all peaks.
+        /// Selects the histograms that export their recent maximum, and sets how long recent
+        /// extremes are kept. See [`Peaks`].
         peaks(peaks: Peaks) => peaks;
     }
 
@@ -237,6 +239,7 @@ impl EngineBuilder {
             let reason = format!("{:?} is below the minimum of {MIN_INTERVAL:?}", self.interval);
             return Err(Error::InvalidSetting { setting: "interval", reason });
         }
+        // Constant labels apply to histograms too, so the label name `le` must be refused.
         let constant_labels = checked_labels(self.labels, Kind::Histogram)?;
         let worst = configured_worst().or(self.worst);
         if let Some(worst) = &worst {
@@ -244,18 +247,19 @@ impl EngineBuilder {
         }
         let peaks = with_configured(self.peaks);
         check_peaks(&peaks)?;
-        let manual = self.clock.is_some();
+        let is_manual = self.clock.is_some();
         let mut core =
             Core::new(self.registry, self.interval, self.cut_timeout, constant_labels, self.clock)?;
         core.worst = worst.map(Arc::new);
         core.with_peaks(|current| *current = HistogramPeaks::new(peaks, &core.registry));
-        if self.own_metrics.unwrap_or(!manual) {
-            core.own = Some(OwnMetrics::register(&core.registry)?);
+        if self.own_metrics.unwrap_or(!is_manual) {
+            core.own_metrics = Some(OwnMetrics::register(&core.registry)?);
         }
+        // Run the callbacks that were waiting for the registry to have an engine.
         core.registry.inner.run_deferred();
         let core = Arc::new(core);
         let thread_core = core.clone();
-        let thread = if manual || !HAS_THREADS {
+        let thread = if is_manual || !HAS_THREADS {
             Worker::without_thread()
         } else {
             let attempt = "start the aggregator thread";

@@ -1,4 +1,5 @@
-//! Reads a float histogram from its [cells](crate::record::float::cells).
+//! Reads a float histogram, which has explicit bucket bounds, from its
+//! [cells](crate::record::float::cells): one word for the sum, and one for each bucket's count.
 
 use crate::{Definition, HistogramSnapshot};
 use tachometer_kernel::histogram::SharedCounts;
@@ -19,8 +20,8 @@ pub(super) fn has_changed(cells: &[u64], last: &HistogramSnapshot) -> bool {
     sum.to_bits() != last.sum_exported().to_bits() || count != last.count()
 }
 
-/// Builds a histogram snapshot from its `cells`. `detail` holds the counts of the HDR histogram
-/// that refines its buckets, if there is one.
+/// Builds a histogram snapshot from its `cells`. If the histogram also counts its values in finer
+/// HDR buckets, `detail` holds those counts. `spare_rows` supplies allocations for reuse.
 pub(super) fn histogram(
     definition: &Definition,
     cells: &[u64],

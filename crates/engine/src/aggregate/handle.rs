@@ -164,7 +164,7 @@ impl EngineHandle {
     /// engine uses the source until the source is dropped.
     pub fn rank_by_alerts(&self, alerts: Weak<dyn ActiveAlerts>) {
         if let Some(core) = self.core.upgrade() {
-            let mut sources = core.alerts.lock();
+            let mut sources = core.alert_sources.lock();
             sources.retain(|source| source.strong_count() > 0);
             sources.push(alerts);
         }
@@ -172,7 +172,7 @@ impl EngineHandle {
 
     pub(crate) fn active_alerts(&self) -> Vec<Arc<dyn ActiveAlerts>> {
         let Some(core) = self.core.upgrade() else { return Vec::new() };
-        core.alerts.lock().iter().filter_map(Weak::upgrade).collect()
+        core.alert_sources.lock().iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Lengthens the [window of peaks](crate::Peaks::window) to at least `window`.
@@ -184,9 +184,9 @@ impl EngineHandle {
 
     /// Passes every snapshot that starts after this call to `subscriber`.
     ///
-    /// `on_subscribe` is called first, with the latest snapshot if there is one. Its second
-    /// argument is meaningful only if there is no snapshot yet. It is then `true` unless an earlier
-    /// engine has taken snapshots of this registry.
+    /// First calls `on_subscribe(latest, is_first_engine)`. `latest` is the latest snapshot, if
+    /// there is one. `is_first_engine` is meaningful only if `latest` is `None`. It is `true` if no
+    /// earlier engine has taken snapshots of this registry.
     pub fn subscribe(
         &self,
         subscriber: Weak<dyn Subscriber>,
@@ -197,14 +197,17 @@ impl EngineHandle {
         }
     }
 
-    /// Registers `subscriber` so that it finishes its work at shutdown; see [`Engine::shutdown`].
+    /// Passes later snapshots to `subscriber`, and lets it finish its work in [`Engine::shutdown`].
+    ///
+    /// Unlike [`subscribe`](EngineHandle::subscribe), this does not wait for a snapshot that is in
+    /// progress, and does not make snapshots precompute the increase of each histogram.
     pub fn add_subscriber(&self, subscriber: Weak<dyn Subscriber>) {
         if let Some(core) = self.core.upgrade() {
             core.subscribers.add(subscriber);
         }
     }
 
-    /// Returns `true` if `subscriber` is subscribed to this engine.
+    /// Returns `true` if the value at the address `subscriber` is subscribed to this engine.
     pub fn has_subscriber(&self, subscriber: *const ()) -> bool {
         self.core.upgrade().is_some_and(|core| core.subscribers.has(subscriber))
     }

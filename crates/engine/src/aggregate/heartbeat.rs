@@ -13,7 +13,7 @@ pub const LATE_INTERVALS: u32 = 3;
 pub(crate) struct Heartbeat {
     started: Instant,
     /// The time of the last [`beat`](Heartbeat::beat), in nanoseconds since `started`.
-    beat_ns: AtomicU64,
+    last_beat_ns: AtomicU64,
     /// Whether the thread panicked.
     died: AtomicBool,
 }
@@ -75,7 +75,7 @@ impl Heartbeat {
     pub(crate) fn new() -> Self {
         Heartbeat {
             started: Instant::now(),
-            beat_ns: AtomicU64::new(0),
+            last_beat_ns: AtomicU64::new(0),
             died: AtomicBool::new(false),
         }
     }
@@ -88,16 +88,17 @@ impl Heartbeat {
     /// wait for a callback has ended.
     pub(crate) fn beat(&self) {
         // Relaxed: the value publishes no other data.
-        self.beat_ns.store(self.started.elapsed().as_nanos() as u64, Ordering::Relaxed);
+        self.last_beat_ns.store(self.started.elapsed().as_nanos() as u64, Ordering::Relaxed);
     }
 
+    /// Returns whether the thread is running, late or dead, given the snapshot `interval`.
     pub(crate) fn status(&self, interval: Duration) -> EngineStatus {
         // Relaxed: no other data is read on the basis of these values.
         if self.died.load(Ordering::Relaxed) {
             return EngineStatus::Died;
         }
-        let beat = Duration::from_nanos(self.beat_ns.load(Ordering::Relaxed));
-        let overdue = self.started.elapsed().saturating_sub(beat).saturating_sub(interval);
+        let last_beat = Duration::from_nanos(self.last_beat_ns.load(Ordering::Relaxed));
+        let overdue = self.started.elapsed().saturating_sub(last_beat).saturating_sub(interval);
         if overdue > interval.saturating_mul(LATE_INTERVALS) {
             return EngineStatus::Late(overdue);
         }
@@ -123,6 +124,8 @@ mod tests {
         let heartbeat = Heartbeat::new();
         let interval = Duration::from_secs(60);
         assert_eq!(heartbeat.status(interval), EngineStatus::Running);
+        // The thread is late once it is more than `LATE_INTERVALS` overdue. The first interval is
+        // not overdue, so after five intervals it is four late.
         let short = Duration::from_millis(1);
         std::thread::sleep(5 * short);
         assert!(matches!(heartbeat.status(short), EngineStatus::Late(by) if by >= 4 * short));

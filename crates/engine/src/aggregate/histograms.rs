@@ -1,8 +1,11 @@
 //! Brings the histograms of a snapshot up to date.
 //!
 //! A snapshot stores its values in parallel arrays, its `Columns`. A *row* is the entries of one
-//! histogram in those arrays. The columns start as those of the last complete snapshot. Most
-//! histograms have not changed since then, and are reused without reading their memory.
+//! histogram in those arrays. The new values come from the `Cutter`, which holds the process-wide
+//! totals of each series at an index called its *slot*.
+//!
+//! The columns start as a copy of the last complete snapshot. Most histograms have not changed
+//! since then, so their rows are reused without reading their buckets.
 
 use super::sources::{Column, Source, Sources};
 use super::{explicit, paired};
@@ -26,33 +29,38 @@ const UNREAD: u64 = u64::MAX;
 /// Rearranges the histograms of the last complete snapshot for the layout of `sources`. New series
 /// get empty rows.
 pub(super) fn carry_over(sources: &Sources, columns: &mut Columns) {
-    let (layout, mut empty) = (&sources.layout, EmptyRows::new(sources));
+    let layout = &sources.layout;
+    let mut empty_rows = EmptyRows::new(sources);
     if let Some(reassigned) = &sources.reassigned {
+        // Existing series kept their indices. Clear only the rows that gained or lost a series.
         for index in columns.histograms.len()..layout.histograms {
-            columns.push(empty.row(index));
+            columns.push(empty_rows.row(index));
         }
         for &column in reassigned {
             if let Column::Histogram(index) = column {
-                columns.set(index as usize, empty.row(index as usize));
+                columns.set(index as usize, empty_rows.row(index as usize));
             }
         }
     } else {
-        let before = std::mem::replace(columns, Columns::with_capacity_for(layout.clone()));
-        let earlier: HashMap<_, _> =
-            histograms(&before.layout).map(|series| (series.identity(), series.value)).collect();
+        // Any series may have moved. Start with empty rows, and copy each old row to its new index.
+        let old_columns = std::mem::replace(columns, Columns::with_capacity_for(layout.clone()));
+        let old_indices: HashMap<_, _> = histogram_series(&old_columns.layout)
+            .map(|series| (series.identity(), series.value))
+            .collect();
         for index in 0..layout.histograms {
-            columns.push(empty.row(index));
+            columns.push(empty_rows.row(index));
         }
-        for series in histograms(layout) {
-            if let Some(&index) = earlier.get(&series.identity()) {
-                columns.set(series.value, before.histogram(index));
+        for series in histogram_series(layout) {
+            if let Some(&index) = old_indices.get(&series.identity()) {
+                columns.set(series.value, old_columns.histogram(index));
             }
         }
     }
+    // The minimum and maximum cover only the values since the previous snapshot.
     columns.extremes.fill(Extremes::default());
 }
 
-fn histograms(layout: &Layout) -> impl Iterator<Item = &SeriesLayout> {
+fn histogram_series(layout: &Layout) -> impl Iterator<Item = &SeriesLayout> {
     let families = layout.families.iter().filter(|family| is_histogram(family.definition.kind));
     families.flat_map(|family| &family.series)
 }
@@ -60,7 +68,8 @@ fn histograms(layout: &Layout) -> impl Iterator<Item = &SeriesLayout> {
 /// Creates empty rows. The rows of one family share their allocations.
 struct EmptyRows<'a> {
     sources: &'a Sources,
-    /// The empty row of each family. The key `None` is for unused indices.
+    /// The empty row of each family, by the family's index in the layout. The key `None` is for
+    /// rows that belong to no series.
     rows: HashMap<Option<u32>, HistogramRow, foldhash::fast::RandomState>,
 }
 
@@ -84,6 +93,7 @@ fn row(histogram: Arc<HistogramSnapshot>, version: u64) -> HistogramRow {
 }
 
 /// Updates the histograms in `columns` that have changed, and adds their increases to `gains`.
+/// `pages` reads the values of external series, and `now` is the time since the Unix epoch.
 pub(super) fn read(
     sources: &Sources,
     cutter: &mut Cutter,
@@ -101,6 +111,7 @@ pub(super) fn read(
             ValueSource::Histogram(slot) if cutter.version(*slot) != last_version => {
                 changed.push(Changed { index, hdr_slot: *slot, first_cell: None, family });
             }
+            // A float histogram. Its cells have no version, so compare them with the row.
             ValueSource::Buckets { slot, detail } => {
                 if let Some(upcoming) = columns.histograms.get(index + prefetch::BATCH) {
                     prefetch::shared(upcoming);
@@ -132,7 +143,8 @@ pub(super) fn read(
     columns.spare_rows = SpareRows::default();
 }
 
-/// The sum and the buckets of the float histogram whose cells begin at `slot`.
+/// Returns the *cells* of the float histogram that begins at `slot`: the words that hold its sum
+/// and its bucket counts.
 fn cells<'a>(cutter: &'a Cutter, family: &FamilyLayout, slot: usize) -> &'a [u64] {
     // One cell per bound, plus one for the sum and one for the bucket above the last bound.
     cutter.scalars(slot..slot + family.bounds.len() + 2)
@@ -165,6 +177,7 @@ fn read_changed(
     }
     columns.spare_rows.prefetch(changed.len());
     if gains.is_some() {
+        // Computing an increase reads both the old and the new buckets.
         let earlier = || changed.iter().map(|row| columns.histograms[row.index].counts());
         earlier().for_each(SharedCounts::prefetch);
         let later = changed.iter().filter_map(|row| cutter.counts(row.hdr_slot));
@@ -181,8 +194,8 @@ fn read_changed(
             Some(first) => {
                 let cells = cells(cutter, family, first);
                 let next = explicit::histogram(definition, cells, counts, spare_rows);
-                // The extremes of the HDR buckets are valid only if those buckets hold all new
-                // values.
+                // The extremes come from the HDR buckets, which omit some values. Discard the
+                // extremes if any new value was omitted.
                 let omitted = |histogram: &HistogramSnapshot| {
                     histogram.count().wrapping_sub(histogram.counts().count())
                 };
@@ -191,6 +204,7 @@ fn read_changed(
                 }
                 Some(next)
             }
+            // Skip an HDR histogram whose counts are the ones that the row already has.
             None => counts
                 .filter(|counts| !counts.is_clone_of(last.counts()))
                 .map(|counts| HistogramSnapshot::from_counts(definition, counts.clone())),

@@ -13,27 +13,28 @@ use tachometer_model::snapshot::straggler::delay_message;
 use tachometer_model::snapshot::{REJECTED_RECORDS, SnapshotExt as _};
 
 /// The counter of updates that adapters could not record unchanged, with the labels `facade` and
-/// `reason`. Monitoring is degraded while it increases.
+/// `reason`. `facade` names the adapter. Monitoring is degraded while the counter increases.
 pub const ADAPTER_REFUSALS: &str = "tachometer_facade_refused_total";
 
-/// A snapshot with more series than this is searched for full families (see [`FullFamilies`]) at
-/// most once per [`SEARCH_PERIOD`].
-const SMALL_SNAPSHOT: usize = 10_000;
+/// The most series that a snapshot can have and still be searched for [`FullFamilies`] every time.
+const SMALL_SNAPSHOT_SERIES: usize = 10_000;
+/// The minimum time between two searches of larger snapshots.
 const SEARCH_PERIOD: Duration = Duration::from_secs(10);
 
 /// One condition for each way in which an engine can lose data or fall behind.
 #[derive(Debug)]
 pub(super) struct Losses {
+    /// Threads that are stuck in an update or a group delay snapshots.
     stragglers: Condition,
-    rejected: Condition,
-    throttled: Condition,
-    panics: Condition,
-    adapters: Condition,
-    lost_records: StatisticWatch,
-    observations: Condition,
-    dropped_exemplars: StatisticWatch,
-    exemplars: Condition,
-    families: FullFamilies,
+    rejected_registrations: Condition,
+    throttling: Condition,
+    callback_panics: Condition,
+    adapter_refusals: Condition,
+    lost_observations_counter: StatisticWatch,
+    lost_observations: Condition,
+    dropped_exemplars_counter: StatisticWatch,
+    dropped_exemplars: Condition,
+    full_families: FullFamilies,
 }
 
 /// Detects increases of a process-wide counter.
@@ -48,6 +49,7 @@ impl StatisticWatch {
         StatisticWatch { which, last_value: statistic(which) }
     }
 
+    /// Returns whether the counter has increased since the previous call.
     fn has_increased(&mut self) -> bool {
         let now = statistic(self.which);
         std::mem::replace(&mut self.last_value, now) != now
@@ -59,15 +61,15 @@ impl Losses {
         let condition = |recovery: &str| conditions.add(Part::Engine, recovery.to_owned());
         Losses {
             stragglers: condition("threads no longer delay snapshots"),
-            rejected: condition("metric registrations are no longer refused"),
-            throttled: condition("monitoring is within its CPU budget again"),
-            panics: condition("metric callbacks no longer panic"),
-            adapters: condition("adapters record all updates again"),
-            lost_records: StatisticWatch::new(Statistic::LostRecords),
-            observations: condition("histogram observations are no longer lost"),
-            dropped_exemplars: StatisticWatch::new(Statistic::DroppedExemplars),
-            exemplars: condition("exemplars are no longer dropped"),
-            families: FullFamilies {
+            rejected_registrations: condition("metric registrations are no longer refused"),
+            throttling: condition("monitoring is within its CPU budget again"),
+            callback_panics: condition("metric callbacks no longer panic"),
+            adapter_refusals: condition("adapters record all updates again"),
+            lost_observations_counter: StatisticWatch::new(Statistic::LostRecords),
+            lost_observations: condition("histogram observations are no longer lost"),
+            dropped_exemplars_counter: StatisticWatch::new(Statistic::DroppedExemplars),
+            dropped_exemplars: condition("exemplars are no longer dropped"),
+            full_families: FullFamilies {
                 overflows: StatisticWatch::new(Statistic::OverflowSeries),
                 // Families may have filled up before the engine started.
                 pending_searches: 1,
@@ -92,43 +94,43 @@ impl Losses {
             None => self.stragglers.clear(),
         }
         match snapshot.rejected_records() {
-            [] => self.rejected.clear(),
-            rejected => self.rejected.raise_logged(format!(
+            [] => self.rejected_registrations.clear(),
+            rejected => self.rejected_registrations.raise_logged(format!(
                 "metrics could not be registered, and their updates are only counted in \
                  {REJECTED_RECORDS}: {}",
                 format_names(rejected.iter().map(|(name, _)| name.as_str()))
             )),
         }
         if let Some(description) = processor::throttling() {
-            self.throttled.occurred(Level::Warn, description);
+            self.throttling.occurred(Level::Warn, description);
         }
         if panics > 0 {
             let description = "a metric callback panicked, so its values are missing; see the panic \
                         message and tachometer_callback_panics_total";
-            self.panics.occurred(Level::Error, description);
+            self.callback_panics.occurred(Level::Error, description);
         }
-        if self.lost_records.has_increased() {
+        if self.lost_observations_counter.has_increased() {
             let description = "histogram observations are lost because the system has no memory for \
                         their buckets; see tachometer_lost_records_total";
-            self.observations.occurred(Level::Error, description);
+            self.lost_observations.occurred(Level::Error, description);
         }
-        if self.dropped_exemplars.has_increased() {
+        if self.dropped_exemplars_counter.has_increased() {
             let description = "exemplars are dropped because a thread has no storage for them; see \
                         tachometer_dropped_exemplars_total";
-            self.exemplars.occurred(Level::Warn, description);
+            self.dropped_exemplars.occurred(Level::Warn, description);
         }
         if let Some(description) = adapter_refusal(snapshot, last) {
-            self.adapters.occurred(Level::Warn, description);
+            self.adapter_refusals.occurred(Level::Warn, description);
         }
-        self.families.check(snapshot);
+        self.full_families.check(snapshot);
     }
 }
 
 /// Describes what an adapter has refused since the `last` snapshot, if anything.
 fn adapter_refusal(snapshot: &Snapshot, last: &Snapshot) -> Option<String> {
     let count = |value| if let Some(Value::Counter(count)) = value { count } else { 0 };
-    let mut all = snapshot.select(ADAPTER_REFUSALS, &[]);
-    let increased = all.find(|series| count(Some(series.value)) > count(last.same(series)))?;
+    let mut refusals = snapshot.select(ADAPTER_REFUSALS, &[]);
+    let increased = refusals.find(|series| count(Some(series.value)) > count(last.same(series)))?;
     let description = match increased.label("reason")? {
         "limit" => {
             "has reached a metric's limit, so further series are dropped or merged into \
@@ -143,9 +145,11 @@ fn adapter_refusal(snapshot: &Snapshot, last: &Snapshot) -> Option<String> {
     ))
 }
 
-/// Finds the families of this engine whose overflow series receive updates.
+/// Finds the families of this engine that are full. Such a family sends the updates of new label
+/// values to its *overflow series*, which has the label `overflow="true"`.
 ///
-/// The counter of such updates is process-wide, so it only indicates when a search is worthwhile.
+/// The counter of those updates is process-wide and does not identify the family. When it
+/// increases, the snapshot is searched for overflow series that have changed.
 #[derive(Debug)]
 struct FullFamilies {
     overflows: StatisticWatch,
@@ -171,13 +175,13 @@ impl FullFamilies {
             self.last_search.is_some_and(|last| now.saturating_sub(last) < SEARCH_PERIOD);
         if self.pending_searches == 0
             || self.overflows.last_value == 0
-            || is_recent && snapshot.len() > SMALL_SNAPSHOT
+            || is_recent && snapshot.len() > SMALL_SNAPSHOT_SERIES
         {
             return;
         }
         self.pending_searches -= 1;
         self.last_search = Some(now);
-        let before = std::mem::take(&mut self.counts);
+        let last_counts = std::mem::take(&mut self.counts);
         let all = snapshot.columns().layout.series();
         for (definition, series) in
             all.filter(|(_, series)| series.labels.get("overflow") == Some("true"))
@@ -192,7 +196,7 @@ impl FullFamilies {
             let sum = self.counts.entry(definition.name.clone()).or_default();
             *sum = sum.wrapping_add(count);
         }
-        let changed = self.counts.iter().filter(|(name, sum)| before.get(*name) != Some(sum));
+        let changed = self.counts.iter().filter(|(name, sum)| last_counts.get(*name) != Some(sum));
         let names = format_names(changed.map(|(name, _)| name.as_str()));
         if !names.is_empty() {
             // Search again, because updates through a handle to an overflow series do not increment
@@ -208,7 +212,7 @@ impl FullFamilies {
     }
 }
 
-/// Joins the first few `names` and counts the others.
+/// Lists the first five `names` and counts the rest, as in `a, b, c, d, e and 2 more`.
 pub(super) fn format_names<'a>(mut names: impl Iterator<Item = &'a str>) -> String {
     let first = names.by_ref().take(5).collect::<Vec<_>>().join(", ");
     match names.count() {

@@ -2,6 +2,9 @@
 //!
 //! They are recorded through ordinary handles in the engine's registry, so values measured while a
 //! snapshot is built appear in the next snapshot.
+//!
+//! A *shard* is the storage in which one thread records. A *cut* reads all shards for a snapshot. A
+//! *straggler* is a thread that was still inside an update or a group when a cut timed out.
 
 use crate::budget::memory::{Kept, Memory};
 use crate::budget::processor::{Processor, WORK_KINDS, Work};
@@ -45,9 +48,9 @@ crate::bundle! {
         /// Snapshots published.
         generations: Counter = "generations_total";
         /// Snapshots published after the wait for a thread to finish an update timed out.
-        incomplete: Counter = "incomplete_cuts_total";
+        incomplete_cuts: Counter = "incomplete_cuts_total";
         /// Shards read while a thread was in the middle of an update.
-        moving: Counter = "moving_shards_total";
+        moving_shards: Counter = "moving_shards_total";
         /// How long a thread has delayed snapshots with an unfinished update or an open group, by
         /// thread name; 0 once it continues.
         stragglers: Family<Gauge, 1> = "straggler_seconds",
@@ -57,20 +60,20 @@ crate::bundle! {
         /// Jumps of the system clock. The engine's clock follows a jump only if it lasts.
         clock_jumps: Counter = "clock_jumps_total";
         /// How far the system clock is ahead of the engine's clock.
-        clock_off: Gauge = "clock_off_seconds", unit(Unit::Seconds);
+        clock_offset: Gauge = "clock_off_seconds", unit(Unit::Seconds);
         /// CPU time used by the threads of all engines in the process.
-        spent: EnumFamily<Counter, Work> = "processor_seconds_total", unit(Unit::Nanoseconds);
+        cpu_time: EnumFamily<Counter, Work> = "processor_seconds_total", unit(Unit::Nanoseconds);
         /// Memory used by the histories, queues and requests of all engines in the process.
-        kept: EnumFamily<Gauge, Kept> = "kept_bytes", unit(Unit::Bytes);
+        memory_bytes: EnumFamily<Gauge, Kept> = "kept_bytes", unit(Unit::Bytes);
         /// Panics in gauge callbacks, whose gauges then show NaN, and in callbacks that run before
         /// snapshots.
         pub(super) callback_panics: Counter = "callback_panics_total";
         /// Problems that degrade monitoring: data is dropped, or rules cannot be evaluated. `/health` describes them.
         degradations: EnumFamily<Gauge, Part> = "degradations";
         /// Time that a snapshot waited for threads to finish their updates.
-        wait: Histogram = "cut_wait_seconds", unit(Unit::Nanoseconds);
+        cut_wait: Histogram = "cut_wait_seconds", unit(Unit::Nanoseconds);
         /// Time to take, merge and publish one snapshot.
-        generation: Histogram = "generation_seconds", unit(Unit::Nanoseconds);
+        snapshot_duration: Histogram = "generation_seconds", unit(Unit::Nanoseconds);
         /// Allocated shards, which is the peak number of concurrent recording threads.
         shards: Gauge = "shards";
         /// Shards currently owned by a thread.
@@ -82,7 +85,7 @@ crate::bundle! {
         /// Series in this registry.
         series: Gauge = "series";
         /// Static handles that could not be registered; see tachometer_rejected_records_total.
-        rejected: Gauge = "rejected_registrations";
+        rejected_registrations: Gauge = "rejected_registrations";
     }
 }
 
@@ -132,8 +135,8 @@ impl<const INDEX: usize> BundleField for Statistic<INDEX> {
     }
 }
 
-/// Calls `register` if an engine records its own metrics in `registry`, so that a component can add
-/// its self-monitoring metrics.
+/// Registers a component's self-monitoring metrics by calling `register`. Returns `None` without
+/// calling it if no engine records its own metrics in `registry`.
 ///
 /// # Errors
 /// Returns the error of `register`.
@@ -148,17 +151,17 @@ impl OwnMetrics {
     /// Records the cost and size of a snapshot.
     pub(crate) fn record_snapshot(&self, snapshot: &Snapshot, cut: &Cut, elapsed: Duration) {
         self.generations.inc();
-        self.incomplete.add(u64::from(!cut.is_complete()));
-        self.moving.add(cut.moving as u64);
-        self.wait.record_duration(cut.waited);
-        self.generation.record_duration(elapsed);
+        self.incomplete_cuts.add(u64::from(!cut.is_complete()));
+        self.moving_shards.add(cut.moving as u64);
+        self.cut_wait.record_duration(cut.waited);
+        self.snapshot_duration.record_duration(elapsed);
         let usage = Usage::now();
         self.shards.set(usage.shards as f64);
         self.shards_in_use.set(usage.owned as f64);
         self.shards_read.set(cut.read as f64);
         self.arena_bytes.set(usage.reserved_bytes as f64);
         self.series.set(snapshot.len() as f64);
-        self.rejected.set(snapshot.rejected_records().len() as f64);
+        self.rejected_registrations.set(snapshot.rejected_records().len() as f64);
     }
 
     /// Sets each straggler's gauge to its total delay, including the time that the last cut
@@ -170,13 +173,15 @@ impl OwnMetrics {
         waited: Duration,
         gauges: &mut BTreeMap<String, Gauge>,
     ) {
-        let before = std::mem::take(gauges);
-        for gauge in before.values() {
+        let last_gauges = std::mem::take(gauges);
+        for gauge in last_gauges.values() {
             gauge.set(0.0);
         }
-        // Visit the oldest last, so that threads with the same name report the longest delay.
+        // Threads with the same name share a gauge. Visit the oldest straggler last, so that the
+        // gauge shows the longest delay.
         for Straggler { name, since, .. } in snapshot.stragglers().iter().rev() {
-            let gauge = before.get(name).cloned().unwrap_or_else(|| self.stragglers.handle([name]));
+            let gauge =
+                last_gauges.get(name).cloned().unwrap_or_else(|| self.stragglers.handle([name]));
             gauge.set((snapshot.elapsed().saturating_sub(*since) + waited).as_secs_f64());
             gauges.insert(name.clone(), gauge);
         }
@@ -186,7 +191,7 @@ impl OwnMetrics {
     /// the number of jumps that were already recorded.
     pub(crate) fn record_clock(&self, (jumps, offset): (u64, f64), counted: u64) {
         self.clock_jumps.add(jumps - counted);
-        self.clock_off.set(offset);
+        self.clock_offset.set(offset);
     }
 
     /// Records the CPU time and memory of all engines in the process. `counted` is the CPU time
@@ -194,10 +199,10 @@ impl OwnMetrics {
     pub(crate) fn record_usage(&self, counted: &mut [Duration; WORK_KINDS]) {
         for (counted, (work, spent, _)) in counted.iter_mut().zip(Processor::now().work) {
             let increase = spent.saturating_sub(std::mem::replace(counted, spent));
-            self.spent.at(work).add(increase.as_nanos() as u64);
+            self.cpu_time.at(work).add(increase.as_nanos() as u64);
         }
         for (part, bytes, _) in Memory::now().parts {
-            self.kept.at(part).set(bytes as f64);
+            self.memory_bytes.at(part).set(bytes as f64);
         }
     }
 
@@ -209,8 +214,8 @@ impl OwnMetrics {
     }
 }
 
-/// Adds `labels` to every series of `bundle`. They are the labels of the scope in which a component
-/// registers the bundle.
+/// Adds the label names `labels` to every series of `bundle`. Use this for a bundle that is
+/// registered in a scoped registry, so that its declaration lists the scope's labels too.
 pub fn in_scope(mut bundle: Bundle, labels: &[&str]) -> Bundle {
     for series in bundle.series.iter_mut() {
         series.add_scope_labels(labels);

@@ -1,5 +1,8 @@
-//! Reads a histogram series that keeps integers and durations in a [pair of
-//! slots](tachometer_model::durations).
+//! Reads a histogram series that records both integers and durations.
+//!
+//! Such a series has a [pair of slots](tachometer_model::durations), each of which indexes one
+//! histogram in the process-wide totals. The first holds the integers, in whole units. The second
+//! holds the durations, in billionths of a unit. A snapshot merges the two into one *row*.
 
 use crate::{Exemplar, HistogramSnapshot, Unit};
 use std::sync::Arc;
@@ -18,7 +21,7 @@ pub(super) fn version(cutter: &Cutter, slot: usize) -> u64 {
 }
 
 /// Merges both slots into one row, in the unit of `family`. `slot` holds the integers, which are
-/// scaled to that unit. The durations in the second slot already have it.
+/// scaled to that unit. The durations in the second slot are already in that unit.
 pub(super) fn row(
     cutter: &mut Cutter,
     family: &FamilyLayout,
@@ -35,7 +38,7 @@ pub(super) fn row(
     let integers = cutter.counts(slot).and_then(|counts| {
         HistogramSnapshot::new(definition.precision, Unit::None, counts.clone()).to_billionths(unit)
     });
-    if let Some(integers) = integers.filter(|all| !all.is_empty()) {
+    if let Some(integers) = integers.filter(|integers| !integers.is_empty()) {
         let merged = histogram.merge(&integers);
         debug_assert!(merged.is_ok(), "both have the same precision and unit");
     }

@@ -1,5 +1,6 @@
 //! The aggregator thread's work between snapshots: it sleeps, and polls the threads' journals if
-//! they could fill up. A *journal* is a thread's ring buffer of histogram values.
+//! they could fill up. A *journal* is a thread's ring buffer of histogram values. A thread whose
+//! journal is full counts its values in *dense buckets* instead: an array of counts per histogram.
 
 use crate::budget::processor::{Work, Working};
 use std::sync::Arc;
@@ -19,7 +20,7 @@ const BUSY_FILL: f64 = 0.75;
 /// The state of the mailbox that wakes the aggregator thread.
 #[derive(Debug, Default)]
 pub(super) struct WakeState {
-    /// Journals must be read between snapshots even while they are quiet.
+    /// Whether journals must be read between snapshots even if they are not busy.
     must_poll: bool,
 }
 
@@ -27,12 +28,12 @@ pub(super) struct WakeState {
 pub(super) struct Sleeper {
     mailbox: Mailbox<WakeState>,
     /// The time between two reads of the journals.
-    period: Duration,
-    /// [`Cutter::journals_read`](tachometer_kernel::cut::Cutter::journals_read) when the previous
-    /// sleep began.
+    poll_period: Duration,
+    /// The value of [`Cutter::journals_read`](tachometer_kernel::cut::Cutter::journals_read) when
+    /// the previous sleep began.
     journals_read: f64,
-    /// [`Cutter::discarded_pools`](tachometer_kernel::cut::Cutter::discarded_pools) at that time. A
-    /// *pool* holds the dense buckets of one thread.
+    /// The value of [`Cutter::discarded_pools`](tachometer_kernel::cut::Cutter::discarded_pools)
+    /// when the previous sleep began. A *pool* holds the dense buckets of one thread.
     discarded_pools: u64,
     /// Whether journals were busy enough to be polled during the previous sleep.
     was_busy: bool,
@@ -46,11 +47,14 @@ impl Sleeper {
         let watcher_mailbox = mailbox.clone();
         let fork_generation = locks::forks();
         let watcher: Arc<dyn Fn() + Send + Sync> = Arc::new(move || {
-            // In a forked child the thread does not exist, and may have left the mutex locked.
+            // Do nothing in a forked child. The aggregator thread does not exist there, and may
+            // have left the mailbox locked.
             if locks::forks() == fork_generation {
                 watcher_mailbox.update(|state| state.must_poll = true);
             }
         });
+        // Poll from the start if the process has enough histograms to need it. Otherwise, the
+        // watcher is called once the process does.
         let mut slots = locks::setup();
         if slots.needs_polls() {
             watcher();
@@ -59,7 +63,7 @@ impl Sleeper {
         }
         Sleeper {
             mailbox,
-            period: SHORTEST_POLL,
+            poll_period: SHORTEST_POLL,
             journals_read: 0.0,
             discarded_pools: 0,
             was_busy: false,
@@ -70,8 +74,8 @@ impl Sleeper {
     /// Returns whether journals are busy enough to be read during the next sleep.
     ///
     /// A full journal makes its thread switch to dense buckets, which are faster for a few busy
-    /// histograms. Polling would prevent that switch, so polling begins only after a cut has
-    /// discarded a thread's dense buckets for being no faster than its journal.
+    /// histograms. Polling would prevent that switch. It therefore begins only after a snapshot has
+    /// discarded a thread's dense buckets because they were no faster than the journal.
     fn check_journals(&mut self) -> bool {
         let cutter = locks::cutter();
         let read_before = std::mem::replace(&mut self.journals_read, cutter.journals_read());
@@ -84,20 +88,22 @@ impl Sleeper {
 
     /// Sleeps until `due`, or for ever if that is `None`. Returns `true` if the engine is stopping.
     pub(super) fn sleep_until(&mut self, due: Option<Instant>) -> bool {
-        const WITHOUT_DEADLINE: Duration = Duration::from_secs(86_400);
+        // Without a deadline, the loop sleeps for a day at a time.
+        const ONE_DAY: Duration = Duration::from_secs(86_400);
         let is_busy = self.check_journals();
         loop {
             let remaining =
-                due.map_or(WITHOUT_DEADLINE, |due| due.saturating_duration_since(Instant::now()));
+                due.map_or(ONE_DAY, |due| due.saturating_duration_since(Instant::now()));
             let state = self.mailbox.lock();
             if self.mailbox.is_stopping() || remaining.is_zero() {
                 return self.mailbox.is_stopping();
             }
-            let will_poll = (state.must_poll || is_busy) && self.period < remaining;
-            drop(self.mailbox.wait_timeout(state, if will_poll { self.period } else { remaining }));
+            let will_poll = (state.must_poll || is_busy) && self.poll_period < remaining;
+            let timeout = if will_poll { self.poll_period } else { remaining };
+            drop(self.mailbox.wait_timeout(state, timeout));
             if will_poll {
                 let _working = Working::begin(Work::Cuts);
-                self.period = next_period(self.period, locks::cutter().poll());
+                self.poll_period = next_period(self.poll_period, locks::cutter().poll());
             }
         }
     }

@@ -3,6 +3,11 @@
 //! The steps are: call the application's collectors, lock the process-wide cutter, take the cut,
 //! read the registry's layout, copy the totals, release the cutter, and call the gauge callbacks.
 //! The engine schedules the snapshots and publishes them.
+//!
+//! A *cut* drains the buffers of all threads into the totals that the *cutter* holds, where each
+//! series has an index called its *slot*. A cut, and its snapshot, is *complete* if no thread was
+//! still inside an update or a group when it was read. A snapshot stores its values in arrays, its
+//! *columns*, and the *layout* gives each series its index in those arrays.
 
 use super::callbacks::{Callback, Callbacks};
 use super::histograms;
@@ -43,7 +48,7 @@ pub(super) struct SnapshotBuilder {
     /// The complete snapshot before `base`. If no reader still holds it, its columns are reused for
     /// the next snapshot.
     pub(super) spare: Option<Arc<Snapshot>>,
-    /// Whether the columns of `spare` have caught up with those of `base`.
+    /// Whether the layout and histograms of `base` have already been copied into `spare`.
     pub(super) is_spare_current: bool,
     /// Whether snapshots include the increase of each histogram. Set once there is a subscriber.
     pub(super) tracks_gains: bool,
@@ -63,13 +68,14 @@ pub(super) struct BuiltSnapshot {
 
 impl SnapshotBuilder {
     /// Builds the snapshot that follows `last`.
-    pub(super) fn next(&mut self, clock: &dyn Clock, last: &Snapshot) -> BuiltSnapshot {
-        let collector_panics = self.callbacks.collect(self.registry.inner.collectors());
+    pub(super) fn build(&mut self, clock: &dyn Clock, last: &Snapshot) -> BuiltSnapshot {
+        let collector_panics = self.callbacks.run_collectors(self.registry.inner.collectors());
+        // Start from a copy of `base`, reusing the memory of the spare snapshot if possible.
         let spare = self.spare.take().and_then(Arc::into_inner);
-        let is_current = std::mem::take(&mut self.is_spare_current) && spare.is_some();
+        let is_spare_current = std::mem::take(&mut self.is_spare_current) && spare.is_some();
         let mut columns =
             spare.map_or_else(Columns::default, |mut spare| std::mem::take(spare.columns_mut()));
-        if let Some(base) = self.base.as_ref().filter(|_| !is_current) {
+        if let Some(base) = self.base.as_ref().filter(|_| !is_spare_current) {
             columns.catch_up(base.columns());
         }
         let mut cutter = locks::cutter();
@@ -82,11 +88,13 @@ impl SnapshotBuilder {
         // The series that ended before the cut have their final values, unless a thread is stuck in
         // an update. In that case, leave all of them to a later snapshot.
         let ended_count = if cut.is_settled() { ended_count } else { 0 };
+        // Update the series that were reset, registered again or merged, before reading any totals.
         registry.apply_resumption_rules(ended_count, &cutter, last.columns());
         registry.merge_ended(ended_count, &mut cutter);
         if cut.is_complete() {
             registry.balance_overflows(&mut cutter);
         }
+        // Series that are new in this snapshot started after `since`.
         let since = if last.generation() == 0 { self.started } else { last.moment() };
         let empty = Snapshot::none(moment);
         let base = self.base.as_deref().unwrap_or(&empty);
@@ -94,10 +102,12 @@ impl SnapshotBuilder {
         let reusable_layout = self.layout.as_ref().filter(|_| since.unix <= moment.unix);
         let previous_layout = self.layout.as_ref().unwrap_or(&base.columns().layout);
         let since = since.unix.min(moment.unix);
-        registry.find_first_durations(|slot| count(&cutter, slot, Kind::Histogram) > 0);
+        // A histogram's first duration changes its unit, so look for those before the layout is
+        // built.
+        registry.find_first_durations(|slot| count_or_value(&cutter, slot, Kind::Histogram) > 0);
         let layout =
             layout_of(&registry, reusable_layout, &self.constant_labels, previous_layout, since);
-        self.sources.follow(&layout);
+        self.sources.set_layout(&layout);
         let (mut columns, callbacks) = self.read_totals(&mut cutter, &cut, moment, base, columns);
         let (rejected, reasons) = self.rejected(&cutter);
         registry.keep_final_values(ended_count, &columns);
@@ -127,6 +137,7 @@ impl SnapshotBuilder {
         let snapshot = Arc::new(Snapshot::new(header, columns));
         self.layout = Some(layout);
         if cut.is_complete() {
+            // This snapshot becomes the base, and no index has been reassigned since.
             self.spare = self.base.replace(snapshot.clone());
             self.sources.reassigned = Some(Vec::new());
         }
@@ -163,7 +174,7 @@ impl SnapshotBuilder {
         }
         histograms::read(sources, cutter, &mut pages, moment.unix, &mut columns, gains.as_mut());
         sources.read_slots(cutter, columns.cut_number, &mut columns.scalars);
-        for (index, Source { family, source }) in &sources.others {
+        for (index, Source { family, source }) in &sources.individual_scalars {
             let definition = &layout.families[*family as usize].definition;
             columns.scalars[*index] = match source {
                 ValueSource::Process(which) => statistic(*which),
@@ -178,6 +189,7 @@ impl SnapshotBuilder {
                 ValueSource::One => 1f64.to_bits(),
                 ValueSource::Callback(read) => {
                     callbacks.push((*index, Callback::Gauge(definition.clone(), read.clone())));
+                    // A placeholder, until `read_callback_gauges` stores the value.
                     0
                 }
                 ValueSource::External(external) => match external.place {
@@ -199,29 +211,30 @@ impl SnapshotBuilder {
         self.registry.inner.expire(&idle::Generation {
             now: moment.elapsed,
             settled: cut.is_settled(),
-            value: &|slot, kind| count(&cutter.borrow(), slot, kind),
+            value: &|slot, kind| count_or_value(&cutter.borrow(), slot, kind),
             take_extremes: &|slot| cutter.borrow_mut().take_extremes(slot),
             peak_window: self.peaks.window(),
         });
         (columns, callbacks)
     }
 
-    /// Calls the gauge callbacks and returns how many panicked. No process-wide lock may be held.
+    /// Calls the gauge callbacks, stores each value at its index in the scalars of `columns`, and
+    /// returns how many callbacks panicked. The caller must not hold any process-wide lock.
     fn read_callback_gauges(
         &mut self,
         columns: &mut Columns,
         gauges: Vec<(usize, Callback)>,
     ) -> u64 {
         let (indices, gauges): (Vec<_>, Vec<_>) = gauges.into_iter().unzip();
-        let results = self.callbacks.read(gauges);
+        let results = self.callbacks.read_gauges(gauges);
         for (index, value) in indices.into_iter().zip(results.values) {
             columns.scalars[index] = value.to_bits();
         }
         results.panics
     }
 
-    /// Returns the name and update count of each rejected `static` handle, and separately the
-    /// reasons.
+    /// Describes the `static` handles that could not be registered. Returns the name and update
+    /// count of each handle, and a parallel list of the errors.
     fn rejected(&self, cutter: &Cutter) -> (Vec<(String, u64)>, Vec<Error>) {
         let tables = self.registry.inner.lock();
         let describe =
@@ -231,7 +244,7 @@ impl SnapshotBuilder {
 }
 
 /// Returns the number of observations of the histogram at `slot`, or the value of a scalar.
-fn count(cutter: &Cutter, slot: usize, kind: Kind) -> u64 {
+fn count_or_value(cutter: &Cutter, slot: usize, kind: Kind) -> u64 {
     match kind {
         Kind::Histogram => cutter.counts(slot).map_or(0, |counts| counts.count()),
         _ => cutter.scalar(slot),
@@ -239,14 +252,14 @@ fn count(cutter: &Cutter, slot: usize, kind: Kind) -> u64 {
 }
 
 /// Returns the number of updates made through a rejected handle, across all of its series. This is
-/// zero for metrics that can decrease, whose value says nothing about the number of updates.
+/// zero for metrics that can decrease, whose value is unrelated to the number of updates.
 fn rejected_updates(cutter: &Cutter, rejected: &Rejected) -> u64 {
     let Rejected { bound, kind, .. } = rejected;
     match bound.range() {
         _ if matches!(kind, Kind::Gauge | Kind::StateSet | Kind::UpDownCounter) => 0,
         Some(range) => (0..range.len)
-            .map(|index| count(cutter, range.slot + index, *kind))
+            .map(|index| count_or_value(cutter, range.slot + index, *kind))
             .fold(0, u64::wrapping_add),
-        None => count(cutter, bound.slot(), *kind),
+        None => count_or_value(cutter, bound.slot(), *kind),
     }
 }

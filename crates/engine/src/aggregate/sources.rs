@@ -1,6 +1,9 @@
-//! Maps each value in a snapshot's columns to its source. The tables are updated incrementally when
-//! the engine's layout changes. A *scalar* is the value of a series other than a histogram, and a
-//! *slot* is the index of a process-wide total in the cutter.
+//! Maps each value in a snapshot to the source that it is read from.
+//!
+//! A snapshot has one array of histograms, and one of *scalars*: the values of all other series.
+//! Its *layout* gives each series an index in one of those arrays. The tables here are updated
+//! incrementally when the layout changes. A *slot* is the index of a process-wide total in the
+//! [`Cutter`].
 
 use crate::Kind;
 use std::sync::Arc;
@@ -37,8 +40,8 @@ pub(super) struct Sources {
     /// The scalar that exports each slot, or [`NONE`]. This lets a snapshot update only the values
     /// that have changed.
     scalar_by_slot: Vec<u32>,
-    /// The scalars that are not the value of a slot, with their indices.
-    pub(super) others: Vec<(usize, Source)>,
+    /// The scalars that are not read in bulk, such as callback gauges, with their indices.
+    pub(super) individual_scalars: Vec<(usize, Source)>,
     /// The source of each histogram, or `None` at an unused index.
     pub(super) histograms: Vec<Option<Source>>,
     /// The indices that have gained or lost a series since the last complete snapshot. `None` if
@@ -48,22 +51,24 @@ pub(super) struct Sources {
 
 impl Sources {
     /// Updates the tables to match `layout`.
-    pub(super) fn follow(&mut self, layout: &Arc<Layout>) {
+    pub(super) fn set_layout(&mut self, layout: &Arc<Layout>) {
         if layout.id == self.layout.id {
             return;
         }
         let last = std::mem::replace(&mut self.layout, layout.clone());
         let changes = layout.changes.as_ref().filter(|changes| changes.since == last.id);
-        // Discard `reassigned` if it is longer than the layout, so that all values are read again.
-        // The list grows that long only during consecutive incomplete snapshots.
-        if let Some(mut all) = self.reassigned.take()
-            && all.len() <= last.len()
+        // Add the changes to `reassigned`. If the changes are unknown, or the list is longer than
+        // the layout, leave it as `None` so that all values are read again. The list grows that
+        // long only during consecutive incomplete snapshots.
+        if let Some(mut reassigned) = self.reassigned.take()
+            && reassigned.len() <= last.len()
             && let Some(changes) = changes
         {
-            all.extend(changes.removed.iter().map(|position| column(&last, *position)));
-            all.extend(changes.added.iter().map(|position| column(layout, *position)));
-            self.reassigned = Some(all);
+            reassigned.extend(changes.removed.iter().map(|position| column_of(&last, *position)));
+            reassigned.extend(changes.added.iter().map(|position| column_of(layout, *position)));
+            self.reassigned = Some(reassigned);
         }
+        // An incremental update is possible only if both layouts have the same families.
         let definitions = |layout: &Layout| -> Vec<_> {
             layout.families.iter().map(|family| Arc::as_ptr(&family.definition)).collect()
         };
@@ -75,27 +80,27 @@ impl Sources {
 
     fn rebuild(&mut self) {
         let layout = self.layout.clone();
-        (self.slot_by_scalar, self.histograms) =
-            (vec![NONE; layout.scalars], vec![None; layout.histograms]);
+        self.slot_by_scalar = vec![NONE; layout.scalars];
+        self.histograms = vec![None; layout.histograms];
         self.scalar_by_slot = Vec::new();
-        self.others = Vec::new();
+        self.individual_scalars = Vec::new();
         for (index, family) in layout.families.iter().enumerate() {
             for series in &family.series {
                 self.add(index, family.definition.kind, series);
             }
         }
         self.scalar_by_slot.shrink_to_fit();
-        self.others.shrink_to_fit();
+        self.individual_scalars.shrink_to_fit();
     }
 
-    /// Applies the `changes` since the layout `last`. They must not add or remove a family.
+    /// Applies the `changes` since the layout `last`. No family may have been added or removed.
     fn update(&mut self, last: &Layout, changes: &Changes) {
-        let mut removed_others = Vec::new();
+        let mut removed_indices = Vec::new();
         for &position in &changes.removed {
-            match column(last, position) {
+            match column_of(last, position) {
                 Column::Histogram(index) => self.histograms[index as usize] = None,
                 Column::Scalar(index) => match self.slot_by_scalar[index as usize] {
-                    NONE => removed_others.push(index as usize),
+                    NONE => removed_indices.push(index as usize),
                     slot => {
                         self.slot_by_scalar[index as usize] = NONE;
                         self.scalar_by_slot[slot as usize] = NONE;
@@ -103,9 +108,10 @@ impl Sources {
                 },
             }
         }
-        if !removed_others.is_empty() {
-            removed_others.sort_unstable();
-            self.others.retain(|(index, _)| removed_others.binary_search(index).is_err());
+        if !removed_indices.is_empty() {
+            removed_indices.sort_unstable();
+            self.individual_scalars
+                .retain(|(index, _)| removed_indices.binary_search(index).is_err());
         }
         let layout = self.layout.clone();
         grow(&mut self.slot_by_scalar, layout.scalars, || NONE);
@@ -119,8 +125,8 @@ impl Sources {
     fn add(&mut self, family: usize, kind: Kind, series: &SeriesLayout) {
         let source = || Source { family: family as u32, source: series.source.storage().clone() };
         match *series.source.storage() {
-            // A standalone series can be included twice, under different names. Only the first is
-            // read in bulk.
+            // Two series can share a slot, if a standalone metric is registered under two names.
+            // `scalar_by_slot` has room for one, so the second series is read individually.
             ValueSource::Scalar(slot)
                 if self.scalar_by_slot.get(slot).is_none_or(|index| *index == NONE) =>
             {
@@ -129,7 +135,7 @@ impl Sources {
                 self.scalar_by_slot[slot] = series.value as u32;
             }
             _ if is_histogram(kind) => self.histograms[series.value] = Some(source()),
-            _ => self.others.push((series.value, source())),
+            _ => self.individual_scalars.push((series.value, source())),
         }
     }
 
@@ -139,6 +145,7 @@ impl Sources {
     pub(super) fn read_slots(&self, cutter: &Cutter, since: u64, values: &mut Vec<u64>) {
         let changed = cutter.changed_scalars(since).filter(|_| since > 0);
         let (Some(changed), Some(reassigned)) = (changed, &self.reassigned) else {
+            // The changes are unknown, so read every slot. The slot `NONE` reads as zero.
             values.clear();
             values.reserve_exact(self.slot_by_scalar.len());
             values.extend(self.slot_by_scalar.iter().map(|&slot| cutter.scalar(slot as usize)));
@@ -159,7 +166,7 @@ impl Sources {
     }
 }
 
-fn column(layout: &Layout, Position { family, at }: Position) -> Column {
+fn column_of(layout: &Layout, Position { family, at }: Position) -> Column {
     let family = &layout.families[family];
     let index = family.series[at].value as u32;
     if is_histogram(family.definition.kind) {

@@ -31,11 +31,12 @@ impl Subscribers {
         self.0.lock().push(subscriber);
     }
 
-    /// Returns whether `subscriber` is subscribed.
+    /// Returns whether the value at the address `subscriber` is subscribed.
     pub(super) fn has(&self, subscriber: *const ()) -> bool {
         self.0.lock().iter().any(|other| std::ptr::addr_eq(other.as_ptr(), subscriber))
     }
 
+    /// Removes the subscribers that have been dropped, and returns the rest.
     fn alive(&self) -> Vec<Arc<dyn Subscriber>> {
         let mut all = self.0.lock();
         all.retain(|subscriber| subscriber.strong_count() > 0);
@@ -101,7 +102,8 @@ mod tests {
 
     #[test]
     fn a_subscriber_that_panics_has_not_finished() {
-        let (subscribers, limit) = (Subscribers::default(), Duration::from_secs(60));
+        let subscribers = Subscribers::default();
+        let limit = Duration::from_secs(60);
         let working: Arc<dyn Subscriber> = Arc::new(Flusher { panics: false });
         subscribers.add(Arc::downgrade(&working));
         assert!(subscribers.finish(limit));

@@ -1,4 +1,4 @@
-//! Distinguishes periodic snapshots from requested snapshots.
+//! Distinguishes periodic snapshots, called *ticks*, from requested snapshots.
 
 use std::cell::Cell;
 

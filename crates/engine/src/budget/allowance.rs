@@ -11,7 +11,7 @@ const BYTES_WITHOUT_CLAIM: usize = 256 << 10;
 pub struct Allowance {
     claim: Option<Claim>,
     /// The size that `claim` requested, in bytes. The budget may have granted less.
-    claimed: usize,
+    requested_bytes: usize,
 }
 
 impl Allowance {
@@ -19,11 +19,11 @@ impl Allowance {
     pub fn ask(&mut self, wanted: usize, max: usize) -> usize {
         // Under a budget, a claim may be granted only a fraction of its size, so double the claim
         // until the grant is enough.
-        while self.limit() < wanted && self.claimed < max {
-            self.claimed = (2 * self.claimed.max(BYTES_WITHOUT_CLAIM)).min(max);
+        while self.limit() < wanted && self.requested_bytes < max {
+            self.requested_bytes = (2 * self.requested_bytes.max(BYTES_WITHOUT_CLAIM)).min(max);
             // Release the old claim first, so that it does not compete with the new one.
             self.claim = None;
-            self.claim = Some(Claim::new(Kept::History, self.claimed));
+            self.claim = Some(Claim::new(Kept::History, self.requested_bytes));
         }
         self.limit().min(max)
     }

@@ -9,13 +9,14 @@ const DIVISOR: u64 = 4;
 
 /// Returns `default`, or a quarter of the control group's memory limit if that is less.
 ///
-/// The limit is read once.
+/// The control group's limit is read only on the first call.
 pub fn within_cgroup(default: usize) -> usize {
     // `OnceBox` never blocks, so a forked child cannot hang on it.
     static LIMIT: OnceBox<Option<u64>> = OnceBox::new();
     let read = |path: &Path| std::fs::read_to_string(path).ok();
     let is_available = cfg!(all(target_os = "linux", not(miri)));
-    let cgroup_limit = LIMIT.get_or_init(|| Box::new(is_available.then(|| limit(read)).flatten()));
+    let cgroup_limit =
+        LIMIT.get_or_init(|| Box::new(is_available.then(|| memory_limit(read)).flatten()));
     capped_default(default, *cgroup_limit)
 }
 
@@ -24,10 +25,13 @@ fn capped_default(default: usize, limit: Option<u64>) -> usize {
     share.map_or(default, |share| share.min(default))
 }
 
-/// Returns the lowest limit of the process's group and its ancestors, for cgroup v1 or v2.
-fn limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
+/// Returns the lowest memory limit of the process's group and its ancestors, in bytes. `read`
+/// returns the contents of a file.
+fn memory_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     let groups = read(Path::new("/proc/self/cgroup"))?;
     let limit_of_line = |line: &str| {
+        // A line is `ID:CONTROLLERS:GROUP`. The controllers are empty for cgroup v2, as in
+        // `0::/pod/app`, and listed for cgroup v1, as in `4:blkio,memory:/docker/a`.
         let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
         let (mount, file) = match controllers {
             "" => ("/sys/fs/cgroup", "memory.max"),
@@ -48,13 +52,15 @@ fn limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
 mod tests {
     use super::*;
 
+    /// Returns what a default of 256 MiB is capped to. `groups` is the text of `/proc/self/cgroup`,
+    /// and `files` has the path and text of each other file.
     fn default_with(groups: &str, files: &[(&str, &str)]) -> usize {
         let membership = [("/proc/self/cgroup", groups)];
         let read = |path: &Path| {
             let found = membership.iter().chain(files).find(|(name, _)| Path::new(name) == path);
             found.map(|(_, text)| (*text).to_owned())
         };
-        capped_default(256 << 20, limit(read))
+        capped_default(256 << 20, memory_limit(read))
     }
 
     #[test]
@@ -76,6 +82,7 @@ mod tests {
 
     #[test]
     fn the_default_applies_without_a_limit() {
+        // Cgroup v1 reports "no limit" as `i64::MAX` rounded down to a page.
         let unlimited = [("/sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n")];
         assert_eq!(default_with("4:memory:/\n", &unlimited), 256 << 20);
         assert_eq!(default_with("0::/\n", &[("/sys/fs/cgroup/memory.max", "max\n")]), 256 << 20);

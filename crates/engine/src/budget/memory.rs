@@ -24,7 +24,7 @@ crate::labels! {
 }
 
 /// Requests reserve memory in steps of this many bytes.
-const STEP: usize = 256 << 10;
+const STEP_BYTES: usize = 256 << 10;
 
 /// The share of the memory budget for one history or queue. Dropping it releases the share.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ pub struct Claim(Arc<Share>);
 #[derive(Debug)]
 struct Share {
     part: Kept,
-    /// The configured maximum.
+    /// The configured maximum. Like the other sizes, it is in bytes.
     max: usize,
     /// The part of `max` that the budget allows.
     limit: AtomicUsize,
@@ -42,6 +42,7 @@ struct Share {
 
 /// The memory budget, and the claims and caches that share it.
 pub(super) struct Ledger {
+    /// The budget in bytes, or `None` if no budget is set.
     total: Option<usize>,
     shares: Vec<Arc<Share>>,
     /// Each cache, with the [`process_tag`] of the process that registered it.
@@ -51,23 +52,25 @@ pub(super) struct Ledger {
 pub(super) static LEDGER: ForkLock<Ledger> =
     ForkLock::new(Ledger { total: None, shares: Vec::new(), caches: Vec::new() });
 
-/// The memory that requests hold, in units of [`STEP`], in the low bits. The high bits hold the
-/// [`process_tag`] of the process that reserved it. All atomics in this file use `Relaxed`, because
-/// they publish no other data.
-static REQUESTS: AtomicU64 = AtomicU64::new(0);
-/// The part of [`REQUESTS`] that is held by queries rather than by scrapes.
-static QUERIES: AtomicU64 = AtomicU64::new(0);
+/// The memory that requests have reserved. The low bits count steps of [`STEP_BYTES`], and the high
+/// bits hold the [`process_tag`] of the process that reserved them. All atomics in this file use
+/// `Relaxed`, because they publish no other data.
+static REQUEST_STEPS: AtomicU64 = AtomicU64::new(0);
+/// The part of [`REQUEST_STEPS`] that is held by queries rather than scrapes, in the same format.
+static QUERY_STEPS: AtomicU64 = AtomicU64::new(0);
+/// The size of the pool that all requests share, in bytes.
 static REQUESTS_LIMIT: AtomicUsize = AtomicUsize::new(DEFAULT_REQUESTS_BYTES);
 
 fn ledger() -> Held<'static, Ledger> {
     lock_budget(&LEDGER)
 }
 
-/// The bit position of the process tag in [`REQUESTS`] and [`QUERIES`].
+/// The bit position of the process tag in [`REQUEST_STEPS`] and [`QUERY_STEPS`].
 const TAG_SHIFT: u32 = 48;
 
-/// Returns a tag that identifies this process. A forked child inherits its parent's requests, which
-/// never finish there and must not count.
+/// Returns a tag that distinguishes this process from its parent. A forked child inherits the
+/// reservations of its parent's requests, which never finish in the child. Reservations with
+/// another process's tag are therefore ignored.
 fn process_tag() -> u64 {
     locks::forks() << TAG_SHIFT
 }
@@ -81,15 +84,15 @@ fn reserved_steps(word: u64, process: u64) -> u64 {
 pub(super) fn set(total: Option<usize>) {
     let mut ledger = ledger();
     ledger.total = total;
-    ledger.divide();
+    ledger.distribute();
     drop(ledger);
     release_caches();
 }
 
 /// A cache that holds [`Room`] for data that can be recomputed.
 pub trait Cache: Send + Sync {
-    /// Drops the cached data. Any thread may call this from [`Room::hold`], so it must not wait for
-    /// a thread that calls that method.
+    /// Drops the cached data. [`Room::hold`] calls this method on any thread, so it must not wait
+    /// for a thread that may be inside `Room::hold`.
     fn release(&self);
 }
 
@@ -117,12 +120,13 @@ fn try_reserve(account: &AtomicU64, steps: u64, limit: usize) -> bool {
     let process = process_tag();
     let add_steps = |word| {
         let steps = reserved_steps(word, process) + steps;
-        (steps <= (limit / STEP) as u64).then_some(process + steps)
+        (steps <= (limit / STEP_BYTES) as u64).then_some(process + steps)
     };
     account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add_steps).is_ok()
 }
 
-/// Releases the `steps` that `process` reserved in `account`.
+/// Releases the `steps` that the process with the tag `process` reserved in `account`. Does nothing
+/// if the account now has another tag.
 fn unreserve(account: &AtomicU64, steps: u64, process: u64) {
     let subtract_steps = |word| (word >> TAG_SHIFT == process >> TAG_SHIFT).then(|| word - steps);
     let _ = account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, subtract_steps);
@@ -132,7 +136,7 @@ impl Ledger {
     /// Distributes the budget. Each claim gets its configured size, scaled down if the claims of
     /// its kind together exceed their part of the budget: half for histories, and a quarter for
     /// queues. Requests get the rest.
-    fn divide(&self) {
+    fn distribute(&self) {
         let mut claimed = 0;
         for (part, divisor) in [(Kept::History, 2), (Kept::Queues, 4)] {
             let shares = || self.shares.iter().filter(|share| share.part == part);
@@ -161,7 +165,7 @@ impl Claim {
         let share = Arc::new(share);
         let mut ledger = ledger();
         ledger.shares.push(share.clone());
-        ledger.divide();
+        ledger.distribute();
         Claim(share)
     }
 
@@ -180,7 +184,7 @@ impl Drop for Claim {
     fn drop(&mut self) {
         let mut ledger = ledger();
         ledger.shares.retain(|share| !Arc::ptr_eq(share, &self.0));
-        ledger.divide();
+        ledger.distribute();
     }
 }
 
@@ -188,8 +192,9 @@ impl Drop for Claim {
 /// the memory.
 #[derive(Debug, Default)]
 pub struct Room {
+    /// The size of the reservation, in steps of [`STEP_BYTES`].
     steps: u64,
-    /// The part of `steps` that counts in [`QUERIES`].
+    /// The part of `steps` that counts in [`QUERY_STEPS`].
     query_steps: u64,
     /// The [`process_tag`] of the process that made the reservation.
     process: u64,
@@ -200,16 +205,19 @@ impl Room {
     /// the limit, the error is the limit in bytes.
     ///
     /// `quarters` is the request's priority: 4 for scrapes, 3 for rules and 2 for other queries. A
-    /// query succeeds only if all queries together fit in that many quarters of the pool, and all
-    /// queries and scrapes together fit in `quarters + 1` quarters. Scrape responses that are still
-    /// being sent therefore cannot starve rules, and other queries cannot take all the remaining
-    /// memory.
+    /// scrape may use the whole pool. A query succeeds only if all queries together fit in
+    /// `quarters` quarters of the pool, and all queries and scrapes together fit in one quarter
+    /// more.
+    ///
+    /// The extra quarter lets rules run while scrape responses are still being sent. Queries other
+    /// than rules never get the last quarter of the pool.
     pub fn hold(&mut self, bytes: usize, quarters: usize) -> Result<(), usize> {
         let process = process_tag();
         if self.process != process {
+            // The reservation is new, or was inherited through `fork`. Start from zero.
             *self = Room { steps: 0, query_steps: 0, process };
         }
-        let extra_steps = (bytes.div_ceil(STEP) as u64).saturating_sub(self.steps);
+        let extra_steps = (bytes.div_ceil(STEP_BYTES) as u64).saturating_sub(self.steps);
         if extra_steps == 0 {
             return Ok(());
         }
@@ -217,13 +225,13 @@ impl Room {
         let limit = quarter * quarters;
         let limit_with_scrapes = quarter * (quarters + 1).min(4);
         let query_steps = if quarters < 4 { extra_steps } else { 0 };
-        if !try_reserve(&QUERIES, query_steps, limit) {
+        if !try_reserve(&QUERY_STEPS, query_steps, limit) {
             return Err(limit);
         }
-        if !try_reserve(&REQUESTS, extra_steps, limit_with_scrapes) {
+        if !try_reserve(&REQUEST_STEPS, extra_steps, limit_with_scrapes) {
             release_caches();
-            if !try_reserve(&REQUESTS, extra_steps, limit_with_scrapes) {
-                unreserve(&QUERIES, query_steps, process);
+            if !try_reserve(&REQUEST_STEPS, extra_steps, limit_with_scrapes) {
+                unreserve(&QUERY_STEPS, query_steps, process);
                 return Err(limit);
             }
         }
@@ -235,8 +243,8 @@ impl Room {
 
 impl Drop for Room {
     fn drop(&mut self) {
-        unreserve(&REQUESTS, self.steps, self.process);
-        unreserve(&QUERIES, self.query_steps, self.process);
+        unreserve(&REQUEST_STEPS, self.steps, self.process);
+        unreserve(&QUERY_STEPS, self.query_steps, self.process);
     }
 }
 
@@ -260,11 +268,11 @@ impl Memory {
             };
             (part, sum(|share| &share.used), sum(|share| &share.limit))
         };
-        let steps = reserved_steps(REQUESTS.load(Ordering::Relaxed), process_tag());
-        let requests = (steps as usize * STEP, REQUESTS_LIMIT.load(Ordering::Relaxed));
-        let parts =
-            [usage(Kept::History), usage(Kept::Queues), (Kept::Requests, requests.0, requests.1)];
-        let limit = ledger.total.unwrap_or_else(|| parts.iter().map(|part| part.2).sum());
+        let steps = reserved_steps(REQUEST_STEPS.load(Ordering::Relaxed), process_tag());
+        let requests_limit = REQUESTS_LIMIT.load(Ordering::Relaxed);
+        let requests = (Kept::Requests, steps as usize * STEP_BYTES, requests_limit);
+        let parts = [usage(Kept::History), usage(Kept::Queues), requests];
+        let limit = ledger.total.unwrap_or_else(|| parts.iter().map(|&(_, _, limit)| limit).sum());
         Memory { limit, parts }
     }
 }

@@ -19,6 +19,7 @@ static BUDGET_LOCKS: [&dyn AcrossForks; 2] = [&memory::LEDGER, &processor::PLANN
 /// Takes one of the [`BUDGET_LOCKS`]. `fork` waits for these locks, so a child process never
 /// inherits one that is held.
 fn lock_budget<T>(lock: &'static ForkLock<T>) -> Held<'static, T> {
+    // Make `fork` wait for the budget's locks. Only the first call has an effect.
     locks::join(&BUDGET_LOCKS);
     lock.lock()
 }

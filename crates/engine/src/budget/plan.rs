@@ -1,5 +1,8 @@
 //! Decides what to throttle when the CPU budget is exceeded. The plan depends only on current
 //! costs, so throttling ends as soon as they fall.
+//!
+//! Two periodic tasks can be slowed down: evaluating rules, and appending a snapshot to a history
+//! as a *row*. A *step* is the minimum time between two runs of a task.
 
 use crate::limits::LONGEST_STEP;
 use std::time::Duration;
@@ -19,8 +22,8 @@ impl Task {
         self.cost * self.rate.min(1.0 / step.as_secs_f64())
     }
 
-    /// Returns the interval between runs that keeps the task within the CPU fraction `available`,
-    /// or zero if it needs no throttling.
+    /// Returns the step that keeps the task within the CPU fraction `available`, up to
+    /// [`LONGEST_STEP`]. Returns zero if the task needs no throttling.
     fn step(&self, available: f64) -> Duration {
         if self.cost * self.rate <= available {
             return Duration::ZERO;
@@ -34,11 +37,11 @@ impl Task {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Plan {
     /// The minimum time between rule evaluations. Zero means unthrottled.
-    pub(super) rules: Duration,
+    pub(super) rules_step: Duration,
     /// The minimum time between history rows. Zero means unthrottled.
-    pub(super) rows: Duration,
+    pub(super) rows_step: Duration,
     /// The CPU fraction that queries may use.
-    pub(super) queries: f64,
+    pub(super) query_share: f64,
 }
 
 impl Plan {
@@ -48,10 +51,11 @@ impl Plan {
     pub(super) fn new(budget: f64, fixed: f64, rules: Task, rows: Task) -> Plan {
         let query_reserve = budget / 4.0;
         let available = budget - query_reserve - fixed;
+        // Slow down rules first, as if rows ran at their full rate. Rows then get what rules leave.
         let rules_step = rules.step(available - rows.load(Duration::ZERO));
         let rows_step = rows.step(available - rules.load(rules_step));
         let used = fixed + rules.load(rules_step) + rows.load(rows_step);
-        Plan { rules: rules_step, rows: rows_step, queries: (budget - used).max(query_reserve) }
+        Plan { rules_step, rows_step, query_share: (budget - used).max(query_reserve) }
     }
 }
 
@@ -71,42 +75,44 @@ mod tests {
     #[test]
     fn nothing_is_throttled_within_the_budget() {
         let plan = Plan::new(0.1, 0.02, each_second(0.03), each_second(0.02));
-        assert_eq!((plan.rules, plan.rows), (Duration::ZERO, Duration::ZERO));
-        assert!((plan.queries - 0.03).abs() < 1e-9, "queries get what is left: {}", plan.queries);
+        assert_eq!((plan.rules_step, plan.rows_step), (Duration::ZERO, Duration::ZERO));
+        assert!((plan.query_share - 0.03).abs() < 1e-9, "queries get what is left: {plan:?}");
     }
 
     #[test]
     fn queries_are_throttled_first_then_rules_then_rows() {
         // Everything else needs exactly three quarters of the budget.
         let plan = Plan::new(0.1, 0.02, each_second(0.035), each_second(0.02));
-        assert_eq!((plan.rules, plan.rows), (Duration::ZERO, Duration::ZERO));
-        assert!((plan.queries - 0.025).abs() < 1e-9);
+        assert_eq!((plan.rules_step, plan.rows_step), (Duration::ZERO, Duration::ZERO));
+        assert!((plan.query_share - 0.025).abs() < 1e-9);
 
+        // Rules get 0.035: the three quarters, less the fixed load and the rows.
         let plan = Plan::new(0.1, 0.02, each_second(0.14), each_second(0.02));
-        assert!((seconds(plan.rules) - 4.0).abs() < 1e-6, "0.14 s per run at 0.035 of a CPU");
-        assert_eq!(plan.rows, Duration::ZERO);
-        assert!((plan.queries - 0.025).abs() < 1e-9);
+        assert!((seconds(plan.rules_step) - 4.0).abs() < 1e-6, "0.14 s per run at 0.035 of a CPU");
+        assert_eq!(plan.rows_step, Duration::ZERO);
+        assert!((plan.query_share - 0.025).abs() < 1e-9);
 
+        // Rows get 0.035: the three quarters, less the fixed load and the slowest rules.
         let plan = Plan::new(0.1, 0.02, each_second(0.3), each_second(0.07));
-        assert_eq!(plan.rules, LONGEST_STEP, "rules still use 0.02 of a CPU");
-        assert!((seconds(plan.rows) - 0.07 / 0.035).abs() < 1e-6);
+        assert_eq!(plan.rules_step, LONGEST_STEP, "rules still use 0.02 of a CPU");
+        assert!((seconds(plan.rows_step) - 0.07 / 0.035).abs() < 1e-6);
     }
 
     #[test]
     fn an_impossible_budget_throttles_as_much_as_possible() {
         let plan = Plan::new(0.01, 0.5, each_second(0.3), each_second(0.07));
-        assert_eq!([plan.rules, plan.rows], [LONGEST_STEP; 2]);
-        assert!((plan.queries - 0.0025).abs() < 1e-9, "queries always keep a quarter");
+        assert_eq!([plan.rules_step, plan.rows_step], [LONGEST_STEP; 2]);
+        assert!((plan.query_share - 0.0025).abs() < 1e-9, "queries always keep a quarter");
     }
 
     #[test]
     fn throttling_eases_as_costs_fall() {
-        let mut before = Duration::MAX;
+        let mut previous_step = Duration::MAX;
         for cost in [0.3, 0.1, 0.05, 0.02, 0.01] {
             let plan = Plan::new(0.05, 0.001, each_second(cost), each_second(0.001));
-            assert!(plan.rules <= before);
-            before = plan.rules;
+            assert!(plan.rules_step <= previous_step);
+            previous_step = plan.rules_step;
         }
-        assert_eq!(before, Duration::ZERO);
+        assert_eq!(previous_step, Duration::ZERO);
     }
 }

@@ -37,16 +37,18 @@ crate::labels! {
 pub(crate) const WORK_KINDS: usize = Work::ALL.len();
 
 /// The interval between plans.
-const PERIOD: Duration = Duration::from_secs(1);
+const PLAN_PERIOD: Duration = Duration::from_secs(1);
 /// The time constant of the moving averages.
 const AVERAGING_SECONDS: f64 = 5.0;
-/// The queries' token bucket holds as much CPU time as is added to it in this many seconds.
+/// Queries draw their CPU time from a token bucket. An empty bucket fills in this many seconds.
 const BURST_SECONDS: f64 = 10.0;
 
-/// For each kind of work: the CPU time in nanoseconds, the runs started and the runs requested.
-/// Accesses are `Relaxed` because the counters are independent.
+/// The CPU time of each kind of work, in nanoseconds. Accesses to this and the next two counters
+/// are `Relaxed`, because the counters are independent.
 static SPENT_NS: [AtomicU64; WORK_KINDS] = [const { AtomicU64::new(0) }; WORK_KINDS];
+/// How many runs of each kind of work have started.
 static RUNS_STARTED: [AtomicU64; WORK_KINDS] = [const { AtomicU64::new(0) }; WORK_KINDS];
+/// How many runs of each kind of work were due, including those that throttling skipped.
 static RUNS_REQUESTED: [AtomicU64; WORK_KINDS] = [const { AtomicU64::new(0) }; WORK_KINDS];
 pub(super) static PLANNER: ForkLock<Planner> = ForkLock::new(Planner::new());
 /// Whether a budget is set, so that queries need not lock [`PLANNER`] if there is none. Relaxed: a
@@ -56,16 +58,16 @@ static HAS_BUDGET: AtomicBool = AtomicBool::new(false);
 thread_local! {
     /// This thread's current kind of work, and the thread's CPU time when it was last added to
     /// [`SPENT_NS`].
-    static CURRENT: Cell<Option<(Work, Duration)>> = const { Cell::new(None) };
+    static CURRENT_WORK: Cell<Option<(Work, Duration)>> = const { Cell::new(None) };
     /// Whether this thread is taking the final snapshot, which must not be throttled.
-    static IS_FINAL: Cell<bool> = const { Cell::new(false) };
+    static IS_FINAL_SNAPSHOT: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Charges this thread's CPU time since the last switch to its current work, and switches to
 /// `next`. Returns the previous work.
 fn switch_to(next: Option<Work>) -> Option<Work> {
     let now = thread_time();
-    let (work, since) = CURRENT.replace(next.map(|next| (next, now)))?;
+    let (work, since) = CURRENT_WORK.replace(next.map(|next| (next, now)))?;
     let spent = now.saturating_sub(since);
     SPENT_NS[work as usize].fetch_add(spent.as_nanos() as u64, Ordering::Relaxed);
     if work == Work::Queries && HAS_BUDGET.load(Ordering::Relaxed) {
@@ -96,7 +98,7 @@ impl Drop for Working {
 /// Returns how long the HTTP query on this thread must wait because queries have exhausted their
 /// CPU budget, or `None` if it can continue.
 pub fn query_wait() -> Option<Duration> {
-    let is_query = CURRENT.get().is_some_and(|(work, _)| work == Work::Queries);
+    let is_query = CURRENT_WORK.get().is_some_and(|(work, _)| work == Work::Queries);
     if !is_query || !HAS_BUDGET.load(Ordering::Relaxed) {
         return None;
     }
@@ -104,8 +106,8 @@ pub fn query_wait() -> Option<Duration> {
     switch_to(Some(Work::Queries));
     let mut planner = planner();
     planner.refill(Instant::now());
-    let wait = (planner.tokens < 0.0).then(|| -planner.tokens / planner.plan.queries);
-    planner.waited |= wait.is_some();
+    let wait = (planner.tokens < 0.0).then(|| -planner.tokens / planner.plan.query_share);
+    planner.has_query_waited |= wait.is_some();
     wait.and_then(|wait| Duration::try_from_secs_f64(wait).ok())
 }
 
@@ -113,13 +115,13 @@ pub fn query_wait() -> Option<Duration> {
 #[derive(Debug)]
 pub struct Pace {
     work: Work,
-    last: Mutex<Option<Instant>>,
+    last_run: Mutex<Option<Instant>>,
 }
 
 impl Pace {
     /// Creates a throttle for `work`, which is either rule evaluation or appending to a history.
     pub fn new(work: Work) -> Pace {
-        Pace { work, last: Mutex::default() }
+        Pace { work, last_run: Mutex::default() }
     }
 
     /// Records that a run is due, whether or not it is then throttled.
@@ -130,40 +132,44 @@ impl Pace {
     /// Returns the time until the next run is allowed, which is usually zero.
     pub fn wait(&self) -> Duration {
         let plan = planner().plan;
-        let step = if self.work == Work::Rules { plan.rules } else { plan.rows };
-        let last = *self.last.lock();
+        let step = if self.work == Work::Rules { plan.rules_step } else { plan.rows_step };
+        let last = *self.last_run.lock();
         match last {
-            // Snapshots arrive with some jitter. Allow a run an eighth of a step early, so that a
-            // slightly early snapshot does not defer the run by a whole interval.
-            Some(last) if !IS_FINAL.get() => (step - step / 8).saturating_sub(last.elapsed()),
+            // `step` is the minimum time between runs. Allow a run an eighth of a step early,
+            // because snapshots arrive with some jitter. Otherwise, a slightly early snapshot would
+            // defer the run by a whole interval.
+            Some(last) if !IS_FINAL_SNAPSHOT.get() => {
+                (step - step / 8).saturating_sub(last.elapsed())
+            }
             _ => Duration::ZERO,
         }
     }
 
     /// Starts a run.
     pub fn begin(&self) -> Working {
-        *self.last.lock() = Some(Instant::now());
+        *self.last_run.lock() = Some(Instant::now());
         Working::begin(self.work)
     }
 }
 
 /// Runs `take_snapshot`, which takes the final snapshot, with throttling disabled.
 pub(crate) fn unthrottled<T>(take_snapshot: impl FnOnce() -> T) -> T {
-    IS_FINAL.set(true);
+    IS_FINAL_SNAPSHOT.set(true);
     let result = take_snapshot();
-    IS_FINAL.set(false);
+    IS_FINAL_SNAPSHOT.set(false);
     result
 }
 
 /// Keeps the moving averages of all costs, and the current [`Plan`].
 pub(super) struct Planner {
+    /// The CPU budget, as a fraction of one CPU.
     budget: Option<f64>,
     plan: Plan,
-    /// The queries' token bucket, in CPU seconds. It is negative if they have overspent.
+    /// The queries' token bucket, in CPU seconds. It is negative if queries have overspent.
     tokens: f64,
     last_refill: Option<Instant>,
     /// Whether a query has waited since the last plan.
-    waited: bool,
+    has_query_waited: bool,
     last_plan: Option<Instant>,
     /// [`SPENT_NS`], [`RUNS_STARTED`] and [`RUNS_REQUESTED`] at the last plan.
     last_counters: [[u64; WORK_KINDS]; 3],
@@ -187,7 +193,7 @@ pub(super) fn set(budget: Option<f64>) {
     planner.budget = budget;
     HAS_BUDGET.store(budget.is_some(), Ordering::Relaxed);
     planner.replan();
-    planner.tokens = planner.plan.queries * BURST_SECONDS;
+    planner.tokens = planner.plan.query_share * BURST_SECONDS;
 }
 
 /// Updates the costs and the plan, at most once per second.
@@ -200,7 +206,7 @@ pub(crate) fn throttling() -> Option<String> {
     if !HAS_BUDGET.load(Ordering::Relaxed) {
         return None;
     }
-    let (budget, Plan { rules, rows, .. }) = {
+    let (budget, Plan { rules_step, rows_step, .. }) = {
         let planner = planner();
         (planner.budget.filter(|_| planner.is_throttling)?, planner.plan)
     };
@@ -214,8 +220,8 @@ pub(crate) fn throttling() -> Option<String> {
     Some(format!(
         "monitoring has used up its CPU budget of {budget}: queries are delayed, rules are evaluated {} and histories store a \
          row {}; /stats shows what uses the most",
-        every(rules),
-        every(rows)
+        every(rules_step),
+        every(rows_step)
     ))
 }
 
@@ -223,10 +229,14 @@ impl Planner {
     const fn new() -> Planner {
         Planner {
             budget: None,
-            plan: Plan { rules: Duration::ZERO, rows: Duration::ZERO, queries: f64::INFINITY },
+            plan: Plan {
+                rules_step: Duration::ZERO,
+                rows_step: Duration::ZERO,
+                query_share: f64::INFINITY,
+            },
             tokens: 0.0,
             last_refill: None,
-            waited: false,
+            has_query_waited: false,
             last_plan: None,
             last_counters: [[0; WORK_KINDS]; 3],
             load: [0.0; WORK_KINDS],
@@ -242,44 +252,46 @@ impl Planner {
             .last_refill
             .replace(now)
             .map_or(Duration::ZERO, |last| now.saturating_duration_since(last));
-        let rate = self.plan.queries;
+        let rate = self.plan.query_share;
         self.tokens = (self.tokens + rate * since.as_secs_f64()).min(rate * BURST_SECONDS);
     }
 
     /// Folds the counters into the moving averages, and recomputes the plan.
     fn update(&mut self, now: Instant) {
         let since = self.last_plan.map(|last| now.saturating_duration_since(last));
-        if since.is_some_and(|since| since < PERIOD) {
+        if since.is_some_and(|since| since < PLAN_PERIOD) {
             return;
         }
         self.last_plan = Some(now);
-        let counted = [&SPENT_NS, &RUNS_STARTED, &RUNS_REQUESTED]
+        let totals = [&SPENT_NS, &RUNS_STARTED, &RUNS_REQUESTED]
             .map(|counters| from_fn(|work| counters[work].load(Ordering::Relaxed)));
-        let before = std::mem::replace(&mut self.last_counters, counted);
+        let last_totals = std::mem::replace(&mut self.last_counters, totals);
         let Some(seconds) = since.map(|since| since.as_secs_f64()) else { return };
         let weight = 1.0 - (-seconds / AVERAGING_SECONDS).exp();
         for work in 0..WORK_KINDS {
             let [spent_ns, started, requested] =
-                from_fn(|counter| (counted[counter][work] - before[counter][work]) as f64);
+                from_fn(|counter| (totals[counter][work] - last_totals[counter][work]) as f64);
             self.load[work] += (spent_ns * 1e-9 / seconds - self.load[work]) * weight;
             self.rate[work] += (requested / seconds - self.rate[work]) * weight;
-            // Runs may be far apart, so the cost uses a fixed weight instead of one that depends on
-            // the elapsed time.
+            // Runs may be far apart, so the cost uses a fixed weight of one half instead of a
+            // weight that depends on the elapsed time.
             if started > 0.0 {
                 self.cost[work] += (spent_ns * 1e-9 / started - self.cost[work]) / 2.0;
             }
         }
         self.replan();
-        let Plan { rules, rows, .. } = self.plan;
-        self.is_throttling =
-            std::mem::take(&mut self.waited) || !rules.is_zero() || !rows.is_zero();
+        let Plan { rules_step, rows_step, .. } = self.plan;
+        self.is_throttling = std::mem::take(&mut self.has_query_waited)
+            || !rules_step.is_zero()
+            || !rows_step.is_zero();
     }
 
     fn replan(&mut self) {
         let task =
             |work: Work| Task { cost: self.cost[work as usize], rate: self.rate[work as usize] };
+        // The load of the work that is never throttled.
         let fixed = [Work::Cuts, Work::Pages, Work::Pushes].map(|work| self.load[work as usize]);
-        let unlimited = Plan { queries: f64::INFINITY, ..Plan::default() };
+        let unlimited = Plan { query_share: f64::INFINITY, ..Plan::default() };
         self.plan = self.budget.map_or(unlimited, |budget| {
             Plan::new(budget, fixed.iter().sum(), task(Work::Rules), task(Work::History))
         });
@@ -310,8 +322,8 @@ impl Processor {
         Processor {
             budget: planner.budget,
             work: from_fn(|index| (Work::ALL[index], spent(Work::ALL[index]), planner.load[index])),
-            rules_step: planner.plan.rules,
-            rows_step: planner.plan.rows,
+            rules_step: planner.plan.rules_step,
+            rows_step: planner.plan.rows_step,
             queries_wait: planner.budget.is_some() && planner.tokens < 0.0,
         }
     }

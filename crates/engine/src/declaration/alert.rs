@@ -104,8 +104,8 @@ impl Alert {
     /// Plots the expression and its threshold on a separate panel with the given title, question
     /// and unit.
     ///
-    /// Use this if the expression's unit differs from that of the series' panel, such as the age of
-    /// a sample when the series counts entries.
+    /// Use this if the expression's unit differs from that of the series' panel. For example, the
+    /// series may count entries while the expression is the age of its latest sample.
     ///
     /// ```
     /// use tachometer::declare::{Alert, Bound, PanelUnit};
@@ -138,6 +138,7 @@ impl Alert {
         expression
     }
 
+    /// Applies the bundle's new prefix to the metric names in the expression.
     pub(super) fn rename(&mut self, rename: &Rename<'_>) {
         let (Condition::Beyond { expression, .. } | Condition::Any { expression }) =
             &mut self.condition;

@@ -1,4 +1,4 @@
-//! The declaration of a whole bundle.
+//! The declaration of a bundle: a struct of related metrics, with their panels and alerts.
 
 use super::alert::Alert;
 use super::prefix::Rename;
@@ -16,25 +16,25 @@ pub struct Bundle {
 }
 
 impl Bundle {
-    /// Called by the macro. Replaces the prefix `declared` with `prefix` in all names and
-    /// expressions, including references to the series of related bundles. `beside` has the series
-    /// names of each such bundle.
+    /// Called by `bundle!`. Replaces `declared_prefix` with `prefix` in all names and expressions,
+    /// including references to the series of related bundles. `related_names` has the series names
+    /// of each such bundle.
     #[doc(hidden)]
     pub fn new(
         (name, title, help): (&'static str, &'static str, &str),
-        (declared, prefix, beside): (&str, &str, &[&[&'static str]]),
+        (declared_prefix, prefix, related_names): (&str, &str, &[&[&'static str]]),
         mut series: Vec<Series>,
     ) -> Bundle {
-        let stem = declared.trim_end_matches('_');
-        let mut names: Vec<&str> = beside.concat();
+        let default_title = declared_prefix.trim_end_matches('_');
+        let mut names: Vec<&str> = related_names.concat();
         names.extend(series.iter().map(Series::name));
-        let rename = Rename::new(declared, prefix, &names);
+        let rename = Rename::new(declared_prefix, prefix, &names);
         let mut section = String::new();
         for series in &mut series {
             series.apply_prefix(prefix, &rename, &mut section);
         }
         let title = match title {
-            "" => stem.to_owned(),
+            "" => default_title.to_owned(),
             title => title.to_owned(),
         };
         Bundle { name, title, help: series::single_line(help), prefix: prefix.to_owned(), series }
@@ -68,7 +68,8 @@ impl Bundle {
         &self.prefix
     }
 
-    /// Returns the series in declaration order, with derived series last.
+    /// Returns the series in declaration order. Derived series, which recording rules compute, come
+    /// last.
     pub fn series(&self) -> &[Series] {
         &self.series
     }

@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 use tachometer_model::{Kind, Unit};
 
-/// The rate window used in the documentation.
+/// The range that the documentation shows for rates, as in `rate(x[1m])`.
 const RATE_WINDOW: &str = "1m";
 
 impl Bundle {
@@ -69,7 +69,7 @@ fn write_row(page: &mut String, series: &Series) {
         Some(expression) => format!("{} Derived: {}", escaped(series.help()), code(expression)),
         None => escaped(series.help()),
     };
-    let labels: Vec<_> = series.labels().iter().map(label).collect();
+    let labels: Vec<_> = series.labels().iter().map(describe_label).collect();
     let panels: Vec<_> = series.panels().iter().map(describe_panel).collect();
     let _ = writeln!(
         page,
@@ -125,7 +125,7 @@ fn kind_and_unit(series: &Series) -> String {
     format!("{kind}{unit}")
 }
 
-fn label(label: &Label) -> String {
+fn describe_label(label: &Label) -> String {
     match label.values {
         Some(values) => {
             let values: Vec<_> = values.iter().map(|value| format!("`{value}`")).collect();
@@ -150,7 +150,7 @@ fn write_alert(page: &mut String, series: &Series, alert: &Alert) {
     );
     for (span, lead_in) in [(alert.hold, "fires after"), (alert.keep_firing, "keeps firing for")] {
         if !span.is_zero() {
-            let _ = write!(page, ", {lead_in} {}", seconds(span));
+            let _ = write!(page, ", {lead_in} {}", format_seconds(span));
         }
     }
     let _ = write!(page, ".\n\n```promql\n{expression}\n```\n\n");
@@ -162,11 +162,11 @@ fn write_alert(page: &mut String, series: &Series, alert: &Alert) {
             page.push_str(if text.ends_with(['.', '?', '!']) { "\n\n" } else { ".\n\n" });
         }
     }
-    // One empty line between sections is enough.
+    // Remove the trailing empty line, because the next heading starts with its own.
     page.pop();
 }
 
-fn seconds(span: Duration) -> String {
+fn format_seconds(span: Duration) -> String {
     format!("{} s", span.as_secs_f64())
 }
 
@@ -175,6 +175,7 @@ fn escaped(text: &str) -> String {
     text.replace('|', "\\|")
 }
 
+/// Formats `expression` as inline code for a table cell.
 fn code(expression: &str) -> String {
     format!("`{}`", escaped(expression))
 }

@@ -45,7 +45,7 @@ pub enum PanelUnit {
 pub struct Apart {
     /// The title.
     pub title: &'static str,
-    /// The question that it answers.
+    /// The question that the panel answers for an operator.
     pub question: &'static str,
     /// The unit of its values.
     pub unit: PanelUnit,
@@ -72,6 +72,7 @@ impl Target {
         self.text.replace(WINDOW, window)
     }
 
+    /// Applies the bundle's new prefix to the metric names in the expression.
     pub(super) fn rename(&mut self, rename: &Rename<'_>) {
         self.text = rename.apply(&self.text);
     }
@@ -102,9 +103,9 @@ pub struct Threshold {
 pub struct Panel {
     /// The title.
     pub title: String,
-    /// The question that it answers.
+    /// The question that the panel answers for an operator.
     pub question: String,
-    /// How it is drawn.
+    /// How the panel is drawn.
     pub kind: PanelKind,
     /// The unit of its values.
     pub unit: PanelUnit,
@@ -133,7 +134,7 @@ impl Panel {
         }
     }
 
-    /// Sets the question that it answers.
+    /// Sets the question that the panel answers for an operator, such as "Do writes fail?".
     pub fn asks(mut self, question: impl Into<String>) -> Self {
         self.question = question.into();
         self
@@ -146,7 +147,7 @@ impl Panel {
         self
     }
 
-    /// Sets the unit of its values.
+    /// Sets the unit of the panel's values.
     pub fn shown_in(mut self, unit: PanelUnit) -> Self {
         self.unit = unit;
         self
@@ -159,7 +160,7 @@ impl Panel {
     }
 
     /// Adds a target unless the panel already has its expression.
-    pub(super) fn plot(&mut self, target: Target) {
+    pub(super) fn add_target(&mut self, target: Target) {
         if self.targets.iter().all(|existing| existing.text != target.text) {
             self.targets.push(target);
         }

@@ -1,10 +1,11 @@
 //! Rewrites a bundle's PromQL expressions when it is registered under another prefix. Names from
-//! outside the bundle are unchanged.
+//! outside the bundle are unchanged. For example, with the prefix `s_` instead of `store_`,
+//! `rate(store_reads_total[1m])` becomes `rate(s_reads_total[1m])`.
 
 use super::scan::{is_of_name, quoted};
 
 /// Suffixes that the text format adds to a histogram's name.
-const SUFFIXES: [&str; 3] = ["_bucket", "_count", "_sum"];
+const HISTOGRAM_SUFFIXES: [&str; 3] = ["_bucket", "_count", "_sum"];
 
 /// Replaces the prefix `from` with `to`. `names` are the names of the series to rename, without a
 /// prefix.
@@ -48,14 +49,14 @@ impl<'a> Rename<'a> {
     fn renamed(&self, token: &str) -> Option<String> {
         let is_declared = |name: &str| self.names.contains(&name);
         if let Some(name) = token.strip_prefix(self.from) {
-            let stems = SUFFIXES.iter().filter_map(|suffix| name.strip_suffix(suffix));
+            let stems = HISTOGRAM_SUFFIXES.iter().filter_map(|suffix| name.strip_suffix(suffix));
             return stems.chain([name]).any(is_declared).then(|| format!("{}{name}", self.to));
         }
         // The token may be the name of a recording rule, such as `raft:commit_latency_seconds:p99`.
         // Its first part, which Prometheus calls the level, is the prefix without the trailing `_`.
         let (level, operation) = token.split_once(':')?;
-        let is_own = level == self.from.trim_end_matches('_') && is_declared(token);
-        is_own.then(|| format!("{}:{operation}", self.to.trim_end_matches('_')))
+        let is_in_bundle = level == self.from.trim_end_matches('_') && is_declared(token);
+        is_in_bundle.then(|| format!("{}:{operation}", self.to.trim_end_matches('_')))
     }
 }
 

@@ -7,6 +7,7 @@ pub fn is_of_name(c: char) -> bool {
 }
 
 /// Returns the length in bytes of the quoted string at the start of `rest`, including its quotes.
+/// If the string is not terminated, returns the length of `rest`.
 pub fn quoted(rest: &str) -> usize {
     let mut chars = rest.char_indices();
     let Some((_, quote)) = chars.next() else { return 0 };
@@ -14,6 +15,7 @@ pub fn quoted(rest: &str) -> usize {
     for (index, c) in chars {
         match c {
             _ if escaped => escaped = false,
+            // A string in backticks has no escapes.
             '\\' if quote != '`' => escaped = true,
             c if c == quote => return index + c.len_utf8(),
             _ => {}

@@ -17,13 +17,15 @@ pub struct Label {
     pub values: Option<&'static [&'static str]>,
 }
 
-/// How a gauge's values are combined into the remainder: the series that stands for the groups that
-/// [`Worst`](crate::Worst) does not select.
+/// How a gauge's series are combined into one.
 ///
-/// The default is `Sum` for up-down counters and for names that end in `_bytes`, `Min` for names
-/// that end in `_min` and where [lower values are worse](Series::low_is_worse), and `Max`
-/// otherwise. If a gauge is summed, its `_min` and `_max` gauges are summed too, so that they
-/// remain bounds of the sum. NaN values are ignored.
+/// [`Worst`](crate::Worst) exports only the worst values of a label. It combines the series of all
+/// other values into one series, the *remainder*.
+///
+/// The default is `Sum` for up-down counters and for names that end in `_bytes`. It is `Min` for
+/// names that end in `_min`, and for gauges whose [lower values are worse](Series::low_is_worse).
+/// Otherwise it is `Max`. If a gauge is summed, its `_min` and `_max` gauges are summed too, so
+/// that they remain bounds of the sum. NaN values are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Combine {
@@ -48,6 +50,7 @@ pub enum Combine {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Series(Box<Declared>);
 
+/// The contents of a [`Series`]. Most fields are documented on the method that sets them.
 #[derive(Clone, Debug, PartialEq)]
 struct Declared {
     name: &'static str,
@@ -56,11 +59,12 @@ struct Declared {
     help: String,
     kind: Kind,
     /// Labels that every series has, with their values.
-    constant: Vec<(String, String)>,
+    constant_labels: Vec<(String, String)>,
     labels: Vec<Label>,
     /// The names of the labels whose values are only known at run time.
     keys: Vec<String>,
     options: Options,
+    /// For a derived series, the expression of its recording rule.
     expression: Option<String>,
     question: &'static str,
     title: &'static str,
@@ -68,7 +72,7 @@ struct Declared {
     low_is_worse: bool,
     ranks: bool,
     combined: Option<Combine>,
-    panel: Option<PanelKind>,
+    panel_kind: Option<PanelKind>,
     panel_unit: Option<PanelUnit>,
     states: &'static [(f64, &'static str)],
     targets: Vec<Target>,
@@ -82,6 +86,7 @@ pub(super) fn single_line(help: &str) -> String {
 }
 
 impl Series {
+    /// Called by `bundle!` for a series that the application records. `comment` is its doc comment.
     #[doc(hidden)]
     pub fn recorded(name: &'static str, comment: &'static str) -> Series {
         Series(Box::new(Declared {
@@ -90,7 +95,7 @@ impl Series {
             section: String::new(),
             help: single_line(comment),
             kind: Kind::Gauge,
-            constant: Vec::new(),
+            constant_labels: Vec::new(),
             labels: Vec::new(),
             keys: Vec::new(),
             options: Options::DEFAULT,
@@ -101,7 +106,7 @@ impl Series {
             low_is_worse: false,
             ranks: false,
             combined: None,
-            panel: None,
+            panel_kind: None,
             panel_unit: None,
             states: &[],
             targets: Vec::new(),
@@ -110,6 +115,7 @@ impl Series {
         }))
     }
 
+    /// Called by `bundle!` for a series that a recording rule computes from `expression`.
     #[doc(hidden)]
     #[inline(never)]
     pub fn derived(
@@ -129,6 +135,7 @@ impl Series {
         self.0.kind = kind;
         let mut field_labels = labels(&self.0.keys);
         if kind == Kind::StateSet {
+            // A state set's label is named after the metric, so the field leaves the name empty.
             for label in field_labels.iter_mut().filter(|label| label.name.is_empty()) {
                 label.name = self.0.name.to_owned();
             }
@@ -149,9 +156,10 @@ impl Series {
         self.0.labels.splice(..0, labels);
     }
 
-    /// Applies the bundle's prefix. `section` is the section of the previous series. If this series
-    /// has no section, it inherits `section`. Otherwise, it stores its own there for the next
-    /// series.
+    /// Applies the bundle's prefix to the name and to all expressions, and resolves the section.
+    ///
+    /// `section` is the section of the previous series, which this series inherits if it has none.
+    /// On return, `section` is the section of this series.
     pub(super) fn apply_prefix(&mut self, prefix: &str, rename: &Rename<'_>, section: &mut String) {
         let declared = &mut *self.0;
         if declared.section.is_empty() {
@@ -159,6 +167,7 @@ impl Series {
         } else {
             section.clone_from(&declared.section);
         }
+        // A name such as `raft:commit_latency_seconds:p99` already contains the declared prefix.
         declared.full_name = if declared.name.contains(':') {
             rename.apply(declared.name)
         } else {
@@ -166,6 +175,7 @@ impl Series {
         };
         if let Some(expression) = &mut declared.expression {
             *expression = rename.apply(expression);
+            // A derived series has no field whose type turns its keys into labels, so do that here.
             let keys = std::mem::take(&mut declared.keys);
             declared.labels.extend(keys.into_iter().map(|name| Label { name, values: None }));
         }
@@ -189,7 +199,7 @@ impl Series {
     pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         let name = name.into();
         self.0.labels.push(Label { name: name.clone(), values: None });
-        self.0.constant.push((name, value.into()));
+        self.0.constant_labels.push((name, value.into()));
         self
     }
 
@@ -230,7 +240,7 @@ impl Series {
         self
     }
 
-    /// Makes this the metric by which [`Worst`](crate::Worst) ranks groups by default.
+    /// Makes this the default metric by which [`Worst`](crate::Worst) ranks a label's values.
     pub fn ranks(mut self) -> Self {
         self.0.ranks = true;
         self
@@ -272,7 +282,7 @@ impl Series {
 
     crate::setters! {
         /// Sets the kind of the panel. The default depends on the metric type.
-        drawn_as(kind: PanelKind) => 0.panel;
+        drawn_as(kind: PanelKind) => 0.panel_kind;
         /// Sets the unit of the panel. The default depends on the metric's type and unit.
         ///
         /// Put expressions with other units on [separate panels](Series::plots_apart). For alerts,
@@ -283,7 +293,7 @@ impl Series {
     /// Draws the panel as a timeline of states, with a name for each value.
     pub fn states(mut self, states: &'static [(f64, &'static str)]) -> Self {
         self.0.states = states;
-        self.0.panel = Some(PanelKind::Timeline);
+        self.0.panel_kind = Some(PanelKind::Timeline);
         self
     }
 
@@ -373,11 +383,13 @@ impl Series {
 
     /// Returns all panels of the series.
     ///
-    /// The first is the main panel. For each alert that has a threshold, it plots the expression
-    /// and the threshold. These are followed by the expressions from [`plots`](Series::plots) or
-    /// the defaults for the metric type. Expressions with other units follow on separate line
-    /// panels, with their thresholds. On each panel, the targets that belong to thresholds come
-    /// first, in the order of the thresholds.
+    /// The first is the main panel. It plots the expression and threshold of each alert that has a
+    /// threshold. It then plots the expressions from [`plots`](Series::plots), or the defaults for
+    /// the metric type if there are none.
+    ///
+    /// The remaining panels are line panels for expressions with other units, and for their
+    /// thresholds. On every panel, the alerts' expressions come first, in the same order as their
+    /// thresholds.
     pub fn panels(&self) -> Vec<Panel> {
         let by_type = defaults(self.full_name(), self.kind(), self.recorded_unit());
         let mut panels = vec![Panel {
@@ -386,7 +398,7 @@ impl Series {
                 title => title.to_owned(),
             },
             question: self.0.question.to_owned(),
-            kind: self.0.panel.unwrap_or(by_type.kind),
+            kind: self.0.panel_kind.unwrap_or(by_type.kind),
             unit: self.0.panel_unit.unwrap_or(by_type.unit),
             targets: Vec::new(),
             thresholds: Vec::new(),
@@ -402,14 +414,14 @@ impl Series {
             panel.targets.push(Target::new(alert.expression(), ""));
             panel.thresholds.push(Threshold { bound, severity: alert.severity, alert: alert.name });
         }
-        // Skip expressions that an alert has already added.
+        // `add_target` skips the expressions that an alert has already added.
         let targets =
             if self.0.targets.is_empty() { by_type.targets } else { self.0.targets.clone() };
         for target in targets {
-            panels[0].plot(target);
+            panels[0].add_target(target);
         }
         for (apart, target) in &self.0.separate_targets {
-            apart.find_or_add(&mut panels).plot(target.clone());
+            apart.find_or_add(&mut panels).add_target(target.clone());
         }
         panels
     }

@@ -16,7 +16,7 @@ pub struct CollectedFamily {
     pub name: String,
     /// The help text.
     pub help: String,
-    /// The series, which must all have the same type.
+    /// The labels and value of each series. All values must have the same type.
     pub series: Vec<(LabelPairs, CollectedValue)>,
 }
 
@@ -63,23 +63,24 @@ impl Collected {
         Collected { table: Table::new(registry, Origin::Collected), omits_repeated_suffixes: false }
     }
 
-    /// Replaces all series by those of `families`, and returns the refused series. A series
-    /// that is removed or reset stays until a snapshot has its last value.
+    /// Replaces all series by those of `families`, and returns the series that the registry
+    /// refused. A series that is removed or reset stays until a snapshot has its last value.
     ///
     /// If this is called from a [`Registry::before_snapshots`] callback, the values appear in the
-    /// snapshot that is being taken. A [`Sweep`](crate::adapter::Sweep) must not call it.
+    /// snapshot that is being taken. A [`Sweep`](crate::adapter::Sweep) must not call this method.
     pub fn update(&mut self, families: &[CollectedFamily]) -> Vec<Refusal> {
         let omits_repeated_suffixes = self.omits_repeated_suffixes;
         self.table.update(|update| {
             for family in families {
-                family.set(update, omits_repeated_suffixes);
+                family.write_to(update, omits_repeated_suffixes);
             }
         })
     }
 }
 
 impl CollectedFamily {
-    fn set(&self, update: &mut Update<'_>, omits_repeated_suffixes: bool) {
+    /// Sets all series of this metric in `update`.
+    fn write_to(&self, update: &mut Update<'_>, omits_repeated_suffixes: bool) {
         let histogram_definition =
             if update.is_split(&self.name) { None } else { self.histogram_definition() };
         for (labels, value) in &self.series {
@@ -118,6 +119,8 @@ impl CollectedFamily {
                 }
                 CollectedValue::Histogram { ref buckets, sum, count } => {
                     let Some(definition) = &histogram_definition else {
+                        // Without a common definition, publish `_bucket`, `_sum` and `_count`
+                        // series. They use only the name and help text of this definition.
                         let describe = || (self.definition("", Kind::Gauge), labels.clone());
                         update.set_parts(key, buckets.iter().copied(), sum, count, &describe);
                         continue;
@@ -133,8 +136,9 @@ impl CollectedFamily {
         }
     }
 
-    /// The definition of a float histogram that holds all series, if they have the same valid
-    /// bounds and consistent counts.
+    /// Returns the definition of a float histogram that can hold all series of this metric. Returns
+    /// `None` unless all series are histograms with the same valid bounds, and with cumulative
+    /// counts that never decrease.
     fn histogram_definition(&self) -> Option<Definition> {
         let (_, CollectedValue::Histogram { buckets, .. }) = self.series.first()? else {
             return None;

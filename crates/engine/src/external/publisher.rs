@@ -14,16 +14,17 @@ use tachometer_support::sync::Mutex;
 #[derive(Debug)]
 pub struct Publisher {
     registry: crate::WeakRegistry,
-    /// Locked only under [`locks::external`], which `fork` waits for.
+    /// Locked only while [`locks::external`] is held. `fork` waits for that lock, so a child never
+    /// inherits this mutex in a locked state.
     state: Mutex<State>,
 }
 
 #[derive(Debug)]
 struct State {
     collected: Collected,
-    /// A fork generation, and the condition that reports refused series in that generation. The
-    /// condition is created on the first refusal, and a forked child creates its own.
-    refused: Option<(u64, Arc<Condition>)>,
+    /// The condition that reports refused series, with the value of [`locks::forks`] when it was
+    /// created. It is created on the first refusal, and a forked child creates its own.
+    refusal_condition: Option<(u64, Arc<Condition>)>,
     is_closed: bool,
 }
 
@@ -32,7 +33,7 @@ impl Publisher {
     pub fn new(registry: &Registry) -> Publisher {
         let state = Mutex::new(State {
             collected: Collected::new(registry),
-            refused: None,
+            refusal_condition: None,
             is_closed: false,
         });
         Publisher { registry: registry.downgrade(), state }
@@ -40,9 +41,9 @@ impl Publisher {
 
     /// Calls `change` under the locks, unless the publisher is closed or the registry was dropped.
     /// `change` must not log, because a logger may record metrics.
-    fn change<T>(&self, change: impl FnOnce(&Registry, &mut State) -> T) -> Option<T> {
-        // Declared first so that it is dropped after the locks are released, because dropping the
-        // last reference to a registry runs the application's destructors.
+    fn with_state<T>(&self, change: impl FnOnce(&Registry, &mut State) -> T) -> Option<T> {
+        // Dropping the last reference to a registry runs the application's destructors. `registry`
+        // is declared first, so that it is dropped after the locks are released.
         let registry = self.registry.upgrade()?;
         let _no_fork = locks::external();
         let mut state = self.state.lock();
@@ -51,16 +52,16 @@ impl Publisher {
 
     /// Replaces all series by those of `families`.
     pub fn publish(&self, families: &[CollectedFamily]) {
-        let outcome = self.change(|registry, State { collected, refused, .. }| {
+        let outcome = self.with_state(|registry, State { collected, refusal_condition, .. }| {
             let mut refusals = collected.update(families);
-            refusals.retain(|refusal| !is_expected(refusal));
-            refused.take_if(|(generation, _)| *generation != locks::forks());
-            if !refusals.is_empty() && refused.is_none() {
+            refusals.retain(|refusal| !is_duplicate_process_metric(refusal));
+            refusal_condition.take_if(|(generation, _)| *generation != locks::forks());
+            if !refusals.is_empty() && refusal_condition.is_none() {
                 let recovery = "series are no longer omitted from snapshots";
                 let condition = registry_condition(registry, Part::Engine, recovery);
-                *refused = Some((locks::forks(), Arc::new(condition)));
+                *refusal_condition = Some((locks::forks(), Arc::new(condition)));
             }
-            refused.as_ref().map(|(_, condition)| (condition.clone(), refusals))
+            refusal_condition.as_ref().map(|(_, condition)| (condition.clone(), refusals))
         });
         let Some((condition, refusals)) = outcome.flatten() else { return };
         let Some(Refusal { error, .. }) = refusals.first() else { return condition.clear() };
@@ -75,12 +76,12 @@ impl Publisher {
     /// [`publish`](Publisher::publish) resumes the counters and histograms, so that their earlier
     /// values are not counted again.
     pub fn interrupt(&self) {
-        self.change(|_, state| state.collected.table.interrupt(|_| ()));
+        self.with_state(|_, state| state.collected.table.interrupt(|_| ()));
     }
 
     /// Ends all series. Later calls have no effect.
     pub fn close(&self) {
-        self.change(|_, state| {
+        self.with_state(|_, state| {
             state.collected.table.end();
             state.is_closed = true;
         });
@@ -88,7 +89,7 @@ impl Publisher {
 }
 
 /// Whether `refusal` is for a duplicate of a process metric, which is not worth reporting.
-fn is_expected(refusal: &Refusal) -> bool {
+fn is_duplicate_process_metric(refusal: &Refusal) -> bool {
     refusal.cause != Cause::Invalid && is_process_metric(&refusal.name)
 }
 

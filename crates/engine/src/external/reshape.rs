@@ -17,6 +17,7 @@ pub(super) fn reshape(
     last: Option<&HistogramSnapshot>,
 ) -> Option<HistogramSnapshot> {
     let has_same_scale = histogram.unit().divisor() == target.unit.divisor();
+    // A float histogram has explicit bucket bounds. Any other histogram has HDR buckets.
     let counts = match (histogram.explicit(), target.kind) {
         (Some(explicit), Kind::FloatHistogram) => {
             let count_up_to = |bound: &f64| {
@@ -35,7 +36,8 @@ pub(super) fn reshape(
     Some(HistogramSnapshot::from_explicit(target, counts, histogram.count(), sum))
 }
 
-/// Converts a histogram with explicit bounds to the HDR buckets of `target`.
+/// Converts a histogram with explicit bounds to the HDR buckets of `target`. `last` is the previous
+/// result for the same series.
 fn to_hdr(
     histogram: &HistogramSnapshot,
     target: &Definition,
@@ -47,8 +49,11 @@ fn to_hdr(
     let assemble = |buckets: &[(usize, u64)], sum| {
         Parts { precision, unit, buckets, sums: Sums::Total(sum), extremes: None }.assemble()
     };
+    // The ordinal and count of each HDR bucket. An *octave* holds the buckets of one power-of-two
+    // range, and an *ordinal* is a bucket's index across all octaves.
     let mut buckets = Vec::<(usize, u64)>::new();
     for (low, high, count) in histogram.buckets() {
+        // The last bucket has no upper bound, so use its lower bound.
         let (octave, index) = shape.locate(if high == u64::MAX { low } else { high });
         let ordinal = shape.first_ordinal(octave) + index;
         match buckets.last_mut() {
@@ -65,8 +70,9 @@ fn to_hdr(
     else {
         return converted;
     };
-    // Deltas subtract the sum of each power-of-two range separately, so the increase in the total
-    // sum must be assigned to the ranges that received the new values.
+    // Add the new values to `last` instead of returning `converted`. A reader that subtracts two
+    // snapshots subtracts the sum of each octave separately. The increase in the total sum must
+    // therefore go to the octaves that received the new values.
     let added: Vec<_> = HistogramSnapshot::new(precision, unit, added).cells().ordinals().collect();
     let mut next = last.clone();
     match next.merge(&assemble(&added, histogram.sum().saturating_sub(last.sum()))) {

@@ -1,5 +1,8 @@
-//! Keeps track of which external series exist, and where their values are stored in the table's
-//! [`Page`]: the block of values that snapshots read, which each update replaces as a whole.
+//! Keeps track of which external series exist, and where their values are stored.
+//!
+//! An *external* series is counted elsewhere, in another library or process. A table stores the
+//! values of its series in a [`Page`]. Snapshots read the page, and each update replaces all of its
+//! values at once.
 
 use super::update::{SeriesKey, Update};
 use crate::registry::external::{Cause, ExternalHandle, Refusal};
@@ -25,8 +28,8 @@ pub enum Origin {
     Scraped,
 }
 
-/// A set of external series whose values are replaced as a whole. They are removed when it is
-/// dropped.
+/// A set of external series whose values are replaced as a whole. Dropping the table removes its
+/// series.
 ///
 /// A change to the set of series waits for a snapshot that is in progress, so a
 /// [`Sweep`](crate::adapter::Sweep) must not update or drop a table.
@@ -38,11 +41,12 @@ pub struct Table {
     pub(super) series: ByKey<Entry>,
     /// The series that [`Table::interrupt`] removed, until the next update.
     pub(super) interrupted: ByKey<Interrupted>,
-    /// The float histograms that are published as `_bucket`, `_sum` and `_count` series, each with
-    /// the number of the last update that set it.
+    /// The float histograms that are published as `_bucket`, `_sum` and `_count` series. Maps each
+    /// name to the number of the last update that set the histogram.
     pub(super) split: HashMap<String, u64>,
-    /// The histograms that are [converted](super::reshape) for an existing metric, each with its
-    /// definition and the number of the last update that set it.
+    /// The histograms that are [converted](super::reshape) to the buckets of an existing metric.
+    /// Maps each name to that metric's definition and the number of the last update that set the
+    /// histogram.
     pub(super) reshaped: HashMap<String, (Arc<Definition>, u64)>,
     /// The unused indices among the page's scalars.
     pub(super) free_scalars: Vec<usize>,
@@ -59,7 +63,7 @@ pub(super) struct Entry {
     pub(super) place: Place,
     /// The registry's handle for the series. `None` until the registry has accepted the series.
     pub(super) handle: Option<ExternalHandle>,
-    /// The number of the last update that set it.
+    /// The number of the last update that set the series.
     pub(super) update_number: u64,
     /// For a scalar that accumulates, the highest [total](super::ExternalValue::total) so far.
     pub(super) total: Option<f64>,
@@ -76,7 +80,7 @@ pub(super) struct Interrupted {
 impl Entry {
     /// Returns the state from which a later series can resume, or `None` if this one does not
     /// accumulate.
-    pub(super) fn interrupted(&self, values: &Values) -> Option<Interrupted> {
+    pub(super) fn to_interrupted(&self, values: &Values) -> Option<Interrupted> {
         let baseline = match self.place {
             Place::Scalar(index) => Baseline::Count(self.total.map(|_| values.scalars[index])?),
             Place::Histogram(index) => {
@@ -109,9 +113,12 @@ impl Table {
     ///
     /// All series of a float histogram have the same bounds. If the series of one metric have
     /// different bounds, in this table or between tables, the metric is published as `_bucket`,
-    /// `_sum` and `_count` series instead. If a histogram has the name of an existing histogram
-    /// that is of another kind, or that the application registered, it is converted to the bucket
-    /// layout of the existing one. `fill` is called again when either case is first detected.
+    /// `_sum` and `_count` series instead.
+    ///
+    /// A histogram may have the same name as an existing histogram that is of another kind, or that
+    /// the application registered. It is then converted to the existing histogram's buckets.
+    ///
+    /// `fill` is called a second time in the update that first splits or converts a histogram.
     pub fn update(&mut self, fill: impl Fn(&mut Update<'_>)) -> Vec<Refusal> {
         let mut refusals = self.apply(&fill);
         if refusals.iter().any(|refusal| matches!(refusal.cause, Cause::Bounds | Cause::Shape)) {
@@ -129,7 +136,7 @@ impl Table {
     pub fn interrupt(&mut self, fill: impl Fn(&mut Update<'_>)) {
         let values = self.page.values();
         for (key, entry) in &self.series {
-            if let Some(last) = entry.interrupted(&values) {
+            if let Some(last) = entry.to_interrupted(&values) {
                 self.interrupted.insert(key.clone(), last);
             }
         }
@@ -153,8 +160,8 @@ impl Table {
         self.series.contains_key(&bytes[..])
     }
 
-    /// Stores the observations from which the quantile series `key` is computed, because the series
-    /// is about to [end](Table::end).
+    /// Stores in the registry the observations from which the quantile series `key` is computed.
+    /// Call this just before the series [ends](Table::end).
     pub(crate) fn keep_quantile(&self, key: SeriesKey<'_>, values: FinalQuantile) {
         let mut bytes = Vec::new();
         key.write(&mut bytes);
@@ -179,24 +186,25 @@ impl Table {
     /// Ends all series. The next snapshot is the last to include them, and the table must not be
     /// updated again.
     pub(crate) fn end(&mut self) {
-        let all: Vec<_> = self.series.drain().filter_map(|(_, entry)| entry.handle).collect();
+        let handles: Vec<_> = self.series.drain().filter_map(|(_, entry)| entry.handle).collect();
         if let Some(registry) = self.registry() {
-            registry.end_external(&all);
+            registry.end_external(&handles);
         }
     }
 
     /// Removes all series at once, even if no snapshot has included their values.
     pub(crate) fn discard(&mut self) {
-        let mut all = Vec::new();
+        let mut handles = Vec::new();
         for entry in std::mem::take(&mut self.series).into_values() {
             self.free(entry.place);
-            all.extend(entry.handle);
+            handles.extend(entry.handle);
         }
-        if let Some(registry) = self.registry().filter(|_| !all.is_empty()) {
-            registry.replace_external(all, Vec::new(), || ());
+        if let Some(registry) = self.registry().filter(|_| !handles.is_empty()) {
+            registry.replace_external(handles, Vec::new(), || ());
         }
     }
 
+    /// Makes `place` available to a new series.
     pub(super) fn free(&mut self, place: Place) {
         match place {
             Place::Scalar(index) => self.free_scalars.push(index),

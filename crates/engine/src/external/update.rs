@@ -1,5 +1,8 @@
-//! A single update of a table, which decides whether each value continues a series or starts a new
-//! series.
+//! A single update of a [`Table`] of external series. Each value either continues an existing
+//! series or starts a new one.
+//!
+//! The update edits a copy of the table's values, in which each series has an index called its
+//! *place*. Snapshots see the copy once the update finishes.
 
 use super::LabelPairs;
 use super::reshape::reshape;
@@ -116,7 +119,7 @@ type Describe<'a> = &'a dyn Fn() -> (Definition, LabelPairs);
 pub struct Update<'a> {
     table: &'a mut Table,
     values: Values,
-    /// The bytes of the current key.
+    /// The [encoded](SeriesKey::write) key of the series that is being set.
     key: Vec<u8>,
     added: Vec<(Pending, NewSeries)>,
     removed: Vec<Entry>,
@@ -129,7 +132,7 @@ struct Pending {
     key: Box<[u8]>,
     /// The [metric name](SeriesKey::name), if the series is a histogram.
     histogram_name: Option<String>,
-    /// The interrupted histogram that it resumes.
+    /// The last value of the interrupted histogram that this series resumes, if any.
     resumed: Option<Arc<HistogramSnapshot>>,
 }
 
@@ -153,6 +156,7 @@ impl<'a> Update<'a> {
         value: ExternalValue<'_>,
         describe: impl Fn() -> (Definition, LabelPairs),
     ) {
+        // A histogram that is published as `_bucket`, `_sum` and `_count` series stays that way.
         if let ExternalValue::Histogram(histogram) = value
             && let Some(explicit) = histogram.explicit()
             && self.table.split.contains_key(key.name)
@@ -163,7 +167,7 @@ impl<'a> Update<'a> {
         }
         let is_counted_from_zero = self.table.origin == Origin::Collected;
         if let ExternalValue::Histogram(histogram) = value
-            && let Some((target, histogram)) = self.reshaped(key, histogram)
+            && let Some((target, histogram)) = self.reshape_if_needed(key, histogram)
         {
             let describe = || ((*target).clone(), describe().1);
             let value = ExternalValue::Histogram(&histogram);
@@ -174,7 +178,7 @@ impl<'a> Update<'a> {
 
     /// Converts `histogram` if it belongs to a metric with a different bucket layout. Returns the
     /// result and that metric's definition.
-    fn reshaped(
+    fn reshape_if_needed(
         &mut self,
         key: SeriesKey<'_>,
         histogram: &HistogramSnapshot,
@@ -214,8 +218,10 @@ impl<'a> Update<'a> {
             };
             // These values may already have been exported as a single histogram, so they do not
             // count as an increase.
+            let is_counted_from_zero = false;
             let key = SeriesKey { suffix, bound, ..histogram_key };
-            self.set_series(key, kind, ExternalValue::Number(value), &describe, false);
+            let value = ExternalValue::Number(value);
+            self.set_series(key, kind, value, &describe, is_counted_from_zero);
         };
         for (bound, cumulative_count) in buckets.chain([(f64::INFINITY, count)]) {
             set("_bucket", Some(bound), Kind::FloatCounter, cumulative_count as f64);
@@ -225,7 +231,8 @@ impl<'a> Update<'a> {
     }
 
     /// Continues the series `key` with `value`, or replaces it with a new series.
-    /// `is_counted_from_zero` is whether all of a new series' value counts as an increase.
+    /// If `is_counted_from_zero` is set, the whole first value of a new series counts as an
+    /// increase.
     fn set_series(
         &mut self,
         key: SeriesKey<'_>,
@@ -240,19 +247,23 @@ impl<'a> Update<'a> {
             if entry.update_number == *update_number {
                 return self.refusals.push(duplicate(describe().0));
             }
-            if entry.advance(kind, value, &mut self.values) {
+            if entry.try_continue(kind, value, &mut self.values) {
                 entry.update_number = *update_number;
                 return;
             }
-            let was_exported =
+            // The registry evicts a series when the application registers the same name. If a
+            // snapshot has already read the evicted series, its replacement resumes it, so that the
+            // earlier value is not counted again.
+            let is_evicted_after_read =
                 |handle: &ExternalHandle| handle.is_evicted() && handle.value().was_read();
-            if entry.handle.as_ref().is_some_and(was_exported) {
-                let last = entry.interrupted(&self.values);
+            if entry.handle.as_ref().is_some_and(is_evicted_after_read) {
+                let last = entry.to_interrupted(&self.values);
                 interrupted.extend(last.map(|last| (self.key[..].into(), last)));
             }
         }
         let last = interrupted.remove(&self.key[..]).filter(|last| value.resumes(kind, last));
-        let (total, update_number) = (value.total(kind), *update_number);
+        let total = value.total(kind);
+        let update_number = *update_number;
         // Use a new place, because a snapshot may still read the last value of the replaced series.
         let place = self.store(value);
         let entry = Entry { kind, place, handle: None, update_number, total };
@@ -305,6 +316,7 @@ impl<'a> Update<'a> {
         let has_changed = !(removed.is_empty() && added.is_empty());
         let registry = if has_changed { table.registry() } else { None };
         let Some(registry) = registry else {
+            // The set of series is unchanged, or the registry is gone. Only replace the values.
             table.page.set(values);
             for entry in &removed {
                 table.free(entry.place);
@@ -312,6 +324,8 @@ impl<'a> Update<'a> {
             return refusals;
         };
 
+        // A collected series whose last value no snapshot has read stays for one more snapshot,
+        // with that value frozen. Any other removed series is discarded at once.
         let needs_final_snapshot = |handle: &ExternalHandle| {
             table.origin == Origin::Collected
                 && !handle.is_evicted()
@@ -347,7 +361,8 @@ impl<'a> Update<'a> {
 
 impl Table {
     /// Prepares the next update to publish the refused histogram `name` in a form that the registry
-    /// accepts. `key` identifies the series, and `resumed` is the interrupted one that it resumes.
+    /// accepts. `key` identifies the series. `resumed` is the last value of the interrupted
+    /// histogram that the series resumes, if any.
     fn adapt_histogram(
         &mut self,
         registry: &Registry,
@@ -374,7 +389,7 @@ impl Table {
 impl Entry {
     /// Stores the next value of the series. Returns `false` and changes nothing if a new series
     /// must replace it.
-    fn advance(&mut self, kind: Kind, value: ExternalValue<'_>, values: &mut Values) -> bool {
+    fn try_continue(&mut self, kind: Kind, value: ExternalValue<'_>, values: &mut Values) -> bool {
         let is_live = |handle: &&ExternalHandle| kind == self.kind && !handle.is_evicted();
         let Some(handle) = self.handle.as_ref().filter(is_live) else { return false };
         match (self.place, value, value.number()) {
@@ -392,10 +407,11 @@ impl Entry {
                 if !continues(total, self.total) {
                     return false;
                 }
-                // `max` ignores a NaN. Storing one would hide a later reset, because no total
-                // compares as less than NaN.
+                // Use `max` to keep the previous total if the new one is NaN. A stored NaN would
+                // hide a later reset, because no total compares as less than NaN.
                 self.total = total.zip(self.total).map(|(current, previous)| current.max(previous));
-                // An integer counter cannot represent NaN, and zero would look like a reset.
+                // An integer counter keeps its previous value instead of NaN. It would export NaN
+                // as zero, which looks like a reset.
                 if !(number.is_nan() && handle.definition().kind == Kind::Counter) {
                     values.scalars[index] = number;
                 }

@@ -1,8 +1,11 @@
 //! `PeakGauge`: a gauge that also exports its recent minimum and maximum.
 //!
 //! Each new value is also recorded in a histogram that no engine exports, as an integer that sorts
-//! like the float. The cut drains that histogram like any other, and finds its exact extremes. The
-//! value itself is one atomic word that publishes nothing else, so all accesses to it are relaxed.
+//! like the float. Each snapshot finds the exact minimum and maximum of that histogram's new
+//! values. It then runs the gauge's *sweep*, a hook that adds them to the gauge's sliding window.
+//!
+//! The current value is one atomic word that publishes no other data, so all accesses to it are
+//! relaxed.
 
 use crate::recent::RecentMax;
 use crate::record::builder::register_slot;
@@ -35,15 +38,16 @@ use tachometer_support::sync::Mutex;
 /// ```
 ///
 /// An update costs as much as updating a [`Gauge`](crate::Gauge) and recording in a
-/// [`Histogram`]. The value is read just after the consistent cut, so it cannot be part of a
-/// [`Group`](crate::Group). Clones update the same gauge.
+/// [`Histogram`]. A snapshot reads this gauge just after the other metrics, so its updates cannot
+/// be part of a [`Group`](crate::Group). Clones update the same gauge.
 #[derive(Clone)]
 pub struct PeakGauge(Arc<Inner>);
 
 crate::debug! { PeakGauge {} }
 
 struct Inner {
-    // Declared first, so that no sweep can begin after the histogram has released its slot.
+    // Declared first so that it is dropped first. No sweep can then begin after the histogram has
+    // released its slot.
     tracker: Arc<Tracker>,
     values: Histogram,
     /// The private registry that owns `values`. No engine reads it.
@@ -51,14 +55,15 @@ struct Inner {
 }
 
 /// The state that snapshots use. It holds no metric handle, because a sweep may be its last owner,
-/// and dropping a handle can wait for the cut.
+/// and dropping a handle can wait for the snapshot that is running the sweep.
 #[derive(Debug)]
 struct Tracker {
     /// The bits of the current value.
     value: AtomicU64,
-    /// The slot of the histogram.
+    /// The slot of the histogram: its index in the process-wide totals.
     slot: usize,
-    /// Locked only under the cutter's lock, which `fork` waits for.
+    /// Locked only while a snapshot holds the lock on the process-wide totals. `fork` waits for
+    /// that lock, so a child never inherits this mutex in a locked state.
     window: Mutex<Window>,
     /// The bits of the value, minimum and maximum in the snapshot that is being taken. The engine
     /// orders the sweep that writes them before the callbacks that read them.
@@ -69,7 +74,7 @@ struct Tracker {
 struct Window {
     /// The value at the last snapshot. The gauge still had it at the start of the next interval, so
     /// it counts towards that interval's extremes too.
-    last: f64,
+    last_value: f64,
     /// The minimum, tracked as the maximum of the negated values.
     negated_min: RecentMax<f64>,
     max: RecentMax<f64>,
@@ -107,7 +112,7 @@ impl PeakGauge {
 
 impl Sweep for Tracker {
     fn sweep(&self, generation: &Generation<'_>) {
-        let Window { last, negated_min, max } = &mut *self.window.lock();
+        let Window { last_value, negated_min, max } = &mut *self.window.lock();
         let value = f64::from_bits(self.value.load(Relaxed));
         let extremes =
             Some((generation.take_extremes)(self.slot)).filter(|range| !range.is_empty());
@@ -116,8 +121,9 @@ impl Sweep for Tracker {
             .into_iter()
             .flat_map(|range| [!range.not_min, range.max])
             .map(from_ordered_bits);
-        let values =
-            recorded.chain([std::mem::replace(last, value), value]).filter(|value| !value.is_nan());
+        let values = recorded
+            .chain([std::mem::replace(last_value, value), value])
+            .filter(|value| !value.is_nan());
         let Generation { now, peak_window, .. } = *generation;
         negated_min.advance(now, peak_window, values.clone().map(|value| -value));
         max.advance(now, peak_window, values);
@@ -151,6 +157,7 @@ impl MetricBuilder<'_> {
         let values = values.into_handle().expect("registered as a histogram");
         let gauge = PeakGauge(Arc::new(Inner { tracker, values, _registry: private_registry }));
 
+        // Returns a gauge callback that reads `Tracker::exported[index]`.
         let reader_of = |index: usize, divisor: u64| {
             let gauge = gauge.clone();
             move || f64::from_bits(gauge.0.tracker.exported[index].load(Relaxed)) / divisor as f64
@@ -172,6 +179,7 @@ impl MetricBuilder<'_> {
             // The first metric is the gauge itself, which has a unit and needs no conversion here.
             let read = reader_of(index, if index == 0 { 1 } else { divisor });
             if let Err(error) = metric.gauge_from(read) {
+                // Undo the registrations that succeeded.
                 let labels: Vec<_> =
                     labels.iter().map(|(name, value)| (&**name, &**value)).collect();
                 for name in &registered {

@@ -1,8 +1,8 @@
 //! Adds the recent maximum of selected histograms to each snapshot.
 //!
-//! Each maximum is a gauge. The gauges are registered as external series when the set of histograms
-//! changes. Their values are written straight into the snapshot that is being built, so they cover
-//! the same cut as the buckets.
+//! Each maximum is a gauge. The gauges are registered as [external](crate::external) series when
+//! the set of histograms changes. Their values are written straight into the snapshot that is being
+//! built, so they cover the same observations as the buckets.
 
 use super::{DEFAULT_PEAK_WINDOW, Peaks};
 use crate::degraded::{Condition, Part, registry_condition};
@@ -22,8 +22,8 @@ use tachometer_model::snapshot::Columns;
 #[derive(Debug, Default)]
 pub(crate) struct HistogramPeaks {
     settings: Peaks,
-    /// `None` if no histograms are selected. The condition reports name conflicts with other
-    /// metrics.
+    /// The publisher that registers the gauges, and the condition that reports name conflicts with
+    /// other metrics. `None` if no histograms are selected.
     publisher: Option<(Publisher, Condition)>,
     /// The ID of the layout that the indices in `tracked` belong to.
     layout_id: u64,
@@ -40,27 +40,31 @@ struct Tracked {
     max: RecentMax<f64>,
     /// The histogram in the last snapshot.
     last: Option<Arc<HistogramSnapshot>>,
-    /// The indices of the histogram and of its gauge in a snapshot's columns. The gauge is added
-    /// and removed one snapshot after the histogram.
-    histogram: Option<usize>,
-    gauge: Option<usize>,
+    /// The index of the histogram in the snapshot's columns, or `None` if it has been removed.
+    histogram_index: Option<usize>,
+    /// The index of the gauge in the snapshot's columns. The gauge is added and removed one
+    /// snapshot after the histogram.
+    gauge_index: Option<usize>,
+    /// Whether the gauge is among the series that the publisher registers.
     is_published: bool,
 }
 
 impl Tracked {
     /// Returns the largest value since the last snapshot, in the exported unit.
     fn latest_max(&mut self, columns: &Columns) -> Option<f64> {
-        let index = self.histogram?;
-        let now = &columns.histograms[index];
+        let index = self.histogram_index?;
+        let current = &columns.histograms[index];
         let extremes = columns.extremes[index];
-        let last = self.last.replace(now.clone());
+        let last = self.last.replace(current.clone());
         let max = if extremes.is_empty() {
-            // The cut has no extremes for external histograms, so use the highest bucket that grew.
-            now.since(&*last.filter(|last| last.count() != now.count())?).ok()?.quantile(1.0)?
+            // Either nothing was recorded, or the exact extremes are unknown, as for an external
+            // histogram. Use the highest bucket that grew, if any.
+            let last = last.filter(|last| last.count() != current.count())?;
+            current.since(&last).ok()?.quantile(1.0)?
         } else {
             extremes.max
         };
-        Some(max as f64 / now.unit().divisor() as f64)
+        Some(max as f64 / current.unit().divisor() as f64)
     }
 
     fn value(&self) -> f64 {
@@ -100,8 +104,8 @@ impl HistogramPeaks {
         self.settings.window = configured.max(window);
     }
 
-    /// Records the extremes in `columns`, and sets their gauges. The caller must not hold the
-    /// cutter's lock.
+    /// Adds the latest maxima from `columns` to their windows, and writes the gauges to `columns`.
+    /// This may register series, so the caller must not hold the lock on the process-wide totals.
     pub(crate) fn update(&mut self, columns: &mut Columns, now: Duration) {
         if self.publisher.is_none() {
             return;
@@ -121,11 +125,11 @@ impl HistogramPeaks {
         for tracked in self.tracked.values_mut().flat_map(BTreeMap::values_mut) {
             let latest_max = tracked.latest_max(columns);
             tracked.max.advance(now, self.settings.window, latest_max);
-            if let Some(index) = tracked.gauge {
+            if let Some(index) = tracked.gauge_index {
                 columns.scalars[index] = tracked.value().to_bits();
             }
-            has_changed |= tracked.is_published != tracked.histogram.is_some();
-            tracked.is_published = tracked.histogram.is_some();
+            has_changed |= tracked.is_published != tracked.histogram_index.is_some();
+            tracked.is_published = tracked.histogram_index.is_some();
         }
         if has_changed {
             self.publish();
@@ -135,8 +139,8 @@ impl HistogramPeaks {
     /// Finds the histograms and their gauges in a new layout.
     fn update_indices(&mut self, layout: &Layout) {
         for tracked in self.tracked.values_mut().flat_map(BTreeMap::values_mut) {
-            tracked.histogram = None;
-            tracked.gauge = None;
+            tracked.histogram_index = None;
+            tracked.gauge_index = None;
         }
         let mut conflicting_name = None;
         for histograms in
@@ -154,7 +158,8 @@ impl HistogramPeaks {
             }
             let by_labels = self.tracked.entry(name.clone()).or_default();
             for series in &histograms.series {
-                by_labels.entry(series.labels.clone()).or_default().histogram = Some(series.value);
+                let tracked = by_labels.entry(series.labels.clone()).or_default();
+                tracked.histogram_index = Some(series.value);
             }
         }
         match (&self.publisher, conflicting_name) {
@@ -168,22 +173,25 @@ impl HistogramPeaks {
             (Some((_, conflict)), None) => conflict.clear(),
             (None, _) => {}
         }
+        // Find the gauges, and stop tracking series whose histogram and gauge are both gone.
         self.tracked.retain(|histogram, by_labels| {
             let (name, help) = name_and_help(histogram);
             let gauges = layout.family(&name).filter(|gauges| gauges.definition.help == help);
             for series in gauges.into_iter().flat_map(|gauges| &gauges.series) {
                 if let Some(tracked) = by_labels.get_mut(&series.labels) {
-                    tracked.gauge = Some(series.value);
+                    tracked.gauge_index = Some(series.value);
                 }
             }
             by_labels.retain(|_, tracked| {
-                tracked.histogram.is_some() || tracked.gauge.is_some() || tracked.is_published
+                tracked.histogram_index.is_some()
+                    || tracked.gauge_index.is_some()
+                    || tracked.is_published
             });
             !by_labels.is_empty()
         });
     }
 
-    /// Registers a gauge for each live histogram, and removes the others.
+    /// Registers a gauge for each histogram that exists, and removes all other gauges.
     fn publish(&self) {
         let families = self.tracked.iter().map(|(histogram, by_labels)| {
             let (name, help) = name_and_help(histogram);

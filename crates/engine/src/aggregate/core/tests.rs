@@ -15,7 +15,8 @@ fn ticks_stay_an_interval_apart_for_years() {
     }
     let (next, missed) = next_tick(due, ms, due + ms * 7 + Duration::from_nanos(5));
     assert_eq!((next, missed), (Some(due + ms * 8), 7));
-    // An aggregator that was stalled for the whole time.
+    // An aggregator that was stalled since `start` has missed every tick: the `u32::MAX + 1_000`
+    // before the loop, and the 3 in it.
     let (next, missed) = next_tick(start, ms, due);
     assert_eq!((next, missed), (Some(due + ms), u64::from(u32::MAX) + 1_003));
     assert_eq!(next_tick(start, Duration::MAX, start), (None, 0));
