@@ -1,6 +1,6 @@
 //! Keeps components within the memory and CPU time of the process's [`Budget`](crate::Budget).
 //!
-//! A component holds a [`Claim`] for the memory that it keeps, and takes [`Room`] for temporary
+//! A component holds a [`Claim`] for the memory that it keeps, and a [`Room`] for temporary
 //! memory. It measures its CPU time with [`Working`], and slows down according to its [`Pace`].
 //! [`Memory`], [`Processor`] (CPU time) and [`ShardUse`] report the current use.
 

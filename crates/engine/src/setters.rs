@@ -14,9 +14,12 @@ macro_rules! setters {
     )* };
 }
 
-/// Implements `Debug`. `Name { field, other }` prints the listed fields and marks the rest as
-/// omitted. `Name as text` delegates to `Display`, so that an error is readable when `main` returns
-/// it or `unwrap` panics on it.
+/// Implements `Debug` in one of two ways.
+///
+/// `debug! { Name { a, b } }` prints the fields `a` and `b`, followed by `..`.
+///
+/// `debug! { Name as text }` delegates to `Display`, so that an error is readable when `main`
+/// returns it or `unwrap` panics on it.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! debug {

@@ -9,18 +9,19 @@ use std::time::Duration;
 use tachometer_kernel::sync::held::Busy;
 use tachometer_model::Precision;
 
-/// The sign and the exponent of a float select an octave (a power-of-two range of buckets) in a
-/// two-level table. Each level has this many entries.
+/// The 12 bits of a float's sign and exponent select an *octave* (the buckets of one power-of-two
+/// range) in a two-level table. Each level covers six bits, and so has this many entries.
 const FAN_OUT: usize = 64;
 const MANTISSA_BITS: u32 = 52;
 
+/// One level of the table of octaves. Its entries are allocated on first use.
 type Level<T> = Box<[OnceLock<T>]>;
 
 /// The values that were recorded since the last [drain](Sketch::drain).
 #[derive(Debug)]
 pub(crate) struct Sketch {
     /// How many bits of the mantissa select a bucket in an octave.
-    pub(crate) bits: u32,
+    pub(crate) bucket_bits: u32,
     octaves: Level<Level<Box<[AtomicU64]>>>,
     /// The [`ordered_bits`] of the smallest and the largest value.
     min: AtomicU64,
@@ -41,20 +42,20 @@ pub(crate) fn from_ordered_bits(ordered: u64) -> f64 {
     f64::from_bits(if ordered >> 63 == 0 { !ordered } else { ordered ^ 1 << 63 })
 }
 
-fn level<T>() -> Level<T> {
+fn empty_level<T>() -> Level<T> {
     (0..FAN_OUT).map(|_| OnceLock::new()).collect()
 }
 
-fn initialized<T>(level: &Level<T>) -> impl Iterator<Item = (usize, &T)> {
+fn initialized_entries<T>(level: &Level<T>) -> impl Iterator<Item = (usize, &T)> {
     level.iter().enumerate().filter_map(|(index, entry)| Some((index, entry.get()?)))
 }
 
 impl Sketch {
     pub(crate) fn new(precision: Precision) -> Sketch {
-        let bits = tachometer_model::definition::shape_of(precision).half_bits();
+        let bucket_bits = tachometer_model::definition::shape_of(precision).half_bits();
         Sketch {
-            bits,
-            octaves: level(),
+            bucket_bits,
+            octaves: empty_level(),
             min: AtomicU64::new(u64::MAX),
             max: AtomicU64::new(0),
             unbucketed: AtomicU64::new(0),
@@ -66,7 +67,7 @@ impl Sketch {
         // Adding zero turns -0 into 0.
         let ordered = ordered_bits(value + 0.0);
         let octave = (ordered >> MANTISSA_BITS) as usize;
-        let Some(cells) = self.cells(octave) else {
+        let Some(buckets) = self.buckets(octave) else {
             self.unbucketed.fetch_add(n, SeqCst);
             return;
         };
@@ -76,28 +77,28 @@ impl Sketch {
         if ordered > self.max.load(SeqCst) {
             self.max.fetch_max(ordered, SeqCst);
         }
-        cells[(ordered >> (MANTISSA_BITS - self.bits)) as usize % cells.len()].fetch_add(n, SeqCst);
+        buckets[(ordered >> (MANTISSA_BITS - self.bucket_bits)) as usize % buckets.len()].fetch_add(n, SeqCst);
     }
 
-    /// The buckets of `octave`. Returns `None` if they do not exist and the thread must not
-    /// allocate, as in a global allocator.
-    fn cells(&self, octave: usize) -> Option<&[AtomicU64]> {
+    /// Returns the buckets of `octave`, and allocates them if necessary. Returns `None` instead of
+    /// allocating if the thread is already inside the engine, as when a global allocator records.
+    fn buckets(&self, octave: usize) -> Option<&[AtomicU64]> {
         let group = &self.octaves[octave / FAN_OUT];
-        if let Some(cells) = group.get().and_then(|group| group[octave % FAN_OUT].get()) {
-            return Some(cells);
+        if let Some(buckets) = group.get().and_then(|group| group[octave % FAN_OUT].get()) {
+            return Some(buckets);
         }
         let _busy = Busy::begin()?;
-        let new = || (0..1 << self.bits).map(|_| AtomicU64::new(0)).collect();
-        Some(group.get_or_init(level)[octave % FAN_OUT].get_or_init(new))
+        let new = || (0..1 << self.bucket_bits).map(|_| AtomicU64::new(0)).collect();
+        Some(group.get_or_init(empty_level)[octave % FAN_OUT].get_or_init(new))
     }
 
     /// Moves all values to `slice`, and returns their number.
     fn drain(&self, slice: &mut Slice) -> u64 {
         let mut count = self.unbucketed.swap(0, SeqCst);
-        for (group, octaves) in initialized(&self.octaves) {
-            for (octave, cells) in initialized(octaves) {
-                let first = (group * FAN_OUT + octave) << self.bits;
-                for (index, cell) in cells.iter().enumerate().filter(|cell| cell.1.load(SeqCst) > 0)
+        for (group, octaves) in initialized_entries(&self.octaves) {
+            for (octave, buckets) in initialized_entries(octaves) {
+                let first = (group * FAN_OUT + octave) << self.bucket_bits;
+                for (index, cell) in buckets.iter().enumerate().filter(|cell| cell.1.load(SeqCst) > 0)
                 {
                     let n = cell.swap(0, SeqCst);
                     let bucket = slice.buckets.entry((first + index) as u32).or_default();
@@ -112,7 +113,7 @@ impl Sketch {
     }
 }
 
-/// The values of one part of a window.
+/// The values that were recorded during one part of a [`Window`]'s time span.
 #[derive(Clone, Debug)]
 struct Slice {
     /// `None` before the first snapshot, when the engine's time is not known yet.
@@ -138,7 +139,7 @@ pub(crate) struct Window {
 
 impl Window {
     /// Moves the values of `sketch` into the slice for the time `now`, and returns their number.
-    pub(crate) fn take(
+    pub(crate) fn drain_from(
         &mut self,
         sketch: &Sketch,
         now: Option<Duration>,
@@ -154,17 +155,17 @@ impl Window {
 
     /// Drops the slices that began `length` or more before `now`. Returns whether there were any.
     pub(crate) fn expire(&mut self, now: Duration, length: Duration) -> bool {
-        let before = self.slices.len();
+        let old_len = self.slices.len();
         for slice in &mut self.slices {
             slice.started_at = slice.started_at.or(Some(now));
         }
         self.slices.retain(|slice| slice.age(now) < length);
-        self.slices.len() < before
+        self.slices.len() < old_len
     }
 
     /// The value of each of `quantiles`, or `None` if the window is empty. Quantiles 0 and 1 are
-    /// the exact extremes. `bits` is the sketch's [`Sketch::bits`].
-    pub(crate) fn quantiles(&self, bits: u32, quantiles: &[f64]) -> Option<Vec<f64>> {
+    /// the exact extremes. `bucket_bits` is the sketch's [`Sketch::bucket_bits`].
+    pub(crate) fn quantiles(&self, bucket_bits: u32, quantiles: &[f64]) -> Option<Vec<f64>> {
         let mut buckets: Vec<(u32, u64)> = self
             .slices
             .iter()
@@ -178,11 +179,12 @@ impl Window {
             count = count.saturating_add(bucket.1);
             bucket.1 = count;
         }
-        let shift = MANTISSA_BITS - bits;
+        let shift = MANTISSA_BITS - bucket_bits;
+        // Returns the `ordered_bits` of the middle of a bucket.
         let middle = |bucket: u32| u64::from(bucket) << shift | 1 << (shift - 1);
         // A value that is recorded during a drain can update the minimum or maximum of one slice
-        // and be counted in another. An extreme is therefore used only if it lies in the outermost
-        // bucket.
+        // and be counted in another. The minimum is therefore used only if it lies in the first
+        // non-empty bucket, and the maximum only if it lies in the last.
         let extreme = |ordered: u64, bucket: u32| {
             if ordered >> shift == u64::from(bucket) { ordered } else { middle(bucket) }
         };
@@ -207,7 +209,8 @@ impl Window {
 #[derive(Debug)]
 pub(crate) struct FinalQuantile {
     pub(crate) window: Arc<Window>,
-    pub(crate) bits: u32,
+    /// The [`Sketch::bucket_bits`] of the summary.
+    pub(crate) bucket_bits: u32,
     pub(crate) quantile: f64,
 }
 
@@ -229,6 +232,6 @@ impl FinalQuantile {
             merged.min = merged.min.min(slice.min);
             merged.max = merged.max.max(slice.max);
         }
-        window.quantiles(self.bits, &[self.quantile])?.pop()
+        window.quantiles(self.bucket_bits, &[self.quantile])?.pop()
     }
 }

@@ -3,11 +3,12 @@
 //!
 //! Their values are stored in a [`Page`](tachometer_model::page::Page). A page holds the values of
 //! many series and is replaced in one piece, so a snapshot has all values of one update or none.
-//! Each series keeps its place on the page for as long as it lives.
+//! Each series keeps its place on the page until the series is removed.
 //!
 //! The application's metrics take precedence. An external series is evicted if the application
-//! registers the same series, or the same name with a different definition. The table that owns the
-//! series detects this with [`ExternalHandle::is_evicted`].
+//! registers the same series, or the same name with a different definition. The
+//! [`Table`](crate::external::Table) that owns the series detects the eviction with
+//! [`ExternalHandle::is_evicted`].
 
 use super::held::Flag;
 use super::series_labels::SeriesLabels;
@@ -27,6 +28,7 @@ pub(crate) struct NewSeries {
     pub(crate) definition: Definition,
     /// The labels, in any order. They take precedence over the labels of the scope.
     pub(crate) labels: Vec<(String, String)>,
+    /// The location of the series' value on its page.
     pub(crate) external: ExternalSeries,
 }
 
@@ -50,10 +52,11 @@ pub enum Cause {
     Duplicate,
     /// The registry has the same series, or a metric of that name of another kind.
     Conflict,
-    /// It is a float histogram, and other external series of its metric have other bounds.
+    /// The series is a float histogram, and its bounds differ from those of the metric's existing
+    /// external series, or an external metric already has the name of its `_bucket` samples.
     Bounds,
-    /// It is a histogram that must be converted to the bucket layout of the existing histogram with
-    /// the same name.
+    /// The series is a histogram that must be converted to the bucket layout of the existing
+    /// histogram with the same name.
     Shape,
 }
 
@@ -102,8 +105,8 @@ impl Registry {
             }
         };
         let checked: Vec<_> = added.into_iter().map(check).collect();
-        // No layout is built while the cutter's lock is held, so the registry can be unlocked
-        // between series.
+        // The cutter's lock keeps snapshots from seeing a partial update, so the registry's lock
+        // can be released between series.
         let _cutter = locks::cutter();
         set_values();
         for handle in removed {
@@ -121,8 +124,8 @@ impl Registry {
             .with_tables(|tables| tables.families.get(name).map(|family| family.definition.clone()))
     }
 
-    /// Keeps the `values` that a quantile was computed from until its series is removed. The caller
-    /// must end the series.
+    /// Stores the `values` that the quantile series `handle` was computed from. They are freed when
+    /// the series is removed, so the caller must [end](Registry::end_external) the series.
     pub(crate) fn keep_quantile(&self, handle: &ExternalHandle, values: FinalQuantile) {
         self.inner
             .with_tables(|tables| tables.final_quantiles.insert(handle.registration.id(), values));
@@ -130,40 +133,40 @@ impl Registry {
 
     /// [Ends](super::end) the given series. Their page must hold their final values, and must not
     /// be updated again.
-    pub(crate) fn end_external(&self, all: &[ExternalHandle]) {
+    pub(crate) fn end_external(&self, handles: &[ExternalHandle]) {
         self.inner.unregister(|tables, _| {
-            for handle in all {
+            for handle in handles {
                 tables.push_ended(&handle.registration);
             }
         });
     }
 }
 
-/// Records that a history stores this registry's series, so that sources publish the time of each
-/// scrape.
+/// Makes the sources that scrape other programs publish the time of each scrape. A history calls
+/// this when it stores the series of `registry`.
 pub fn request_scrape_times(registry: &Registry) {
-    registry.inner.with_tables(|tables| tables.has_history = true);
+    registry.inner.with_tables(|tables| tables.needs_scrape_times = true);
 }
 
 /// Returns `true` if [`request_scrape_times`] was called.
 pub fn needs_scrape_times(registry: &Registry) -> bool {
-    registry.inner.with_tables(|tables| tables.has_history)
+    registry.inner.with_tables(|tables| tables.needs_scrape_times)
 }
 
 impl Family {
-    /// Whether an external series that has `definition` can join this family, which keeps its own
-    /// definition.
+    /// Whether an external series that has `definition` can join this family. The family's own
+    /// definition does not change when a series joins.
     ///
-    /// This never depends on the series' value. A float counter that joins a counter of integers
-    /// is exported without its fraction.
+    /// The result never depends on the series' value. For example, a float counter can always join
+    /// a counter of integers, and is then exported without its fraction.
     fn admits(&self, definition: &Definition) -> bool {
         let current = &*self.definition;
         let has_same_shape =
             (current.unit, current.precision) == (definition.unit, definition.precision);
         match (current.kind, definition.kind) {
             (own, other) if is_counter(own) && is_counter(other) => true,
-            // Programs may disagree about a metric's type, or omit it. These kinds are all floats,
-            // so no value is lost.
+            // Programs may disagree about a metric's type, or omit it. A family of these kinds
+            // stores floats, so it can hold the value of any of these series.
             (
                 Kind::FloatCounter | Kind::Gauge | Kind::Summary,
                 Kind::Counter | Kind::FloatCounter | Kind::Gauge | Kind::Summary,
@@ -182,7 +185,7 @@ impl Family {
     }
 }
 
-/// Whether histograms of `from` can be converted to `to`, although their shapes differ.
+/// Whether a histogram defined by `from` can be converted to the different bucket layout of `to`.
 fn can_reshape(from: &Definition, to: &Definition) -> bool {
     match (from.kind, to.kind) {
         (Kind::FloatHistogram, Kind::FloatHistogram) => true,
@@ -194,6 +197,7 @@ fn can_reshape(from: &Definition, to: &Definition) -> bool {
 }
 
 impl Tables {
+    /// Adds an external series, and creates its family if necessary.
     fn insert_external(
         &mut self,
         definition: Definition,
@@ -206,24 +210,26 @@ impl Tables {
             Refusal { name: definition.name.clone(), cause, error }
         };
         self.had_external = true;
-        while let Some(other) = self.conflicting_family(&definition) {
-            let current = other.definition.clone();
+        while let Some(conflicting) = self.conflicting_family(&definition) {
+            let current = conflicting.definition.clone();
             let is_float_histogram = |metric: &Definition| metric.kind == Kind::FloatHistogram;
-            let is_part_of = |part: &Definition, histogram: &Definition| {
+            let is_buckets_of = |part: &Definition, histogram: &Definition| {
                 is_float_histogram(histogram)
                     && part.name.strip_suffix("_bucket") == Some(&histogram.name)
             };
-            // A series named `NAME_bucket` evicts the external float histogram `NAME`. That
-            // histogram's table then publishes the histogram as `_bucket`, `_sum` and `_count`
-            // series too.
-            if other.is_external && (!other.has_live_series() || is_part_of(&definition, &current))
+            // Evict an external family whose series have all ended. Also evict the external float
+            // histogram `NAME` if the new series is named `NAME_bucket`. The table that owns the
+            // histogram then *splits* it into plain `_bucket`, `_sum` and `_count` series.
+            if conflicting.is_external
+                && (!conflicting.has_live_series() || is_buckets_of(&definition, &current))
             {
                 self.evict_family(&current.name);
                 continue;
             }
-            let can_split = other.is_external
+            // Whether splitting the new histogram in the same way would resolve the conflict.
+            let can_split = conflicting.is_external
                 && (is_float_histogram(&current) && is_float_histogram(&definition)
-                    || is_part_of(&current, &definition));
+                    || is_buckets_of(&current, &definition));
             let cause = if can_split {
                 Cause::Bounds
             } else if current.name == definition.name && can_reshape(&definition, &current) {
@@ -246,8 +252,8 @@ impl Tables {
         if family.live((&labels).into()).is_some() {
             return Err(refuse(Cause::Conflict, format!("{current} with the same labels")));
         }
-        // HDR buckets give the count at any bound, so the metric's bounds are extended to include
-        // those that each source exports.
+        // Add the new series' bounds to the bounds that the metric exports. This is possible
+        // because the count at any bound can be computed from the histogram's HDR buckets.
         let mut has_new_bounds = false;
         if family.is_external
             && current.kind == Kind::Histogram
@@ -261,6 +267,7 @@ impl Tables {
         let registration =
             Registration::without_slot(family.definition.clone(), source, None, labels);
         if has_new_bounds {
+            // The definition has changed, so the next layout must be built from scratch.
             self.edits.stop();
         }
         self.insert(&registration);
@@ -289,14 +296,17 @@ impl Tables {
             family.series = Default::default();
             family.waiting.clear();
         }
+        // These removals were not logged as edits, so the next layout must be built from scratch.
         self.edits.stop();
         self.remove_family_if_unused(name);
     }
 
-    /// Evicts the external metrics that conflict with the application's metric `definition`: those
-    /// that use its name or the name of one of its series, and have a different definition.
+    /// Evicts the external metrics that conflict with the application's metric `definition`. A
+    /// metric conflicts if it has a different definition, and uses the same metric name or the same
+    /// sample name, such as `NAME_bucket`.
     pub(crate) fn evict_conflicting(&mut self, definition: &Definition) {
-        // An existing family of the application has already claimed all of its names.
+        // If the application has already registered this metric, no external metric can have any of
+        // its names.
         if !self.had_external
             || self.families.get(&definition.name).is_some_and(|family| !family.is_external)
         {
@@ -313,7 +323,7 @@ impl Tables {
         }
     }
 
-    /// Removes the series that has `labels`, if it is external or standalone.
+    /// Removes the series that has `labels`, if it is external or [standalone](crate::standalone).
     pub(super) fn evict(&mut self, name: &str, labels: SeriesLabels<'_>) {
         // Loop, because a waiting series takes the place of the removed one and may be external
         // too.

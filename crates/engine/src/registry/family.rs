@@ -14,8 +14,8 @@ use tachometer_model::layout::Labels;
 #[derive(Debug)]
 pub(crate) struct Family {
     pub(crate) definition: Arc<Definition>,
-    /// The series that snapshots include. An ended series stays until its final value has been
-    /// published.
+    /// The series that snapshots include. A series that has *ended* (was unregistered) stays here
+    /// until its final value has been published.
     pub(super) series: SortedList<Series>,
     /// The series that wait for an ended series with the same labels to be removed, oldest first.
     pub(super) waiting: BTreeMap<Labels, Vec<Series>>,
@@ -23,7 +23,8 @@ pub(crate) struct Family {
     /// series by those values. There is one table for each set of constant labels that the metric
     /// was registered with.
     pub(super) dynamic: SortedList<Dynamic>,
-    /// Whether the metric was registered only for external and standalone series.
+    /// Whether the metric was registered only for [external](super::external) and
+    /// [standalone](crate::standalone) series.
     pub(crate) is_external: bool,
 }
 
@@ -46,7 +47,7 @@ impl Family {
         self.waiting.get(&labels.to_labels()).map_or(&[], Vec::as_slice)
     }
 
-    /// The series that have `labels`, oldest first. Snapshots show the first one.
+    /// The series that have `labels`, oldest first. Snapshots show only the oldest.
     pub(super) fn queue<'a>(
         &'a self,
         labels: SeriesLabels<'_>,
@@ -64,6 +65,7 @@ impl Family {
 /// An entry of [`Family::dynamic`].
 #[derive(Debug)]
 pub(super) struct Dynamic {
+    /// The [key](SeriesLabels::key) of the constant labels of `members`.
     key: u32,
     pub(super) members: Arc<Members>,
 }

@@ -1,8 +1,10 @@
 //! Ownership of slots, shared between a registry's series and their handles.
 //!
-//! A [`Registration`] owns the slots of the series that were registered together, and each handle
-//! keeps it alive through a [`HeldSlot`]. The *sink* is a slot that all handles without a slot of
-//! their own share.
+//! A *slot* is the position of a series in each thread's storage. A [`Registration`] owns the slots
+//! of the series that were registered together, and each handle keeps its registration alive
+//! through a [`HeldSlot`]. Handles that have no slot of their own all share one slot, the *sink*.
+//!
+//! The *detail* of a float histogram is a further slot that holds its HDR buckets.
 
 use super::allocation::{
     Allocation, NO_DETAIL, class_of, is_float, retire_detail, slot_to_u32, width_of,
@@ -21,30 +23,30 @@ use tachometer_kernel::slots::{Range, SINK};
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::{Labels, ValueSource};
 
-/// The state that the series of one registration share. Retires their slots when the last series
-/// and the last handle are dropped.
+/// The state that the series of one registration share. When the last series and the last handle
+/// are dropped, the slots are *retired*, that is, handed back to the kernel for reuse.
 #[derive(Debug)]
 pub(crate) struct Registration {
     /// See [`Registration::id`]. Seven bytes leave room for the flags in the same word.
     id: [u8; 7],
     /// The definition that the slots were allocated for. It determines how they are written.
     pub(super) definition: Arc<Definition>,
-    /// The scope that it was registered through; `None` for external, standalone and rejected
-    /// series, and for a registration that only holds [others](Other::Owners).
+    /// The scope that the series were registered through. `None` for external, standalone and
+    /// rejected series, and for a registration whose content is [`RareContent::Owners`].
     pub(super) scope: Option<Arc<Scope>>,
     /// A set of [`Flag`]s. Relaxed: they are set and read under the registry's lock.
     flags: AtomicU8,
     content: Content,
 }
 
-/// The first slot of a [`Registration`], and the series that use its slots. Their labels omit those
-/// of the scope, unless [`Flag::IncludesScope`] is set.
+/// The first slot of a [`Registration`] (the `u32`), and the series that use its slots. The labels
+/// stored here omit the labels of the scope, unless [`Flag::IncludesScope`] is set.
 #[derive(Debug)]
 enum Content {
-    /// One series with these labels, whose slots it owns.
+    /// One series with these labels. The registration owns its slots.
     Series(u32, Labels),
     /// Any other case. It is boxed to keep the common case small.
-    Other(u32, Box<Other>),
+    Rare(u32, Box<RareContent>),
 }
 
 /// A property of a [`Registration`]. A flag is never cleared.
@@ -52,7 +54,8 @@ enum Content {
 pub(super) enum Flag {
     /// Its series were unregistered.
     Ended = 1,
-    /// A `static` handle records in it, so it cannot be unregistered.
+    /// The series cannot be unregistered, because a `static` handle records in it or because it is
+    /// the overflow series of a family.
     Pinned = 2,
     /// One of this registration's series is a member of a family with dynamic labels.
     Member = 4,
@@ -62,7 +65,8 @@ pub(super) enum Flag {
     Cleared = 16,
     /// A standalone series has ended because its metric was unregistered.
     Excluded = 32,
-    /// A later registration [continues](super::resume) it, so it has no final value.
+    /// A later registration [continues](super::resume) the series, so this registration has no
+    /// final value.
     Superseded = 64,
     /// Its labels already include those of its scope.
     IncludesScope = 128,
@@ -70,31 +74,34 @@ pub(super) enum Flag {
 
 /// The less common contents of a [`Registration`].
 #[derive(Debug)]
-enum Other {
+enum RareContent {
     /// The labels and the source of a series that has no slot.
     Source(Labels, ValueSource),
-    /// The labels and the detail of a float histogram whose slots it owns.
+    /// The labels and the detail slot of a float histogram. The registration owns its slots.
     FloatHistogram(Labels, u32),
-    /// The labels of a standalone series, which owns the slots.
+    /// The labels of a [standalone](crate::standalone) series, and the slots that it lends to the
+    /// registration.
     Borrowed(Labels, BorrowedSlots),
-    /// The labels of several series whose slots it owns, in the order of their slots or states.
+    /// The labels of several series, in the order of their slots or of their states in a state set.
+    /// The registration owns their slots.
     Several(Box<[Labels]>),
-    /// The number of slots that it owns, which have no labels.
+    /// The registration owns this many slots, which belong to no series.
     Slots(usize),
-    /// A sink, which needs no owner.
+    /// The shared sink slot, which needs no owner.
     Sink,
     /// The owners of the slots, for a handle whose slots start inside another registration's range,
     /// or span several ranges.
     Owners(Box<[HeldSlot]>),
 }
 
-// Only the flags of a registration change, and a handle cannot reach a registration's callback.
+// A panic cannot leave a registration inconsistent: only its flags change, and a handle never calls
+// the gauge callback that a registration may hold.
 impl UnwindSafe for Registration {}
 impl RefUnwindSafe for Registration {}
 
 impl Content {
-    fn other(slot: usize, other: Other) -> Content {
-        Content::Other(slot_to_u32(slot), Box::new(other))
+    fn rare(slot: usize, content: RareContent) -> Content {
+        Content::Rare(slot_to_u32(slot), Box::new(content))
     }
 }
 
@@ -123,7 +130,7 @@ impl Registration {
         scope: Option<Arc<Scope>>,
         labels: Labels,
     ) -> Arc<Registration> {
-        Registration::new(definition, scope, Content::other(0, Other::Source(labels, source)))
+        Registration::new(definition, scope, Content::rare(0, RareContent::Source(labels, source)))
     }
 
     /// The registration of a standalone series in one registry.
@@ -132,13 +139,13 @@ impl Registration {
         borrowed: BorrowedSlots,
         labels: Labels,
     ) -> Arc<Registration> {
-        Registration::new(definition, None, Content::other(0, Other::Borrowed(labels, borrowed)))
+        Registration::new(definition, None, Content::rare(0, RareContent::Borrowed(labels, borrowed)))
     }
 
     /// The slots of a standalone series.
     pub(super) fn borrowed(&self) -> Option<&BorrowedSlots> {
-        match self.other()? {
-            Other::Borrowed(_, borrowed) => Some(borrowed),
+        match self.rare_content()? {
+            RareContent::Borrowed(_, borrowed) => Some(borrowed),
             _ => None,
         }
     }
@@ -154,14 +161,14 @@ impl Registration {
 
     #[inline]
     fn slot(&self) -> usize {
-        let (Content::Series(slot, _) | Content::Other(slot, _)) = self.content;
+        let (Content::Series(slot, _) | Content::Rare(slot, _)) = self.content;
         slot as usize
     }
 
-    fn other(&self) -> Option<&Other> {
+    fn rare_content(&self) -> Option<&RareContent> {
         match &self.content {
             Content::Series(..) => None,
-            Content::Other(_, other) => Some(other),
+            Content::Rare(_, content) => Some(content),
         }
     }
 
@@ -184,36 +191,38 @@ impl Registration {
         SeriesLabels { scope: scope.map(|scope| &scope.labels), own: &self.own_labels()[index] }
     }
 
+    /// The labels of each series, as they are stored in [`Content`].
     fn own_labels(&self) -> &[Labels] {
         match &self.content {
             Content::Series(_, labels) => std::slice::from_ref(labels),
-            Content::Other(_, other) => match &**other {
-                Other::Source(labels, _)
-                | Other::FloatHistogram(labels, _)
-                | Other::Borrowed(labels, _) => std::slice::from_ref(labels),
-                Other::Several(all) => all,
+            Content::Rare(_, content) => match &**content {
+                RareContent::Source(labels, _)
+                | RareContent::FloatHistogram(labels, _)
+                | RareContent::Borrowed(labels, _) => std::slice::from_ref(labels),
+                RareContent::Several(all) => all,
                 _ => &[],
             },
         }
     }
 
-    /// The source of the series at `index`.
+    /// Where snapshots find the value of the series at `index`.
     pub(super) fn source(&self, index: usize) -> ValueSource {
         let (kind, slot) = (self.definition.kind, self.slot());
-        match self.other() {
-            Some(Other::Source(_, source)) => source.clone(),
-            Some(Other::Borrowed(_, borrowed)) => borrowed.source(),
-            Some(&Other::FloatHistogram(_, detail)) => ValueSource::Buckets { slot, detail },
+        match self.rare_content() {
+            Some(RareContent::Source(_, source)) => source.clone(),
+            Some(RareContent::Borrowed(_, borrowed)) => borrowed.source(),
+            Some(&RareContent::FloatHistogram(_, detail)) => ValueSource::Buckets { slot, detail },
             _ => ValueSource::nth(kind, slot, index * width_of(&self.definition)),
         }
     }
 
+    /// The slots that this registration owns, if any.
     fn range(&self) -> Option<Range> {
-        let len = match self.other() {
-            Some(Other::Source(..) | Other::Borrowed(..) | Other::Sink | Other::Owners(_)) => {
+        let len = match self.rare_content() {
+            Some(RareContent::Source(..) | RareContent::Borrowed(..) | RareContent::Sink | RareContent::Owners(_)) => {
                 return None;
             }
-            Some(Other::Slots(len)) => *len,
+            Some(RareContent::Slots(len)) => *len,
             _ if self.definition.kind == Kind::StateSet => 1,
             _ => self.own_labels().len() * width_of(&self.definition),
         };
@@ -223,14 +232,15 @@ impl Registration {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        // Each allocated range has one owning `Registration`, which is kept alive by everything
-        // that records in the range.
+        // The slots can be retired now: only this `Registration` owns them, and everything that
+        // records in them has kept it alive.
         if let Some(range) = self.range() {
             retire(range);
         }
-        if let Some(&Other::FloatHistogram(_, detail)) = self.other() {
+        if let Some(&RareContent::FloatHistogram(_, detail)) = self.rare_content() {
             retire_detail(detail, self.definition.precision);
         }
+        // If a standalone series is dropped without having ended, the registry has evicted it.
         if let Some(borrowed) = self.borrowed().filter(|_| !self.is(Flag::Ended)) {
             borrowed.mark_evicted();
         }
@@ -246,15 +256,16 @@ pub struct HeldSlot {
 impl Drop for HeldSlot {
     #[allow(unsafe_code)]
     fn drop(&mut self) {
-        // Every lookup in a float family creates a handle, so dropping a float metric's handle does
-        // not notify the scope. Sweeps poll those series instead.
+        // Dropping a handle notifies its scope, which requests a sweep (a search for series to
+        // remove). Float metrics skip the notification, because every lookup in a float family
+        // creates and drops a handle. Sweeps poll the series of float metrics instead.
         let is_polled = is_float(self.registration.definition.kind);
         let scope = self.registration.scope.as_ref().filter(|_| !is_polled).cloned();
         // SAFETY: the field is not used again.
         unsafe { ManuallyDrop::drop(&mut self.registration) };
         // Notify the scope after the drop, so that the resulting sweep sees one holder fewer.
         if let Some(scope) = scope {
-            scope.note_release();
+            scope.notify_handle_dropped();
         }
     }
 }
@@ -277,10 +288,10 @@ impl HeldSlot {
     ) -> HeldSlot {
         let content = match labels {
             [single] if definition.kind == Kind::FloatHistogram => {
-                Content::other(range.slot, Other::FloatHistogram(single.clone(), detail))
+                Content::rare(range.slot, RareContent::FloatHistogram(single.clone(), detail))
             }
             [single] => Content::Series(slot_to_u32(range.slot), single.clone()),
-            _ => Content::other(range.slot, Other::Several(labels.into())),
+            _ => Content::rare(range.slot, RareContent::Several(labels.into())),
         };
         let registration =
             ManuallyDrop::new(Registration::new(definition, Some(scope.clone()), content));
@@ -292,13 +303,13 @@ impl HeldSlot {
     /// handle.
     pub(super) fn unlabelled(definition: Arc<Definition>, range: Range) -> HeldSlot {
         assert_eq!(range.class, class_of(&definition));
-        let content = Content::other(range.slot, Other::Slots(range.len));
+        let content = Content::rare(range.slot, RareContent::Slots(range.len));
         HeldSlot::of(Registration::new(definition, None, content))
     }
 
-    /// A sink, which needs no owner.
+    /// Returns a `HeldSlot` for the shared sink slot.
     pub(super) fn sink(definition: Arc<Definition>) -> HeldSlot {
-        HeldSlot::of(Registration::new(definition, None, Content::other(SINK, Other::Sink)))
+        HeldSlot::of(Registration::new(definition, None, Content::rare(SINK, RareContent::Sink)))
     }
 
     /// Holds the slots of existing series, starting at `slot`. `owners` is not empty.
@@ -308,7 +319,7 @@ impl HeldSlot {
             _ => {
                 let definition = owners[0].definition.clone();
                 let owners = owners.iter().map(|owner| HeldSlot::of(Arc::clone(owner)));
-                let owners = Content::other(slot, Other::Owners(owners.collect()));
+                let owners = Content::rare(slot, RareContent::Owners(owners.collect()));
                 HeldSlot::of(Registration::new(definition, None, owners))
             }
         }
@@ -324,8 +335,8 @@ impl HeldSlot {
 
     /// The registrations whose slots this holds.
     pub(super) fn owners(&self) -> impl Iterator<Item = &Arc<Registration>> {
-        let owners = match self.registration.other() {
-            Some(Other::Owners(owners)) => owners,
+        let owners = match self.registration.rare_content() {
+            Some(RareContent::Owners(owners)) => owners,
             _ => std::slice::from_ref(self),
         };
         owners.iter().map(HeldSlot::registration)
@@ -345,8 +356,8 @@ impl HeldSlot {
     /// The slot of a float histogram's detail, or [`NO_DETAIL`].
     #[inline]
     pub(crate) fn detail(&self) -> u32 {
-        match self.registration.other() {
-            Some(&Other::FloatHistogram(_, detail)) => detail,
+        match self.registration.rare_content() {
+            Some(&RareContent::FloatHistogram(_, detail)) => detail,
             _ => NO_DETAIL,
         }
     }
@@ -357,29 +368,29 @@ impl HeldSlot {
         &self.registration.definition
     }
 
-    /// Returns the slots that this registration owns; `None` for a sink and for slots of other
-    /// registrations.
+    /// Returns the slots that this value's registration owns. Returns `None` for the sink, and if
+    /// the slots belong to other registrations.
     pub(crate) fn range(&self) -> Option<Range> {
         self.registration.range()
     }
 
-    /// Whether anything holds the slot besides this value and its series in the registry: a handle,
-    /// or another series.
+    /// Whether a handle or another series holds the slot, in addition to this value and to its
+    /// series in the registry.
     ///
     /// A result of `false` remains valid while the caller holds the registry's lock and does not
     /// clone this value.
     pub(crate) fn has_other_holders(&self) -> bool {
         // Two references are expected: this value, and the series in the registry.
         let is_shared = |owner: &HeldSlot| Arc::strong_count(&owner.registration) > 2;
-        match self.registration.other() {
-            Some(Other::Owners(owners)) => {
+        match self.registration.rare_content() {
+            Some(RareContent::Owners(owners)) => {
                 Arc::strong_count(&self.registration) > 1 || owners.iter().any(is_shared)
             }
             _ => is_shared(self),
         }
     }
 
-    /// Returns the route through which a handle records in the slot.
+    /// Returns the route for a handle: the slot, with the flags that control how it is updated.
     pub(crate) fn route(&self) -> Route {
         let route = Route::new(self.slot(), DurationScale::of(self.definition()).0);
         if self.slot() == SINK { route.into_sink() } else { route }

@@ -4,7 +4,7 @@ use std::any::Any;
 use std::sync::{Arc, Weak};
 use tachometer_model::layout::Labels;
 
-/// A function that is called before each cut.
+/// A function that is called before the values for each snapshot are read.
 #[derive(Clone)]
 pub(crate) struct Hook {
     pub(crate) call: Arc<dyn Fn() + Send + Sync>,
@@ -12,6 +12,7 @@ pub(crate) struct Hook {
     pub(crate) name: Option<Arc<str>>,
     /// The hook is removed when its owner is dropped.
     pub(super) owner: Option<Weak<dyn Any + Send + Sync>>,
+    /// The labels of the scope that the hook was added through.
     pub(super) scope: Labels,
 }
 

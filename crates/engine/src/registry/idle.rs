@@ -1,4 +1,8 @@
 //! Tracks how long a series has been idle, and decides when it [expires](super::expiry).
+//!
+//! Updates reach such a series through a [lease](tachometer_kernel::lease), a revocable claim on
+//! its storage slot. An idle series first has its lease revoked, and is then *expiring*. It is
+//! removed if a later *cut* (the step that reads all updates for a snapshot) finds it still unused.
 
 use super::allocation::width_of;
 use super::held::HeldSlot;
@@ -11,15 +15,15 @@ use tachometer_model::Kind;
 pub struct Generation<'a> {
     /// The time of the snapshot on the engine's monotonic clock.
     pub now: Duration,
-    /// Whether the cut is complete for revoked leases: if a lease was revoked before the cut, the
-    /// cut includes every update that was made through it.
+    /// Whether the snapshot's cut includes every update that was made through a lease that had been
+    /// revoked before the cut.
     pub settled: bool,
     /// Takes a slot and its metric type. Returns the value of a scalar, or the number of values of
     /// a histogram.
     pub value: &'a dyn Fn(usize, Kind) -> u64,
-    /// Returns the extremes of the histogram in a slot since the last call. The histogram must not
-    /// be one that snapshots export, because this call resets the extremes and the snapshot would
-    /// miss them.
+    /// Takes the slot of a histogram. Returns its minimum and maximum since the last call, and
+    /// resets them. Do not use this for a histogram that snapshots export, because the snapshots
+    /// would miss those extremes.
     pub(crate) take_extremes: &'a dyn Fn(usize) -> Extremes,
     /// See [`Peaks::window`](crate::Peaks::window).
     pub(crate) peak_window: Duration,
@@ -52,14 +56,16 @@ pub trait Sweep: Send + Sync + fmt::Debug {
 
 /// How long a series has been idle.
 #[derive(Debug, Default)]
-// Packed, because each member of a family stores this next to flags that can use the padding.
+// Packed to remove the trailing padding. Each series of a family stores an `Idle` next to several
+// flags, which then fit in the bytes that the padding would have taken.
 #[repr(Rust, packed)]
 pub struct Idle {
-    /// The series' count at the last snapshot.
-    value: u64,
+    /// The series' [count](Generation::count_of) at the last snapshot.
+    last_count: u64,
     /// When the series was last in use, on the engine's monotonic clock; zero before its first
     /// snapshot.
     active_ns: u64,
+    /// Whether the series' lease was revoked, and the series has not been used since.
     is_expiring: bool,
 }
 
@@ -80,13 +86,13 @@ impl Idle {
     /// Stores the current count of the series, and returns `true` if it has changed.
     pub fn count(&mut self, value: u64) -> bool {
         let has_changed = self.counted() != value;
-        self.value = value;
+        self.last_count = value;
         has_changed
     }
 
     /// Returns the count at the last snapshot.
     pub fn counted(&self) -> u64 {
-        self.value
+        self.last_count
     }
 
     /// Cancels a pending expiry, because the series was looked up.
@@ -99,20 +105,21 @@ impl Idle {
         self.active_ns = 0;
     }
 
-    /// Advances the expiry state after a snapshot. `used` is whether the series was used since
+    /// Advances the expiry state after a snapshot. `was_used` is whether the series was used since
     /// the previous snapshot. `is_due` receives the idle time and returns whether the series should
     /// expire.
     pub fn step(
         &mut self,
         generation: &Generation<'_>,
-        used: bool,
+        was_used: bool,
         is_due: impl FnOnce(Duration) -> bool,
     ) -> Step {
+        // Use at least one, because zero in `active_ns` means that the idle time has not started.
         let now = u64::try_from(generation.now.as_nanos()).unwrap_or(u64::MAX).max(1);
-        // The clock restarts when another engine takes over the registry, so idle times restart
-        // too.
+        // The clock restarts when another engine takes over the registry. If that has left
+        // `active_ns` in the future, restart the idle time.
         self.active_ns = self.active_ns.min(now);
-        if used || self.active_ns == 0 {
+        if was_used || self.active_ns == 0 {
             self.active_ns = now;
             return if std::mem::take(&mut self.is_expiring) { Step::Renew } else { Step::Keep };
         }

@@ -7,17 +7,18 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use tachometer_model::layout::Labels;
 
-/// The maximum number of sets in a [`Bucket`]: the capacity of a hash table with 512 entries.
+/// The maximum number of sets in a [`Bucket`]. This many fill a hash table of size 512 to its
+/// maximum load of 7/8.
 const MAX_SETS: usize = 448;
-/// A bucket is not pruned on insertion before it has this many sets.
+/// An insertion prunes a bucket only if the bucket has at least this many sets.
 const MIN_SETS: usize = 14;
 
 /// Distinct label sets.
 ///
 /// Snapshots can still refer to a set after its series is removed, so the set cannot be freed at
-/// that point. Instead, unused sets are found incrementally: when new sets arrive, and after each
-/// snapshot. The sets are spread over small hash tables, so that no large one is rebuilt under the
-/// registry's lock.
+/// that point. Instead, unused sets are *pruned* (found and dropped) a few at a time: when new sets
+/// are added, and after each snapshot. The sets are spread over small hash tables, so that no large
+/// table is ever rebuilt under the registry's lock.
 #[derive(Debug, Default)]
 pub(super) struct Interner {
     /// In ascending order of the hashes that they cover.
@@ -33,28 +34,29 @@ pub(super) struct Interner {
 #[derive(Debug, Default)]
 struct Bucket {
     by_hash: HashMap<u64, Labels, RandomState>,
-    /// The number of sets that remained after the last pruning.
-    kept: usize,
+    /// The number of sets that remained after the last pruning or split.
+    len_after_pruning: usize,
 }
 
 impl Bucket {
     fn prune(&mut self) {
         self.by_hash.retain(|_, set| set.is_shared());
-        self.kept = self.by_hash.len();
-        if self.kept < self.by_hash.capacity() / 4 {
+        self.len_after_pruning = self.by_hash.len();
+        if self.len_after_pruning < self.by_hash.capacity() / 4 {
             self.by_hash.shrink_to_fit();
         }
     }
 
-    /// Moves the upper half of the sets to a new bucket, and returns it with its lowest hash.
+    /// Moves the half of the sets with the higher hashes to a new bucket. Returns the lowest hash
+    /// in the new bucket, and that bucket.
     fn split(&mut self) -> (u64, Bucket) {
         let mut all: Vec<_> = self.by_hash.drain().collect();
-        self.kept = all.len() / 2;
-        let (_, &mut (start, _), _) = all.select_nth_unstable_by_key(self.kept, |(hash, _)| *hash);
+        self.len_after_pruning = all.len() / 2;
+        let (_, &mut (start, _), _) = all.select_nth_unstable_by_key(self.len_after_pruning, |(hash, _)| *hash);
         let mut by_hash = HashMap::with_capacity_and_hasher(MAX_SETS, RandomState::default());
-        by_hash.extend(all.drain(self.kept..));
+        by_hash.extend(all.drain(self.len_after_pruning..));
         self.by_hash.extend(all);
-        (start, Bucket { kept: by_hash.len(), by_hash })
+        (start, Bucket { len_after_pruning: by_hash.len(), by_hash })
     }
 }
 
@@ -73,8 +75,8 @@ impl Interner {
         self.get_or_insert(hash_labels(pairs()), is_match, copy)
     }
 
-    /// Returns the set with this `hash` if `is_match` returns `true` for it, and otherwise the
-    /// result of `make`.
+    /// Returns the set with this `hash` if `is_match` returns `true` for it. Otherwise returns the
+    /// result of `make`, which is also stored unless a different set has the same hash.
     fn get_or_insert(
         &mut self,
         hash: u64,
@@ -88,9 +90,10 @@ impl Interner {
             Entry::Vacant(free) => free.insert(make()).clone(),
         };
         let bucket = &mut self.buckets[index];
-        if bucket.by_hash.len() >= (2 * bucket.kept).clamp(MIN_SETS, MAX_SETS) {
+        // Prune the bucket when it has doubled in size, and split it if it is still nearly full.
+        if bucket.by_hash.len() >= (2 * bucket.len_after_pruning).clamp(MIN_SETS, MAX_SETS) {
             bucket.prune();
-            if bucket.kept > MAX_SETS * 3 / 4 {
+            if bucket.len_after_pruning > MAX_SETS * 3 / 4 {
                 let (start, upper) = bucket.split();
                 self.starts.insert(index, start);
                 self.buckets.insert(index + 1, upper);
@@ -99,6 +102,7 @@ impl Interner {
         added
     }
 
+    /// Returns the index of the bucket for `hash`. Creates the first bucket if there is none.
     fn bucket_of(&mut self, hash: u64) -> usize {
         if self.buckets.is_empty() {
             self.buckets = vec![Bucket::default()];
@@ -106,20 +110,21 @@ impl Interner {
         self.starts.partition_point(|start| *start <= hash)
     }
 
-    /// Checks a few hundred sets, and drops those that nothing else refers to. Returns `true` if
-    /// more than an eighth of them were dropped.
+    /// Drops the sets of one bucket that nothing else refers to. Returns `true` if more than an
+    /// eighth of the bucket's sets were dropped.
     pub(super) fn prune(&mut self) -> bool {
+        // Move to the previous bucket, wrapping around from the first to the last.
         self.cursor = self.cursor.min(self.buckets.len());
         self.cursor = self.cursor.checked_sub(1).unwrap_or(self.buckets.len().saturating_sub(1));
         let Some(bucket) = self.buckets.get_mut(self.cursor) else { return false };
-        let before = bucket.by_hash.len();
+        let old_len = bucket.by_hash.len();
         bucket.prune();
-        let dropped = before - bucket.kept;
-        if bucket.kept == 0 && self.cursor > 0 {
+        let dropped = old_len - bucket.len_after_pruning;
+        if bucket.len_after_pruning == 0 && self.cursor > 0 {
             self.buckets.remove(self.cursor);
             self.starts.remove(self.cursor - 1);
         }
-        dropped > before / 8
+        dropped > old_len / 8
     }
 }
 

@@ -16,7 +16,8 @@ pub fn checked_labels(mut labels: Vec<(String, String)>, kind: Kind) -> Result<L
     Ok(labels.into())
 }
 
-/// Validates labels that are added to the valid labels of `scope`, and sorts them by name.
+/// Validates the `labels` that a series has in addition to those of `scope`, and sorts `labels` by
+/// name. The labels of `scope` must already be valid.
 pub(super) fn check_and_sort<S: AsRef<str> + Ord>(
     scope: &[(String, String)],
     labels: &mut [(S, S)],
@@ -44,7 +45,7 @@ pub(super) fn check_and_sort<S: AsRef<str> + Ord>(
     Ok(())
 }
 
-/// The labels of `scope` whose names are not among those of `own`.
+/// Returns the labels of `scope` that a series does not override with one of its `own` labels.
 pub(crate) fn inherited<'a>(
     scope: &'a [(String, String)],
     own: &'a [(String, String)],

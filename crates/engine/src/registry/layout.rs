@@ -1,4 +1,5 @@
-//! Makes the layout of a registry, from scratch or from the edits since the last one.
+//! Builds the *layout* of a registry: the sorted list of series that a snapshot contains. A layout
+//! is built from scratch, or by applying the registry's recent edits to the previous layout.
 
 mod build;
 mod update;

@@ -1,4 +1,5 @@
-//! A list that can be read in chunks while it changes.
+//! A list that can be read in chunks while it changes. A reader continues from the key at which it
+//! stopped, because insertions and removals do not change the keys of other values.
 
 use std::collections::BTreeMap;
 

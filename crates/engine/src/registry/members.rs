@@ -5,8 +5,11 @@
 //! removes the idle ones, [`remove`] removes members on request, and [`overflow`] handles updates
 //! that exceed the family's limit.
 //!
-//! A flag marks a family as full, so that a flood of label values reaches the overflow series
-//! without taking a lock.
+//! Label values beyond the limit are all counted in one *overflow series*. A flag marks the family
+//! as full, so that even a flood of new label values reaches that series without taking a lock.
+//!
+//! A *sweep* is a pass over the members that runs after each *cut*, the step that reads all updates
+//! for a snapshot.
 
 mod encoding;
 mod filter;
@@ -53,23 +56,25 @@ pub(crate) struct Members {
     config: Arc<Config>,
     /// The constant labels: those of `home_scope`, and any others that the family was registered
     /// with.
-    scope: Labels,
+    constant_labels: Labels,
+    /// How durations are converted for a histogram.
     pub(crate) scale: DurationScale,
     /// The scope that the family was registered through.
     home_scope: Arc<Scope>,
-    /// Whether any member was forgotten or is owned by its handles, in which case the family needs
-    /// sweeps even if it has no expiry.
+    /// Tracks the members that were [forgotten](Members::forget) or are
+    /// [owned by their handles](Purpose::OwningHandle). Sweeps must remove such members even if the
+    /// family has no expiry.
     ///
     /// - [`NO_REMOVALS`]: there is no such member.
     /// - [`MUST_SWEEP`]: such a member may be due for removal.
-    /// - Any other value: all such members had handles when [`Scope::releases`] had this value, so
-    ///   no sweep is needed until that count changes.
+    /// - Any other value: all such members had handles when [`Scope::dropped_handles`] had this
+    ///   value, so no sweep is needed until that count changes.
     pending_removals: AtomicU64,
-    /// The members that the application has removed. A running timer checks these, so that it does
-    /// not recreate a removed series when it stops.
+    /// The members that the application has removed. A timer checks this list when it stops, so
+    /// that it does not recreate a series that was removed while it was running.
     removals: Removals,
-    /// Whether no member can join. The overflow series is then exported. Stored with `Release`
-    /// after the last member was inserted.
+    /// Whether the family has no room for new members. If so, the overflow series is exported.
+    /// Stored with `Release` after the last member was inserted.
     is_full: AtomicBool,
     /// The family became full below its limit, because the process had no free slot. Stored with
     /// `Release` after `is_full` was set.
@@ -78,28 +83,29 @@ pub(crate) struct Members {
     /// Updates went to the overflow series before it was exported.
     is_export_pending: AtomicBool,
     /// Whether the warning about a registration with different options was logged.
-    warned: AtomicBool,
+    has_warned: AtomicBool,
     entries: Mutex<MemberList>,
     /// Receives the updates of label values that cannot join, or all updates if the family was
     /// refused.
     overflow: HeldSlot,
-    /// For up-down counters, the label values that were counted in the overflow series.
-    overflowed: OnceBox<Filter>,
+    /// For up-down counters, the hashes of the label values that were counted in `overflow`.
+    overflowed_hashes: OnceBox<Filter>,
     /// The family was unregistered, and discards all updates. Set under the registry's lock.
     has_ended: AtomicBool,
     /// A `static` refers to the family, so the family cannot be unregistered.
     is_pinned: AtomicBool,
-    /// Set for a family that the registry refused: its updates are counted separately.
-    refused: bool,
+    /// The registry refused the family, so all its updates are counted as rejected.
+    is_refused: bool,
 }
 
-/// The labels and the limits of a family. The scopes of a metric usually share them.
+/// The label names and the limits of a family. If a metric is registered in several scopes, its
+/// families usually share one `Config`.
 #[derive(Debug, PartialEq)]
 struct Config {
-    /// The names of the labels.
-    keys: Box<[String]>,
-    /// The encoding of each label in `keys`, or empty if all labels are strings.
+    label_names: Box<[String]>,
+    /// The encoding of each label in `label_names`, or empty if all labels are strings.
     encodings: &'static [Encoding],
+    /// The maximum number of members.
     limit: usize,
     expire_after: Option<Duration>,
 }
@@ -108,11 +114,13 @@ struct Config {
 #[derive(Debug)]
 pub(crate) struct Member {
     hash: u64,
+    /// The label values, in the form that [`key`] describes.
     key: Arc<[Field]>,
-    /// Updates obtain the slot of the series from this lease, until the series expires.
+    /// A revocable claim on the series' storage slot. Updates obtain the slot from this lease,
+    /// until the series expires.
     pub(crate) lease: Lease,
-    /// The owner of the series' slots. The reference is weak, because a series can expire only if
-    /// it has no holders.
+    /// The owner of the series' slots. The reference is weak, because a strong reference would
+    /// count as a handle and keep the series from expiring.
     registration: Weak<Registration>,
     /// The index of its [`MemberState`] in the family's [`MemberList`].
     position: Position,
@@ -163,7 +171,8 @@ impl Member {
 #[derive(Debug, Default)]
 struct MemberList {
     all: Vec<MemberState>,
-    /// Counts the calls that made a member eligible for removal.
+    /// Counts the calls of [`Members::request_full_sweep`], so that a sweep can detect a request
+    /// that arrives while it runs.
     sweep_requests: u64,
 }
 
@@ -176,9 +185,10 @@ struct MemberState {
     /// Whether a handle to the series was ever created.
     had_handle: bool,
     /// Whether the series is removed when its last handle is dropped.
-    owned: bool,
-    /// The series is removed as soon as it has no handle and no new update. A lookup clears this.
-    forgotten: bool,
+    is_owned: bool,
+    /// Set by [`Members::forget`]. The series is then removed as soon as it has no handle and no
+    /// new update. A lookup clears this flag.
+    is_forgotten: bool,
     /// The series was registered outside the family.
     is_adopted: bool,
     /// The series joined after the family had overflowed, so the overflow series may have some of
@@ -201,7 +211,7 @@ impl Members {
     }
 
     pub(super) fn constant_labels(&self) -> SeriesLabels<'_> {
-        (&self.scope).into()
+        (&self.constant_labels).into()
     }
 
     /// Whether the family was unregistered.
@@ -225,8 +235,9 @@ impl Members {
         )
     }
 
-    /// The slot in which `access` can update the series of `values`, or `None` if the series must
-    /// be created first.
+    /// Returns the slot in which `access` can update the series of `values`, and cancels a pending
+    /// expiry of that series. Returns the slot of the overflow series if `values` cannot join, and
+    /// `None` if the series must be created first.
     pub(crate) fn claim(&self, access: &Access, hash: u64, values: &[Packed<'_>]) -> Option<u32> {
         // Load this before the lookup, so that the lookup finds the member that made the family
         // full.
@@ -234,7 +245,7 @@ impl Members {
         if let Some(member) = self.get(access, hash, values) {
             return member.lease.claim().inspect(|_| member.touch());
         }
-        let is_exported = self.refused || self.is_overflow_exported.load(Ordering::Acquire);
+        let is_exported = self.is_refused || self.is_overflow_exported.load(Ordering::Acquire);
         let overflows = (is_full || is_exported && !self.may_join(values)) && !self.has_ended();
         overflows.then(|| {
             self.count_overflow(hash);
@@ -246,14 +257,15 @@ impl Members {
     /// series must already be exported.
     fn count_overflow(&self, hash: u64) {
         tachometer_kernel::count(Statistic::OverflowSeries);
-        if let Some(filter) = self.overflowed.get() {
+        if let Some(filter) = self.overflowed_hashes.get() {
             filter.insert(hash);
         }
     }
 
+    /// Whether `values` are valid label values for a member. This does not check the limit.
     fn may_join(&self, values: &[Packed<'_>]) -> bool {
-        !self.refused
-            && values.len() == self.config.keys.len()
+        !self.is_refused
+            && values.len() == self.config.label_names.len()
             && values.iter().enumerate().all(|(nth, value)| self.encoding(nth).admits(*value))
     }
 
@@ -264,7 +276,7 @@ impl Members {
     /// The labels of a member apart from the constant ones, in the canonical form: see
     /// [`checked_labels`](super::checked_labels).
     fn own_labels<'a>(&'a self, texts: &'a [impl AsRef<str>]) -> Vec<(&'a str, &'a str)> {
-        let all = self.config.keys.iter().map(String::as_str).zip(texts.iter().map(AsRef::as_ref));
+        let all = self.config.label_names.iter().map(String::as_str).zip(texts.iter().map(AsRef::as_ref));
         let mut own: Vec<_> = all.filter(|(_, value)| !value.is_empty()).collect();
         own.sort_unstable();
         own
@@ -274,16 +286,16 @@ impl Members {
         lock(&self.entries)
     }
 
-    /// Removes the members whose label `key` is `value`, once they have no handles and are no
-    /// longer updated.
-    pub(crate) fn forget(&self, key: &str, value: &str) {
-        let Some(nth) = self.config.keys.iter().position(|name| name == key) else { return };
+    /// Marks the members whose `label` has `value` for removal. A sweep removes them once they have
+    /// no handles and are no longer updated.
+    pub(crate) fn forget(&self, label: &str, value: &str) {
+        let Some(nth) = self.config.label_names.iter().position(|name| name == label) else { return };
         let Some(value) = self.encoding(nth).parse(value) else { return };
         let _setup = locks::setup();
         let mut entries = self.lock();
         for entry in &mut entries.all {
             if has_value(&entry.member.key, nth, value) {
-                entry.forgotten = true;
+                entry.is_forgotten = true;
                 // Clear the flag, so that it detects whether the gauge is set again.
                 entry.member.is_touched.store(false, Ordering::Relaxed);
             }
@@ -302,7 +314,7 @@ impl Members {
 
 impl MemberList {
     /// Removes the entry at `position`, and removes its member from `table`.
-    fn take(&mut self, position: usize, table: &Table<Member>) -> MemberState {
+    fn remove(&mut self, position: usize, table: &Table<Member>) -> MemberState {
         let entry = self.all.swap_remove(position);
         if let Some(moved) = self.all.get(position) {
             moved.member.position.set(position);
@@ -320,7 +332,7 @@ impl MemberState {
     fn cancel_removal(&mut self) {
         self.idle.keep();
         self.member.lease.renew(self.held.slot() as u32);
-        self.forgotten = false;
+        self.is_forgotten = false;
     }
 }
 
@@ -335,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn a_position_holds_any_slot() {
+    fn a_position_holds_any_24_bit_index() {
         let position = Position::default();
         for index in [0, 0xFF, 0x100, 0x01_0203, (1 << 24) - 1] {
             position.set(index);

@@ -1,10 +1,11 @@
 //! Registries, which map the names and labels of series to their slots. A *slot* is the position of
 //! a series in each thread's storage, its *shard*.
 //!
-//! A registry is a namespace. All registries of a process share its shards, slots and consistent
-//! cuts. Tests and tenants can create separate registries, and most programs use
-//! [`Registry::global`], where `static` handles register on first use. [`Registry::scope`] gives a
-//! view whose series all carry further constant labels.
+//! A registry is only a namespace: all registries of a process share the same shards and slots, and
+//! the same *cuts*, which read a consistent state from all shards. Most programs use
+//! [`Registry::global`], where `static` handles register on first use. Tests and tenants can create
+//! separate registries. [`Registry::scope`] returns a view of a registry that adds constant labels
+//! to all of its series.
 //!
 //! The modules form three layers, and none imports from a later layer:
 //!
@@ -141,7 +142,8 @@ impl Registry {
     ) -> Result<Registry, Error> {
         let mut all = self.scope.to_vec();
         all.extend(labels.into_iter().map(|(k, v)| (k.as_ref().to_owned(), v.as_ref().to_owned())));
-        // A scope may hold histograms too, so the label `le` is rejected here.
+        // Apply the rules for histograms, which reject the label `le`, because histograms may be
+        // registered in the scope.
         Ok(Registry { inner: self.inner.clone(), scope: checked_labels(all, Kind::Histogram)? })
     }
 
@@ -161,7 +163,8 @@ impl Registry {
         self.inner.with_tables(|tables| tables.bundles.clone())
     }
 
-    /// Returns the registrations of this view's scope, which is added to `scopes` if necessary.
+    /// Returns the entry of `scopes` that lists what was registered through this view's scope.
+    /// Creates the entry if necessary.
     fn contents<'a>(&self, scopes: &'a mut Scopes) -> &'a mut Contents {
         scopes.get_or_insert(&self.scope, || self.new_scope())
     }
@@ -182,8 +185,8 @@ impl Registry {
     }
 }
 
-/// Returns the view of `registry` in which to register a series whose `own` labels take precedence
-/// over those of the scope.
+/// Returns a view of `registry` without the scope labels whose names also occur in `own`. Register
+/// a series in that view to let its `own` labels override the labels of the scope.
 pub fn overridden_scope(registry: &Registry, own: &[(String, String)]) -> Registry {
     let kept: Vec<_> = inherited(&registry.scope, own).cloned().collect();
     if kept.len() == registry.scope.len() {
@@ -234,13 +237,15 @@ pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
 /// Returns the names of all registered metrics and the names that their samples use, such as
 /// `size_bucket`. This includes families that have no series yet.
 pub fn registered_names(registry: &Registry) -> Vec<String> {
-    let next = |last: Option<&Arc<Definition>>| {
+    // Lock the registry separately for each family, so that registrations do not wait for long.
+    let definition_after = |last: Option<&Arc<Definition>>| {
         let _setup = locks::setup();
         let tables = registry.inner.lock();
         let mut rest = scan::after(&tables.families, last.map(|last| last.name.as_str()));
         rest.next().map(|(_, family)| family.definition.clone())
     };
-    let all: Vec<_> = std::iter::successors(next(None), |last| next(Some(last))).collect();
+    let first = definition_after(None);
+    let all: Vec<_> = std::iter::successors(first, |last| definition_after(Some(last))).collect();
     let names = all.iter().map(|definition| definition.name.clone());
     names.chain(all.iter().flat_map(|definition| definition.claims())).collect()
 }

@@ -10,7 +10,7 @@ pub struct Rejected {
     pub name: String,
     /// Why it was refused.
     pub error: Error,
-    /// The slots in which its updates are counted.
+    /// The storage slots that the handle is bound to, in which its updates are counted.
     pub(crate) bound: HeldSlot,
     pub(crate) kind: Kind,
 }

@@ -2,16 +2,16 @@
 //! series or starts a new one.
 //!
 //! Unlike other series, a standalone series can be reset, and it keeps its value while it is
-//! unregistered. The following rules are applied after each cut, so that these series remain part
-//! of the consistent cut:
+//! unregistered. The following rules are applied after each *cut* (the step that reads a consistent
+//! state from all threads), so that standalone series stay consistent with the rest of a snapshot:
 //!
 //! - A counter that is reset starts a new series only if its value is lower than in the last
-//!   snapshot, as in Prometheus. Programs often mirror an external total by resetting a counter and
-//!   then adding the total.
+//!   snapshot, as in Prometheus. A reset alone is not enough, because programs often mirror an
+//!   external total by resetting a counter and then adding the total.
 //! - For the same reason, a series that is recreated after its metric was cleared continues the old
 //!   series, unless one of its counts is lower.
 //! - A series that is unregistered and registered again remains the same series. Readers that saw
-//!   it end use its final value as the baseline.
+//!   it end use its final value as the *baseline*, from which they compute increases.
 
 use super::borrowed_slots::BorrowedSlots;
 use super::edits::Edit;
@@ -35,7 +35,8 @@ use tachometer_model::snapshot::Columns;
 /// under the cutter's lock.
 static DISCONTINUITIES: AtomicU64 = AtomicU64::new(0);
 
-/// Makes each engine compare its counters with its last snapshot after the next cut.
+/// Records that a standalone counter was reset or widened. After its next cut, each engine then
+/// compares its counters with its last snapshot. `_locked` proves that the cutter's lock is held.
 pub(crate) fn note_discontinuity(_locked: &Cutter) {
     DISCONTINUITIES.fetch_add(1, Ordering::Relaxed);
 }
@@ -52,8 +53,8 @@ fn final_state(kind: Kind, series: &SeriesLayout, columns: &Columns) -> Predeces
 }
 
 impl Inner {
-    /// Applies the resumption rules after a cut. `ended_count` is the number of registrations that
-    /// ended before the cut, and `last` is the previous snapshot.
+    /// Applies the rules of this module after a cut. `ended_count` is the number of registrations
+    /// that ended before the cut, and `last` has the values of the previous snapshot.
     pub(crate) fn apply_resumption_rules(
         &self,
         ended_count: usize,
@@ -77,7 +78,7 @@ impl Inner {
             let counters =
                 last.layout.families.iter().filter(|family| is_counter(family.definition.kind));
             for family in counters {
-                self.compare_counters(family, cutter, last);
+                self.restart_decreased_counters(family, cutter, last);
             }
         }
         for start in (0..ended_count).step_by(CHUNK) {
@@ -92,7 +93,7 @@ impl Inner {
     /// Restarts the standalone counters of `family` that have decreased since `last`. Counters that
     /// were widened to floats get a baseline instead, because readers do not compare values of
     /// different kinds.
-    fn compare_counters(&self, family: &FamilyLayout, cutter: &Cutter, last: &Columns) {
+    fn restart_decreased_counters(&self, family: &FamilyLayout, cutter: &Cutter, last: &Columns) {
         let (name, kind) = (&family.definition.name, family.definition.kind);
         let is_widened =
             self.lock().families.get(name).is_some_and(|family| family.definition.kind != kind);
@@ -130,8 +131,9 @@ impl Inner {
         }
     }
 
-    /// Looks at the first `ended_count` ended registrations. For each that can be registered again,
-    /// saves its final value from `columns`. The caller holds the cutter's lock.
+    /// Saves the final values in `columns` of the ended series that can be registered again. Only
+    /// the oldest `ended_count` ended registrations are considered. The caller holds the cutter's
+    /// lock.
     pub(crate) fn keep_final_values(&self, ended_count: usize, columns: &Columns) {
         let (mut resumable, mut names) = (BTreeMap::new(), BTreeSet::new());
         for start in (0..ended_count).step_by(CHUNK) {
@@ -164,10 +166,12 @@ impl Registration {
 }
 
 impl Tables {
+    /// Saves `last` as the final state of `ended`, so that a later registration can resume from it.
     fn keep_final_value(&mut self, ended: &Registration, last: Predecessor) {
         let Some(borrowed) = ended.borrowed() else { return };
         self.resumption.remember(ended, borrowed, last);
-        // The series may have been registered again already.
+        // If the series has already been registered again, the new registration is waiting behind
+        // `ended`. Resume it now.
         let family = self.families.get(&ended.definition.name);
         let waiting =
             family.into_iter().flat_map(|family| family.queue(ended.labels_at(0)).skip(1));
@@ -176,6 +180,7 @@ impl Tables {
         }
     }
 
+    /// Restarts a resumed counter if its value in the latest cut is below its baseline.
     fn restart_if_below_baseline(&mut self, registration: &Arc<Registration>, cutter: &Cutter) {
         let source = registration.source(0);
         if let Some(borrowed) = registration.borrowed()
@@ -216,8 +221,8 @@ impl Tables {
         if Arc::ptr_eq(old.series(), new.series())
             || ended.is(Flag::Cleared) && new.series().continues(&**old.series(), cutter)
         {
-            // `Duration::MAX` is a placeholder, because the layout carries over the real creation
-            // time.
+            // `Duration::MAX` is a placeholder for the creation time. The next layout takes the
+            // real time from the previous layout.
             let series =
                 SeriesLayout::new(labels.to_labels(), ended.source(0), ended.id(), Duration::MAX);
             new.state().predecessor = Some(series.to_predecessor());

@@ -1,5 +1,8 @@
-//! Remembers the standalone series that were unregistered, so that they can
+//! Remembers the [standalone](crate::standalone) series that were unregistered, so that they can
 //! [continue](super::resume) when they are registered again.
+//!
+//! The final value of the earlier registration is the *baseline* of the later registration. Readers
+//! compute increases from it.
 
 use super::borrowed_slots::{BorrowedSlots, StandaloneSeries};
 use super::held::Registration;
@@ -15,17 +18,17 @@ pub(super) struct Resumption {
     /// the last snapshot.
     pub(super) discontinuities: u64,
     /// The series that were unregistered and still exist, each with its final state.
-    absent: BTreeMap<AbsentKey, (Weak<dyn StandaloneSeries>, Predecessor)>,
-    /// When `absent` reaches this size, the entries of dropped series are removed.
-    prune_at: usize,
-    /// The registrations that were given a baseline since the last cut.
+    unregistered: BTreeMap<UnregisteredKey, (Weak<dyn StandaloneSeries>, Predecessor)>,
+    /// When `unregistered` reaches this size, the entries of dropped series are removed.
+    prune_at_len: usize,
+    /// The registrations that were given a baseline since the last snapshot.
     pub(super) resumed: Vec<Weak<Registration>>,
 }
 
 /// The address of a series, and the name and labels of its registration.
-type AbsentKey = (usize, String, Labels);
+type UnregisteredKey = (usize, String, Labels);
 
-fn absent_key(registration: &Registration, borrowed: &BorrowedSlots) -> AbsentKey {
+fn unregistered_key(registration: &Registration, borrowed: &BorrowedSlots) -> UnregisteredKey {
     let address = Arc::as_ptr(borrowed.series()).addr();
     (address, registration.definition.name.clone(), registration.labels_at(0).to_labels())
 }
@@ -50,12 +53,12 @@ pub(super) fn was_reset(current: f64, previous: f64) -> bool {
 
 impl Resumption {
     /// Makes `registration` continue its series' previous registration, if the series was
-    /// unregistered earlier and has not been reset since.
+    /// unregistered earlier and its value has not decreased since.
     pub(super) fn resume(&mut self, registration: &Arc<Registration>) {
-        let Some(borrowed) = registration.borrowed().filter(|_| !self.absent.is_empty()) else {
+        let Some(borrowed) = registration.borrowed().filter(|_| !self.unregistered.is_empty()) else {
             return;
         };
-        if let Some((_, predecessor)) = self.absent.remove(&absent_key(registration, borrowed))
+        if let Some((_, predecessor)) = self.unregistered.remove(&unregistered_key(registration, borrowed))
             && !is_below(borrowed, borrowed.series().bits(), &predecessor)
         {
             borrowed.state().predecessor = Some(predecessor);
@@ -70,11 +73,11 @@ impl Resumption {
         borrowed: &BorrowedSlots,
         last: Predecessor,
     ) {
-        if self.absent.len() >= self.prune_at {
-            self.absent.retain(|_, (series, _)| series.strong_count() > 0);
-            self.prune_at = 2 * self.absent.len() + 1;
+        if self.unregistered.len() >= self.prune_at_len {
+            self.unregistered.retain(|_, (series, _)| series.strong_count() > 0);
+            self.prune_at_len = 2 * self.unregistered.len() + 1;
         }
         let series = Arc::downgrade(borrowed.series());
-        self.absent.insert(absent_key(registration, borrowed), (series, last));
+        self.unregistered.insert(unregistered_key(registration, borrowed), (series, last));
     }
 }

@@ -1,7 +1,7 @@
 //! Reads a registry's tables in chunks, so that a registration waits for at most one chunk.
 //!
-//! The caller holds [`locks::cutter`](tachometer_kernel::locks::cutter), which blocks `fork` while
-//! the registry is locked.
+//! The caller must hold [`locks::cutter`](tachometer_kernel::locks::cutter). `fork` waits for that
+//! lock, so a child process cannot inherit a locked registry.
 
 use super::list::List;
 use super::sorted_list::Keyed as _;
@@ -28,7 +28,7 @@ pub(super) fn after<'a, V>(
 pub(super) struct Cursor {
     definition: Arc<Definition>,
     /// The lowest key that was not visited yet.
-    next: usize,
+    next_key: usize,
 }
 
 /// The result of [`Cursor::advance`].
@@ -44,7 +44,7 @@ impl Cursor {
     /// Creates a cursor before the first series of a family. The family is identified by the
     /// address of `definition`.
     pub(super) fn new(definition: Arc<Definition>) -> Cursor {
-        Cursor { definition, next: 0 }
+        Cursor { definition, next_key: 0 }
     }
 
     /// Calls `visit` for the next chunk of series, under the registry's lock.
@@ -61,10 +61,10 @@ impl Cursor {
             return Progress::Removed;
         };
         let mut visited = 0;
-        for group in family.series.groups_from(self.next) {
-            // A chunk cannot end between series that have the same key.
+        for group in family.series.groups_from(self.next_key) {
+            // The cursor stores only a key, so all series with the same key must be in one chunk.
             if visited > 0 && visited + group.len() > CHUNK {
-                self.next = group[0].key();
+                self.next_key = group[0].key();
                 return Progress::More;
             }
             visited += group.len();
@@ -77,8 +77,9 @@ impl Cursor {
 }
 
 impl Inner {
-    /// Calls `visit`, outside the lock, with a copy of each current entry of `list`. Removes the
-    /// entries for which `copy` returns `None`.
+    /// Visits the entries that `list` has at the start of the call. `copy` receives each key and
+    /// entry under the registry's lock, and `visit` receives the result outside the lock. If `copy`
+    /// returns `None`, the entry is removed.
     pub(super) fn for_each<T, C>(
         &self,
         list: fn(&mut Tables) -> &mut List<T>,
@@ -87,7 +88,7 @@ impl Inner {
     ) {
         let mut start = 0;
         let end = list(&mut self.lock()).next;
-        let (mut copies, mut dead) = (Vec::new(), Vec::new());
+        let (mut copies, mut keys_to_remove) = (Vec::new(), Vec::new());
         while start < end {
             let mut tables = self.lock();
             let entries = &mut list(&mut tables).entries;
@@ -95,11 +96,11 @@ impl Inner {
             for (key, entry) in rest.by_ref().take(CHUNK) {
                 match copy(*key, entry) {
                     Some(copy) => copies.push(copy),
-                    None => dead.push(*key),
+                    None => keys_to_remove.push(*key),
                 }
             }
             start = rest.next().map_or(end, |(key, _)| *key);
-            for key in dead.drain(..) {
+            for key in keys_to_remove.drain(..) {
                 entries.remove(&key);
             }
             drop(tables);

@@ -1,4 +1,7 @@
 //! The link from a series or a family to its scope and registry.
+//!
+//! A scope also records whether its families need a *sweep*: a pass during the next snapshot that
+//! removes idle and unwanted series.
 
 use std::any::Any;
 use std::panic::{RefUnwindSafe, UnwindSafe};
@@ -9,15 +12,15 @@ use tachometer_model::layout::Labels;
 /// The state that the series and handles of one scope share.
 #[derive(Debug)]
 pub(super) struct Scope {
-    /// The registry's state. Its type is erased, so that series do not depend on the tables that
-    /// own them.
+    /// The registry's `Inner` state. Its type is erased, so that the modules that define series
+    /// need not import the tables that own the series.
     pub(super) owner: Weak<dyn Any + Send + Sync>,
     pub(super) labels: Labels,
     /// Incremented whenever a handle of the scope is dropped. It starts at one, because zero has a
     /// special meaning in `Members::pending_removals`.
-    releases: AtomicU64,
-    /// Whether the scope's families must be swept after the next cut.
-    is_due: AtomicBool,
+    dropped_handles: AtomicU64,
+    /// Whether the scope's families must be swept during the next snapshot.
+    is_sweep_requested: AtomicBool,
 }
 
 // `dyn Any` is not unwind safe by itself, but the registry's state in `owner` is behind a lock.
@@ -30,31 +33,32 @@ impl Scope {
         Arc::new(Scope {
             owner,
             labels,
-            releases: AtomicU64::new(1),
-            is_due: AtomicBool::new(false),
+            dropped_handles: AtomicU64::new(1),
+            is_sweep_requested: AtomicBool::new(false),
         })
     }
 
-    /// Records that a handle was dropped, which may allow a member of a family to be removed.
-    pub(super) fn note_release(&self) {
+    /// Records that a handle was dropped, which may allow a series of a family to be removed.
+    pub(super) fn notify_handle_dropped(&self) {
         // Release: a thread that sees the new count also sees that the slot has one holder fewer.
-        self.releases.fetch_add(1, Ordering::Release);
+        self.dropped_handles.fetch_add(1, Ordering::Release);
         self.request_sweep();
     }
 
     /// Returns a count that changes whenever a handle of the scope is dropped.
-    pub(super) fn releases(&self) -> u64 {
-        self.releases.load(Ordering::Acquire)
+    pub(super) fn dropped_handles(&self) -> u64 {
+        self.dropped_handles.load(Ordering::Acquire)
     }
 
-    /// Requests a sweep of the scope's families after the next cut.
+    /// Requests a sweep of the scope's families.
     pub(super) fn request_sweep(&self) {
-        // Use a swap, so that the sweep synchronizes with every thread that requested it.
-        self.is_due.swap(true, Ordering::Release);
+        // Use a swap rather than a store, so that the sweep synchronizes with every thread that
+        // requested it, and not only with the last.
+        self.is_sweep_requested.swap(true, Ordering::Release);
     }
 
     /// Returns whether a sweep was requested, and clears the request.
     pub(super) fn take_request(&self) -> bool {
-        self.is_due.load(Ordering::Relaxed) && self.is_due.swap(false, Ordering::Acquire)
+        self.is_sweep_requested.load(Ordering::Relaxed) && self.is_sweep_requested.swap(false, Ordering::Acquire)
     }
 }

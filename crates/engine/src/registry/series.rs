@@ -10,14 +10,15 @@ use tachometer_model::layout::ValueSource;
 /// One series of a [`Family`](super::family::Family).
 #[derive(Debug)]
 pub(super) struct Series {
-    /// Keeps the slots until the series is removed; handles hold it too.
+    /// Keeps the series' storage slots allocated. The handles of the series share this reference.
     pub(super) registration: Arc<Registration>,
     /// The [key](SeriesLabels::key) of its labels.
     key: u32,
     /// Its index among the series of `registration`. Three bytes keep this type at two words.
     index: [u8; 3],
-    /// Lets a layout build skip the series that were registered after it began. Each build
-    /// increments the registry's epoch, and only those newer series have the new value here.
+    /// Initially, the registry's count of [layout](super::layout) builds when the series was
+    /// registered. A build increments that count and skips the series that have the new value,
+    /// because they were registered after the build began.
     pub(super) epoch: u8,
 }
 
@@ -46,8 +47,8 @@ impl Series {
         u32::from_le_bytes([low, middle, high, 0]) as usize
     }
 
-    /// Replaces this series with `next`, which has the same labels. The epoch stays, because a
-    /// layout that is being built still needs a series with these labels.
+    /// Replaces this series with `next`, which has the same labels. Keeps the old epoch, so that a
+    /// layout build in progress does not skip these labels as new.
     pub(super) fn replace(&mut self, next: Series) {
         *self = Series { epoch: self.epoch, ..next };
     }
@@ -56,7 +57,7 @@ impl Series {
         self.registration.source(self.index())
     }
 
-    /// Returns the slots of a standalone series, if they begin at `slot`.
+    /// Returns the slots of a [standalone](crate::standalone) series, if they begin at `slot`.
     pub(super) fn borrowed_at(&self, slot: usize) -> Option<&BorrowedSlots> {
         self.registration.borrowed().filter(|_| self.source().slot() == Some(slot))
     }
@@ -77,7 +78,7 @@ impl Series {
         }
     }
 
-    /// Holds the slot of the series, if it has one.
+    /// Returns a value that keeps the series' slot allocated, or `None` if the series has no slot.
     pub(super) fn hold(&self) -> Option<HeldSlot> {
         Some(HeldSlot::sharing(self.source().slot()?, &[&self.registration]))
     }

@@ -1,7 +1,8 @@
 //! The labels of a series in a registry, and the lookup of an item by them.
 //!
-//! A registry stores the labels of each scope once. A series stores only its own labels, which it
-//! shares with the same series of other scopes. The two parts are joined only for a layout.
+//! A registry stores the labels of each scope once. A series stores only its own labels, so series
+//! that differ only in their scope can share one copy. The two parts are joined when the series is
+//! listed for a snapshot.
 
 use super::sorted_list::{Keyed, SortedList};
 use foldhash::fast::RandomState;
@@ -63,7 +64,8 @@ impl<'a> SeriesLabels<'a> {
         self.scope.map_or_else(|| self.own.clone(), |scope| scope.union(self.own))
     }
 
-    /// The key of a [`Labelled`] item. Different sets can have the same key.
+    /// Returns a hash of the labels, by which [`Labelled`] items are sorted. Different sets can
+    /// have the same key.
     pub(super) fn key(self) -> u32 {
         // Unit tests use few bits, so that keys collide.
         let mask = if cfg!(test) { 0xFF } else { u32::MAX };
@@ -107,15 +109,16 @@ mod tests {
         fn equality_and_keys_do_not_depend_on_how_a_set_is_divided(
             sets in prop::array::uniform2(prop::collection::btree_map("[abc]", ("[xy]", any::<bool>()), 0..4)),
         ) {
+            // Each label has a name, a value, and a flag that assigns it to the scope's part.
             let [a, b] = sets.map(|set| [true, false].map(|is_scope| {
                 let part = set.iter().filter(|(_, (_, in_scope))| *in_scope == is_scope);
                 part.map(|(name, (value, _))| (name.clone(), value.clone())).collect::<Labels>()
             }));
             let [a, b] = [&a, &b].map(|[scope, own]| SeriesLabels::new(scope, own));
-            let whole = a.to_labels();
-            prop_assert_eq!(a == b, whole == b.to_labels());
-            let whole = SeriesLabels::from(&whole);
-            prop_assert_eq!((whole, whole.key()), (a, a.key()));
+            let joined = a.to_labels();
+            prop_assert_eq!(a == b, joined == b.to_labels());
+            let joined = SeriesLabels::from(&joined);
+            prop_assert_eq!((joined, joined.key()), (a, a.key()));
         }
     }
 }

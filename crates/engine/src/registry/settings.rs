@@ -1,8 +1,8 @@
 //! A registry's defaults for metrics that do not specify their own: the precision of histograms,
 //! and the maximum number of series in a family.
 //!
-//! The settings become final when the first histogram or family reads them, because a handle that
-//! recorded with one bucket layout must never see another. The first read happens under the
+//! The settings become final when the first histogram or family reads them, because the bucket
+//! layout must never change once a handle has recorded with it. The first read happens under the
 //! registry's lock, so all reads return the same settings.
 
 use crate::Error;
@@ -89,12 +89,15 @@ impl RegistrySettings {
         self
     }
 
+    /// Returns the precision of the histogram `name`. A matching pattern overrides the histogram's
+    /// `explicit` setting, which overrides the default.
     pub(super) fn precision_for(&self, name: &str, explicit: Option<Precision>) -> Precision {
         narrowest(&self.precisions, name).or(explicit).unwrap_or(self.precision)
     }
 }
 
-/// The value of the narrowest pattern that matches `name`.
+/// The value of the narrowest pattern that matches `name`: the full name, or else the longest
+/// prefix.
 pub(super) fn narrowest<T: Copy>(by_pattern: &[(String, T)], name: &str) -> Option<T> {
     let rank = |(pattern, value): &(String, T)| match pattern.strip_suffix('*') {
         Some(prefix) if name.starts_with(prefix) => Some((prefix.len(), *value)),
@@ -107,7 +110,7 @@ pub(super) fn narrowest<T: Copy>(by_pattern: &[(String, T)], name: &str) -> Opti
 /// Checks settings without applying them.
 ///
 /// # Errors
-/// Returns an error if a pattern is invalid or the series limit is out of range.
+/// Returns an error if a pattern or its bounds are invalid, or the series limit is out of range.
 pub fn check_settings(settings: &RegistrySettings) -> Result<(), Error> {
     let RegistrySettings { precisions, buckets, family_limit, .. } = settings;
     for (pattern, _) in precisions {
@@ -157,6 +160,7 @@ pub(crate) fn in_setting(setting: &'static str) -> impl Fn(Error) -> Error {
 #[derive(Debug, Default)]
 pub(crate) struct Settings {
     pub(super) configured: RegistrySettings,
+    /// The name of the first metric that depended on the settings. `None` while they can change.
     pub(super) finalized_by: Option<String>,
 }
 

@@ -15,35 +15,37 @@ use tachometer_model::snapshot::slow::{SlowOperationParts, StagedMetric};
 /// concurrent insertions.
 const RECORDS: usize = 64;
 
-/// An operation as a table holds it: the slot of its histogram, its ID, its start, and its stages.
-type Record = [u64; HEADER + MAX_STAGES];
+/// An operation as a table holds it: the slot of its histogram, its ID, its start time, and the
+/// duration of each of its stages in nanoseconds.
+type Record = [u64; HEADER_WORDS + MAX_STAGES];
 /// The number of words before the stages in a [`Record`].
-const HEADER: usize = 3;
+const HEADER_WORDS: usize = 3;
 
 /// The slowest operations of all series of one metric.
 #[derive(Debug)]
 pub(crate) struct Slowest {
     metric: Arc<StagedMetric>,
-    table: Table<{ HEADER + MAX_STAGES }>,
+    table: Table<{ HEADER_WORDS + MAX_STAGES }>,
     /// Ensures that the warning about missed operations is logged only once.
     warning: Once,
 }
 
 impl Slowest {
-    /// Returns `false` if an operation that took `total` nanoseconds need not be offered.
+    /// Returns `false` if an operation that took `total_ns` is too fast to be kept, so that the
+    /// caller can skip [`Slowest::offer`].
     #[inline(always)]
-    pub(crate) fn admits(&self, total: u64) -> bool {
-        self.table.admits(total)
+    pub(crate) fn admits(&self, total_ns: u64) -> bool {
+        self.table.admits(total_ns)
     }
 
-    /// Offers an operation that took `total` nanoseconds, and was recorded in the histogram at
-    /// `slot`. `nanos` has the duration of each stage.
+    /// Adds an operation to the table if it is among the slowest. The operation took `total_ns`,
+    /// and was recorded in the histogram at `slot`. `nanos` has the duration of each stage.
     #[cold]
-    pub(crate) fn offer(&self, slot: u32, id: u64, start: Stamp, total: u64, nanos: &[u64]) {
-        self.table.offer(total, || {
+    pub(crate) fn offer(&self, slot: u32, id: u64, start: Stamp, total_ns: u64, nanos: &[u64]) {
+        self.table.offer(total_ns, || {
             let mut record: Record = Default::default();
-            record[..HEADER].copy_from_slice(&[slot.into(), id, start.to_bits()]);
-            for (word, nanos) in record[HEADER..].iter_mut().zip(nanos) {
+            record[..HEADER_WORDS].copy_from_slice(&[slot.into(), id, start.to_bits()]);
+            for (word, nanos) in record[HEADER_WORDS..].iter_mut().zip(nanos) {
                 *word = *nanos;
             }
             record
@@ -82,8 +84,8 @@ impl SlowestTables {
         Ok(slowest)
     }
 
-    /// Returns all tables. A table that no recorder refers to any more is included in this result,
-    /// but is removed from the list.
+    /// Returns all tables, and removes from the list those that no handle refers to any more. The
+    /// result includes the removed tables, so that their last operations are still reported.
     pub(crate) fn all(&mut self) -> Vec<Arc<Slowest>> {
         let mut all: Vec<_> =
             self.0.extract_if(.., |table| Arc::get_mut(table).is_some()).collect();
@@ -95,14 +97,15 @@ impl SlowestTables {
 /// The operations that were drained from the tables. They have no labels yet.
 #[derive(Debug)]
 pub(crate) struct DrainedOperations {
-    taken: Vec<(Arc<StagedMetric>, Vec<Record>)>,
+    /// Each metric that had operations, with their records.
+    by_metric: Vec<(Arc<StagedMetric>, Vec<Record>)>,
     /// The time of the drain, or `None` if there were no operations.
     now: Option<Stamp>,
 }
 
 impl DrainedOperations {
-    /// Empties `tables`. Called before the cut, so that the snapshot's histograms include all of
-    /// these operations.
+    /// Empties `tables`. Call this before reading the values for a snapshot, so that the snapshot's
+    /// histograms include all of these operations.
     pub(crate) fn from_tables(tables: &[Arc<Slowest>]) -> DrainedOperations {
         let drain = |slowest: &Arc<Slowest>| {
             let mut records = Vec::new();
@@ -118,19 +121,19 @@ impl DrainedOperations {
             }
             (!records.is_empty()).then(|| (slowest.metric.clone(), records))
         };
-        let taken: Vec<_> = tables.iter().filter_map(drain).collect();
+        let by_metric: Vec<_> = tables.iter().filter_map(drain).collect();
         // Read the clock only if there are operations. The first reading calibrates the clock, and
         // a program without timers should not pay for that.
-        let now = (!taken.is_empty()).then(Stamp::now);
-        DrainedOperations { taken, now }
+        let now = (!by_metric.is_empty()).then(Stamp::now);
+        DrainedOperations { by_metric, now }
     }
 
-    /// Returns the operations whose series are in `layout`, slowest first. `unix` is the Unix time
-    /// at which they were drained.
-    pub(crate) fn resolve(self, layout: &Layout, unix: Duration) -> Vec<SlowOperation> {
-        let DrainedOperations { taken, now: Some(now) } = self else { return Vec::new() };
+    /// Returns the operations whose series are in `layout`, slowest first. `unix_now` is the Unix
+    /// time at which they were drained.
+    pub(crate) fn resolve(self, layout: &Layout, unix_now: Duration) -> Vec<SlowOperation> {
+        let DrainedOperations { by_metric, now: Some(now) } = self else { return Vec::new() };
         let mut found = Vec::new();
-        for (metric, records) in taken {
+        for (metric, records) in by_metric {
             let Some(family) = layout.family(&metric.name) else { continue };
             for series in &family.series {
                 let slot = series.source.slot().map(|slot| slot as u64);
@@ -142,7 +145,7 @@ impl DrainedOperations {
                         metric: metric.clone(),
                         labels: series.labels.clone(),
                         id: *id,
-                        start: unix.saturating_sub(age),
+                        start: unix_now.saturating_sub(age),
                         nanos: *nanos,
                     };
                     found.push(parts.assemble());

@@ -1,8 +1,8 @@
 //! A sorted collection for the tables that have an entry for each series.
 //!
 //! The nodes of a `BTreeMap` are often half empty, and store keys apart from values. This
-//! collection takes the key from the item, and keeps its items in short blocks with little spare
-//! capacity.
+//! collection needs less memory: it reads the key from the item, and keeps its items in short
+//! blocks with little spare capacity.
 
 use std::ops::Range;
 
@@ -17,6 +17,7 @@ pub(super) trait Keyed {
     fn key(&self) -> usize;
 }
 
+/// Items in ascending order of their [keys](Keyed::key).
 #[derive(Debug)]
 pub(super) struct SortedList<T> {
     /// In ascending order. No block is empty, and items with the same key are in the same block.
@@ -82,7 +83,7 @@ impl<T: Keyed> SortedList<T> {
         &mut block.items[range]
     }
 
-    /// Adds `item` after the others that have its key.
+    /// Adds `item` after any existing items with the same key.
     pub(super) fn insert(&mut self, item: T) {
         if self.blocks.is_empty() {
             self.blocks = vec![Block { start: 0, items: Vec::new() }];
@@ -124,13 +125,13 @@ impl<T: Keyed> SortedList<T> {
         self.blocks.iter().flat_map(|block| &block.items)
     }
 
-    /// Returns one slice of items for each key that is at least `first`, in ascending order.
-    pub(super) fn groups_from(&mut self, first: usize) -> impl Iterator<Item = &mut [T]> {
-        let index = self.block_of(first);
+    /// Returns one slice of items for each key that is at least `min_key`, in ascending order.
+    pub(super) fn groups_from(&mut self, min_key: usize) -> impl Iterator<Item = &mut [T]> {
+        let index = self.block_of(min_key);
         self.blocks[index..]
             .iter_mut()
             .flat_map(|block| block.items.chunk_by_mut(|a, b| a.key() == b.key()))
-            .skip_while(move |group| group[0].key() < first)
+            .skip_while(move |group| group[0].key() < min_key)
     }
 }
 
@@ -152,6 +153,7 @@ mod tests {
         ) {
             let (mut list, mut model) = (SortedList::default(), Vec::new());
             for (serial, (operation, key, other)) in steps.into_iter().enumerate() {
+                // Two in three steps insert. `other` picks the item to remove and the key to query.
                 if operation > 0 {
                     list.insert((key, serial));
                     model.push((key, serial));
@@ -174,6 +176,7 @@ mod tests {
     fn blocks_of_distinct_keys_stay_short() {
         let mut list = SortedList::default();
         for serial in 0..101 {
+            // 37 and 101 are coprime, so this inserts each key below 101 once, in shuffled order.
             list.insert((serial * 37 % 101, serial));
             assert!(list.blocks.iter().all(|block| block.items.len() < MAX_ITEMS));
         }

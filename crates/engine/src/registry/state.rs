@@ -33,12 +33,12 @@ use tachometer_model::{Definition, Error, Kind};
 #[derive(Debug, Default)]
 pub(crate) struct Inner {
     tables: Mutex<Tables>,
-    /// Held while waiting for `tables`, so that a thread which relocks `tables` for each chunk
-    /// cannot overtake a thread that is already waiting.
+    /// Makes locking fair. A thread holds this while it waits for `tables`, so a scan that unlocks
+    /// and relocks `tables` for each chunk cannot overtake the waiting thread.
     turnstile: Mutex<()>,
     pub(super) created: CreationTime,
-    /// A copy of the settings that can be read without the lock, once they can no longer change
-    /// because a histogram has used them.
+    /// A copy of the settings that can be read without the lock. It is set when a histogram first
+    /// uses the settings, after which they cannot change.
     pub(super) final_settings: OnceBox<RegistrySettings>,
     /// Whether a collector was ever added. Relaxed: a snapshot has to call only the collectors
     /// whose registration happened before it.
@@ -63,8 +63,9 @@ pub(crate) struct Tables {
     pub(crate) families: BTreeMap<String, Family>,
     /// Maps each name that a family's samples use, such as `size_bucket`, to the family's name.
     pub(super) claims: BTreeMap<String, String>,
-    /// The histograms whose series have a [pair of slots](tachometer_model::durations). The value
-    /// is the definition that snapshots use once the histogram has recorded a duration.
+    /// The histograms whose series have a [pair of slots](tachometer_model::durations), by name.
+    /// The value is `None` until the histogram has recorded a duration, and is then the definition
+    /// that snapshots use.
     pub(super) paired: BTreeMap<String, Option<Arc<Definition>>>,
     /// The registrations of each scope.
     pub(super) scopes: Scopes,
@@ -72,13 +73,14 @@ pub(crate) struct Tables {
     pub(super) ended: VecDeque<Arc<Registration>>,
     /// The families of up-down counters that have an overflow series.
     pub(super) overflowed: List<Weak<Members>>,
-    /// The changes since the latest layout.
+    /// The series that were added and removed since the latest [layout](super::layout).
     pub(super) edits: EditLog,
     /// The label sets that series share.
     pub(super) labels: Interner,
     /// The lookup keys that members of different families share.
     pub(super) member_keys: RecentKeys,
-    /// Whether the registry has ever had an external or a standalone series.
+    /// Whether the registry has ever had an [external](super::external) or a
+    /// [standalone](crate::standalone) series.
     pub(super) had_external: bool,
     /// What standalone series need in order to continue earlier registrations.
     pub(super) resumption: Resumption,
@@ -86,25 +88,25 @@ pub(crate) struct Tables {
     /// quantile's registration.
     pub(super) final_quantiles: BTreeMap<u64, crate::sketch::FinalQuantile>,
     /// See [`request_scrape_times`](super::external::request_scrape_times).
-    pub(super) has_history: bool,
+    pub(super) needs_scrape_times: bool,
     /// The number of layout builds that were started, modulo 256. This is unrelated to the kernel's
     /// epochs.
     pub(super) epoch: u8,
     pub(crate) rejected: Vec<Rejected>,
     pub(crate) settings: Settings,
-    /// The hooks that are called before each cut.
+    /// The hooks that are called before each snapshot.
     pub(super) collectors: List<Hook>,
     /// The slowest operations of each metric that has stages.
     pub(crate) slowest: SlowestTables,
     /// The callbacks to run when an engine starts.
     pub(super) deferred: Vec<Deferred>,
-    /// The sweepers that expire an adapter's idle series after each cut.
+    /// The callbacks that run during each snapshot, for example to expire idle series of adapters.
     pub(super) sweepers: List<Weak<dyn Sweep>>,
     /// `Some` while an engine runs on this registry. The value is [`locks::forks`] in the process
     /// that started the engine, so a forked child can tell that the engine is not its own.
     engine_fork_generation: Option<u64>,
-    /// The fork generation and the last complete snapshot of the previous engine. The next engine
-    /// takes the creation times of the series from it.
+    /// The previous engine's `engine_fork_generation` and its last complete snapshot. The next
+    /// engine takes the creation times of the series from that snapshot.
     pub(super) last_snapshot: Option<(u64, Arc<dyn Any + Send + Sync>)>,
     /// The descriptions of the bundles that are registered here.
     pub(super) bundles: Vec<Arc<crate::declaration::Bundle>>,
@@ -147,7 +149,8 @@ impl Inner {
     }
 
     /// Marks the registry as served by an engine. `fork_generation` is [`locks::forks`] in the
-    /// calling process. Returns the previous engine's last snapshot.
+    /// calling process. Returns the previous engine's last snapshot, or an error if an engine is
+    /// already running.
     pub(crate) fn claim_engine<T: Any + Send + Sync>(
         &self,
         fork_generation: u64,
@@ -176,7 +179,8 @@ impl Inner {
             last_snapshot.map(|last_snapshot| (fork_generation, last_snapshot as _));
         tables.edits.stop();
         let removed = tables.remove_ended(usize::MAX);
-        // A callback's destructor may use the registry.
+        // Unlock before dropping the removed series, because the destructor of a gauge callback may
+        // use the registry.
         drop((tables, setup));
         drop(removed);
     }
@@ -213,7 +217,8 @@ impl Tables {
         Ok(self.checked_family(definition))
     }
 
-    /// The family of a `definition` that has passed [`Tables::check`].
+    /// Returns the family of a `definition` that has passed [`Tables::check`]. Creates the family
+    /// if necessary, and clears its `is_external` flag.
     pub(super) fn checked_family(&mut self, definition: &Definition) -> &mut Family {
         let family = self.families.entry(definition.name.clone()).or_insert_with(|| {
             for claim in definition.claims() {
@@ -243,8 +248,9 @@ impl Tables {
         }
     }
 
-    /// Returns the series that have `labels` in `scope` if they are registered. Returns an error if
-    /// only some are registered, or if they are not in consecutive slots.
+    /// Looks up one series in `scope` for each label set in `labels`, and returns their slots.
+    /// Returns `None` if none of the series is registered. Returns an error if only some are
+    /// registered, or if they are not in consecutive slots.
     pub(super) fn find(
         &self,
         definition: &Definition,
@@ -295,13 +301,13 @@ impl Tables {
                     self.edits.push(|| Edit::add(&family.definition, paired_definition, &series));
                     family.series.insert(series);
                 }
-                // The final value of the ended series must be published first. External gauges wait
-                // too, because the `_sum` of a summary is an external gauge and must stay in step
-                // with the `_count`.
+                // Make the new series wait until the final value of the ended series has been
+                // published. External gauges wait too, because the `_sum` of a summary is an
+                // external gauge and must stay consistent with the `_count`.
                 Some(ended) if is_cumulative(definition.kind) || ended.is_external() => {
                     family.waiting.entry(labels.to_labels()).or_default().push(series);
                 }
-                // A newer value supersedes the final one.
+                // Only the latest value of other kinds matters, so replace the ended series now.
                 Some(ended) => {
                     self.edits.push(|| Edit::remove(ended));
                     self.edits.push(|| Edit::add(&family.definition, paired_definition, &series));

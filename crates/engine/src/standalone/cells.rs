@@ -1,10 +1,13 @@
 //! A standalone series: its slots, and how it is read. A [`Handle`](super::Handle) updates it.
 //!
+//! Each thread has storage of its own, its *shard*. A *slot* is a position in every shard, and a
+//! *cut* adds the updates in all shards to the totals of the process.
+//!
 //! A program can have hundreds of thousands of series, most of which are rarely updated. If each
 //! took memory in the shard of every thread that touches it, memory would grow as series times
-//! threads. Only the process's first [`DENSE_SLOTS`] slots therefore start out in shards. Later
-//! series are *sparse*: they are updated in the storage that all threads share, until they are
-//! updated often enough to move to the shards.
+//! threads. Only the process's first [`DENSE_SLOTS`] slots therefore start out *dense*, that is, in
+//! the shards. Later series are *sparse*: they are updated in the storage that all threads share,
+//! until they are updated often enough to move to the shards.
 
 use super::metric::{Common, Type};
 use super::totals::next_creation_number;
@@ -56,19 +59,21 @@ pub struct Series {
     /// For a sparse series: the low 16 bits of an epoch (a period between two cuts) in the upper
     /// half, and the number of updates in that epoch in the lower half. The count is approximate
     /// under contention.
-    heat: AtomicU32,
+    recent_updates: AtomicU32,
     /// The slot of a histogram's detail, allocated when the series is first included in a registry.
-    /// It is stored with release ordering once the slot is open.
+    /// It is stored with release ordering once the slot is ready for updates.
     pub(super) detail: AtomicU32,
     /// See [`next_creation_number`].
     pub(super) creation_number: u64,
+    /// The hash of `key`.
     hash: u64,
+    /// The label values.
     pub(super) key: Box<[Field]>,
     pub(super) common: Arc<Common>,
     /// The values of a series for which no slots were available.
-    locked: Option<Box<Mutex<Vec<u64>>>>,
-    /// Whether the series was removed from its `SeriesMap`. Relaxed: a stale `false` exports a
-    /// refused series in one more snapshot.
+    locked_values: Option<Box<Mutex<Vec<u64>>>>,
+    /// Whether the series was removed from its `SeriesMap`. Relaxed: at worst, a stale `false`
+    /// makes a series that a registry refused appear in one more snapshot.
     pub(super) is_removed: AtomicBool,
 }
 
@@ -139,13 +144,13 @@ impl Series {
         Series {
             route: AtomicU32::new(if dense.is_some() { slot } else { slot | SPARSE }),
             slot,
-            heat: AtomicU32::new(0),
+            recent_updates: AtomicU32::new(0),
             detail: AtomicU32::new(NO_DETAIL),
             creation_number: next_creation_number(),
             hash: hash_of(values),
             key: key_of(values),
             common: common.clone(),
-            locked: range.is_none().then(|| Box::new(Mutex::new(vec![0; words]))),
+            locked_values: range.is_none().then(|| Box::new(Mutex::new(vec![0; words]))),
             is_removed: AtomicBool::new(false),
         }
     }
@@ -183,12 +188,13 @@ impl Series {
 
     /// Returns the series' slots. The range is empty if its values are behind a mutex.
     pub(super) fn slots(&self) -> Range<usize> {
-        let len = if self.locked.is_some() { 0 } else { self.common.value_type.words() };
+        let len = if self.locked_values.is_some() { 0 } else { self.common.value_type.words() };
         self.slot as usize..self.slot as usize + len
     }
 
+    /// Locks and returns the values of a series without slots. Returns `None` if it has slots.
     pub(super) fn locked(&self) -> Option<Held<'_, Vec<u64>>> {
-        self.locked.as_deref().map(lock)
+        self.locked_values.as_deref().map(lock)
     }
 
     #[inline(always)]
@@ -199,17 +205,17 @@ impl Series {
     /// Counts `n` updates of a sparse series in `epoch`, and moves it to the shards once it reaches
     /// [`HOT_UPDATES`] in one epoch.
     pub(super) fn count_updates(&self, epoch: u64, n: u32) {
-        let heat = self.heat.load(Ordering::Relaxed);
+        let recent_updates = self.recent_updates.load(Ordering::Relaxed);
         let epoch = u32::from(epoch as u16);
-        let updates = if heat >> 16 == epoch { u32::from(heat as u16) + n } else { n };
-        self.heat.store(epoch << 16 | updates, Ordering::Relaxed);
+        let updates = if recent_updates >> 16 == epoch { u32::from(recent_updates as u16) + n } else { n };
+        self.recent_updates.store(epoch << 16 | updates, Ordering::Relaxed);
         if updates >= HOT_UPDATES {
             self.make_dense();
         }
     }
 
-    /// Moves the series to the shards. Must be called before the first update of a shard, so that a
-    /// reader that sees the update also reads the shards.
+    /// Moves the series to the shards. Call this before the series is first updated in a shard,
+    /// because readers skip the shards for as long as the series is sparse.
     pub(super) fn make_dense(&self) {
         self.route.store(self.slot, Ordering::Relaxed);
     }
@@ -246,6 +252,8 @@ impl Series {
             return HistogramValue::new(words.iter().copied());
         }
         let mut cutter = locks::cutter();
+        // If the cut is incomplete, add the pending updates of each slot, although the slots may
+        // then be inconsistent with each other.
         if self.drain(&mut cutter) {
             HistogramValue::new(self.slots().map(|slot| cutter.scalar(slot)))
         } else {
@@ -270,6 +278,7 @@ impl Series {
             return;
         }
         let mut cutter = locks::cutter();
+        // Clearing a float while updates are pending could leave a rounding error, so drain first.
         if self.common.value_type.has_float_cell() {
             self.drain(&mut cutter);
         }
@@ -278,7 +287,7 @@ impl Series {
     }
 
     /// Whether each HDR bucket has at least as many values as the same bucket of `old`.
-    fn detail_covers(&self, old: &Series, cutter: &Cutter) -> bool {
+    fn has_detail_at_least(&self, old: &Series, cutter: &Cutter) -> bool {
         let detail = |series: &Series| {
             let slot =
                 Some(series.detail.load(Ordering::Acquire)).filter(|slot| *slot != NO_DETAIL);
@@ -323,7 +332,7 @@ impl StandaloneSeries for Series {
             }
             // Skip the sum, which can decrease.
             Type::Histogram(_) => {
-                pairs.skip(1).all(|(new, old)| new >= old) && self.detail_covers(old, cutter)
+                pairs.skip(1).all(|(new, old)| new >= old) && self.has_detail_at_least(old, cutter)
             }
             _ => pairs.all(|(new, old)| new >= old),
         }
@@ -332,7 +341,7 @@ impl StandaloneSeries for Series {
 
 impl Drop for Series {
     fn drop(&mut self) {
-        if self.locked.is_none() {
+        if self.locked_values.is_none() {
             let slots = self.slots();
             retire(slots::Range { class: Class::Scalar, slot: slots.start, len: slots.len() });
             retire_detail(*self.detail.get_mut(), DETAIL_PRECISION);

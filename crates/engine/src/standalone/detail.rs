@@ -1,4 +1,7 @@
-//! Buffers the HDR bucket counts (the *detail*) of a local histogram until it is flushed.
+//! Buffers values for the `LocalHistogram` of the `prometheus` packages until it is flushed.
+//!
+//! The buffer holds the histogram's *detail*: the fine HDR buckets that a histogram has in addition
+//! to the buckets of its bounds.
 
 use super::cells::{DETAIL_PRECISION, Series};
 use std::collections::HashMap;
@@ -28,11 +31,11 @@ impl LocalDetail {
     #[inline]
     pub fn observe(&mut self, series: &Series, value: f64) {
         if let Some(value) = series.bucket_cells(series.slot).in_detail(value) {
-            self.count(value);
+            self.add(value);
         }
     }
 
-    fn count(&mut self, value: u64) {
+    fn add(&mut self, value: u64) {
         let bucket = self.buckets.entry(shape_of(DETAIL_PRECISION).locate(value));
         let bucket = bucket.or_insert(Bucket { min: value, max: value, count: 0 });
         bucket.min = bucket.min.min(value);
@@ -45,8 +48,9 @@ impl LocalDetail {
         self.buckets.clear();
     }
 
-    /// Returns updates that add the buffered counts to the HDR histogram in `slot`, preserving the
-    /// minimum and the maximum.
+    /// Returns updates that add the buffered counts to the HDR histogram in `slot`. For each
+    /// bucket, one value is recorded as the bucket's minimum and the rest as its maximum, so that
+    /// the histogram's extremes stay exact.
     pub(super) fn updates(&self, slot: u32) -> impl Iterator<Item = Update> + Clone {
         let values = self
             .buckets

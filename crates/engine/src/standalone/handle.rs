@@ -2,6 +2,9 @@
 //!
 //! With many series, the cost of an update is dominated by cache misses. A handle therefore has
 //! copies of everything that an update needs, and rarely reads the [`Series`] itself.
+//!
+//! A series is normally updated in the calling thread's own storage, its *shard*. A *sparse* series
+//! is updated in storage that all threads share; see [`cells`](super::cells).
 
 use super::cells::{NO_SLOT, SPARSE, Series};
 use super::detail::LocalDetail;
@@ -26,11 +29,11 @@ const SAMPLE_EVERY: u32 = 16;
 pub struct Handle {
     series: Arc<Series>,
     /// A copy of the series' route: its slot, plus [`SPARSE`] if it is not updated in the shards.
-    /// The copy may keep that flag after the original has lost it. Release and acquire, so that the
-    /// change of the series' route happens before each update of a shard.
+    /// The copy may still have that flag after it was cleared in the series. Release and acquire,
+    /// so that the change of the series' route happens before each update of a shard.
     route: AtomicU32,
-    /// A copy of the slot of the series' detail, or [`NO_DETAIL`] if it is not known yet. Release
-    /// and acquire, like the original.
+    /// A copy of the slot of a histogram's HDR buckets (its *detail*), or [`NO_DETAIL`] if that
+    /// slot is not known yet. Release and acquire, like the field of the series.
     detail: AtomicU32,
 }
 
@@ -101,7 +104,7 @@ impl Handle {
         self.apply([Update::AddFloat { slot: self.first_slot(), value }].into_iter());
     }
 
-    /// Applies `updates` atomically, on the general path.
+    /// Applies `updates` atomically. This is slower than the fast paths, but handles every case.
     #[inline(always)]
     fn apply(&self, updates: impl Iterator<Item = Update> + Clone) {
         if self.first_slot() == NO_SLOT {
@@ -115,8 +118,8 @@ impl Handle {
                 }
                 return;
             }
-            // The thread has a staged group open, which writes to the thread's own shard, so the
-            // series must move to the shards.
+            // `apply_shared` fails if the thread is holding back a group of updates, which it will
+            // write to its own shard. The series must therefore move to the shards.
             self.series.make_dense();
             self.route.store(self.series.slot, Ordering::Release);
         }
@@ -126,6 +129,8 @@ impl Handle {
         }
     }
 
+    /// Applies `updates` to a series that has no slots, and keeps its values behind a mutex. The
+    /// slot of each update is [`NO_SLOT`] plus the index of the value.
     #[cold]
     fn apply_locked(&self, updates: impl Iterator<Item = Update>) {
         let Some(mut words) = self.series.locked() else { return };
@@ -244,7 +249,7 @@ impl HistogramHandle {
     }
 
     /// Adds values that were counted elsewhere, as one update. `counts` has one entry for each
-    /// bucket, and `detail` must contain the same values.
+    /// bucket. `detail` must have buffered the values that `counts` describes.
     pub fn add_buckets(
         &self,
         sum: f64,
@@ -252,6 +257,7 @@ impl HistogramHandle {
         detail: &LocalDetail,
     ) {
         let cells = self.cells(self.handle.first_slot());
+        // The first slot holds the sum, and the buckets follow it.
         let slots = cells.slot + 1..cells.slot + self.common().value_type.words() as u32;
         let used = slots.zip(counts).filter(|(_, n)| *n != 0);
         let sum = Update::AddFloat { slot: cells.slot, value: sum };
@@ -259,6 +265,7 @@ impl HistogramHandle {
         self.handle.apply([sum].into_iter().chain(buckets).chain(detail.updates(cells.detail)));
     }
 
+    /// Returns the storage that an update writes to, given the series' first slot or its route.
     #[inline(always)]
     fn cells(&self, slot: u32) -> BucketCells {
         let mut detail = self.handle.detail.load(Ordering::Acquire);
@@ -283,7 +290,8 @@ impl HistogramHandle {
 #[inline]
 fn is_sampled() -> bool {
     thread_local!(static STATE: Cell<u32> = const { Cell::new(0) });
-    // The high bits of a linear congruential generator.
+    // A linear congruential generator with the constants from Numerical Recipes. The comparison
+    // below depends on its high bits, which are the most random.
     let state = STATE.get().wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
     STATE.set(state);
     state <= u32::MAX / SAMPLE_EVERY

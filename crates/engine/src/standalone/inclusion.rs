@@ -1,10 +1,12 @@
 //! Includes a standalone metric in a registry.
 //!
-//! Each series of the metric is registered there, and the registry borrows the series' slots. The
-//! registry's own metrics take precedence, as they do over external series. A series that cannot be
-//! registered, or that was evicted, is instead [published](Publisher) as an external series before
-//! each snapshot. The publisher exports what it can, such as a histogram whose bounds differ from
-//! those of its family, and reports the rest.
+//! Each series of the metric is registered there, and the registry reads the series' own storage
+//! slots. In a conflict, the registry's own metrics take precedence.
+//!
+//! A series is *refused* if it cannot be registered or was evicted. Before each snapshot, the
+//! values of refused series are copied and [published](Publisher) as external series instead. The
+//! publisher can resolve some conflicts, such as a histogram whose bounds differ from those of its
+//! family. It reports the series that it cannot export.
 
 use super::cells::{DETAIL_PRECISION, Series};
 use super::metric::{Metric, Type};
@@ -61,7 +63,7 @@ impl Inclusion {
         };
         let view = Arc::new(View {
             registry: registry.downgrade(),
-            only: match &metric {
+            only_series: match &metric {
                 Metric::One(series) => Some(Arc::downgrade(series)),
                 Metric::Many(_) => None,
             },
@@ -100,12 +102,13 @@ impl Drop for Inclusion {
     }
 }
 
-/// One inclusion of a metric in a registry, as the metric sees it.
+/// The state of one [`Inclusion`]. The metric keeps a list of these, so that it can add and end its
+/// series in each registry.
 #[derive(Debug)]
 pub(super) struct View {
     pub(super) registry: WeakRegistry,
-    /// Set if only this series of the map is included.
-    only: Option<Weak<Series>>,
+    /// The included series, if the inclusion is of a single series and not of a whole map.
+    only_series: Option<Weak<Series>>,
     definition: Definition,
     /// Whether `definition` passed validation. If not, every series is refused.
     is_valid: bool,
@@ -123,10 +126,11 @@ impl View {
     /// The registry, if it still exists and this view includes `series`.
     fn registry_of(&self, series: &Arc<Series>) -> Option<Registry> {
         let is_included =
-            self.only.as_ref().is_none_or(|only| only.as_ptr() == Arc::as_ptr(series));
+            self.only_series.as_ref().is_none_or(|only| only.as_ptr() == Arc::as_ptr(series));
         self.registry.upgrade().filter(|_| is_included)
     }
 
+    /// Registers `series` if this view includes it. On failure, adds it to the refused series.
     pub(super) fn add(&self, series: &Arc<Series>) {
         let Some(registry) = self.registry_of(series) else { return };
         let lend_slots = |slots: &mut Slots| {
@@ -162,13 +166,14 @@ impl View {
         }
     }
 
+    /// Returns the current values of the refused series, and forgets those that were removed.
     fn read_refused(&self) -> CollectedFamily {
         let is_included =
-            |series: &Series| self.only.is_some() || !series.is_removed.load(Ordering::Relaxed);
+            |series: &Series| self.only_series.is_some() || !series.is_removed.load(Ordering::Relaxed);
         let all = self.refused.retain(is_included);
         let read = |series: &Arc<Series>| {
             let labels = self.labels(series).map(|(name, value)| (name.into(), value.into()));
-            (labels.collect(), collect(series))
+            (labels.collect(), read_value(series))
         };
         let name = self.definition.name.clone();
         let help = self.definition.help.clone();
@@ -176,7 +181,7 @@ impl View {
     }
 }
 
-fn collect(series: &Series) -> CollectedValue {
+fn read_value(series: &Series) -> CollectedValue {
     match series.value_type() {
         Type::Histogram(bounds) => {
             let value = series.histogram();

@@ -49,11 +49,13 @@ impl Type {
         matches!(self, Type::Gauge | Type::SignedGauge | Type::UnsignedGauge)
     }
 
+    /// Whether the first slot of a series accumulates an `f64`: a counter's total or a histogram's
+    /// sum.
     pub(super) fn has_float_cell(&self) -> bool {
         matches!(self, Type::FloatCounter | Type::Histogram(_))
     }
 
-    /// The number of slots of one series.
+    /// The number of storage slots of one series. Each slot holds one 64-bit word.
     pub(super) fn words(&self) -> usize {
         match self {
             // One slot for each bound, one for the `+Inf` bucket, and one for the sum.
@@ -72,6 +74,7 @@ pub(super) struct Common {
     /// Whether a registry has ever included one of the series, which may then have HDR buckets.
     /// Relaxed: it is only a hint for handles to reload their series' detail slot.
     pub(super) is_included: AtomicBool,
+    /// A value that the creator of the metric supplied; see [`Series::attachment`].
     pub(super) attachment: Box<dyn Any + Send + Sync>,
     /// One view for each registry that includes the metric. The lock also orders all changes to the
     /// metric's set of series.
@@ -88,6 +91,7 @@ impl Common {
         Arc::new(Common { value_type, bounds, scale, is_included, attachment, views })
     }
 
+    /// Locks the list of views.
     pub(super) fn views(&self) -> Views<'_> {
         let list = lock(&self.views);
         Views {
@@ -115,8 +119,8 @@ pub enum Metric {
 }
 
 impl Metric {
-    /// Creates a series with the label values `values`. The series owns `attachment`, whose
-    /// destructor must not use tachometer.
+    /// Creates a series with the label values `values`. `attachment` is any value that the caller
+    /// wants to retrieve later with [`Series::attachment`]. Its destructor must not use tachometer.
     pub fn new_series(
         value_type: Type,
         attachment: impl Any + Send + Sync,
@@ -150,7 +154,7 @@ pub struct SeriesMap {
     common: Arc<Common>,
 }
 
-// No code of the application runs while the map changes.
+// A panic cannot leave the map half changed, because no application code runs during a change.
 impl std::panic::UnwindSafe for SeriesMap {}
 impl std::panic::RefUnwindSafe for SeriesMap {}
 
@@ -163,7 +167,7 @@ impl SeriesMap {
     /// Returns the series of `values`, if it exists. This takes no lock.
     #[inline(always)]
     pub fn get(&self, values: &[impl AsRef<str>]) -> Option<Arc<Series>> {
-        // A lookup of a fixed number of values keeps them in registers.
+        // Use arrays for the common lengths, so that the lookup can keep the values in registers.
         match values {
             [a] => self.get_array([a.as_ref()]),
             [a, b] => self.get_array([a.as_ref(), b.as_ref()]),
@@ -199,6 +203,7 @@ impl SeriesMap {
         )
     }
 
+    /// Returns the series of `values`. The caller holds the lock of the metric's views.
     fn find_locked(&self, values: &[&str]) -> Option<Arc<Series>> {
         with_packed(values, |values| {
             self.table.find(hash_of(values), |series| is_key(&series.key, values))
@@ -223,15 +228,17 @@ impl SeriesMap {
 
     /// Removes the series of `values`, and returns whether it existed. Its handles keep working.
     pub fn remove(&self, values: &[&str]) -> bool {
-        self.remove_all(Ending::Removed, || Vec::from_iter(self.find_locked(values))) > 0
+        self.remove_found(Ending::Removed, || Vec::from_iter(self.find_locked(values))) > 0
     }
 
     /// Removes all series.
     pub fn clear(&self) {
-        self.remove_all(Ending::Cleared, || self.table.to_vec());
+        self.remove_found(Ending::Cleared, || self.table.to_vec());
     }
 
-    fn remove_all(&self, ending: Ending, find: impl FnOnce() -> Vec<Arc<Series>>) -> usize {
+    /// Removes the series that `find` returns, ends them in each registry, and returns how many
+    /// there were.
+    fn remove_found(&self, ending: Ending, find: impl FnOnce() -> Vec<Arc<Series>>) -> usize {
         let views = self.common.views();
         let removed = find();
         for series in &removed {

@@ -1,13 +1,16 @@
 //! Metrics that exist outside any registry, for the `prometheus` packages.
 //!
-//! In that API a metric is created first, and can then be added to any number of registries. A
-//! [`Series`] therefore owns its slots, and updates them as any other handle does. While a
-//! [`Metric`] is [included](Inclusion) in a registry, each of its series is also an ordinary series
-//! there, and is part of the consistent cut of each snapshot. Without an engine, [`Totals`] makes
-//! its own cut to read the series.
+//! In the `prometheus` API, a metric is created first, and can then be added to any number of
+//! registries. A [`Series`] therefore owns its *slots*, which are its positions in each thread's
+//! storage. It is updated in the same way as a registered series.
 //!
-//! Locks are taken in this order: a metric's list of inclusions (`views`), the cutter, the slots, a
-//! registry. No application code runs under any of them, or during a lookup.
+//! While a [`Metric`] is [included](Inclusion) in a registry, each of its series is also an
+//! ordinary series there. It is then part of each snapshot's *cut*, which reads a consistent state
+//! from all threads. Without an engine, [`Totals`] makes its own cut to read the series.
+//!
+//! Locks are taken in this order: a metric's list of inclusions (`views`), `locks::cutter`,
+//! `locks::setup`, and a registry's lock. No application code runs under any of these locks, or
+//! during a lookup.
 
 mod cells;
 mod detail;

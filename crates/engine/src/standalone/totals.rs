@@ -1,4 +1,8 @@
-//! The values of standalone series in one consistent cut, without an engine.
+//! Reads the values of standalone series without an engine.
+//!
+//! The values come from a *cut*, which adds a consistent set of updates from all threads to the
+//! totals of the process. Each total is one word, and a series' *slots* are the indices of its
+//! words.
 
 use super::cells::{HistogramValue, Series};
 use super::metric::Type;
@@ -15,7 +19,8 @@ const MAX_DIRECT_READS: usize = 256;
 /// therefore before any cut that contains an update of it.
 static CREATED_SERIES: AtomicU64 = AtomicU64::new(0);
 
-/// Returns the creation number for a series whose slots were just allocated.
+/// Counts a series whose slots were just allocated, and returns its *creation number*: the number
+/// of series that were created before it.
 pub(super) fn next_creation_number() -> u64 {
     CREATED_SERIES.fetch_add(1, Ordering::Relaxed)
 }
@@ -26,11 +31,11 @@ pub(super) fn next_creation_number() -> u64 {
 /// series that was created after the totals reads as zero.
 #[derive(Debug)]
 pub struct Totals {
-    /// The slot of the first word.
-    first: usize,
+    /// The slot whose total is `words[0]`.
+    first_slot: usize,
     words: Vec<u64>,
-    /// The number of series that were created before the copy. A later series may reuse slots that
-    /// are in the copy.
+    /// The number of series that were created before the copy. A later series must not be read from
+    /// the copy, because it may have reused the slots of an earlier series.
     created_series: u64,
     /// Whether each series is read directly instead of from the copy.
     reads_directly: bool,
@@ -53,7 +58,7 @@ impl Totals {
             other => !other.is_gauge() && series.len() > MAX_DIRECT_READS,
         });
         if !needs_cut {
-            return Totals { first: 0, words: Vec::new(), created_series: 0, reads_directly: true };
+            return Totals { first_slot: 0, words: Vec::new(), created_series: 0, reads_directly: true };
         }
         let slots = || series.iter().map(|series| series.slots()).filter(|range| !range.is_empty());
         let first = slots().map(|range| range.start).min();
@@ -63,15 +68,16 @@ impl Totals {
 
     fn of_slots(slots: Range<usize>) -> Totals {
         with_cut(|cutter, cut| Totals {
-            first: slots.start,
+            first_slot: slots.start,
             words: cutter.scalars(slots).to_vec(),
             created_series: CREATED_SERIES.load(Ordering::Relaxed),
-            // An incomplete cut lacks the float additions of a stuck thread, and is not consistent
-            // in any case.
+            // A cut is incomplete if a thread is stuck in an update. Read directly in that case:
+            // the cut lacks that thread's float additions, and is not consistent anyway.
             reads_directly: !cut.is_complete(),
         })
     }
 
+    /// Returns the bits in `slot`, which is one of the slots of `series`.
     fn word(&self, series: &Series, slot: usize) -> u64 {
         if self.reads_directly {
             return if series.value_type().is_gauge() {
@@ -80,7 +86,7 @@ impl Totals {
                 series.latest(slot..slot + 1)
             };
         }
-        let word = self.words.get(slot.wrapping_sub(self.first));
+        let word = self.words.get(slot.wrapping_sub(self.first_slot));
         word.copied().filter(|_| series.creation_number < self.created_series).unwrap_or(0)
     }
 

@@ -35,8 +35,10 @@ pub struct Summaries {
     like_exporter: bool,
     precision: Precision,
     expire_after: Option<Duration>,
+    /// The labels of the scope that the metric was registered through.
     scope: LabelPairs,
     time: Arc<SnapshotTime>,
+    /// Ensures that `collect` and `time` are added to the registry's callbacks only once.
     hooks_added: Once,
     /// Locked only under [`locks::external`], which `fork` waits for.
     state: Mutex<State>,
@@ -45,16 +47,19 @@ pub struct Summaries {
 }
 
 /// The time of the last snapshot on the engine's clock, in nanoseconds, or [`NEVER`].
-// This is separate from `Summaries`, because a sweep must not be the last owner of a `Summaries`:
-// its destructor waits for the snapshot that the sweep is part of.
+// The registry updates this during each snapshot, and holds a reference while it does. If that were
+// the last reference to a `Summaries`, the destructor would wait for the same snapshot and
+// deadlock. The time is therefore a separate allocation.
 #[derive(Debug)]
 struct SnapshotTime(AtomicU64);
 
+/// The [`SnapshotTime`] before the first snapshot.
 const NEVER: u64 = u64::MAX;
 
 #[derive(Debug)]
 struct State {
     series: BTreeMap<LabelPairs, Series>,
+    /// Publishes the values of `series` in the registry.
     collected: Collected,
     /// Whether `series` has changed since `collected` was updated.
     is_stale: bool,
@@ -67,8 +72,9 @@ struct Series {
     /// The totals since the series was created or last expired.
     sum: f64,
     count: u64,
+    /// The [`SnapshotTime`] at which new values were last collected.
     updated_at: Duration,
-    /// `None` if the series has expired.
+    /// The value to publish, or `None` if the series has expired.
     value: Option<CollectedValue>,
 }
 
@@ -152,8 +158,9 @@ impl Summaries {
         Ok(family)
     }
 
-    /// Calls `change` under the locks. `change` must not log, because a logger may record metrics.
-    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+    /// Calls `change` with the locked state. `change` must not log, because a logger that records
+    /// metrics could deadlock.
+    fn with_state<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let _no_fork = locks::external();
         change(&mut self.state.lock())
     }
@@ -169,7 +176,7 @@ impl Summaries {
         labels: LabelPairs,
         limit: usize,
     ) -> Result<Option<(Summary, bool)>, Error> {
-        self.change(|state| self.find_or_add(state, labels, limit))
+        self.with_state(|state| self.find_or_add(state, labels, limit))
     }
 
     fn find_or_add(
@@ -202,7 +209,7 @@ impl Summaries {
             updated_at: Duration::ZERO,
             value: None,
         };
-        series.value = Some(self.value(&series));
+        series.value = Some(self.compute_value(&series));
         state.series.insert(labels.clone(), series);
         state.is_stale = true;
         // The first series is published at once, to find out whether the name is free.
@@ -216,9 +223,11 @@ impl Summaries {
         Ok(Some((Summary(recorded), true)))
     }
 
+    /// Updates and publishes all series, and drops the expired series that have no handles. Called
+    /// before each snapshot.
     fn collect(&self) {
         let now = self.time.get();
-        let error = self.change(|state| {
+        let error = self.with_state(|state| {
             let State { series, is_stale, .. } = state;
             series.retain(|_, series| {
                 // Check for handles before reading the dirty flag: without handles, nothing can set
@@ -238,14 +247,14 @@ impl Summaries {
     /// Brings the value of `series` up to date, and returns whether it has changed.
     fn update(&self, series: &mut Series, now: Option<Duration>) -> bool {
         let recorded = &*series.recorded;
-        // Until the time is known, the series stays dirty, so that its values get the time of the
-        // next snapshot.
+        // Before the first snapshot, `now` is `None`. Leave the flag set in that case, so that the
+        // next call assigns a time to these values.
         let is_dirty = recorded.is_dirty.swap(now.is_none(), SeqCst);
         let window = self.settings.window;
         let has_changed = is_dirty | now.is_some_and(|now| series.window.expire(now, window));
         if is_dirty {
-            let taken = series.window.take(&recorded.sketch, now, window / SLICES);
-            series.count = series.count.wrapping_add(taken);
+            let added = series.window.drain_from(&recorded.sketch, now, window / SLICES);
+            series.count = series.count.wrapping_add(added);
             series.sum += f64::from_bits(recorded.sum.swap(0, SeqCst));
             series.updated_at = now.unwrap_or_default();
         }
@@ -260,17 +269,17 @@ impl Summaries {
             return series.value.take().is_some();
         }
         if has_changed {
-            series.value = Some(self.value(series));
+            series.value = Some(self.compute_value(series));
         }
         has_changed
     }
 
-    fn value(&self, series: &Series) -> CollectedValue {
+    fn compute_value(&self, series: &Series) -> CollectedValue {
         let requested = &self.settings.quantiles;
         let values =
-            series.window.quantiles(series.recorded.sketch.bits, requested).into_iter().flatten();
-        let unknown = std::iter::repeat(if self.like_exporter { 0.0 } else { f64::NAN });
-        let quantiles = requested.iter().copied().zip(values.chain(unknown)).collect();
+            series.window.quantiles(series.recorded.sketch.bucket_bits, requested).into_iter().flatten();
+        let if_empty = std::iter::repeat(if self.like_exporter { 0.0 } else { f64::NAN });
+        let quantiles = requested.iter().copied().zip(values.chain(if_empty)).collect();
         CollectedValue::Summary { quantiles, sum: series.sum, count: series.count }
     }
 
@@ -318,15 +327,15 @@ impl Drop for Summaries {
             _ = self.update(series, self.time.get());
         }
         collected.update(&[self.read(series)]);
-        // The scope can be used and unregistered again before the next snapshot, which then shows
-        // the quantiles of the values from both uses.
+        // Give the registry the values behind each quantile. If the scope is used and unregistered
+        // again before the next snapshot, the registry computes the quantiles over both uses.
         for (labels, series) in series {
             let window = Arc::new(std::mem::take(&mut series.window));
             for &quantile in &self.settings.quantiles {
                 let key = SeriesKey { bound: Some(quantile), ..SeriesKey::new(&self.name, labels) };
                 let window = window.clone();
-                let bits = series.recorded.sketch.bits;
-                collected.table.keep_quantile(key, FinalQuantile { window, bits, quantile });
+                let bucket_bits = series.recorded.sketch.bucket_bits;
+                collected.table.keep_quantile(key, FinalQuantile { window, bucket_bits, quantile });
             }
         }
         collected.table.end();

@@ -59,7 +59,7 @@ impl Summary {
 
 /// Returns `true` if the last snapshot omitted the series because it was idle.
 pub fn has_expired(summary: &Summary) -> bool {
-    // Relaxed: only a hint.
+    // Relaxed: callers use the result only as a hint to drop a cached handle.
     summary.0.is_expired.load(Ordering::Relaxed)
 }
 
@@ -123,7 +123,8 @@ impl Registry {
         settings: SummarySettings,
     ) -> Result<Summary, Error> {
         check_summary(&settings)?;
-        let family = Summaries::register(self, name, help, settings, false, None)?;
+        let (like_exporter, expire_after) = (false, None);
+        let family = Summaries::register(self, name, help, settings, like_exporter, expire_after)?;
         let (summary, _) = family.series(Vec::new(), usize::MAX)?.expect("there is no limit");
         Ok(summary)
     }

@@ -1,11 +1,17 @@
-//! Builds a layout while other threads keep registering series.
+//! Builds a layout (the sorted list of series in a snapshot) while other threads keep registering
+//! series.
 //!
-//! Usually a layout is [derived](super::update) from the one before. Each build from scratch
-//! increments the registry's epoch, and leaves out the series that carry the new epoch, because
-//! they were registered after the build began. One registration inserts all its series without
-//! releasing the lock, so a layout has all of an enum family or state set, or none of it. Updates
-//! of external tables and expiry cannot overlap a build, because all three hold
-//! [`locks::cutter`](tachometer_kernel::locks::cutter).
+//! Usually a layout is [derived](super::update) from the previous layout. A build from scratch
+//! instead reads the registry in chunks, and unlocks it in between.
+//!
+//! Each series stores the value that the registry's `epoch` counter had when the series was
+//! registered. A build from scratch increments the counter, and leaves out the series with the new
+//! value, because they were registered after the build began. One registration inserts all its
+//! series without releasing the lock, so a layout has all of an enum family or state set, or none
+//! of it.
+//!
+//! A build cannot overlap an update of external series or the expiry of idle series, because each
+//! of these operations holds [`locks::cutter`](tachometer_kernel::locks::cutter).
 
 use super::update::apply_edits;
 use crate::Definition;
@@ -17,20 +23,24 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_model::layout::{Constants, Labels, Layout, SeriesLayout, SeriesList};
 
-/// Returns the current layout of `registry`, which is `last` if nothing has changed. The caller
-/// holds the cutter's lock.
+/// Returns the current layout of `registry`. The caller holds the cutter's lock.
 ///
-/// `constant` labels are added to every series that has no label of that name. `previous` is the
-/// latest layout of this engine, or of the engine that used the registry before it. Series that are
-/// not in `previous` started after `since`, the time of the last snapshot.
+/// `reusable` is the layout to derive the result from, and is returned as it is if nothing has
+/// changed. Pass `None` to force a build from scratch.
+///
+/// Each `constant` label is added to every series that has no label of that name.
+///
+/// `previous` is the latest layout of this engine, or of the engine that used the registry before
+/// it. Series that are in `previous` keep their creation time. New series get the creation time
+/// `since`, which is the time of the last snapshot.
 pub(crate) fn layout_of(
     registry: &Inner,
-    last: Option<&Arc<Layout>>,
+    reusable: Option<&Arc<Layout>>,
     constant: &Labels,
     previous: &Layout,
     since: Duration,
 ) -> Arc<Layout> {
-    if let Some(last) = last {
+    if let Some(last) = reusable {
         let mut tables = registry.lock();
         let next = Layout::unique();
         if tables.edits.is_empty_since(last.id) {
@@ -49,7 +59,7 @@ pub(crate) fn layout_of(
     Arc::new(reader.finish(constant, previous))
 }
 
-/// The labels of a series' scope, and the series, to which those labels have not been added yet.
+/// The labels of a series' scope, and the series with only its own labels.
 type ScopedSeries = (Option<Labels>, SeriesLayout);
 
 /// Copies the series that a registry had when the reader was created.
@@ -57,12 +67,14 @@ struct Reader<'a> {
     registry: &'a Inner,
     /// Empty except for its ID.
     layout: Layout,
+    /// The registry's epoch during this build. Series that have this epoch are too new to include.
     epoch: u8,
+    /// The creation time of new series.
     since: Duration,
     /// The families copied so far. Some may be empty.
     families: Vec<(Arc<Definition>, Vec<ScopedSeries>)>,
-    /// The position in the last family, and whether that family exports durations; `None` once the
-    /// family is complete.
+    /// The position in the family that is being copied, and whether that family is a histogram that
+    /// has recorded a duration. `None` between families.
     current: Option<(Cursor, bool)>,
 }
 
@@ -92,7 +104,8 @@ impl<'a> Reader<'a> {
             if series.epoch == self.epoch {
                 return;
             }
-            // An old series must not look new when the epoch wraps around.
+            // Keep the series' epoch just behind the registry's. Otherwise the two would be equal
+            // again after 256 builds, and the series would look new.
             series.epoch = self.epoch.wrapping_sub(1);
             let source = series.layout_source(*has_durations);
             let (labels, id) = (series.labels(), series.registration.id());
@@ -108,6 +121,7 @@ impl<'a> Reader<'a> {
         true
     }
 
+    /// Moves to the next family in order of name. Returns `false` if there is none.
     fn start_family(&mut self) -> bool {
         let tables = self.registry.lock();
         let last = self.families.last().map(|(definition, _)| definition.name.as_str());
@@ -121,6 +135,7 @@ impl<'a> Reader<'a> {
         true
     }
 
+    /// Builds the layout from the copied series. See [`layout_of`] for the arguments.
     fn finish(self, constant: &Labels, previous: &Layout) -> Layout {
         let mut layout = self.layout;
         let mut constants = Constants::new(constant);
@@ -141,8 +156,8 @@ impl<'a> Reader<'a> {
 
 /// Adds the labels of its scope and the constant labels to each series, and sorts the series.
 fn with_all_labels(mut all: Vec<ScopedSeries>, constants: &mut Constants<'_>) -> Vec<SeriesLayout> {
-    // Presort by registration. The labels are then read roughly in the order in which they were
-    // allocated, and are often nearly sorted already.
+    // Sort by registration ID first, for speed. The labels are then read roughly in the order in
+    // which they were allocated, and that order is often close to the final order.
     all.sort_unstable_by_key(|(_, entry)| entry.registration_id);
     let sorted_with = |labels_of: &mut dyn FnMut(Option<&Labels>, &Labels) -> Labels| {
         let relabel = |(scope, entry): &ScopedSeries| SeriesLayout {
@@ -158,9 +173,9 @@ fn with_all_labels(mut all: Vec<ScopedSeries>, constants: &mut Constants<'_>) ->
     if !(constants.can_collide(parts) && has_duplicates()) {
         return series;
     }
-    // The constant labels make two series equal, so one of them must not get those labels.
-    // `Constants::add` chooses by the order of its input, so first sort the series by their other
-    // labels.
+    // Adding the constant labels has made two series equal, so one of the two must go without them.
+    // `Constants::add` chooses that series by the order of its input. To make the choice
+    // deterministic, first sort the series by their labels without the constant labels.
     let mut series = sorted_with(&mut |scope, own| SeriesLabels { scope, own }.to_labels());
     let labels = constants.add(series.iter().map(|entry| &entry.labels));
     for (entry, labels) in series.iter_mut().zip(labels) {
@@ -177,14 +192,14 @@ fn sorted(series: Vec<SeriesLayout>) -> Vec<SeriesLayout> {
         push_sort_key(&entry.labels, &mut bytes);
         keys.push((start..bytes.len(), index));
     }
-    // Series are often registered in long sorted runs, of which the stable sort takes advantage.
+    // Use the stable sort, which is fast on the long sorted runs in which series often arrive.
     keys.sort_by_key(|(key, _)| &bytes[key.clone()]);
     let mut series: Vec<_> = series.into_iter().map(Some).collect();
     keys.iter().map(|(_, index)| series[*index].take().expect("each index occurs once")).collect()
 }
 
-/// Appends bytes that sort like `labels`, and are compared without following a pointer for each
-/// name and value.
+/// Appends a sort key for `labels` to `key`. Such keys have the same order as their labels, but are
+/// faster to compare, because that does not follow a pointer for each name and value.
 fn push_sort_key(labels: &Labels, key: &mut Vec<u8>) {
     for text in labels.iter().flat_map(|(name, value)| [name, value]) {
         // UTF-8 has no byte 0xFF, so adding one to each byte frees zero for use as a terminator.
@@ -213,7 +228,8 @@ fn carry_over(series: &mut [SeriesLayout], previous: &SeriesList) {
             unmatched.insert(old.identity(), old.created_ns);
         }
     }
-    // The unmatched series were removed, or their constant labels have changed.
+    // An old series is unmatched if it was removed, or if a change of the constant labels has moved
+    // it in the sort order. Find the moved series by their identity.
     unmatched.extend(previous.map(|old| (old.identity(), old.created_ns)));
     for entry in series {
         if let Some(&created) = unmatched.get(&entry.identity()) {

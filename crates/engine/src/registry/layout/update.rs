@@ -1,7 +1,9 @@
-//! Derives a layout from the previous layout and the edits that were made since it was built.
+//! Derives a layout (the sorted list of series in a snapshot) from the previous layout and the
+//! edits that were made since it was built.
 //!
 //! Only the series that were added or removed are searched for and sorted, and the registry is not
-//! read. The other series keep their indices in a snapshot's columns, and both layouts share them.
+//! read. The entries of unchanged series are shared between both layouts. These series keep their
+//! indices in a snapshot's *columns*, the arrays that hold the values.
 
 use crate::registry::edits::Edit;
 use std::collections::BTreeMap;
@@ -11,8 +13,8 @@ use tachometer_model::layout::{
     Changes, Constants, FamilyLayout, Labels, Layout, Position, SeriesLayout, SeriesList,
 };
 
-/// The number of unused column indices that a layout may have, in addition to a quarter of its
-/// series. A layout with more unused indices is built from scratch, which closes the gaps.
+/// A layout may have this many unused column indices, plus one for every four series. A layout with
+/// more unused indices is built from scratch, which closes the gaps.
 const UNUSED_ALLOWANCE: usize = 1 << 10;
 
 /// The edits of one family, without the additions that a later removal has cancelled.
@@ -27,6 +29,7 @@ struct FamilyEdits<'a> {
     removed_indices: Vec<usize>,
 }
 
+/// The new layout, while the edits are being applied to it.
 struct Updater<'a> {
     layout: Layout,
     changes: Changes,
@@ -44,6 +47,8 @@ pub(super) fn apply_edits(
     constant: &Labels,
     created: Duration,
 ) -> Option<Layout> {
+    // Edits find their series by labels that include the constant labels. That fails if a series
+    // was left without the constant labels to avoid a duplicate.
     if last.has_collisions {
         return None;
     }
@@ -54,6 +59,7 @@ pub(super) fn apply_edits(
     for edit in edits {
         let family = by_name.entry(&edit.definition.name).or_default();
         let key = (edit.registration_id, edit.labels.address());
+        // Only an addition has a source.
         if edit.source.is_some() {
             family.added.insert(key, edit);
         } else {
@@ -80,8 +86,8 @@ pub(super) fn apply_edits(
     is_dense.then_some(Layout { changes: Some(changes), ..layout })
 }
 
-// A layout that was built during an edit may already reflect that edit. Comparing registration IDs
-// tells whether an edit still has to be applied.
+// The previous layout may already reflect an edit that was made while it was being built. These
+// methods therefore compare registration IDs to decide whether an edit still has to be applied.
 impl Updater<'_> {
     /// Finds the removed series of a family, and frees their indices.
     fn remove(&mut self, edits: &mut FamilyEdits<'_>) {
@@ -108,6 +114,7 @@ impl Updater<'_> {
     ) -> Option<()> {
         let empty = SeriesList::default();
         let series = old.map_or(&empty, |(_, old)| &old.series);
+        // Keep the old definition only if some of the old series remain.
         let mut definition =
             old.filter(|_| removed_indices.len() < series.len()).map(|(_, old)| &old.definition);
         let mut added = Vec::with_capacity(edits.len());
@@ -119,11 +126,13 @@ impl Updater<'_> {
                 Ok(at) => removed_indices.binary_search(&at).ok().map(|_| at)?,
                 Err(at) => at,
             };
+            // All series of the family must have the same definition.
             if !Arc::ptr_eq(definition.get_or_insert(&edit.definition), &edit.definition) {
                 return None;
             }
             let source = edit.source.clone()?;
             let mut new = SeriesLayout::new(labels, source, edit.registration_id, self.created);
+            // If the new series continues the series that it replaces, keep the creation time.
             if removed_indices.binary_search(&at).is_ok() && series[at].identity() == new.identity()
             {
                 new.created_ns = series[at].created_ns;
@@ -131,9 +140,11 @@ impl Updater<'_> {
             added.push((at, new));
         }
         added.sort_unstable_by(|a, b| a.0.cmp(&b.0).then_with(|| a.1.labels.cmp(&b.1.labels)));
+        // Only a full rebuild can resolve duplicates that the constant labels have caused.
         if added.windows(2).any(|pair| pair[0].1.labels == pair[1].1.labels) {
             return None;
         }
+        // Without a definition the family has no series left, so it is left out.
         let Some(definition) = definition else { return Some(()) };
 
         let family = self.layout.families.len();

@@ -1,5 +1,5 @@
 //! Converts between the text of a label value and its form in a [key](super::key). Updates of
-//! existing series do not need this.
+//! existing series do not need these conversions.
 
 use super::key::Packed;
 use crate::Error;
@@ -15,15 +15,15 @@ impl Encoding {
         encodings.get(nth).copied().unwrap_or(Encoding::Text)
     }
 
-    /// Checks that different values of the label `key` have different texts.
-    pub(super) fn check(self, key: &str) -> Result<(), Error> {
+    /// Checks that the variants of an enum label have distinct texts. `label` is the label's name.
+    pub(super) fn check(self, label: &str) -> Result<(), Error> {
         let Encoding::OneOf(texts) = self else { return Ok(()) };
         let mut seen = BTreeSet::new();
         match texts.iter().find(|text| !seen.insert(**text)) {
             Some(text) => Err(Error::InvalidSetting {
                 setting: "labels",
                 reason: format!(
-                    "two variants of the label {key:?} are called {text:?}; rename one of them"
+                    "two variants of the label {label:?} are called {text:?}; rename one of them"
                 ),
             }),
             None => Ok(()),

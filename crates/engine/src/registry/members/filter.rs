@@ -1,4 +1,4 @@
-//! Remembers which label values were counted in an overflow series.
+//! Remembers which label values were counted in an [overflow series](super::overflow).
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[derive(Debug)]
 pub(super) struct Filter([AtomicU64; Filter::WORDS]);
 
-// Relaxed: a cut that includes an update also sees the insertion that preceded it.
+// Relaxed is enough: an update inserts its hash first, so a snapshot that includes the update also
+// sees the insertion.
 impl Filter {
     const WORDS: usize = 128;
 
@@ -15,6 +16,7 @@ impl Filter {
         Filter([const { AtomicU64::new(0) }; Filter::WORDS])
     }
 
+    /// Returns the word that holds the bit for `hash`, and the mask of that bit.
     fn bit(&self, hash: u64) -> (&AtomicU64, u64) {
         (&self.0[(hash / 64) as usize % Self::WORDS], 1 << (hash % 64))
     }

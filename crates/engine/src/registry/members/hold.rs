@@ -1,9 +1,12 @@
-//! Finds a family member and holds its slots. This takes no lock if the member exists.
+//! Finds a member (a series) of a family, and returns a [`HeldSlot`] that keeps its storage
+//! allocated for a handle. This takes no lock if the member exists.
 //!
-//! The lookup marks the member as used, and does so inside an update's critical section. The sweep
-//! after the next cut therefore keeps the member, and later sweeps see that a handle holds it. Even
-//! if the handle is dropped before any sweep sees it, a cut includes the handle's updates before
-//! the series can expire.
+//! The lookup must not race with the [sweep](super::sweep) that removes idle members after each
+//! *cut*, the step that reads all updates for a snapshot. The lookup marks the member as used
+//! inside an update's critical section, which a cut waits for. The sweep after the next cut
+//! therefore keeps the member, and later sweeps see that a handle holds it. Even if the handle is
+//! dropped before any sweep sees it, a cut includes the handle's updates before the series can
+//! expire.
 
 use super::join::Purpose;
 use super::key::Packed;
@@ -57,12 +60,13 @@ impl Members {
             return self.overflow.clone();
         }
         drop(access);
-        // If the engine was reentered, for example from a global allocator, adding a member would
-        // deadlock.
+        // Use the overflow series if this thread is already inside the engine, for example because
+        // a global allocator records metrics. Adding a member would then deadlock.
         let Some(_busy) = Busy::begin() else { return self.overflow().clone() };
         let held = self.join_or_overflow(values, Purpose::Handle);
         self.export_pending_overflow();
-        // The overflow series of a family that has ended is not exported.
+        // `held` is `None` if the family has ended. Its overflow series is then no longer exported,
+        // so the handle's updates are discarded.
         held.unwrap_or_else(|| self.overflow.clone())
     }
 
@@ -76,6 +80,7 @@ impl Members {
         Reservation(exists.then_some(removals))
     }
 
+    /// Finds or creates the series of `values`. Returns `false` if it could not be created.
     #[cold]
     #[inline(never)]
     fn reserve_slowly(&self, hash: u64, values: &[Packed<'_>]) -> bool {
@@ -88,8 +93,8 @@ impl Members {
             && Busy::begin().is_some_and(|_busy| self.join(values, Purpose::Update).is_some())
     }
 
-    /// Whether the later update may create its series. It must not if the application has removed
-    /// the series since the reservation.
+    /// Whether the update that made the reservation may create the series with `hash`. Returns
+    /// `false` if the application may have removed that series since the reservation.
     pub(crate) fn may_create(&self, Reservation(removals): Reservation, hash: u64) -> bool {
         removals.is_none_or(|since| !self.removals.may_include(hash, since))
     }

@@ -1,4 +1,4 @@
-//! Adds members to a family.
+//! Adds members (series) to a family with dynamic labels.
 
 use super::key::{Packed, is_key};
 use super::{Member, MemberState, Members, Position, hash_of};
@@ -26,7 +26,8 @@ pub(crate) enum Purpose {
     OwningHandle,
 }
 
-/// Creates a series of a family whose `constant` labels include those of `home_scope`.
+/// Creates a series in the slots of `allocation`, with its family's `constant` labels and its `own`
+/// labels. `constant` must include the labels of `home_scope`, the scope of the family.
 pub(super) fn new_series(
     definition: Arc<Definition>,
     allocation: Allocation,
@@ -34,6 +35,7 @@ pub(super) fn new_series(
     constant: &Labels,
     own: Labels,
 ) -> HeldSlot {
+    // If the scope supplies all the constant labels, the series stores only its own labels.
     if constant.len() == home_scope.labels.len() {
         return HeldSlot::owning(definition, allocation, home_scope, &[own]);
     }
@@ -64,10 +66,10 @@ impl Members {
     }
 
     /// Returns the member for `values`. Creates it if the family has capacity, and cancels its
-    /// removal if one is pending.
+    /// removal if one is pending. Returns `None` if the member cannot be created.
     pub(super) fn join(&self, values: &[Packed<'_>], purpose: Purpose) -> Option<HeldSlot> {
-        let had_handle = purpose != Purpose::Update;
-        let owned = purpose == Purpose::OwningHandle;
+        let creates_handle = purpose != Purpose::Update;
+        let is_owned = purpose == Purpose::OwningHandle;
         let registry = self.home_scope.registry()?;
         let mut slots = locks::setup();
         let mut tables = registry.lock();
@@ -75,38 +77,40 @@ impl Members {
             return None;
         }
         let mut entries = self.lock();
-        if owned {
+        if is_owned {
             self.request_full_sweep(&mut entries);
         }
         let hash = hash_of(values);
         if let Some(member) = self.table.find(hash, |member| is_key(&member.key, values)) {
             let entry = &mut entries.all[member.position.get()];
             entry.cancel_removal();
-            if had_handle {
-                // Updates through a handle do not mark the member as used.
+            if creates_handle {
+                // Restart the idle time here, because updates through the handle will not mark the
+                // member as used.
                 entry.idle.renew();
             } else {
                 member.touch();
             }
-            entry.had_handle |= had_handle;
-            entry.owned |= owned;
+            entry.had_handle |= creates_handle;
+            entry.is_owned |= is_owned;
             return Some(entry.held.clone());
         }
         let texts = values.iter().enumerate().map(|(nth, value)| self.encoding(nth).format(*value));
-        let own = tables.labels.intern_pairs(&self.own_labels(&Vec::from_iter(texts)));
-        let labels = SeriesLabels::new(&self.scope, &own);
+        let own_labels = tables.labels.intern_pairs(&self.own_labels(&Vec::from_iter(texts)));
+        let labels = SeriesLabels::new(&self.constant_labels, &own_labels);
         tables.evict(&self.definition.name, labels);
         let registered = tables.families[&self.definition.name].live(labels);
         let is_adopted = registered.is_some();
         let held = match registered {
             _ if entries.all.len() >= self.config.limit => None,
-            // Adopt the series that was registered outside the family. If it has no slot, as for a
-            // callback gauge, return early without marking the family as full.
+            // A series with these labels was registered outside the family, so make it a member. If
+            // it has no slot, as for a callback gauge, return without marking the family as full.
             Some(series) => Some(series.hold()?),
             None => Allocation::new(&mut slots, &self.definition, 1).ok().map(|allocation| {
-                new_series(self.definition.clone(), allocation, &self.home_scope, &self.scope, own)
+                new_series(self.definition.clone(), allocation, &self.home_scope, &self.constant_labels, own_labels)
             }),
         };
+        // Without a slot, either the family is at its limit or the process has run out of slots.
         let Some(held) = held else {
             self.export_overflow_in(&mut tables);
             self.is_full.store(true, Ordering::Release);
@@ -114,7 +118,7 @@ impl Members {
             self.home_scope.request_sweep();
             return None;
         };
-        // The family may have been full only for lack of slots, which have since been freed.
+        // Clear the flag, which may still be set from a time when the process had no free slots.
         self.is_full.store(false, Ordering::Relaxed);
         let (registration, _) = held.series();
         registration.set(Flag::Member);
@@ -129,7 +133,7 @@ impl Members {
             lease: Lease::new(held.slot() as u32),
             registration: Arc::downgrade(held.registration()),
             position: Position::default(),
-            is_touched: AtomicBool::new(!had_handle),
+            is_touched: AtomicBool::new(!creates_handle),
         });
         member.position.set(entries.all.len());
         self.table.insert(member.clone());
@@ -144,9 +148,9 @@ impl Members {
             member,
             held: held.clone(),
             idle: Idle::default(),
-            had_handle,
-            owned,
-            forgotten: false,
+            had_handle: creates_handle,
+            is_owned,
+            is_forgotten: false,
             is_adopted,
             joined_after_overflow: self.is_overflow_exported.load(Ordering::Relaxed),
         });

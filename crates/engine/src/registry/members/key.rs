@@ -20,11 +20,14 @@ use std::sync::Arc;
 const FIELD_BYTES: usize = 16;
 pub(crate) type Field = [u8; FIELD_BYTES];
 
+/// The tag of a text that does not fit in one field.
 const LONG: u8 = 0xFF;
+/// The tag of a number.
 const NUMBER: u8 = 0xFE;
 
 /// The hashes need not be secret, so fixed seeds are enough. The low byte of the second seed is not
-/// a valid tag, so the factor `head ^ SEEDS[1]` in [`hash_of`] is never zero.
+/// a valid tag, so the factor `head ^ SEEDS[1]` in [`hash_of`] is never zero. A zero factor would
+/// erase the hash of the earlier values.
 const SEEDS: [u64; 2] = [0xD1B5_4A32_D192_ED03, 0x9E37_79B9_7F4A_7C9D];
 
 /// A label value and its field.
@@ -146,7 +149,7 @@ pub(crate) fn is_key(mut key: &[Field], values: &[Packed<'_>]) -> bool {
     key.is_empty()
 }
 
-/// The fields after `text`, if `fields` begin with it.
+/// If `fields` begin with `text`, returns the fields that follow the text.
 #[inline(never)]
 fn strip_text<'a>(fields: &'a [Field], text: &str) -> Option<&'a [Field]> {
     let (text_fields, rest) = fields.split_at_checked(text.len().div_ceil(FIELD_BYTES))?;
@@ -156,12 +159,12 @@ fn strip_text<'a>(fields: &'a [Field], text: &str) -> Option<&'a [Field]> {
 /// Returns the fields and the text of each value in `key`.
 fn parts_of(mut key: &[Field]) -> impl Iterator<Item = (&[Field], &[u8])> {
     std::iter::from_fn(move || {
-        let (field, after) = key.split_first()?;
+        let (field, rest) = key.split_first()?;
         let (text, more_fields) = match field[0] {
             NUMBER => (&[][..], 0),
             LONG => {
                 let len = (words_of(field)[0] >> 8) as usize;
-                (&after.as_flattened()[..len], len.div_ceil(FIELD_BYTES))
+                (&rest.as_flattened()[..len], len.div_ceil(FIELD_BYTES))
             }
             len => (&field[1..][..usize::from(len)], 0),
         };
@@ -233,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_has_every_byte_of_texts_of_any_length() {
+    fn keys_and_hashes_depend_on_every_byte_of_texts_of_any_length() {
         let letters: String = ('0'..='z').collect();
         for len in 0..letters.len() {
             let texts = [&letters[..len], "é", &letters[len..]];
@@ -260,7 +263,8 @@ mod tests {
 
     #[test]
     fn similar_values_spread_over_a_table() {
-        // 1,000 random hashes take about 887 of 4,096 places.
+        // 1,000 random hashes would take about 887 of 4,096 places. Requiring only 750 leaves a
+        // margin for chance.
         let check = |what: &str, hash: &dyn Fn(u64) -> u64| {
             let places: BTreeSet<_> = (0..1_000).map(|n| hash(n) % 4_096).collect();
             assert!(places.len() > 750, "{what}: {}", places.len());

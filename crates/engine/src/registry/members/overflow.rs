@@ -2,7 +2,8 @@
 //!
 //! A label value can be counted there and get a series of its own later. For an up-down counter,
 //! the increment is then in one series and the decrement in the other. [`Members::balance`] moves
-//! such increments to the member after each cut.
+//! such increments to the label value's own series, its *member*. It runs after each *cut*, the
+//! step that reads all updates for a snapshot.
 
 use super::Members;
 use super::filter::Filter;
@@ -32,7 +33,7 @@ impl Members {
 
     /// Exports the overflow series, unless it is already exported.
     pub(super) fn export_overflow(&self) {
-        if self.refused || self.is_overflow_exported.load(Ordering::Acquire) {
+        if self.is_refused || self.is_overflow_exported.load(Ordering::Acquire) {
             return;
         }
         let Some(registry) = self.home_scope.registry() else { return };
@@ -47,7 +48,8 @@ impl Members {
         let (registration, labels) = self.overflow.series();
         let family = &tables.families[&self.definition.name];
         if self.definition.kind == Kind::UpDownCounter {
-            self.overflowed.get_or_init(|| Box::new(Filter::new()));
+            // Prepare for `balance`: track which label values overflow, and list the family.
+            self.overflowed_hashes.get_or_init(|| Box::new(Filter::new()));
             let entry = family.dynamic.get(self.constant_labels()).expect("it has not ended");
             tables.overflowed.push(std::sync::Arc::downgrade(&entry.members));
         }
@@ -59,12 +61,12 @@ impl Members {
         self.is_overflow_exported.store(true, Ordering::Release);
     }
 
-    /// Transfers counts from the overflow series to members that are negative because their
-    /// increments were counted there.
+    /// Transfers counts from the overflow series to members whose value is negative because their
+    /// increments were counted in the overflow series.
     fn balance(&self, cutter: &mut Cutter) {
         let overflow = self.overflow.slot();
-        let level = |cutter: &Cutter, slot| cutter.scalar(slot) as i64;
-        let Some(filter) = self.overflowed.get().filter(|_| level(cutter, overflow) > 0) else {
+        let value_of = |cutter: &Cutter, slot| cutter.scalar(slot) as i64;
+        let Some(filter) = self.overflowed_hashes.get().filter(|_| value_of(cutter, overflow) > 0) else {
             return;
         };
         let entries = self.lock();
@@ -74,7 +76,7 @@ impl Members {
             .filter(|entry| entry.joined_after_overflow && filter.contains(entry.member.hash))
         {
             let slot = entry.held.slot();
-            let deficit = level(cutter, slot).saturating_neg().min(level(cutter, overflow));
+            let deficit = value_of(cutter, slot).saturating_neg().min(value_of(cutter, overflow));
             if deficit > 0 {
                 cutter.transfer(overflow, slot, deficit as u64);
             }

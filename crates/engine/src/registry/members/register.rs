@@ -44,10 +44,10 @@ impl Options {
 }
 
 impl Config {
-    fn new(keys: &[&str], options: Options) -> Config {
+    fn new(label_names: &[&str], options: Options) -> Config {
         let Options { encodings, limit, expire_after, .. } = options;
         let limit = limit.unwrap_or(DEFAULT_FAMILY_LIMIT);
-        Config { keys: to_owned_keys(keys), encodings, limit, expire_after }
+        Config { label_names: to_owned_names(label_names), encodings, limit, expire_after }
     }
 }
 
@@ -58,28 +58,29 @@ impl Members {
         home_scope: &Registry,
         constant: Vec<(String, String)>,
         definition: &Definition,
-        keys: &[&str],
+        label_names: &[&str],
         options: Options,
     ) -> Result<Arc<Members>, Error> {
         let labelled =
             if constant.is_empty() { home_scope.clone() } else { home_scope.scope(constant)? };
-        retry_after_reclaim(|| Self::try_register(home_scope, &labelled, definition, keys, options))
+        retry_after_reclaim(|| Self::try_register(home_scope, &labelled, definition, label_names, options))
     }
 
-    /// `registry` is the view of `home_scope` that also has the constant labels.
+    /// Makes one attempt at [`Members::register`]. `registry` is `home_scope` with the constant
+    /// labels added.
     fn try_register(
         home_scope: &Registry,
         registry: &Registry,
         definition: &Definition,
-        keys: &[&str],
+        label_names: &[&str],
         mut options: Options,
     ) -> Result<Arc<Members>, Error> {
         definition.check()?;
         // Validate the label names and their number once for all members, including the family's
         // own "overflow" label.
-        registry.own_labels(keys.iter().chain([&"overflow"]).map(|key| (*key, "")), definition)?;
-        for (key, encoding) in keys.iter().zip(options.encodings) {
-            encoding.check(key)?;
+        registry.own_labels(label_names.iter().chain([&"overflow"]).map(|name| (*name, "")), definition)?;
+        for (name, encoding) in label_names.iter().zip(options.encodings) {
+            encoding.check(name)?;
         }
         let mut slots = locks::setup();
         let mut tables = registry.inner.lock();
@@ -90,37 +91,38 @@ impl Members {
         if let Some(found) = found.map(|entry| &entry.members) {
             let has_same_encoding =
                 |nth| found.encoding(nth) == Encoding::nth(options.encodings, nth);
-            if *found.config.keys == *keys && (0..keys.len()).all(has_same_encoding) {
+            if *found.config.label_names == *label_names && (0..label_names.len()).all(has_same_encoding) {
                 found.warn_if_options_differ(options);
                 return Ok(found.clone());
             }
-            let existing = describe(definition, &found.config.keys, found.config.encodings);
-            let refused = describe(definition, &to_owned_keys(keys), options.encodings);
+            let existing = describe(definition, &found.config.label_names, found.config.encodings);
+            let refused = describe(definition, &to_owned_names(label_names), options.encodings);
             return Err(Error::Conflict { existing, refused });
         }
         let allocation = Allocation::new(&mut slots, definition, 1)?;
         options.limit.get_or_insert_with(|| tables.settings.family_limit(&definition.name));
-        let own = tables.labels.intern_pairs(&[("overflow", "true")]);
+        let overflow_labels = tables.labels.intern_pairs(&[("overflow", "true")]);
         let registered = tables.checked_family(definition).definition.clone();
         let Tables { families, scopes, labels, .. } = &mut *tables;
         let family = families.get_mut(&definition.name).expect("made above");
         let contents = home_scope.contents(scopes);
         let home_scope = contents.scope.clone();
-        let scope = if registry.scope.len() == home_scope.labels.len() {
+        let constant_labels = if registry.scope.len() == home_scope.labels.len() {
             home_scope.labels.clone()
         } else {
             labels.intern(&registry.scope)
         };
-        let config = Config::new(keys, options);
+        let config = Config::new(label_names, options);
         // Share the configuration with the same metric in another scope, if the two are equal.
         let sibling = family.dynamic.iter().next().map(|entry| &entry.members.config);
         let config =
             sibling.filter(|other| ***other == config).cloned().unwrap_or_else(|| Arc::new(config));
-        let overflow = new_series(registered, allocation, &home_scope, &scope, own);
-        // The overflow series ends only with its family.
+        let overflow = new_series(registered, allocation, &home_scope, &constant_labels, overflow_labels);
+        // The overflow series counts the label values beyond the limit. Pin it, so that it can be
+        // unregistered only together with its family.
         overflow.registration().set(Flag::Pinned);
         home_scope.request_sweep();
-        let members = Arc::new(Members::new(home_scope, scope, config, overflow));
+        let members = Arc::new(Members::new(home_scope, constant_labels, config, overflow));
         family.dynamic.insert(Dynamic::new(members.clone()));
         contents.families.push(members.clone());
         Ok(members)
@@ -132,7 +134,7 @@ impl Members {
         let differs = requested.limit.is_some_and(|limit| limit != self.config.limit)
             || requested.expire_after.is_some_and(|idle| Some(idle) != self.config.expire_after);
         // Relaxed: under the registry's lock.
-        if differs && !self.warned.swap(true, Ordering::Relaxed) {
+        if differs && !self.has_warned.swap(true, Ordering::Relaxed) {
             let message = format!(
                 "ignored `limit` or `expire_after`: the family {:?} is already registered with a \
                  limit of {} and an expiry of {:?}; use the same settings in each registration",
@@ -142,33 +144,35 @@ impl Members {
         }
     }
 
-    /// Registers a `static` family, which cannot report an error.
+    /// Registers a `static` family in the global registry. The caller cannot handle an error, so a
+    /// failure is logged and the family's updates are counted as rejected.
     #[cold]
     pub(crate) fn register_static(
         definition: &Definition,
-        keys: &[&str],
+        label_names: &[&str],
         options: Options,
     ) -> Arc<Members> {
         let registry = Registry::global();
-        let error = match Self::register(registry, Vec::new(), definition, keys, options) {
+        let error = match Self::register(registry, Vec::new(), definition, label_names, options) {
             Ok(members) if members.pin() => return members,
-            // The family was unregistered before it could be pinned, so register it again.
-            Ok(_) => return Self::register_static(definition, keys, options),
+            // Pinning prevents unregistration, but another thread has already unregistered the
+            // family. Register it again.
+            Ok(_) => return Self::register_static(definition, label_names, options),
             Err(error) => error,
         };
         // The family was rejected. All its updates go to one slot, whose count is exported as
         // rejected.
         let held = registry.reject(definition, 1, error);
-        let config = Arc::new(Config::new(keys, options));
+        let config = Arc::new(Config::new(label_names, options));
         let mut members = Members::new(registry.new_scope(), registry.scope.clone(), config, held);
-        members.refused = true;
+        members.is_refused = true;
         Arc::new(members)
     }
 
     /// Creates a family for the metric that `overflow` was allocated for.
     fn new(
         home_scope: Arc<Scope>,
-        scope: Labels,
+        constant_labels: Labels,
         config: Arc<Config>,
         overflow: HeldSlot,
     ) -> Members {
@@ -177,7 +181,7 @@ impl Members {
             table: Table::new(),
             definition: definition.clone(),
             config,
-            scope,
+            constant_labels,
             scale: DurationScale::of(definition),
             home_scope,
             removals: Default::default(),
@@ -186,24 +190,25 @@ impl Members {
             is_overflow_exported: AtomicBool::new(false),
             pending_removals: AtomicU64::new(NO_REMOVALS),
             is_export_pending: AtomicBool::new(false),
-            warned: AtomicBool::new(false),
+            has_warned: AtomicBool::new(false),
             entries: Mutex::default(),
             overflow,
-            overflowed: OnceBox::new(),
+            overflowed_hashes: OnceBox::new(),
             has_ended: AtomicBool::new(false),
             is_pinned: AtomicBool::new(false),
-            refused: false,
+            is_refused: false,
         }
     }
 }
 
-fn describe(definition: &Definition, keys: &[String], encodings: &[Encoding]) -> String {
+/// Describes a family for an error message.
+fn describe(definition: &Definition, label_names: &[String], encodings: &[Encoding]) -> String {
     match encodings {
-        [] => format!("{definition} with labels {keys:?}"),
-        _ => format!("{definition} with labels {keys:?} of the types {encodings:?}"),
+        [] => format!("{definition} with labels {label_names:?}"),
+        _ => format!("{definition} with labels {label_names:?} of the types {encodings:?}"),
     }
 }
 
-fn to_owned_keys(keys: &[&str]) -> Box<[String]> {
-    keys.iter().map(|key| key.to_string()).collect()
+fn to_owned_names(label_names: &[&str]) -> Box<[String]> {
+    label_names.iter().map(|name| name.to_string()).collect()
 }

@@ -1,5 +1,7 @@
-//! Tracks the members that the application has removed, so that a timer can distinguish a removed
-//! series from an expired one.
+//! Tracks the members (series) that the application has removed from a family.
+//!
+//! When a timer stops, its series may no longer exist. The timer recreates a series that has
+//! expired, but not one that the application has removed.
 
 use once_cell::race::OnceBox;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering, fence};
@@ -7,7 +9,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering, fence};
 /// The number of removals that a family remembers. If more occur while a timer runs, the timer
 /// treats an expired series as removed.
 const RING_LEN: u32 = 1 << 10;
-/// The entry for a removal of all members.
+/// The hash that stands for a removal of all members.
 pub(super) const ALL: u64 = 0;
 
 /// The explicit removals of one family, excluding expiry. Writers hold the family's mutex, and
@@ -16,8 +18,8 @@ pub(super) const ALL: u64 = 0;
 pub(super) struct Removals {
     /// The number of removals, modulo 2³².
     count: AtomicU32,
-    /// A ring buffer with the hashes of the most recently removed members. It is allocated only if
-    /// the family needs it.
+    /// A ring buffer with the hashes of the most recently removed members. It is allocated when
+    /// the first hash is stored.
     hashes: OnceBox<Box<[AtomicU64]>>,
 }
 
@@ -54,6 +56,7 @@ impl Removals {
                 .get()
                 .is_none_or(|ring| [hash, ALL].contains(&ring[index].load(Ordering::Acquire)))
         };
+        // Read the count again after the scan, because the ring may have wrapped in the meantime.
         (0..removals_since().min(RING_LEN)).any(matches) || removals_since() >= RING_LEN
     }
 }
@@ -63,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_removal_is_never_forgotten() {
+    fn a_removal_is_still_reported_after_the_ring_and_the_count_wrap() {
         let removals = Removals { count: AtomicU32::new(u32::MAX - 3), ..Removals::default() };
         let since = removals.count();
         removals.push(1, true);

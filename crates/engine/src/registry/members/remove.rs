@@ -1,8 +1,8 @@
-//! Removes members at the application's request, and unregisters a family.
+//! Removes members (series) of a family at the application's request, and unregisters a family.
 //!
 //! A member leaves the lookup table at once, and its series then [ends](crate::registry::end) like
-//! any other. An update that has already found the member is included in the next cut, and
-//! therefore in the series' final value.
+//! any other series. The next snapshot waits for any update that has already found the member, so
+//! the series' final value includes that update.
 
 use super::key::{Packed, is_key};
 use super::removals::ALL;
@@ -20,7 +20,7 @@ impl Members {
     pub(crate) fn remove(&self, values: &[Packed<'_>]) -> bool {
         let Some(registry) = self.home_scope.registry() else { return false };
         registry.unregister(|tables, removed| {
-            let Some(entry) = self.take(values) else { return false };
+            let Some(entry) = self.take_member(values) else { return false };
             entry.end(tables, removed);
             true
         })
@@ -30,7 +30,7 @@ impl Members {
     pub(crate) fn clear(&self) {
         let Some(registry) = self.home_scope.registry() else { return };
         registry.unregister(|tables, removed| {
-            for entry in self.take_all().iter() {
+            for entry in self.take_all_members().iter() {
                 entry.end(tables, removed);
             }
         });
@@ -51,24 +51,25 @@ impl Members {
         let Some(registry) = self.home_scope.registry() else { return };
         registry.unregister(|tables, removed| {
             self.end(tables, removed);
-            let leave =
+            let remove_ended =
                 |contents: &mut Contents| contents.families.retain(|family| !family.has_ended());
-            removed.scopes.extend(tables.scopes.leave(&self.home_scope.labels, leave));
+            removed.scopes.extend(tables.scopes.leave(&self.home_scope.labels, remove_ended));
         });
     }
 
-    /// Ends the family and the series that it created.
+    /// Ends the family and the series that it created. A [pinned](Members::pin) family only loses
+    /// its members.
     pub(in crate::registry) fn end(&self, tables: &mut Tables, removed: &mut Removed) {
-        if self.refused || self.has_ended() {
+        if self.is_refused || self.has_ended() {
             return;
         }
-        let pinned = self.is_pinned.load(Ordering::Relaxed);
-        self.has_ended.store(!pinned, Ordering::Release);
-        let entries = self.take_all();
+        let is_pinned = self.is_pinned.load(Ordering::Relaxed);
+        self.has_ended.store(!is_pinned, Ordering::Release);
+        let entries = self.take_all_members();
         for entry in entries.iter().filter(|entry| !entry.is_adopted) {
             entry.end(tables, removed);
         }
-        if pinned {
+        if is_pinned {
             return;
         }
         if self.is_overflow_exported.load(Ordering::Relaxed) {
@@ -83,36 +84,39 @@ impl Members {
     /// Drops the members whose series belong to `registration`, which is about to end.
     pub(in crate::registry) fn remove_members_of(&self, registration: &Arc<Registration>) {
         for labels in registration.labels().filter(|all| all.includes(self.constant_labels())) {
-            let value = |key: &String| labels.get(key).unwrap_or_default();
-            let texts: Vec<&str> = self.config.keys.iter().map(value).collect();
+            let value = |name: &String| labels.get(name).unwrap_or_default();
+            let texts: Vec<&str> = self.config.label_names.iter().map(value).collect();
             let values = texts.iter().enumerate().map(|(nth, text)| self.encoding(nth).parse(text));
             // A series that has further labels cannot be a member of this family.
-            if self.scope.len() + self.own_labels(&texts).len() == labels.len()
+            if self.constant_labels.len() + self.own_labels(&texts).len() == labels.len()
                 && let Some(values) = values.collect::<Option<Vec<_>>>()
             {
-                self.take(&values);
+                self.take_member(&values);
             }
         }
     }
 
     /// Records an explicit removal. Call this before removing the member from the table.
     pub(super) fn count_removal(&self, hash: u64) {
-        // The hash lets a timer tell a removed series from an expired one. Only histograms have
-        // timers, and without expiry a missing series can only have been removed.
+        // The hash lets a timer distinguish a removed series from an expired series. Only
+        // histograms with an expiry need it: other kinds have no timers, and without expiry a
+        // missing series can only have been removed.
         let keeps_hash =
             self.definition.kind == Kind::Histogram && self.config.expire_after.is_some();
         self.removals.push(hash, keeps_hash);
     }
 
-    fn take(&self, values: &[Packed<'_>]) -> Option<MemberState> {
+    /// Removes the member of `values` from the family and returns it, without ending its series.
+    fn take_member(&self, values: &[Packed<'_>]) -> Option<MemberState> {
         let mut entries = self.lock();
         let member = self.table.find(hash_of(values), |member| is_key(&member.key, values))?;
         self.is_full.store(false, Ordering::Relaxed);
         self.count_removal(member.hash);
-        Some(entries.take(member.position.get(), &self.table))
+        Some(entries.remove(member.position.get(), &self.table))
     }
 
-    fn take_all(&self) -> Vec<MemberState> {
+    /// Like [`Members::take_member`], for all members.
+    fn take_all_members(&self) -> Vec<MemberState> {
         let mut entries = self.lock();
         self.is_full.store(false, Ordering::Relaxed);
         self.count_removal(ALL);
@@ -127,6 +131,8 @@ impl MemberState {
     /// Ends the series of an entry that has left its family.
     fn end(&self, tables: &mut Tables, removed: &mut Removed) {
         let (registration, _) = self.held.series();
+        // A series that was registered outside the family may be a member of other families too.
+        // `Tables::end` also removes it from those families.
         if registration.is(Flag::Adopted) {
             tables.end(registration, removed);
         } else {

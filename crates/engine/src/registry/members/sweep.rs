@@ -1,11 +1,12 @@
-//! Removes the idle members of a family, in the steps of [`expiry`](crate::registry::expiry).
+//! Removes the idle members (series) of a family. A *sweep* runs during a snapshot, and takes each
+//! member through one of the steps that [`expiry`](crate::registry::expiry) describes.
 //!
 //! A member is removed when no handle holds it and it has been idle for the family's expiry time.
-//! That time does not apply to a member that belongs to its handles or was forgotten
-//! ([`Members::forget`]).
+//! A member that is [owned by its handles](super::Purpose::OwningHandle) or was
+//! [forgotten](Members::forget) is removed without waiting for that time.
 //!
-//! A gauge's value stays valid however long ago it was set. A gauge is therefore idle only after it
-//! has had handles and they were dropped; a gauge that never had a handle stays until it is
+//! A gauge's value stays valid however long ago it was set. A gauge can therefore expire only if it
+//! had handles and they have all been dropped. A gauge that never had a handle stays until it is
 //! forgotten.
 
 use super::{MUST_SWEEP, Member, MemberList, MemberState, Members, NO_REMOVALS};
@@ -18,7 +19,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 impl Members {
-    /// Called after a cut if the family's scope has requested a sweep.
+    /// Sweeps the family, and requests another sweep if members may be due for removal later.
+    /// Called only if a sweep was requested for the family's scope.
     pub(in crate::registry) fn sweep(&self, generation: &Generation<'_>) {
         self.sweep_members(generation);
         if self.config.expire_after.is_some()
@@ -38,8 +40,10 @@ impl Members {
         }
         // Relaxed: a store that this load misses is handled after the next snapshot.
         let pending_removals = self.pending_removals.load(Ordering::Relaxed);
-        let releases = self.home_scope.releases();
-        if self.config.expire_after.is_none() && [NO_REMOVALS, releases].contains(&pending_removals)
+        let dropped_handles = self.home_scope.dropped_handles();
+        // Without expiry, skip the sweep if no member waits for removal, or if all waiting members
+        // had handles at the last sweep and no handle has been dropped since.
+        if self.config.expire_after.is_none() && [NO_REMOVALS, dropped_handles].contains(&pending_removals)
         {
             return;
         }
@@ -47,11 +51,13 @@ impl Members {
         // If earlier sweeps skipped the members, their stored counts are out of date, and a changed
         // count does not imply recent use.
         let was_skipped = self.config.expire_after.is_none() && pending_removals != MUST_SWEEP;
-        // `all_held` stays `true` if every member that waits for removal has a handle whose drop
-        // will request a sweep.
+        // Visit the members backwards, because a removal moves the last member into the gap. The
+        // members below `end` have not been visited yet.
         let mut end = usize::MAX;
         let mut initial_requests = None;
-        let mut all_held = true;
+        // Stays `true` if every member that waits for removal has a handle whose drop will request
+        // a sweep.
+        let mut all_await_handle_drop = true;
         while end > 0 {
             let mut entries = self.lock();
             let initial_requests = *initial_requests.get_or_insert(entries.sweep_requests);
@@ -66,11 +72,12 @@ impl Members {
                     continue;
                 }
                 let is_held = entry.held.has_other_holders();
-                // The handles of an adopted series notify its own scope when they are dropped, and
-                // float handles notify no scope.
+                // Whether dropping a handle notifies this family's scope. A series that was
+                // registered outside the family notifies its own scope instead, and the handles of
+                // float metrics notify no scope.
                 let will_notify = !entry.is_adopted && !is_float(self.definition.kind);
-                if entry.owned || entry.forgotten {
-                    all_held &= is_held && will_notify;
+                if entry.is_owned || entry.is_forgotten {
+                    all_await_handle_drop &= is_held && will_notify;
                 }
                 match self.step(entry, generation, is_held, was_skipped) {
                     Step::Keep => {}
@@ -80,12 +87,14 @@ impl Members {
                 }
             }
             end = start;
+            // After the last chunk, record when the next sweep is needed. Leave the value alone if
+            // a full sweep was requested in the meantime.
             if end == 0
                 && pending_removals != NO_REMOVALS
                 && entries.sweep_requests == initial_requests
             {
                 self.pending_removals
-                    .store(if all_held { releases } else { MUST_SWEEP }, Ordering::Relaxed);
+                    .store(if all_await_handle_drop { dropped_handles } else { MUST_SWEEP }, Ordering::Relaxed);
             }
             drop(entries);
             if !due.is_empty() {
@@ -94,8 +103,8 @@ impl Members {
         }
     }
 
-    /// Advances the expiry of one member. `is_held` is whether it has a handle, and `was_skipped`
-    /// whether earlier sweeps have left its count out of date.
+    /// Advances the expiry of one member. `is_held` is whether it has a handle. `was_skipped` is
+    /// whether earlier sweeps skipped it, so that its stored count is out of date.
     fn step(
         &self,
         entry: &mut MemberState,
@@ -113,16 +122,17 @@ impl Members {
         };
         if kind == Kind::Gauge && is_updated {
             // The gauge was set after it was forgotten, so its value is still valid.
-            entry.forgotten = false;
+            entry.is_forgotten = false;
         }
         let is_in_use = match kind {
-            // If the series restarted from zero, the outstanding decrements would make it negative.
+            // Keep a non-zero up-down counter. If it expired and restarted from zero, the
+            // outstanding decrements would make it negative.
             Kind::UpDownCounter => value != 0,
             Kind::Gauge => !entry.had_handle,
             _ => false,
         };
         let expire_after = self.config.expire_after.filter(|_| !is_in_use);
-        let is_immediate = entry.owned || entry.forgotten;
+        let is_immediate = entry.is_owned || entry.is_forgotten;
         let is_due = |idle| is_immediate || expire_after.is_some_and(|limit| idle >= limit);
         entry.idle.step(generation, is_updated && !was_skipped || is_held, is_due)
     }
@@ -145,11 +155,11 @@ impl Members {
                 continue;
             }
             self.is_full.store(false, Ordering::Relaxed);
-            if entry.owned || entry.forgotten {
+            if entry.is_owned || entry.is_forgotten {
                 self.count_removal(member.hash);
             }
-            // The slots are retired once both the entry and the series have been dropped.
-            let entry = entries.take(position, &self.table);
+            // The series' slots are freed once both the entry and the series have been dropped.
+            let entry = entries.remove(position, &self.table);
             let (registration, labels) = entry.held.series();
             tables.remove(registration, labels);
             tables.scopes.remove_expired(registration);

@@ -12,6 +12,7 @@ fn counter(name: &str) -> Definition {
     Definition::new(name, "Counted.", Kind::Counter, Unit::None)
 }
 
+/// Returns the label `id`, padded with zeros so that the labels sort in numerical order.
 fn id(id: usize) -> Vec<(String, String)> {
     vec![("id".to_owned(), format!("{id:05}"))]
 }
@@ -40,7 +41,8 @@ fn series_can_be_added_after_each_chunk_and_appear_together_in_the_next_layout()
         while reader.step() {
             let total = reader.families[0].1.len();
             assert!(total - copied <= CHUNK);
-            (steps, copied) = (steps + 1, total);
+            steps += 1;
+            copied = total;
             // Add one series that sorts before the original ones, and one that sorts after them.
             registry.bind(&counter("a_total"), &[id(steps), id(9_000 + steps)]).unwrap();
         }
@@ -63,8 +65,10 @@ fn a_family_that_is_replaced_during_a_build_is_left_out() {
         }
     });
     let mut reader = Reader::new(&registry.inner, Duration::ZERO);
+    // The first step starts the family, and the second copies one chunk of it.
     assert!(reader.step() && reader.step());
     assert!((1..=CHUNK).contains(&reader.families[0].1.len()));
+    // The application's gauge evicts the external counter of the same name.
     registry.gauge("a_total", "Another metric.").unwrap();
     while reader.step() {}
     let first = Arc::new(reader.finish(&Labels::default(), &Layout::default()));
@@ -83,6 +87,7 @@ fn a_series_that_a_family_adopts_during_a_build_stays_in_the_layout() {
     let mut reader = Reader::new(&registry.inner, Duration::ZERO);
     let family: crate::Family<crate::Counter, 1> =
         registry.metric("a_total", "Counted.").family(["id"]).unwrap();
+    // The family adopts the existing series with these labels instead of creating another.
     family.at(["00001"]).inc();
     while reader.step() {}
     assert_eq!(reader.finish(&Labels::default(), &Layout::default()).scalars, 2);
@@ -97,6 +102,7 @@ fn equal_label_sets_are_shared_with_and_without_constant_labels() {
     for constant in [Labels::default(), [("host".to_owned(), "a".to_owned())].into()] {
         let layout = layout(&registry, None, &constant);
         let [a, b] = [0, 1].map(|family| &layout.families[family].series[0].labels);
+        // The two other labels are `group` and `id`.
         assert_eq!(a.len(), 2 + constant.len());
         assert_eq!(a.address(), b.address());
     }

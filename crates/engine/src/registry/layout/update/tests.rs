@@ -9,7 +9,7 @@ use tachometer_model::snapshot::SnapshotExt as _;
 crate::labels! { enum Role("role") { Leader = "leader", Follower = "follower" } }
 
 /// Registers or unregisters something in one of a few scopes. Some scopes have a `host` label,
-/// which is also the name of the constant label.
+/// which is also the name of the constant label. An empty `host` gives a scope without that label.
 fn apply_operation(registry: &Registry, operation: u8, group: u8, host: u8) {
     let host = ["", "", "", "a", "z"][usize::from(host)];
     let scope = registry.scope([("group", &*group.to_string()), ("host", host)]).unwrap();
@@ -57,7 +57,8 @@ fn check_changes(old: &Layout, new: &Layout, changes: &Changes) {
     assert_eq!(kept_in(old, &changes.removed), kept_in(new, &changes.added));
 }
 
-/// Checks that each index of the columns belongs to one series or is unused.
+/// Checks that each index in a snapshot's value columns belongs to exactly one series, or is listed
+/// as unused.
 fn check_indices(layout: &Layout) {
     let mut columns = layout.unused.clone();
     for (definition, entry) in layout.series() {
@@ -94,6 +95,7 @@ proptest! {
             round.into_iter().for_each(|(operation, group, host)| apply_operation(&registry, operation, group, host));
             let derived = crate::registry::layout::layout_of(inner, Some(&last), &constant, &empty, Duration::ZERO);
             if derived.id != last.id {
+                // Here, only a collision with the constant label can force a build from scratch.
                 prop_assert!(has_constant || derived.changes.is_some());
                 derived.changes.iter().for_each(|changes| check_changes(&last, &derived, changes));
             }
@@ -120,9 +122,11 @@ proptest! {
                 apply_operation(derived.registry(), operation, group, host);
                 apply_operation(from_scratch.registry(), operation, group, host);
             }
+            // Discard the edit log, which forces a build from scratch.
             from_scratch.registry().inner.lock().edits.stop();
             let now = derived.refresh();
             prop_assert_eq!(values(&now), values(&from_scratch.refresh()));
+            // Keep some snapshots alive, as a slow reader would.
             held.extend(is_held.then_some(now));
         }
     }
@@ -138,8 +142,8 @@ fn columns_shrink_once_many_indices_are_unused() {
         (0..3 * UNUSED_ALLOWANCE).map(|id| counter(id).counter().unwrap()).collect();
     all.iter().for_each(Counter::inc);
     engine.refresh();
-    // Both numbers are multiples of `UNUSED_ALLOWANCE`: the series to keep, and the expected length
-    // of the scalar column.
+    // Each pair has the number of series to keep and the expected length of the scalar column, in
+    // units of `UNUSED_ALLOWANCE`. One unit of unused indices is allowed, but two force a rebuild.
     for (kept, columns) in [(2, 3), (1, 1)] {
         all.drain(kept * UNUSED_ALLOWANCE..).for_each(|counter| counter.unregister());
         engine.refresh();
