@@ -31,7 +31,7 @@ pub(crate) fn watch(engine: EngineHandle, history: &Arc<SharedStore>) {
     HOOK.call_once(|| {
         let previous_hook = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
-            write();
+            write_final_snapshots();
             previous_hook(info);
         }));
     });
@@ -42,22 +42,24 @@ pub(crate) fn watch(engine: EngineHandle, history: &Arc<SharedStore>) {
 
 /// Takes a snapshot of each watched engine on another thread, and waits briefly until the snapshots
 /// are written.
-fn write() {
-    static LAST: Mutex<Option<Instant>> = Mutex::new(None);
+fn write_final_snapshots() {
+    static LAST_WRITE: Mutex<Option<Instant>> = Mutex::new(None);
     let Some(watched) = WATCHED.try_lock().map(|watched| watched.clone()) else { return };
     // If another thread holds the lock, that thread writes the snapshot.
-    let Some(mut last) = LAST.try_lock() else { return };
+    let Some(mut last) = LAST_WRITE.try_lock() else { return };
     if last.is_some_and(|last| last.elapsed() < MIN_INTERVAL) {
         return;
     }
     *last = Some(Instant::now());
     drop(last);
+    // Nothing is sent. The wait below ends when the writer drops the sender.
     let (done_sender, done_receiver) = mpsc::channel::<()>();
     let writer = move || {
         for (engine, history) in watched {
             let Some(history) = history.upgrade() else { continue };
             engine.refresh();
             if let Some(log) = history.log.get() {
+                // `false`: wait for the write, but not for a sync to disk.
                 log.queue.wait(false, WRITE_TIMEOUT);
             }
         }

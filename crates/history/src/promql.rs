@@ -1,10 +1,10 @@
 //! The history as a source of PromQL queries: series with names and labels, in exported units.
 //!
-//! A query reads a single tier: the finest one that reaches back to its start. PromQL extrapolates
-//! by the average interval between samples, which is meaningless if some are 1 s and others 15 s
-//! apart. A query that reaches beyond the finest tier therefore does not see data newer than the
-//! coarser tier's last step. Instant queries at the time of the latest snapshot read only that
-//! snapshot.
+//! The history stores snapshots as *rows* in several *tiers*, each with its own resolution. A query
+//! reads only the finest tier that reaches back to the query's start. Tiers are not mixed because
+//! PromQL extrapolates by the average interval between samples, which is meaningless if some are
+//! 1 s and others 15 s apart. A query that reads a coarser tier does not see data newer than that
+//! tier's last row. Instant queries at the time of the latest snapshot read only that snapshot.
 
 mod changes;
 mod classic;
@@ -44,22 +44,22 @@ use tachometer_query::{
 };
 use windows::WindowCache;
 
-/// When the histograms of one series are built, at most this many bytes of them are kept before
-/// their total size is known. Further histograms are measured and then dropped. If the total fits
-/// within the request's memory limit, a second pass builds the dropped ones again.
+/// Limits the memory that a query spends on the histograms of one series before their total size is
+/// known. A first pass keeps this many bytes of histograms, and only measures the rest. If the
+/// total fits within the request's memory limit, a second pass builds the rest again.
 const UNMEASURED_HISTOGRAM_BYTES: usize = 8 << 20;
 
 /// A series of a history, as a query reads it. It holds the columns for the queried time range.
 struct QuerySeries {
     labels: Labels,
     reading: SeriesData,
-    /// The times at which the series has an additional sample of zero.
+    /// The times of the synthetic [zero samples](mod@zeros) that precede each start of the series.
     zeros: Vec<i64>,
     /// The times of the samples, if they differ from the times of the rows.
     scrapes: Option<Scrapes>,
     /// A histogram's cumulative count at each time, computed on first use.
     counts: OnceLock<Vec<(i64, u64)>>,
-    /// The cache of results for windows, and its size limit in bytes.
+    /// The cache of histogram increases in recently queried windows, and its size limit in bytes.
     windows: (Arc<WindowCache>, usize),
 }
 
@@ -90,17 +90,17 @@ impl Source for History {
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         let store = self.store();
-        let rows = store.even_rows(from_ms.saturating_sub(1), to_ms);
+        let rows = store.single_tier_rows(from_ms.saturating_sub(1), to_ms);
         let windows = self.shared.owner.series_cache().windows(&store);
-        let mut scraped: Option<scrapes::Reader<'_>> = None;
+        let mut scrape_reader: Option<scrapes::Reader<'_>> = None;
         let mut read = |series: &StoredSeries, labels| -> Result<Option<QuerySeries>, QueryError> {
             let may_be_scraped = store.may_be_scraped(series);
-            if may_be_scraped && scraped.is_none() {
+            if may_be_scraped && scrape_reader.is_none() {
                 let cache = &mut self.shared.owner.series_cache();
-                scraped = Some(scrapes::Reader::new(&store, cache, (from_ms, to_ms))?);
+                scrape_reader = Some(scrapes::Reader::new(&store, cache, (from_ms, to_ms))?);
             }
             if may_be_scraped
-                && let Some(reader) = &mut scraped
+                && let Some(reader) = &mut scrape_reader
                 && let Some((reading, scrapes)) = reader.read(series)?
             {
                 if scrapes.within(i64::MIN, to_ms).is_empty() {
@@ -123,6 +123,7 @@ impl Source for History {
         for (series, labels) in selected {
             found.extend(read(series, labels)?.map(|series| Arc::new(series) as _));
         }
+        // A name such as `x_bucket` can also select series that are derived from the histogram `x`.
         if let Some((part_selector, successor)) = self.parts(&store, matchers, found.is_empty())? {
             let selected =
                 self.shared.owner.series_cache().select(&store, &part_selector.matchers)?;
@@ -180,7 +181,7 @@ impl Source for History {
         Ok(self.parts(&store, matchers, samples.is_empty())?.is_none().then_some(samples))
     }
 
-    /// A request for all metric names reads only one series of each metric, instead of all series.
+    /// To list all metric names, this reads each metric's series only until one of them has data.
     fn label_values(
         &self,
         name: &str,
@@ -195,7 +196,7 @@ impl Source for History {
             return Ok(values.into_iter().map(str::to_owned).collect());
         }
         let store = self.store();
-        let rows = store.even_rows(from_ms.saturating_sub(1), to_ms);
+        let rows = store.single_tier_rows(from_ms.saturating_sub(1), to_ms);
         let mut names = BTreeSet::new();
         for series in store.series.iter().flatten() {
             let name = series.key.definition.name.as_str();
@@ -218,14 +219,14 @@ impl Source for History {
 
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
         let store = self.store();
-        let mut all: BTreeMap<&str, &StoredSeries> = BTreeMap::new();
+        let mut by_name: BTreeMap<&str, &StoredSeries> = BTreeMap::new();
         for series in store.series.iter().flatten() {
             let name = series.key.definition.name.as_str();
             if metric.is_none_or(|metric| metric == name) {
                 // If an upgrade changed a metric, use its latest definition.
-                let last = all.entry(name).or_insert(series);
-                if !last.live && (series.live || series.last_seen > last.last_seen) {
-                    *last = series;
+                let newest = by_name.entry(name).or_insert(series);
+                if !newest.live && (series.live || series.last_seen > newest.last_seen) {
+                    *newest = series;
                 }
             }
         }
@@ -246,7 +247,7 @@ impl Source for History {
                 unit: definition.unit.suffix().unwrap_or_default().to_owned(),
             }
         };
-        all.into_values().map(describe).collect()
+        by_name.into_values().map(describe).collect()
     }
 
     fn as_bind(&self) -> Option<&dyn Bind> {
@@ -259,14 +260,13 @@ impl Source for History {
 type Parts = (classic::PartSelector, Option<Arc<Definition>>);
 
 impl History {
-    /// Returns the *parts* of a histogram (`x_bucket`, `x_sum` or `x_count`) that `matchers`
-    /// select, or `None` if there are none. `is_otherwise_empty` is set if no stored series
-    /// matched.
+    /// If `matchers` select a *part* of a histogram `x` (`x_bucket`, `x_sum` or `x_count`), returns
+    /// what is needed to derive that part. Set `is_otherwise_empty` if no stored series matched.
     ///
     /// A stored series named like a part, such as `x_bucket`, hides that part of the HDR histogram
-    /// `x`, because both may hold the same values with different bounds. It does not hide the parts
-    /// of a float histogram, because version 1 of the log format may have stored that histogram's
-    /// older samples as such series.
+    /// `x`, because both may hold the same values with different bounds. If `x` is a float
+    /// histogram, both are selected, because version 1 of the log format may have stored the older
+    /// samples of `x` in a series named `x_bucket`.
     fn parts(
         &self,
         store: &Store,
@@ -282,8 +282,9 @@ impl History {
         Ok((is_otherwise_empty || latest.is_some()).then_some((part_selector, latest)))
     }
 
-    /// Locks the store. Waits for the history to load only if the window excludes the latest
-    /// snapshot.
+    /// Locks the store to read the last values in `window`, which is `(from_ms, to_ms)`. If the
+    /// window contains the latest snapshot, no older rows are needed, so this does not wait for the
+    /// history to load from disk.
     fn store_for_latest(&self, window: (i64, i64)) -> MutexGuard<'_, Store> {
         let store = self.shared.owner.lock();
         if store.current_time(window).is_some() {
@@ -295,9 +296,9 @@ impl History {
 }
 
 impl QuerySeries {
-    /// Calls `each` with a histogram's cumulative value at each time. `add` adds a gain (the
-    /// increase in one row) to that value.
-    fn each<T: Default>(
+    /// Calls `each` with the time and the cumulative value of each sample of a histogram. `add`
+    /// must add a gain (the increase in one row) to a cumulative value.
+    fn each_cumulative<T: Default>(
         &self,
         (from_ms, to_ms): (i64, i64),
         add: impl Fn(&mut T, &Gain),
@@ -331,7 +332,7 @@ impl QuerySeries {
     }
 
     /// Returns the first and last times in `from_ms..=to_ms` at which the series is present, and
-    /// the number of such rows.
+    /// the number of rows in that range that contain the series.
     fn presence(&self, from_ms: i64, to_ms: i64) -> Option<(i64, i64, u64)> {
         let found = self.reading.stretches(from_ms.saturating_sub(1), to_ms);
         let rows = found.iter().map(|stretch| stretch.rows as u64).sum();
@@ -356,7 +357,8 @@ impl QuerySeries {
         let points = scrapes.within(from_ms, to_ms);
         let [first, .., last] = points else { return None };
         if self.reading.stretches(first.row - 1, last.row).len() > 1 {
-            // After a failed scrape, a restart of the target can only be detected from the values.
+            // The series was interrupted, for example by a failed scrape. Only the values show
+            // whether the target restarted meanwhile, so compare all samples.
             let mut all = Vec::new();
             self.histograms(from_ms, to_ms, &mut all);
             return Increase::of(&all);
@@ -401,12 +403,12 @@ impl Series for QuerySeries {
     }
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
-        // If the request exceeds its memory limit, the evaluator reports that when it counts the
-        // result.
+        // Stop building histograms once the request exceeds its memory limit. No error is returned
+        // here, because the evaluator reports the error when it charges for the result.
         let (mut has_capacity, mut bytes, mut first_dropped_ms) = (true, 0, None);
         let definition = &self.reading.key.definition;
         let convert = |total: &Total| distribution(total.populated(), total.sum, definition);
-        self.each((from_ms, to_ms), Total::add, |time, total| {
+        self.each_cumulative((from_ms, to_ms), Total::add, |time, total| {
             if has_capacity {
                 let histogram = convert(total);
                 has_capacity = charge(histogram.bytes()).is_ok();
@@ -419,22 +421,22 @@ impl Series for QuerySeries {
             }
         });
         if let Some(first_dropped_ms) = first_dropped_ms.filter(|_| has_capacity) {
-            self.each((first_dropped_ms, to_ms), Total::add, |time, total| {
+            self.each_cumulative((first_dropped_ms, to_ms), Total::add, |time, total| {
                 out.push((time, Arc::new(convert(total))));
             });
         }
     }
 
     fn latest_histogram(&self, from_ms: i64, to_ms: i64) -> Option<(i64, Arc<Distribution>)> {
-        let (last, row) = match &self.scrapes {
+        let (time_ms, row_ms) = match &self.scrapes {
             Some(scrapes) => scrapes.within(from_ms, to_ms).last().map(|at| (at.time, at.row))?,
             None => self.presence(from_ms, to_ms).map(|(_, last, _)| (last, last))?,
         };
-        if let Some(latest) = self.reading.latest_at(row) {
-            return Some((last, Arc::new(Distribution::of_snapshot(latest))));
+        if let Some(latest) = self.reading.latest_at(row_ms) {
+            return Some((time_ms, Arc::new(Distribution::of_snapshot(latest))));
         }
         let mut all = Vec::with_capacity(1);
-        self.histograms(last, last, &mut all);
+        self.histograms(time_ms, time_ms, &mut all);
         all.pop()
     }
 

@@ -1,5 +1,6 @@
-//! Reads time windows of series from the store. Rows and columns are collected under the store's
-//! lock, and decoded after it is released.
+//! Reads time windows of series from the store. The times of the *rows* (stored snapshots) and the
+//! *columns* (the values of one series in one block of rows) are collected under the store's lock.
+//! The columns are decoded after the lock is released.
 
 mod histograms;
 mod scalars;
@@ -20,6 +21,7 @@ use tachometer_query::current::skipped_ms;
 /// The rows of a time range, shared by all series that are read from it.
 #[derive(Clone, Debug)]
 pub(crate) struct Rows {
+    /// The selected rows of each block, oldest first.
     pub(crate) parts: Arc<[Part]>,
     /// The exclusive start of the window. Rows at or before this time only serve as a baseline.
     pub(crate) after: i64,
@@ -43,9 +45,10 @@ pub(crate) struct SeriesData {
 }
 
 impl Store {
-    /// Returns the rows later than `after`, up to and including `to`. Both are times as readers see
-    /// them.
+    /// Returns the rows later than `after`, up to and including `to`. Both are *reader times* in
+    /// milliseconds, which can differ from the stored times; see [`axis`](crate::store::axis).
     pub(crate) fn rows(&self, after: i64, to: i64) -> Rows {
+        // Leave out the time for which some series have lost their rows.
         let after =
             self.trimmed.map_or(after, |trimmed| after.max(self.axis.to_reader_time(trimmed)));
         let parts = self.parts(self.axis.to_axis_time(after), self.axis.to_axis_time(to));
@@ -68,17 +71,19 @@ impl Store {
     }
 
     /// Like [`Store::rows`], but only from the finest tier that reaches back to the start of the
-    /// query. Extrapolation needs evenly spaced rows.
+    /// query. PromQL's extrapolation needs evenly spaced rows, so tiers must not be mixed.
     #[cfg(feature = "promql")]
-    pub(crate) fn even_rows(&self, reader_after: i64, to: i64) -> Rows {
+    pub(crate) fn single_tier_rows(&self, reader_after: i64, to: i64) -> Rows {
         let (after, to) = (self.axis.to_axis_time(reader_after), self.axis.to_axis_time(to));
         let oldest = |tier: &usize| self.tiers[*tier].oldest();
         let tiers = || 0..self.tiers.len();
+        // If only a slice of the query's steps is evaluated, choose the tier for the whole query.
         let start = self.axis.to_axis_time(reader_after.saturating_sub(skipped_ms()));
         let covering_tier = tiers().find(|tier| oldest(tier).is_some_and(|oldest| oldest <= start));
         let oldest_tier = || tiers().min_by_key(|tier| oldest(tier).unwrap_or(i64::MAX));
         let mut parts = Vec::new();
         if let Some(tier) = covering_tier.or_else(oldest_tier) {
+            // `true` includes the row before the window, as a baseline.
             self.tiers[tier].parts(tier, after, to, true, &mut parts);
         }
         parts.reverse();
@@ -121,8 +126,8 @@ impl SeriesData {
         self.rows.parts.iter().zip(self.columns.iter().map(Option::as_ref))
     }
 
-    /// Returns the stretches in the rows later than `after`, up to and including `to`. See
-    /// [`stretches()`].
+    /// Divides the rows later than `after`, up to and including `to`, into *stretches*: consecutive
+    /// rows that contain the series without a reset. See [`stretches()`].
     pub(crate) fn stretches(&self, after: i64, to: i64) -> Vec<Stretch<&Chunk>> {
         let mut found = Vec::new();
         let parts =

@@ -22,13 +22,15 @@ pub fn now_ms(history: &History) -> Option<i64> {
     history.shared.owner.lock().axis.now()
 }
 
-/// Returns the span of the coarsest tier in milliseconds: how far back the history reaches once it
-/// is full.
+/// Returns how far back the history reaches once it is full, in milliseconds. This is the retention
+/// of its coarsest tier.
 pub fn retention_ms(history: &History) -> i64 {
     history.shared.owner.lock().tiers.last().map_or(0, |tier| tier.span)
 }
 
-/// Gives priority to the series of `interest`, from the next snapshot on.
+/// Gives priority to the series that `interest` selects: if memory is short, the history admits
+/// them first and retains them longest. This applies from the next snapshot until the result is
+/// dropped.
 pub fn prioritize(history: &History, interest: Interest) -> Priority {
     history.shared.owner.lock().admission.interests.add(interest)
 }
@@ -42,6 +44,7 @@ pub fn record(history: &History, samples: &[Record]) {
     }
     let mut store = history.shared.owner.lock();
     store.record_all(samples);
+    // While the history is loading from disk, also keep the samples for the loaded store.
     if let Some(backlog) = &mut store.backlog {
         backlog.items.push(BacklogItem::Recorded(samples.to_vec()));
     }

@@ -25,6 +25,7 @@ use tachometer_support::limits::{
 #[derive(Clone, Debug)]
 #[must_use = "no history is kept until `start` is called"]
 pub struct HistoryBuilder {
+    /// The step and span of each tier, finest first.
     tiers: Vec<(Duration, Duration)>,
     max_bytes: usize,
     directory: Option<PathBuf>,
@@ -97,11 +98,15 @@ impl HistoryBuilder {
     /// writing as soon as it can.
     pub fn start(self, engine: &Engine) -> Result<History, Error> {
         let tiers = self.validated_tiers()?;
+        // The process's memory budget may grant less than `max_bytes`.
         let claim = Claim::new(Kept::History, self.max_bytes);
         let store = Store::new(&tiers, claim.limit());
         #[cfg(feature = "promql")]
         request_scrape_times(engine.registry());
+        // `run` is a random ID of the registry. The directory records it, which shows whether the
+        // stored rows come from this same registry.
         let (handle, run) = (engine.handle(), registry_id(engine.registry()));
+        // An inner error is a temporary failure, such as a full disk. The history starts anyway.
         let directory = self.directory.as_deref().map(Directory::open).transpose()?;
         let open_directory = directory.as_ref().and_then(|directory| directory.as_ref().ok());
         let same_run = open_directory.is_some_and(|directory| directory.run() == Some(run));
@@ -109,7 +114,8 @@ impl HistoryBuilder {
         if let Some(Err(reason)) = &directory {
             conditions.report_open_failure(reason);
         }
-        // A manual clock cannot measure how long the registry existed before the engine.
+        // All series were zero when the registry was created. A manual clock cannot measure how
+        // long ago that was, so the engine's start is used instead.
         let start_time = if handle.is_manual() {
             StartTime::EngineStart
         } else {
@@ -125,7 +131,7 @@ impl HistoryBuilder {
             pace: Pace::new(Work::History),
         });
         // Each tier stores one snapshot per step, so consecutive rows are less than two steps
-        // apart.
+        // apart. Keeping peaks for two of the longest steps thus gets every peak into a row.
         let coarsest_step_ms = tiers.last().map_or(0, |(step, _)| step.unsigned_abs());
         handle.keep_peaks_for(Duration::from_millis(2 * coarsest_step_ms));
         let weak: Weak<SharedStore> = Arc::downgrade(&shared);
@@ -136,13 +142,14 @@ impl HistoryBuilder {
             let mut store = shared.owner.lock();
             store.begin(&start);
             let (engine, items) = (handle.clone(), Vec::new());
+            // Snapshots that arrive while the directory loads are kept for the loaded store.
             store.backlog = open_directory.map(|_| Backlog { engine, start, items });
         });
         if let Some((path, directory)) = self.directory.zip(directory) {
             let queue = Arc::new(Queue::new(shared.owner.lock().tiers.len()));
             let settings = LogSettings { path, disk_bytes: self.disk_bytes, run, queue };
             let _ = shared.log.set(LogThread::start(shared.owner.clone(), settings, directory)?);
-            // With a manual clock, only the caller decides when snapshots are taken.
+            // The panic hook takes a snapshot. With a manual clock, only the caller may do that.
             if !handle.is_manual() {
                 panic_hook::watch(handle, &shared);
             }

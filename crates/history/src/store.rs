@@ -1,4 +1,5 @@
-//! The columns of all series in all tiers, protected by the history's lock.
+//! The stored values of all series, protected by the history's lock. The
+//! [crate documentation](crate) defines *tier*, *row*, *block*, *column* and *generation*.
 //!
 //! Each snapshot is a row of the finest tier. A coarser tier stores the last snapshot of each step,
 //! once the first snapshot of the next step arrives. If a series is reset within a step (it expired
@@ -48,10 +49,10 @@ use tachometer_engine::{HistogramSnapshot, Snapshot};
 pub(crate) const BATCH: usize = 16;
 
 /// The minimum retention while there are rules, in milliseconds. The history evicts series rather
-/// than keep its rows for less time.
+/// than keep rows for less time.
 pub(crate) const SHORTEST_RETENTION: i64 = 60_000;
 
-/// The ID of a series that was refused.
+/// Used in place of an ID for a series that is not stored, usually because of the memory limit.
 pub(crate) const REFUSED: u32 = u32::MAX;
 
 /// Running totals of what the store has appended and dropped.
@@ -62,7 +63,7 @@ pub(crate) struct Counts {
     /// Rows of coarser tiers added before the end of their step, because of a reset or the memory
     /// limit.
     pub(crate) early_rows: u64,
-    /// Chunks dropped because they expired.
+    /// Chunks (the columns of closed blocks) dropped because they expired.
     pub(crate) expired: u64,
     /// Chunks dropped because of the memory limit. A growing column counts as one chunk, and so do
     /// the rows of a constant series in one tier.
@@ -91,16 +92,18 @@ pub(crate) struct Store {
     /// The IDs that can be reused.
     pub(crate) free: Vec<u32>,
     pub(crate) by_key: Index,
-    /// The layout of the last snapshot. Its ID is 0 before the first.
+    /// The *layout* of the last snapshot: the engine's list of series. Its ID is 0 before the first
+    /// snapshot.
     pub(crate) layout: Arc<Layout>,
+    /// The store's ID for each series of `layout`.
     ids: Ids,
     /// The time of the last snapshot, since the Unix epoch.
     last_unix: Duration,
     pub(crate) admission: Admission,
     /// The time at which the series of the first snapshot were zero, if it is known.
     pub(crate) start_time: Option<StartTime>,
-    /// The earliest time from which the finest tier is complete for every series, if some series
-    /// have lost earlier rows.
+    /// Set if the memory limit made some series lose their older rows in the finest tier. From this
+    /// time on, that tier is complete for every series.
     pub(crate) trimmed: Option<i64>,
     /// The current value of each series, by ID. For a histogram, it is the address of
     /// [`Series::histogram`].
@@ -117,8 +120,8 @@ pub(crate) struct Store {
     /// series, which holds a source's timestamps.
     pub(crate) has_scrapes: bool,
     pub(crate) axis: Axis,
-    /// The origin of series that first appear in the next snapshot. It is `Origin::New` for all
-    /// snapshots but the first.
+    /// Whether series that first appear in the next snapshot started from zero (`Origin::New`) or
+    /// have unknown earlier values. It is `Origin::New` for all snapshots but the first.
     pub(crate) first_origin: Origin,
     /// The origin of loaded series that reappear in the next snapshot: new if another process wrote
     /// the log, and unknown otherwise.
@@ -128,16 +131,16 @@ pub(crate) struct Store {
     is_baseline: bool,
     /// The time of the last row loaded from a log.
     pub(crate) replayed: Option<i64>,
-    /// The backlog, while the persisted history is loading.
+    /// The snapshots and rule results that arrive while the history is loading from disk.
     pub(crate) backlog: Option<Backlog>,
-    /// The log to which rows are also written.
+    /// The on-disk log to which rows are also written.
     pub(crate) log: Option<Log>,
     pub(crate) max_bytes: usize,
     /// The labels of the series that are not in the engine's layout.
     owned_labels: OwnedLabels,
     /// The size in bytes of the definitions of series that are not in the engine's layout.
     pub(crate) definition_bytes: usize,
-    /// Closed blocks whose columns are not all packed.
+    /// Closed blocks whose columns are not all packed (compressed) yet.
     pub(crate) packing: VecDeque<Packing>,
     pub(crate) counts: Counts,
     /// A scratch buffer, kept to reuse its allocation.
@@ -147,19 +150,20 @@ pub(crate) struct Store {
 impl Store {
     /// A store with tiers of these steps and spans, in milliseconds, finest first.
     pub(crate) fn new(tiers: &[(i64, i64)], max_bytes: usize) -> Self {
+        // The finest tier is only lightly compressed, unless it is the only tier.
         let is_dense = |index: usize| index > 0 || tiers.len() == 1;
-        let new = |(index, &(step, span))| Tier::new(step, span, index > 0, is_dense(index));
+        let new_tier = |(index, &(step, span))| Tier::new(step, span, index > 0, is_dense(index));
         let axis = Axis::new(tiers.last().map_or(0, |tier| tier.0));
-        let tiers = tiers.iter().enumerate().map(new).collect();
+        let tiers = tiers.iter().enumerate().map(new_tier).collect();
         Store { tiers, axis, max_bytes, ..Store::default() }
     }
 
     /// Appends a snapshot. `origin` applies to series that appear for the first time.
     pub(crate) fn append(&mut self, snapshot: &Snapshot, origin: Origin) {
-        let (last, columns) = (self.axis.last(), snapshot.columns());
+        let (previous_ms, columns) = (self.axis.last(), snapshot.columns());
         let time = self.axis.assign(snapshot.moment());
         #[cfg(feature = "promql")]
-        self.end_stale_recorded(last, time);
+        self.end_stale_recorded(previous_ms, time);
         if let Some(StartTime::EngineStart) = self.start_time {
             let first = columns.layout.series().next();
             self.start_time = first.map(|(_, series)| StartTime::At(millis(series.created())));
@@ -176,14 +180,17 @@ impl Store {
             || changed.iter().any(is_reset);
         let is_baseline = std::mem::replace(&mut self.is_baseline, origin == Origin::Unknown);
         let mut skips_packing = false;
+        // The current values are still those of the previous snapshot. Add them to each coarser
+        // tier that needs them as a row, before they are replaced.
         for tier in 1..self.tiers.len() {
-            let Some(last) = last else { break };
-            let step_ended = self.tiers[tier].step_of(last) != self.tiers[tier].step_of(time);
+            let Some(previous_ms) = previous_ms else { break };
+            let step_ended =
+                self.tiers[tier].step_of(previous_ms) != self.tiers[tier].step_of(time);
             if self.tiers[tier].stored_generation < self.counts.generations
                 && (step_ended || has_reset || is_baseline)
             {
                 self.counts.early_rows += u64::from(!step_ended && has_reset);
-                skips_packing |= !self.push_row(tier, last, &Gains::default())
+                skips_packing |= !self.push_row(tier, previous_ms, &Gains::default())
                     && self.tiers[tier].pace >= MIN_HOLD_INTERVAL;
             }
         }
@@ -200,14 +207,16 @@ impl Store {
         self.offer_slowest(snapshot.slowest());
         self.push_row(0, time, &columns.gains);
         self.release_ended();
+        // A coarser tier defers writing the histograms of its last row to their columns. Write one
+        // snapshot's share of them.
         for tier in 1..self.tiers.len() {
             let (min_snapshots, max_snapshots) = HISTORY_HELD_GENERATIONS;
             let spread_over = (self.tiers[tier].pace.saturating_sub(1) as usize)
                 .clamp(min_snapshots, max_snapshots);
-            self.add_held(tier, self.ids.histograms.len().div_ceil(spread_over));
+            self.flush_held(tier, self.ids.histograms.len().div_ceil(spread_over));
         }
-        // Skip compression if this snapshot already compared all histograms with a coarser tier's
-        // last row.
+        // If a coarser tier could not defer its histograms, this snapshot has already done a lot of
+        // work. Skip compression to compensate.
         if !skips_packing {
             self.pack();
         }
@@ -217,8 +226,8 @@ impl Store {
         self.axis.forget(self.kept().map_or(time, |kept| kept.0));
     }
 
-    /// Returns the indices of the stored scalars of a snapshot that differ from their current
-    /// values.
+    /// Returns the indices in `snapshot` of the scalars that differ from their current values in
+    /// the store. Refused series are left out.
     fn changed_scalars(&self, ids: &Ids, snapshot: &Snapshot) -> Vec<u32> {
         let mut changed = Vec::new();
         for (index, (&id, now)) in (0..).zip(ids.scalars.iter().zip(&snapshot.columns().scalars)) {
@@ -259,25 +268,26 @@ impl Store {
 
     /// Makes the histograms of a snapshot the current ones.
     fn set_current_histograms(&mut self, histograms: &[Arc<HistogramSnapshot>]) {
-        let address = |at: usize| Arc::as_ptr(&histograms[at]).addr() as u64;
-        let differs = |&(at, id): &(usize, u32)| {
-            self.values.get(id as usize).is_some_and(|last| *last != address(at))
+        // A histogram that has not changed is the same allocation, so compare addresses.
+        let address = |index: usize| Arc::as_ptr(&histograms[index]).addr() as u64;
+        let differs = |&(index, id): &(usize, u32)| {
+            self.values.get(id as usize).is_some_and(|last| *last != address(index))
         };
         let all = self.ids.histograms.iter().copied().take(histograms.len()).enumerate();
         // Updating a reference count waits for its cache miss, so prefetch the counts in batches.
         for batch in Vec::from_iter(all.filter(differs)).chunks(BATCH) {
-            for &(at, id) in batch {
-                prefetch::reference_counts(&histograms[at]);
+            for &(index, id) in batch {
+                prefetch::reference_counts(&histograms[index]);
                 prefetch::value(&self.series[id as usize]);
             }
             for last in batch.iter().filter_map(|&(_, id)| self.get(id)?.histogram.as_ref()) {
                 prefetch::reference_counts(last);
             }
-            for &(at, id) in batch {
+            for &(index, id) in batch {
                 if let Some(series) = &mut self.series[id as usize] {
-                    series.histogram = Some(histograms[at].clone());
-                    series.source = at as u32;
-                    self.set_value(id, address(at));
+                    series.histogram = Some(histograms[index].clone());
+                    series.snapshot_index = index as u32;
+                    self.set_value(id, address(index));
                 }
             }
         }
@@ -301,7 +311,7 @@ impl Store {
                 self.values[id as usize] = 0;
             }
             for tier in 0..self.tiers.len() {
-                self.end_in(tier, id);
+                self.end_in_tier(tier, id);
                 self.tiers[tier].edit_columns(id, |columns, _| columns.last_histogram = None);
             }
             if let Some(series) = &mut self.series[id as usize] {
@@ -320,6 +330,8 @@ impl Store {
         for (index, tier) in self.tiers.iter().enumerate() {
             let Some(oldest) = tier.oldest() else { continue };
             let coarser = self.tiers.get(index + 1);
+            // This is the last tier to read if it reaches back to `after`, or if the next coarser
+            // tier reaches back no further. `true` includes the preceding row.
             if oldest <= after
                 || coarser
                     .is_none_or(|coarser| coarser.oldest().is_none_or(|first| first >= oldest))
@@ -327,8 +339,8 @@ impl Store {
                 tier.parts(index, after, to, true, &mut newest_first);
                 break;
             }
-            // Switch tiers at a row that both have, so that nothing is counted twice. This tier may
-            // lack rows if the log was damaged.
+            // Switch to the coarser tier at a row that both tiers have, so that nothing is counted
+            // twice. That row must be searched for, because a damaged log can leave rows missing.
             let boundary = coarser.and_then(|coarser| tier.first_in_common(coarser, oldest));
             if boundary.is_none_or(|boundary| boundary < to) {
                 let from = boundary.unwrap_or(oldest - 1).max(after);
@@ -340,7 +352,7 @@ impl Store {
         newest_first
     }
 
-    /// The axis times of the oldest and newest retained rows.
+    /// The times of the oldest and newest retained rows, on the store's [time axis](mod@axis).
     pub(crate) fn kept(&self) -> Option<(i64, i64)> {
         let oldest = self.tiers.iter().filter_map(Tier::oldest).min()?;
         let newest = self.tiers.iter().filter_map(Tier::newest).max()?;

@@ -1,4 +1,5 @@
-//! The series that have changed since a reader last looked at the store.
+//! Lists the series that were added, removed, started or ended since an earlier state of the store,
+//! so that cached selections can be updated instead of rebuilt.
 
 use crate::store::Store;
 use crate::store::series::Series;
@@ -7,6 +8,7 @@ use tachometer_query::bound::{IndexSet, LogPosition};
 /// Identifies a store, and the state of its series at one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Version {
+    /// The end of the store's log of changed IDs at that time.
     position: LogPosition,
     /// The highest [`Series::serial`] at that time.
     serial: u64,
@@ -17,7 +19,8 @@ pub(super) struct Version {
 pub(super) struct Changes<'a> {
     store: &'a Store,
     ids: IndexSet,
-    /// Series with a higher [`Series::serial`] were added.
+    /// The highest [`Series::serial`] at the earlier version. A series with a higher serial number
+    /// was added since then.
     serial: u64,
 }
 
@@ -26,7 +29,8 @@ impl Store {
         Version { position: self.admission.changes.end(), serial: self.admission.inserted }
     }
 
-    /// Returns `None` if `version` is too old or belongs to another store.
+    /// Returns the changes since `version`, or `None` if `version` is too old or belongs to another
+    /// store.
     pub(super) fn changes_since(&self, version: Version) -> Option<Changes<'_>> {
         let ids = self.admission.changes.since(version.position)?;
         Some(Changes { store: self, ids, serial: version.serial })

@@ -16,7 +16,7 @@ use tachometer_query::{
 use tachometer_support::sync::Mutex;
 
 /// The label that holds the upper bound of a bucket.
-const BOUND: &str = "le";
+const BOUND_LABEL: &str = "le";
 
 /// The part of a histogram that a derived series exposes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub(super) struct PartSelector {
 
 impl PartSelector {
     /// Returns `None` if `matchers` do not name a part, or if the query also selects the histogram
-    /// itself.
+    /// itself. A query such as `rate(x[1m]) or rate(x_bucket[1m])` thus gets only one of the forms.
     pub(super) fn of(matchers: &[Matcher]) -> Option<PartSelector> {
         let derived = matchers.iter().find_map(Matcher::metric)?;
         let parts = [("_bucket", Part::Bucket(0)), ("_sum", Part::Sum), ("_count", Part::Count)];
@@ -50,7 +50,7 @@ impl PartSelector {
         }
         let label_matchers = matchers
             .iter()
-            .filter(|matcher| ![METRIC_NAME, BOUND].contains(&matcher.name()))
+            .filter(|matcher| ![METRIC_NAME, BOUND_LABEL].contains(&matcher.name()))
             .cloned();
         let name = Matcher::new(METRIC_NAME, MatchOp::Equal, name).ok()?;
         let matchers = label_matchers.chain([name]).collect();
@@ -76,14 +76,16 @@ impl PartSelector {
         let cached_rows = Mutex::default();
         let parent =
             Arc::new(Histogram { histogram, bounds: recorded, negative_bounds, cached_rows });
+        // `x_bucket` has one series for each bound and one for `+Inf`. The other parts have one.
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
         for index in 0..if has_bounds { bounds.len() + 1 } else { 1 } {
             let part = if has_bounds { Part::Bucket(index) } else { self.part };
             let upper = bounds.get(index).copied().unwrap_or(f64::INFINITY);
             let bound = has_bounds.then(|| canonical_bound(upper));
-            let bound_label = bound.as_deref().map(|bound| (BOUND, bound));
-            let others = parent.histogram.labels.iter().filter(|(key, _)| *key != METRIC_NAME);
-            let labels = Labels::new(others.chain([(METRIC_NAME, &*self.name)]).chain(bound_label));
+            let bound_label = bound.as_deref().map(|bound| (BOUND_LABEL, bound));
+            let inherited = parent.histogram.labels.iter().filter(|(key, _)| *key != METRIC_NAME);
+            let labels =
+                Labels::new(inherited.chain([(METRIC_NAME, &*self.name)]).chain(bound_label));
             if matchers.iter().all(|matcher| matcher.matches(&labels)) {
                 charge(labels.bytes())?;
                 found.push(Arc::new(PartSeries { labels, part, parent: parent.clone() }));
@@ -95,10 +97,10 @@ impl PartSelector {
 
 /// Returns the definition that provides the bucket bounds for a histogram's derived series.
 ///
-/// The log stores no bounds for HDR histograms, and version 1 of its format also stored float
-/// histograms as HDR histograms. If such a series is no longer live, it takes the bounds of its
-/// `successor`, the latest float histogram of the same name, so that each bucket continues as one
-/// series.
+/// Version 1 of the on-disk log stored float histograms as HDR histograms, for which the log has no
+/// bounds. An HDR histogram that has ended and has no bounds therefore takes the bounds of
+/// `successor`, the latest float histogram of the same name. Each bucket then continues as one
+/// series across the upgrade.
 pub(super) fn with_bounds(
     series: &StoredSeries,
     successor: Option<&Arc<Definition>>,
@@ -138,16 +140,20 @@ struct Cumulative {
     /// The cumulative count up to each bound, followed by the total count. Empty if there are no
     /// values.
     counts: Vec<u64>,
-    /// In the recorded unit, or the bits of a float histogram's sum.
+    /// The sum in the recorded unit. For a float histogram, it holds the bits of an `f64`.
     sum: u128,
 }
 
 impl Histogram {
+    /// Adds `gain`, the histogram's increase in one row, to `cumulative`.
     fn add(&self, cumulative: &mut Cumulative, gain: &Gain) {
         let definition = &self.histogram.reading.key.definition;
         let explicit = explicit::buckets(definition);
         cumulative.counts.resize(self.bounds.len() + 1, 0);
         for &(ordinal, count) in &gain.buckets {
+            // Find the lowest bound that includes this bucket. A float histogram stores its
+            // explicit buckets first. The HDR buckets after them count the same values again, so
+            // they are skipped.
             let first_bound = match explicit {
                 Some(buckets) if ordinal as usize >= buckets => break,
                 Some(_) => self.bounds.len().min(ordinal as usize),
@@ -164,6 +170,8 @@ impl Histogram {
         cumulative.sum = cumulative.sum.wrapping_add(gain.sum);
     }
 
+    /// Returns the samples in `from_ms..=to_ms`. The result is cached, because each derived series
+    /// reads the same range.
     fn rows(&self, from_ms: i64, to_ms: i64) -> Arc<[Row]> {
         let mut cached_rows = self.cached_rows.lock();
         if let Some((range, rows)) = &*cached_rows
@@ -173,8 +181,9 @@ impl Histogram {
         }
         let (mut rows, mut is_within_limit) = (Vec::new(), true);
         let add = |cumulative: &mut Cumulative, gain: &Gain| self.add(cumulative, gain);
-        self.histogram.each((from_ms, to_ms), add, |time, cumulative| {
-            // A query that exceeds its memory limit fails later, when it accounts for its result.
+        self.histogram.each_cumulative((from_ms, to_ms), add, |time, cumulative| {
+            // Stop collecting rows at the query's memory limit. The query fails later, when the
+            // evaluator charges for the result.
             if is_within_limit {
                 is_within_limit =
                     charge(size_of::<Row>() + size_of_val(&*cumulative.counts)).is_ok();

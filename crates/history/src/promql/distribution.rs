@@ -5,8 +5,9 @@ use tachometer_engine::Definition;
 use tachometer_engine::columns::ends;
 use tachometer_query::{Bucket, Distribution, explicit_distribution};
 
-/// Converts an increase to the distribution that queries see, in the exported unit. `populated`
-/// yields the ordinal and count of each populated bucket.
+/// Converts stored bucket counts and their `sum` to a distribution in the exported unit.
+/// `populated` yields the *ordinal* (the index among all buckets) and the count of each non-empty
+/// bucket. For a float histogram, `sum` holds the bits of an `f64`.
 pub(super) fn distribution(
     populated: impl Iterator<Item = (usize, u64)>,
     sum: u128,
@@ -18,6 +19,7 @@ pub(super) fn distribution(
         let [lower, upper] = exported_bounds(definition, ordinal);
         Bucket { lower, upper, count: bucket_count as f64 }
     };
+    // A float histogram stores its explicit buckets first, and then its HDR buckets (the `detail`).
     if let Some(explicit_len) = explicit::buckets(definition) {
         let Split { counts, detail } = Split::new(populated, explicit_len);
         let (bounds, detail) =

@@ -1,8 +1,8 @@
 //! Reads the latest value of float series, and the [`Ends`] of their windows: the first and last
 //! samples, which are all that functions such as `rate` need.
 //!
-//! Columns are read in place, under the store's lock. The columns of unchanged series are not read
-//! at all.
+//! Stored values are read in place, under the store's lock. If a series has not changed during the
+//! window, only its current value is read.
 
 use super::entries::Entry;
 use crate::reading::{Cell, Rows, Stretch, stretches};
@@ -19,18 +19,18 @@ use tachometer_query::current::counts_from_zero;
 const BATCH: usize = 64;
 
 impl Store {
-    /// Returns the time of the latest snapshot, if it is in the window and its values are the
-    /// current ones.
+    /// Returns the time of the latest snapshot, if that time is in `from_ms..=to_ms` and
+    /// [`Store::values`] holds the snapshot's values.
     pub(super) fn current_time(&self, (from_ms, to_ms): (i64, i64)) -> Option<i64> {
-        // The layout's ID is 0 until a snapshot is appended. Any rows were then loaded from disk,
-        // and there are no current values.
+        // The layout's ID is 0 until a snapshot is appended. Until then, the store has only rows
+        // that were loaded from disk, and no current values.
         self.axis.now().filter(|time| self.layout.id > 0 && (from_ms..=to_ms).contains(time))
     }
 
-    /// Calls `each` with the index, time and value of each series that is present in the window's
-    /// last row. The other series have ended.
+    /// Calls `each` with the [`Entry::index`], time and value of each series that is present in the
+    /// window's last row. Series that are absent from that row have ended, and are skipped.
     ///
-    /// Returns whether there was a value, or `None` if the caller must fall back to
+    /// Returns whether any series had a value, or `None` if the caller must fall back to
     /// `Source::select`.
     pub(super) fn each_latest(
         &self,
@@ -39,7 +39,8 @@ impl Store {
         mut each: impl FnMut(u32, i64, f64),
     ) -> Option<bool> {
         let Some(row_ms) = self.current_time((from_ms, to_ms)) else {
-            let rows = self.even_rows(from_ms.saturating_sub(1), to_ms);
+            // The current values do not apply, so read a window of just the last stored row.
+            let rows = self.single_tier_rows(from_ms.saturating_sub(1), to_ms);
             let part = rows.parts.last().filter(|part| part.times[part.hi - 1] >= from_ms)?;
             let window = Window::new(self, vec![(part, part.hi - 1..part.hi)], None);
             return window.each(entries, |index, ends| each(index, ends.last.0, ends.last.1));
@@ -69,7 +70,7 @@ impl Store {
         (from_ms, to_ms): (i64, i64),
         each: impl FnMut(u32, &Ends),
     ) -> Option<bool> {
-        let rows = self.even_rows(from_ms.saturating_sub(1), to_ms);
+        let rows = self.single_tier_rows(from_ms.saturating_sub(1), to_ms);
         Window::of(self, &rows).each(entries, each)
     }
 
@@ -79,7 +80,7 @@ impl Store {
         !is_histogram(entry.kind)
     }
 
-    /// Returns the entry's series if it may be scraped.
+    /// Returns the entry's series if it may come from a scrape, whose time differs from the row's.
     #[inline]
     fn scraped(&self, entry: &Entry) -> Option<&Series> {
         if !self.has_scrapes {
@@ -92,19 +93,21 @@ impl Store {
 /// The rows of a window, all from one tier.
 pub(super) struct Window<'a> {
     store: &'a Store,
+    /// The window's blocks, each with the indices of the rows that are in the window.
     parts: Vec<(&'a Part, Range<usize>)>,
     /// The rows in which to look for the initial zero of a counter. `None` unless the query treats
     /// that zero as a sample.
     pub(super) zeros: Option<&'a Rows>,
     /// Set if the window has rows, and they are in the finest tier.
     pub(super) extent: Option<Extent>,
-    /// The result of [`Window::find`].
+    /// The result of the last call of [`Window::find_stretches`].
     pub(super) stretches: Vec<Stretch<View<'a>>>,
 }
 
-/// The numbers of a window's rows, and the times of the first and the last.
+/// The position of a window in the finest tier.
 #[derive(Clone, Debug)]
 pub(super) struct Extent {
+    /// The numbers of the window's rows, counted from the first row that the tier ever had.
     pub(super) rows: Range<u64>,
     pub(super) first_block: u32,
     first_ms: i64,
@@ -150,33 +153,37 @@ impl<'a> Window<'a> {
         Window { store, extent: Extent::of(store, &parts), parts, zeros, stretches: Vec::new() }
     }
 
-    /// Calls `each` with the index and the ends of each entry that has samples. The result is as
-    /// for `Store::each_latest`.
+    /// Calls `each` with the index and the ends of each entry that has samples. Returns whether any
+    /// entry had samples, or `None` if the caller must fall back to `Source::select`.
     fn each(mut self, entries: &[Entry], mut each: impl FnMut(u32, &Ends)) -> Option<bool> {
         let store = self.store;
-        // A full store drops the older rows of some series.
+        // A store at its memory limit drops the older rows of some series. Only a window that
+        // starts at or after `trimmed` is known to have all rows of every series.
         let trimmed = store.trimmed.map_or(i64::MIN, |time| store.axis.to_reader_time(time));
         let untrimmed_extent = self.extent.clone().filter(|extent| trimmed <= extent.first_ms);
         // Returns the extent if a series has had its current value since before the window. The
-        // series of recording rules are excluded, because their current value is not in a row yet.
+        // series of recording rules (which are not `in_layout`) never qualify, because their
+        // current value is not in a row yet.
         let constant_extent = |entry: &Entry| {
             let staged = &store.tiers[0].staged;
             let extent = untrimmed_extent.as_ref().filter(|_| entry.in_layout)?;
             staged.is_idle_before(entry.id, extent.rows.start).then_some(extent)
         };
-        let (mut previous, mut changed) = (None, Vec::new());
+        let (mut previous_index, mut changed) = (None, Vec::new());
         for batch in entries.chunks(BATCH) {
             if let Some(extent) = &self.extent {
                 changed.clear();
                 changed.extend(batch.iter().filter(|entry| constant_extent(entry).is_none()));
+                // The read positions are not known yet, so prefetch from offset 0.
                 let series = changed.iter().map(|entry: &&Entry| (entry.id, [0; 2]));
                 store.prefetch_columns(extent.first_block, series);
             }
             for entry in batch {
-                // A window can contain a series under both its old and its new definition.
+                // Fall back for histograms, for scraped series, and for a series that has samples
+                // under both an old and a new definition (two entries with the same index).
                 if !store.is_float(entry)
                     || store.scraped(entry).is_some()
-                    || previous == Some(entry.index)
+                    || previous_index == Some(entry.index)
                 {
                     return None;
                 }
@@ -186,15 +193,15 @@ impl<'a> Window<'a> {
                 };
                 if let Some(ends) = &ends {
                     each(entry.index, ends);
-                    previous = Some(entry.index);
+                    previous_index = Some(entry.index);
                 }
             }
         }
-        Some(previous.is_some())
+        Some(previous_index.is_some())
     }
 
     /// Sets `self.stretches` to the runs of rows in which `series` is present and is not reset.
-    pub(super) fn find(&mut self, series: &'a Series) {
+    pub(super) fn find_stretches(&mut self, series: &'a Series) {
         let tiers = &self.store.tiers;
         let parts = self.parts.iter().filter_map(|(part, rows)| {
             Some((*part, rows.clone(), series.view(part.block, &tiers[part.tier])?))
@@ -206,23 +213,24 @@ impl<'a> Window<'a> {
     /// Reads the ends of a series from its columns, in the exported unit. Returns `None` if it has
     /// no samples.
     fn read(&mut self, series: &'a Series) -> Option<Ends> {
-        self.find(series);
+        self.find_stretches(series);
         let (found, zeros) = (&self.stretches, self.zeros);
         let exported = |cell: Cell<_>| series.key.exported(cell.value());
         let zero_before = |stretch: &Stretch<View<'a>>| {
             let zero = zeros?.zero_before(stretch)?;
             (series.has_zeros() && series.key.needs_zero(stretch.first.value())).then_some(zero)
         };
-        let start = |stretch: &Stretch<View<'a>>| match zero_before(stretch) {
+        // The time and value of a stretch's first sample, which may be a synthetic zero.
+        let first_sample = |stretch: &Stretch<View<'a>>| match zero_before(stretch) {
             Some(zero) => (zero, 0.0),
             None => (stretch.first.time, exported(stretch.first)),
         };
-        let (first, last) = (start(found.first()?), found.last()?.last);
+        let (first, last) = (first_sample(found.first()?), found.last()?.last);
         // The total of the counter's values just before each of its resets.
         let lost = is_counter(series.key.definition.kind).then(|| {
             found.windows(2).fold(0.0, |lost, pair| {
                 let before_gap = exported(pair[0].last);
-                if start(&pair[1]).1 < before_gap { lost + before_gap } else { lost }
+                if first_sample(&pair[1]).1 < before_gap { lost + before_gap } else { lost }
             })
         });
         let samples = |stretch| u64::from(zero_before(stretch).is_some()) + stretch.rows as u64;

@@ -1,9 +1,9 @@
 //! The selected series, in a form that is cheap to scan.
 //!
-//! Reading thousands of series mostly waits for memory. An [`Entry`] holds enough information to
-//! read the current value of a series from the store's dense tables, without loading the
-//! [`Series`]. If columns must be read, [`Store::prefetch_columns`] overlaps the cache misses of
-//! many series.
+//! Most of the time for reading thousands of series is spent on cache misses. An [`Entry`] holds
+//! enough information to read the current value of a series from [`Store::values`], without loading
+//! the [`Series`]. If earlier values must be read from the series' columns,
+//! [`Store::prefetch_columns`] overlaps the cache misses of many series.
 
 use crate::store::Store;
 use crate::store::series::{Series, exported};
@@ -63,8 +63,8 @@ impl Entry {
 
 impl Store {
     /// Prefetches the memory for reading a window of the finest tier that starts in `first_block`.
-    /// Each item of `series` is an ID and the byte offsets at which its first and last columns are
-    /// read.
+    /// Each item of `series` is an ID and two byte offsets: where reading starts in the series'
+    /// column of the window's first block, and in its column of the last block.
     ///
     /// Each pass follows one more pointer, so that the cache misses of all series overlap.
     pub(super) fn prefetch_columns(
@@ -78,19 +78,22 @@ impl Store {
             tracks.prefetch(id);
         }
         let tracks = series.filter_map(|(id, offsets)| Some((tracks.columns(id)?, offsets)));
-        for (track, _) in tracks.clone() {
-            prefetch::value(track);
+        for (columns, _) in tracks.clone() {
+            prefetch::value(columns);
         }
-        for (track, [first, last]) in tracks.clone() {
-            prefetch_at(track.head.encoded(), last);
-            if track.head.block <= first_block {
-                prefetch_at(track.head.encoded(), first);
-            } else if let Some(chunk) = track.chunks.last() {
+        // `head` is the column that is still growing. If the window starts in an earlier block, the
+        // start is assumed to be in the newest of the closed columns (`chunks`).
+        for (columns, [first, last]) in tracks.clone() {
+            prefetch_at(columns.head.encoded(), last);
+            if columns.head.block <= first_block {
+                prefetch_at(columns.head.encoded(), first);
+            } else if let Some(chunk) = columns.chunks.last() {
                 prefetch::value(chunk);
             }
         }
-        for (track, [first, _]) in tracks.filter(|(track, _)| track.head.block > first_block) {
-            if let Some(chunk) = track.chunks.last() {
+        let starting_in_chunks = tracks.filter(|(columns, _)| columns.head.block > first_block);
+        for (columns, [first, _]) in starting_in_chunks {
+            if let Some(chunk) = columns.chunks.last() {
                 prefetch_at(chunk.encoded(), first);
             }
         }

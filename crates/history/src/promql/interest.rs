@@ -12,9 +12,10 @@ use tachometer_engine::external::SCRAPE_TIME;
 use tachometer_engine::naming::Labels;
 use tachometer_query::{METRIC_NAME, Matcher};
 
-/// The selectors of a set of rules.
+/// The selectors of a set of rules, which determine the series that those rules read.
 #[derive(Debug, Default)]
 pub struct Interest {
+    /// The selectors that require a specific metric name, by that name.
     by_name: HashMap<String, Vec<Selector>, foldhash::fast::RandomState>,
     /// The selectors that do not require a specific metric name.
     unnamed: Vec<Selector>,
@@ -25,7 +26,8 @@ struct Selector {
     matchers: Vec<Matcher>,
     /// The lookback in milliseconds, at least 1.
     reach: u32,
-    /// Whether the selector matches a classic part of a histogram, such as `x_bucket`.
+    /// Whether this selector for `x` was derived from one for `x_bucket`, `x_sum` or `x_count`. It
+    /// then applies only if `x` is a histogram.
     is_part: bool,
 }
 
@@ -38,6 +40,7 @@ impl Interest {
             return self.unnamed.push(selector(matchers.to_vec(), false));
         };
         self.by_name.entry(name.to_owned()).or_default().push(selector(matchers.to_vec(), false));
+        // A selector such as `x_bucket` also reads the histogram `x`.
         if let Some(part_selector) = super::classic::PartSelector::of(matchers)
             && let Some(name) =
                 part_selector.matchers.iter().find_map(Matcher::metric).map(str::to_owned)
@@ -50,6 +53,7 @@ impl Interest {
         self.by_name.values().flatten().chain(&self.unnamed)
     }
 
+    /// Returns the longest lookback, in milliseconds, of the selectors that match a series, or 0.
     fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
         let named = self.by_name.get(&definition.name).into_iter().flatten();
         let selecting = named.chain(&self.unnamed).filter(|selector| {
@@ -77,6 +81,8 @@ pub(super) fn is_selected<'a>(
 pub(crate) struct Interests {
     /// Each interest, with a weak reference to the [`Priority`] that keeps it in effect.
     all: Vec<(Arc<Interest>, Weak<()>)>,
+    /// Whether the next [`Store::apply_rule_changes`] must recompute the reach of all series, even
+    /// if no interest was dropped.
     has_changed: bool,
 }
 
@@ -96,21 +102,23 @@ impl Interests {
     /// Returns the longest lookback, in milliseconds, of the selectors that match a series, or 0.
     pub(crate) fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
         if definition.name == SCRAPE_TIME {
-            // Any series that a rule reads may take its timestamps from this one.
+            // Any series that a rule reads may take its timestamps from the scrape times, so those
+            // get the longest reach of all.
             return self.longest(i64::MAX).map_or(1, |longest| longest.max(1) as u32);
         }
         self.all.iter().map(|(interest, _)| interest.reach(definition, labels)).max().unwrap_or(0)
     }
 
-    /// The longest reach that is at most `span`, or `None` if there are no rules.
-    pub(crate) fn longest(&self, span: i64) -> Option<i64> {
+    /// Returns the longest reach that is at most `max_ms`, or 0 if no reach is that short. Returns
+    /// `None` if there are no rules.
+    pub(crate) fn longest(&self, max_ms: i64) -> Option<i64> {
         let all = self.all.iter().flat_map(|(interest, _)| interest.selectors());
-        let within = all.map(|selector| i64::from(selector.reach)).filter(|reach| *reach <= span);
+        let within = all.map(|selector| i64::from(selector.reach)).filter(|reach| *reach <= max_ms);
         (!self.is_empty()).then(|| within.max().unwrap_or(0))
     }
 
     /// Whether a rule selects the metric by its name.
-    pub(crate) fn names(&self, name: &str) -> bool {
+    pub(crate) fn selects_name(&self, name: &str) -> bool {
         self.all.iter().any(|(interest, _)| interest.by_name.contains_key(name))
     }
 
@@ -132,9 +140,9 @@ impl Store {
     /// case.
     pub(crate) fn apply_rule_changes(&mut self) -> bool {
         let interests = &mut self.admission.interests;
-        let before = interests.all.len();
+        let len_before = interests.all.len();
         interests.all.retain(|(_, owner)| owner.strong_count() > 0);
-        if !std::mem::take(&mut interests.has_changed) && interests.all.len() == before {
+        if !std::mem::take(&mut interests.has_changed) && interests.all.len() == len_before {
             return false;
         }
         for id in 0..self.series.len() {

@@ -40,6 +40,7 @@ impl Series for MergedSeries {
         // If one series ends as the next starts, keep the sample and drop the staleness marker.
         all.sort_by_key(|(time, value)| (*time, is_stale(*value)));
         all.dedup_by_key(|(time, _)| *time);
+        // Also drop a staleness marker if the series continues as a histogram at that time.
         let has_histogram_at =
             |time| self.0.iter().any(|series| series.latest_histogram(time, time).is_some());
         out.extend(

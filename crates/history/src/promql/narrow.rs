@@ -6,10 +6,11 @@
 use tachometer_query::{Labels, MatchOp, Matcher};
 
 /// If a label has no equality matcher, the label sets are split into runs with the same value of
-/// that label. At most this many runs are searched further; the remaining ones are kept whole.
+/// that label. At most this many runs are narrowed by the later labels. All label sets in the
+/// remaining runs count as candidates.
 const MAX_RUNS: usize = 16;
 
-/// Whether all label sets have the same names.
+/// Whether all label sets have the same label names.
 pub(super) fn is_uniform<T: AsRef<Labels>>(all: &[T]) -> bool {
     fn names(labels: &Labels) -> impl Iterator<Item = &str> {
         labels.iter().map(|(name, _)| name)
@@ -26,6 +27,7 @@ pub(super) fn narrow<'a, T: AsRef<Labels>>(all: &'a [T], matchers: &[&Matcher]) 
     };
     let labels = all.first().into_iter().flat_map(|first| first.as_ref().iter());
     let mut values: Vec<_> = labels.map(required).collect();
+    // The labels after the last equality matcher cannot narrow the search.
     while values.pop_if(|last| last.is_none()).is_some() {}
     let mut parts = Vec::new();
     search(all, &values, 0, &mut parts);
@@ -70,6 +72,7 @@ mod tests {
 
     #[test]
     fn narrowing_keeps_every_match_and_few_other_candidates() {
+        // All 600 combinations of 3 values of `a`, 40 values of `b` and 5 values of `c`.
         let labels = |n: usize| {
             let values = [n % 3, n / 3 % 40, n / 120].map(|value| value.to_string());
             Box::new(Labels::new(["a", "b", "c"].into_iter().zip(values)))
@@ -82,6 +85,7 @@ mod tests {
             (&[], 600),
             (&[("a", "1"), ("b", "30")], 5),
             (&[("b", "7")], 15),
+            // The first `MAX_RUNS` values of `b` are narrowed to one set. The other 24 keep all 5.
             (&[("a", "2"), ("c", "4")], 16 + 24 * 5),
             (&[("a", "9")], 0),
             (&[("a", "")], 0),

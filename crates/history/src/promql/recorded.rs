@@ -1,10 +1,11 @@
-//! Stores the output of recording rules. Like the engine's own series, it is kept in every tier and
-//! on disk.
+//! Stores the output of recording rules. Like the engine's own series, the output is kept in every
+//! tier and on disk.
 //!
 //! Rules are evaluated after a snapshot has been appended, so their results are stored in the next
 //! row. Queries for the current value see them immediately. A series keeps its last recorded value
 //! until it ends, or until it has not been recorded for the query lookback period. Recorded series
-//! are not part of any layout, so an alert that starts or ends adds no work for other series.
+//! are not part of the engine's list of series (its *layout*), so an alert that starts or ends does
+//! not make the store look up the other series again.
 
 use crate::column::Origin;
 use crate::store::series::Key;
@@ -37,7 +38,7 @@ struct Entry {
     /// The series' share of [`RecordedSeries::bytes`], or `None` if it was refused for lack of
     /// capacity.
     bytes: Option<u32>,
-    /// The generation of the snapshot for which the series was last recorded.
+    /// The sequence number of the snapshot for which the series was last recorded.
     last_seen: u64,
     /// The time of that snapshot.
     snapshot_ms: Option<i64>,
@@ -85,8 +86,10 @@ impl RecordedSeries {
 pub type Record = (Labels, i64, Sample);
 
 impl Store {
+    /// Stores the float samples in `samples`. A staleness marker ends its series.
     pub(crate) fn record_all(&mut self, samples: &[Record]) {
         if std::mem::take(&mut self.recorded.retry) {
+            // Forget the refused series, so that they are treated as new when next recorded.
             let entries = &mut self.recorded.entries;
             for position in (0..entries.len()).rev() {
                 if entries[position].bytes.is_none() {
@@ -105,6 +108,7 @@ impl Store {
         self.enforce_memory_limit();
     }
 
+    /// Sets the current value of a recorded series, and adds the series if it is new.
     fn record(&mut self, labels: &Labels, value: f64) {
         let (last_seen, snapshot_ms) = (self.counts.generations, self.axis.last());
         let id = if let Some(position) = self.recorded.entries.find(labels) {
@@ -139,7 +143,8 @@ impl Store {
         let Some(key) = self.recorded.key(labels) else { return Some(REFUSED) };
         match self.find(&key) {
             Some(id) => Some(id),
-            // Rules with unbounded labels must not crowd out the application's series.
+            // Recorded series get a quarter of the memory limit, and alerts an extra reserve, so
+            // that rules with unbounded labels cannot displace the application's series.
             None if self.recorded.bytes > self.max_bytes / 4 + self.reserve(&key.definition) => {
                 self.counts.refused += 1;
                 None
@@ -153,10 +158,11 @@ impl Store {
         let entry = self.recorded.entries.swap_remove(position);
         self.recorded.bytes -= entry.bytes.unwrap_or(0) as usize;
         self.recorded.refused -= usize::from(entry.bytes.is_none());
-        self.note_ended(entry.id);
+        self.add_ended_bytes(entry.id);
         let series = self.series.get_mut(entry.id as usize).and_then(Option::as_mut);
         if let Some(series) = series.filter(|series| !series.in_layout) {
-            // Even a short-lived series must still be written to the coarser tiers.
+            // The series stays in `ending` until every tier has stored its final value, so that
+            // even a short-lived series reaches the coarser tiers.
             series.live = false;
             series.last_seen = entry.last_seen;
             self.ending.push(entry.id);
@@ -168,6 +174,7 @@ impl Store {
     /// `previous_row_ms` is the time of the previous row.
     pub(crate) fn end_stale_recorded(&mut self, previous_row_ms: Option<i64>, time: i64) {
         let lookback = HISTORY_GAP.as_millis() as i64;
+        // A series that was recorded for the previous row never expires, however old that row is.
         let is_expired = |entry: &Entry| {
             entry.snapshot_ms != previous_row_ms
                 && entry.snapshot_ms.is_none_or(|snapshot_ms| time - snapshot_ms > lookback)

@@ -19,7 +19,8 @@ use tachometer_query::{METRIC_NAME, MatchOp, Matcher, QueryError};
 /// A sample is repeated at this interval until the next scrape, so that it stays within the default
 /// lookback of five minutes.
 const REPEAT_MS: i64 = 4 * 60_000;
-/// The maximum delay between a scrape and its row, in addition to the step of the coarsest tier.
+/// A scrape is assumed to reach a row within this time plus one step of the coarsest tier. Queries
+/// read that far beyond their end, to find all scrapes that happened before the end.
 const DELAY_MS: i64 = 5 * 60_000;
 
 /// The ID of the series that holds the scrape times of a scraped series.
@@ -29,20 +30,23 @@ pub(crate) struct Clock(u32);
 impl Clock {
     /// The series is not scraped.
     const NONE: Clock = Clock(u32::MAX);
-    /// The series has not appeared in any snapshot of this process.
+    /// The clock is unknown, because the series has not appeared in any snapshot of this process.
     pub(crate) const UNKNOWN: Clock = Clock(u32::MAX - 1);
 }
 
 impl Store {
-    /// Links the series of `layout`, whose IDs are `ids`, to their scrape times.
+    /// Sets the clock of each series in `layout`, the engine's list of series. `ids` has the ID of
+    /// each of those series in the store.
     pub(crate) fn link_scrapes(&mut self, layout: &Layout, ids: &[u32]) {
         let all = || layout.series().map(|(_, entry)| entry).zip(ids);
         let times = all().filter(|(entry, _)| entry.is_scrape_time());
+        // `scraped_page` identifies the source that a series was scraped from.
         let clocks: HashMap<_, _> = times.map(|(entry, id)| (entry.scraped_page(), *id)).collect();
         for (entry, id) in all() {
             if let Some(Some(series)) = self.series.get_mut(*id as usize) {
                 let clock = entry.scraped_page().and_then(|page| clocks.get(&Some(page)));
-                // If the store refused the clock series, its ID equals `Clock::NONE`.
+                // If the clock series did not fit in the store, its ID is `REFUSED`, which has the
+                // same value as `Clock::NONE`.
                 series.clock = clock.map_or(Clock::NONE, |id| Clock(*id));
             }
         }
@@ -54,8 +58,9 @@ impl Store {
         self.has_scrapes
             && match series.clock {
                 Clock::NONE => false,
-                // Rule results are excluded by name, because they carry the labels of scraped
-                // series.
+                // A series that was loaded from disk may have been scraped. The output of rules
+                // (`a:b` or `ALERTS`) is excluded by name, because it carries the labels of scraped
+                // series and could be mistaken for them.
                 Clock::UNKNOWN => {
                     !series.live && !name.contains(':') && !name.starts_with("ALERTS")
                 }
@@ -67,11 +72,11 @@ impl Store {
         self.get(series.clock.0).filter(|clock| clock.key.definition.name == SCRAPE_TIME)
     }
 
-    /// Returns the timestamp of a scraped series' latest sample, given the time of the last `row`.
-    /// Returns `None` if the timestamp depends on earlier rows.
-    pub(super) fn last_scrape(&self, series: &Series, row: i64) -> Option<i64> {
+    /// Returns the timestamp of a scraped series' latest sample. `row_ms` is the time of the last
+    /// row. Returns `None` if the timestamp cannot be determined without reading earlier rows.
+    pub(super) fn last_scrape(&self, series: &Series, row_ms: i64) -> Option<i64> {
         let time = scrape_ms(self.current_value(self.clock_of(series)?)?);
-        (0..REPEAT_MS).contains(&row.saturating_sub(time)).then_some(time)
+        (0..REPEAT_MS).contains(&row_ms.saturating_sub(time)).then_some(time)
     }
 }
 
@@ -103,13 +108,14 @@ impl Scrapes {
     /// Derives the samples from the rows of `reading`. `clock` holds the scrape time of each row.
     fn new(reading: &SeriesData, clock: &[Option<i64>]) -> Scrapes {
         let (mut scrapes, mut clock) = (Scrapes::default(), clock.iter().copied());
-        // The previous row: its time, its scrape, and whether it had the series.
-        let mut before = (i64::MIN, None, false);
+        // The previous row: its time, its scrape time, and whether it had the series.
+        let mut previous = (i64::MIN, None, false);
         reading.scalars(|row, value| {
             let scrape = clock.next().flatten();
             let now = (row, scrape, value.is_some());
-            let (last_row, last_scrape, was_present) = std::mem::replace(&mut before, now);
-            let new_scrape = scrape.filter(|_| scrape != last_scrape);
+            let (previous_row, previous_scrape, was_present) =
+                std::mem::replace(&mut previous, now);
+            let new_scrape = scrape.filter(|_| scrape != previous_scrape);
             if value.is_none() {
                 if was_present {
                     let time = scrapes.assign_time(new_scrape, row);
@@ -117,11 +123,14 @@ impl Scrapes {
                 }
                 return;
             }
+            // The number of whole `REPEAT_MS` intervals between the scrape and a row.
             let repeats = |row: i64| scrape.map(|scrape| row.saturating_sub(scrape) / REPEAT_MS);
+            // A row adds a sample if it has a new scrape, has no scrape time, starts the series, or
+            // is due for a repeat. Any other row only holds the previous sample's value again.
             if new_scrape.is_some()
                 || scrape.is_none()
                 || !was_present
-                || repeats(row) > repeats(last_row)
+                || repeats(row) > repeats(previous_row)
             {
                 let time = scrapes.assign_time(new_scrape, row);
                 scrapes.points.push(Point { time, row, is_scrape: new_scrape.is_some() });
@@ -133,15 +142,15 @@ impl Scrapes {
     }
 
     /// Returns the timestamp for a row's sample: `new_scrape`, or the row's time if the row has no
-    /// new scrape or a clock change has put the scrape out of order.
+    /// new scrape or a change of the system time has put the scrape out of order.
     fn assign_time(&mut self, new_scrape: Option<i64>, row: i64) -> i64 {
         let Some(time) = new_scrape.filter(|time| *time <= row) else { return row };
         let earlier = self.points.partition_point(|point| point.time < time);
         if self.points[earlier..].iter().any(|point| point.is_scrape) {
             return row;
         }
-        // The scrape replaces the repeated values and staleness markers added while it was in
-        // progress.
+        // Rows that were stored while the scrape was in progress may have added repeated samples or
+        // staleness markers after `time`. The scrape replaces them.
         self.points.truncate(earlier);
         self.ends.truncate(self.ends.partition_point(|end| *end < time));
         time
@@ -183,14 +192,15 @@ impl<'a> Reader<'a> {
         (from_ms, to_ms): (i64, i64),
     ) -> Result<Reader<'a>, QueryError> {
         let delay = DELAY_MS + store.tiers.last().map_or(0, |tier| tier.step);
-        let rows = store.even_rows(from_ms.saturating_sub(1), to_ms.saturating_add(delay));
+        let rows = store.single_tier_rows(from_ms.saturating_sub(1), to_ms.saturating_add(delay));
         let name = Vec::from_iter(Matcher::new(METRIC_NAME, MatchOp::Equal, SCRAPE_TIME).ok());
         let clocks =
             series_cache.select(store, &name)?.into_iter().map(|(clock, _)| clock).collect();
         Ok(Reader { store, rows, clocks, times: HashMap::new() })
     }
 
-    /// Returns `None` if the series has no scrape times in these rows.
+    /// Reads the stored values of `series` and derives its samples. Returns `None` if the series
+    /// has no values or no scrape times in `self.rows`.
     pub(super) fn read(
         &mut self,
         series: &Series,
@@ -206,6 +216,7 @@ impl<'a> Reader<'a> {
         Ok(Some((reading, scrapes)))
     }
 
+    /// Returns the scrape time that `clock` has in each row. The result is cached.
     fn times(&mut self, clock: &Series) -> Option<Arc<[Option<i64>]>> {
         let read = || {
             let mut times = Vec::new();
@@ -220,6 +231,8 @@ impl<'a> Reader<'a> {
     /// which clock a series has. A source matches if the series has all of the source's labels and
     /// changes only when the source's scrape time does.
     fn infer_times(&mut self, series: &Series, reading: &SeriesData) -> Option<Arc<[Option<i64>]>> {
+        // The number of a source's labels, or 0 if the series lacks one of them. The source with
+        // the most labels is tried first.
         let shared_label_count = |clock: &Series| {
             let source_labels =
                 || clock.key.labels.iter().filter(|label| label.0 != SCRAPE_TIME_SOURCE);
@@ -232,6 +245,7 @@ impl<'a> Reader<'a> {
             return None;
         }
         clocks.sort_by_key(|clock| std::cmp::Reverse(shared_label_count(clock)));
+        // Collect the value in each row. A histogram is represented by its count.
         let (mut values, mut counts) = (Vec::new(), Vec::new().into_iter());
         if series.key.is_histogram() {
             counts = reading.counts().into_iter();
@@ -239,6 +253,8 @@ impl<'a> Reader<'a> {
         reading.scalars(|_, value| {
             values.push(value.map(|bits| counts.next().map_or(bits, |(_, count)| count)));
         });
+        // Each row that contains the series must have a scrape time. If the value differs from the
+        // previous row's, the scrape time must differ too.
         clocks.into_iter().filter_map(|clock| self.times(clock)).find(|times| {
             let mut rows = values.windows(2).zip(times.windows(2));
             rows.all(|(value, time)| {

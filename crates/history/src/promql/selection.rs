@@ -33,9 +33,11 @@ struct SelectedSeries {
     version: Version,
     /// Sorted by labels.
     entries: Vec<Entry>,
+    /// The distinct label sets of the entries, by [`Entry::index`].
     shape: Shape,
     /// The window of each entry, if the selection is read as histograms.
     windows: Vec<SlidingWindow>,
+    /// The memory of `windows` after the last read.
     window_bytes: usize,
 }
 
@@ -47,9 +49,11 @@ impl SelectedSeries {
             return Some(());
         }
         let mut cache = history.shared.owner.series_cache();
+        // Select all series again if the changes are no longer known, or if most indices of `shape`
+        // are unused.
         let added = match store.changes_since(self.version).filter(|_| !self.shape.is_sparse()) {
             Some(changes) => {
-                self.refresh(&changes);
+                self.apply_changes(&changes);
                 let added = changes.added().filter(|series| {
                     is_selected(&series.key.definition, &series.key.labels, &*self.matchers)
                 });
@@ -67,7 +71,7 @@ impl SelectedSeries {
     }
 
     /// Updates or removes the entries that have changed.
-    fn refresh(&mut self, changes: &Changes<'_>) {
+    fn apply_changes(&mut self, changes: &Changes<'_>) {
         // Removed entries are marked with the ID `REFUSED`, and dropped below.
         let mut has_removed = false;
         for entry in self.entries.iter_mut().filter(|entry| changes.contains(entry.id)) {
@@ -100,6 +104,8 @@ impl SelectedSeries {
         shape.reserve(added.len());
         for (series, labels) in added {
             let position = entries.partition_point(|entry| shape[entry.index] <= labels);
+            // A series whose definition changed has the same labels as the entry before it, which
+            // is either an existing entry or the last new one. Such entries share their index.
             let previous =
                 entries[..position].last().into_iter().chain(new.last().map(|new| &new.1));
             let existing_index =
@@ -114,7 +120,8 @@ impl SelectedSeries {
         insert_all(entries, new);
     }
 
-    /// See [`Selection::increases`].
+    /// See [`Selection::increases`]. Returns `None` if the query must fall back to the general
+    /// evaluator.
     fn increases(
         &mut self,
         history: &History,
@@ -124,12 +131,12 @@ impl SelectedSeries {
     ) -> Option<Found> {
         let store = history.store();
         self.update(history, &store)?;
-        let rows = store.even_rows(from_ms.saturating_sub(1), to_ms);
+        let rows = store.single_tier_rows(from_ms.saturating_sub(1), to_ms);
         let mut window = Window::of(&store, &rows);
-        // A window in a coarser tier has no extent. It falls back to the general evaluator, which
-        // reads it without holding the store's lock.
+        // Only a window in the finest tier has an extent. For a coarser tier, fall back to the
+        // general evaluator, which reads the rows without holding the store's lock.
         let extent = window.extent.clone()?;
-        let (mut previous, mut has_data) = (None, false);
+        let (mut previous_index, mut has_data) = (None, false);
         let cache = history.shared.owner.series_cache().windows(&store);
         self.windows.resize_with(self.entries.len(), SlidingWindow::default);
         for (position, entry) in self.entries.iter().enumerate() {
@@ -139,6 +146,7 @@ impl SelectedSeries {
                 let series = batch.map(|(entry, sliding)| (entry.id, sliding.offsets()));
                 store.prefetch_columns(extent.first_block, series);
             }
+            // Prefetch two entries ahead, so that the counts are loaded by the time they are read.
             if let Some(upcoming) = self.windows.get(position + 2) {
                 upcoming.prefetch();
             }
@@ -147,11 +155,11 @@ impl SelectedSeries {
             if !series.key.is_histogram() || store.may_be_scraped(series) {
                 return None;
             }
-            window.find(series);
-            let is_current =
+            window.find_stretches(series);
+            let is_in_last_row =
                 window.stretches.last().is_some_and(|stretch| stretch.last.time == extent.last_ms);
-            has_data |= is_current;
-            if is_current && sliding.advance(&store, series, &rows, &window) {
+            has_data |= is_in_last_row;
+            if is_in_last_row && sliding.advance(&store, series, &rows, &window) {
                 sliding.read(series, |counts| each(entry.index, Gained::Counts(counts)));
             } else {
                 sliding.clear();
@@ -161,7 +169,7 @@ impl SelectedSeries {
                 each(entry.index, Gained::Series(&queried));
             }
             // Fall back if the window contains a series under both its old and its new definition.
-            if previous.replace(entry.index) == Some(entry.index) {
+            if previous_index.replace(entry.index) == Some(entry.index) {
                 return None;
             }
         }

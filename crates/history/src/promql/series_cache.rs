@@ -19,7 +19,7 @@ use tachometer_query::current::charge;
 use tachometer_query::{Labels, METRIC_NAME, Matcher, QueryError, SharedLabel};
 
 /// The approximate size of a cached name or string, apart from its text.
-const OVERHEAD: usize = 96;
+const OVERHEAD_BYTES: usize = 96;
 
 /// A part of the cache that has its own size limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,10 +32,13 @@ enum Part {
     Windows,
 }
 
-/// The size limit of each [`Part`], in 64ths of the history's memory limit.
+/// The size limit of each [`Part`], in the order of the variants and in 64ths of the history's
+/// memory limit.
 const SHARES_WITH_RULES: [usize; 3] = [20, 4, 8];
+/// The same limits for a history that no rules read.
 const SHARES_WITHOUT_RULES: [usize; 3] = [0, 1, 1];
 
+/// A cached series: its ID in the store, and its labels including the metric name.
 #[derive(Clone, Debug)]
 struct Entry {
     id: u32,
@@ -88,6 +91,7 @@ impl CachedMetric {
             entries.shrink_to_fit();
         }
         added.sort_by(|a, b| a.labels.cmp(&b.labels));
+        // If the existing entries are uniform, the first of them can represent them all.
         let compared = Vec::from_iter(entries.first().into_iter().chain(&added));
         self.is_uniform &= is_uniform(&compared);
         *bytes += added.iter().map(Entry::bytes).sum::<usize>();
@@ -110,6 +114,7 @@ pub(crate) struct SeriesCache {
     names: HashMap<Box<str>, CachedMetric, foldhash::fast::RandomState>,
     interner: LabelInterner,
     windows: Arc<WindowCache>,
+    /// The cache's share of the process's memory budget.
     allowance: Allowance,
 }
 
@@ -132,9 +137,11 @@ impl SeriesCache {
         // released.
         let wanted = used + extra_bytes + sizes[Part::Windows as usize];
         let allowed = self.allowance.ask(wanted, store.max_bytes / 64 * total_shares);
+        // Report the current size to the memory budget.
         self.allowance.hold(used);
-        // The allowance grows with the total size, so a part may exceed its share of the allowance
-        // by using what the other parts leave unused.
+        // The allowance covers only what is needed so far, so a proportional share of it can be too
+        // small. A part may therefore also use what the other parts leave unused, up to the part's
+        // share of the history's memory limit.
         let left_by_others = allowed.saturating_sub(used - sizes[part as usize]);
         (allowed / total_shares * share).max(left_by_others).min(store.max_bytes / 64 * share)
     }
@@ -174,47 +181,50 @@ impl SeriesCache {
         self.update(store);
         let name = matchers.iter().find_map(Matcher::metric);
         if let Some(name) = name.filter(|name| !self.names.contains_key(*name)) {
-            self.cache(store, name);
+            self.cache_metric(store, name);
         }
         if let Some(cached) = name.and_then(|name| self.names.get(name)) {
-            // Usually there are no other matchers, so no label has to be read.
-            let others: Vec<_> =
+            // All cached entries match the name, so only the remaining matchers are checked.
+            // Usually there are none, and no label has to be read.
+            let label_matchers: Vec<_> =
                 matchers.iter().filter(|matcher| matcher.metric() != name).collect();
             let all = &*cached.entries;
-            let slices = if cached.is_uniform { narrow(all, &others) } else { vec![all] };
+            let slices = if cached.is_uniform { narrow(all, &label_matchers) } else { vec![all] };
             let mut found = Vec::with_capacity(slices.iter().map(|slice| slice.len()).sum());
             for entry in slices.into_iter().flatten() {
-                if others.iter().all(|matcher| matcher.matches(&entry.labels)) {
+                if label_matchers.iter().all(|matcher| matcher.matches(&entry.labels)) {
                     found.extend(store.get(entry.id).map(|series| (series, entry.labels.clone())));
                 }
             }
             return Ok(found);
         }
+        // The selector has no metric name, or the metric does not fit in the cache.
         let (mut found, mut interner) = (Vec::new(), LabelInterner::default());
         for series in scan(store, matchers) {
-            let before = interner.bytes;
+            let bytes_before = interner.bytes;
             let entry = interner.entry(series);
-            charge(entry.bytes() + interner.bytes - before)?;
+            charge(entry.bytes() + interner.bytes - bytes_before)?;
             found.push((series, entry.labels));
         }
         found.sort_by(|a, b| a.1.cmp(&b.1));
         Ok(found)
     }
 
-    /// Caches the series of a name if they fit.
-    fn cache(&mut self, store: &Store, name: &str) {
-        let part = if store.admission.interests.names(name) { Part::Rules } else { Part::Others };
+    /// Caches the series of the metric `name` if they fit.
+    fn cache_metric(&mut self, store: &Store, name: &str) {
+        let is_read_by_rules = store.admission.interests.selects_name(name);
+        let part = if is_read_by_rules { Part::Rules } else { Part::Others };
         let all: Vec<&Series> = store.series_named(|other| other == name).collect();
         let estimate = |series: &&Series| entry_bytes(series.key.labels.len() + 1);
-        let bytes = OVERHEAD + name.len() + all.iter().map(estimate).sum::<usize>();
+        let bytes = OVERHEAD_BYTES + name.len() + all.iter().map(estimate).sum::<usize>();
         let max_bytes = self.limit(store, bytes, part);
         if bytes > max_bytes {
             return;
         }
         if self.bytes(part) + bytes > max_bytes {
             if part == Part::Rules {
-                // Each round of rule evaluation reads all of these names, so evicting one name for
-                // another would not help.
+                // Each round of rule evaluation reads every name in this part, so evicting one name
+                // for another would not help.
                 return;
             }
             self.names.retain(|_, cached| cached.part == Part::Rules);
@@ -223,8 +233,9 @@ impl SeriesCache {
         let mut entries: Vec<Entry> =
             all.iter().map(|series| self.interner.entry(series)).collect();
         entries.sort_by(|a, b| a.labels.cmp(&b.labels));
-        // This differs from the estimate if labels have empty values.
-        let bytes = OVERHEAD + name.len() + entries.iter().map(Entry::bytes).sum::<usize>();
+        // Measure the size again. The estimate includes labels with empty values, which the entries
+        // leave out.
+        let bytes = OVERHEAD_BYTES + name.len() + entries.iter().map(Entry::bytes).sum::<usize>();
         let cached = CachedMetric { is_uniform: is_uniform(&entries), entries, bytes, part };
         self.names.insert(name.into(), cached);
     }
@@ -265,12 +276,12 @@ impl SeriesCache {
 
 /// Returns the series that satisfy `matchers`, by scanning the whole store.
 fn scan<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<Item = &'a Series> {
-    let (name_matchers, others): (Vec<_>, Vec<_>) =
+    let (name_matchers, label_matchers): (Vec<_>, Vec<_>) =
         matchers.iter().partition(|matcher| matcher.name() == METRIC_NAME);
     let all = store
         .series_named(move |name| name_matchers.iter().all(|matcher| matcher.matches_value(name)));
     all.filter(move |series| {
-        is_selected(&series.key.definition, &series.key.labels, others.iter().copied())
+        is_selected(&series.key.definition, &series.key.labels, label_matchers.iter().copied())
     })
 }
 
@@ -320,8 +331,9 @@ impl LabelInterner {
     }
 }
 
+/// The approximate size of an interned label, which consists of two strings.
 fn label_bytes(label: &SharedLabel) -> usize {
-    2 * OVERHEAD + label.name().len() + label.value().len()
+    2 * OVERHEAD_BYTES + label.name().len() + label.value().len()
 }
 
 #[cfg(test)]
@@ -333,6 +345,7 @@ mod tests {
     fn the_cache_of_metrics_that_rules_select_may_fill_its_whole_share() {
         let mut store = Store::new(&[(1_000, 300_000)], 64 << 20);
         let _priority = store.admission.interests.add(Interest::default());
+        // `Part::Rules` gets 20/64 of the store's 64 MiB.
         let (mut cache, share) = (SeriesCache::default(), 20 << 20);
         for bytes in (100_000..2 * share).step_by(100_000) {
             let cached =

@@ -1,7 +1,7 @@
 //! The increase of an HDR histogram in a window that moves forward.
 //!
-//! The counts are kept between evaluations, so only the rows that enter and leave the window are
-//! read.
+//! The bucket counts are kept between evaluations, so only the rows (stored snapshots) that enter
+//! and leave the window are read. A row holds a [`Gain`]: the increase since the previous row.
 
 use super::distribution::exported_bounds;
 use super::ends::Window;
@@ -25,8 +25,8 @@ const GRANULE: usize = 16;
 /// The window of one histogram, in the finest tier.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SlidingWindow {
-    /// The row numbers, within the window, at which the series has samples. Empty before the first
-    /// read.
+    /// The numbers of the tier's rows that are in the window and contain the series. Empty before
+    /// the first read.
     rows: Range<u64>,
     /// The times of the first and last of `rows`.
     times: (i64, i64),
@@ -35,20 +35,21 @@ pub(super) struct SlidingWindow {
     /// Whether `zero` is the first sample. This is the case if the first row already has
     /// observations.
     starts_at_zero: bool,
-    /// The number of observations in the first sample.
+    /// The histogram's cumulative count at the first sample.
     initial: u64,
+    /// The increase from the first sample to the last.
     buckets: Buckets,
     /// The block and position of the next row to leave the window, and of the next row to enter it.
     cursors: [(u32, Cursor); 2],
-    /// The exclusive end row of the last window whose counts exceeded the capacity of [`Buckets`].
-    /// The counts are not computed again until the window has moved past that row.
+    /// The value of `rows.end` when the counts last exceeded the capacity of [`Buckets`]. The
+    /// counts are not computed again until the window starts at or after that row.
     overflow_end: u64,
 }
 
 impl SlidingWindow {
     /// Advances to `window`. Returns `false` if the caller must read the series without a sliding
-    /// window. The caller must have called [`Window::find`], and the series must be present in the
-    /// window's last row.
+    /// window. The caller must have called [`Window::find_stretches`], and the series must be
+    /// present in the window's last row.
     pub(super) fn advance(
         &mut self,
         store: &Store,
@@ -56,6 +57,8 @@ impl SlidingWindow {
         rows: &Rows,
         window: &Window<'_>,
     ) -> bool {
+        // The series must have no gap or reset in the window, and the window must be in the finest
+        // tier.
         let ([stretch], Some(extent)) = (&window.stretches[..], &window.extent) else {
             return false;
         };
@@ -81,9 +84,10 @@ impl SlidingWindow {
         rows: &Range<u64>,
         zero: Option<i64>,
     ) -> Option<()> {
-        // The series is continuous within each window, so it is continuous across both if they
-        // share a row.
+        // The series has no gap or reset in the old window, nor in the new one. If the two windows
+        // share a row, there is none between them either.
         let overlaps = self.rows.contains(&rows.start) && self.rows.end <= rows.end;
+        // A new window that contains the zero sample must have the same start as the old window.
         if !overlaps || zero.is_some() && (zero, rows.start) != (self.zero, self.rows.start) {
             return None;
         }
@@ -98,12 +102,14 @@ impl SlidingWindow {
         let total_before = buckets.total;
         let subtract = |gain: &Gain| is_valid &= buckets.subtract(gain).is_some();
         each_gain(store, series, old_start..start, leaving, subtract)?;
+        // The observations that left the window now belong to the count at the first sample.
         *initial = initial.wrapping_add(u64::from(total_before - buckets.total));
         buckets.shrink();
         is_valid.then_some(())
     }
 
-    /// Computes the counts from all rows of the window.
+    /// Computes the counts from all rows of the window. Returns `None` if the series has no data,
+    /// or if the counts exceed the capacity of [`Buckets`].
     fn fill(&mut self, store: &Store, series: &Series, rows: &Rows) -> Option<()> {
         let reading = store.read(series, rows)?;
         let first_count = reading.count_at(self.times.0, u64::MAX);
@@ -117,6 +123,7 @@ impl SlidingWindow {
         added
     }
 
+    /// The time of the first sample, which may be the synthetic zero.
     fn first_ms(&self) -> i64 {
         self.zero.filter(|_| self.starts_at_zero).unwrap_or(self.times.0)
     }
@@ -178,6 +185,7 @@ fn each_gain(
         match series.view(span.block, tier)? {
             View::Closed(chunk) => {
                 let (precision, rows) = (series.key.definition.precision, start.into()..end.into());
+                // `true` allows the gains of several rows to be merged into one call.
                 chunk.gained_from(cursor, span.block, precision, (rows, true), each);
             }
             View::Open(Some(head), _) => {
@@ -193,7 +201,7 @@ fn each_gain(
 /// The counts of a range of adjacent buckets.
 #[derive(Clone, Debug, Default)]
 struct Buckets {
-    /// The ordinal of the first bucket.
+    /// The *ordinal* of the first bucket in `counts`: its index among all buckets of the histogram.
     lowest: usize,
     counts: Vec<u32>,
     total: u32,
@@ -225,7 +233,7 @@ impl Buckets {
         Some(())
     }
 
-    /// Extends the range to include `ordinals`.
+    /// Extends the range to include `ordinals`. Returns `None` if it would exceed [`MAX_BUCKETS`].
     fn cover(&mut self, ordinals: Range<usize>) -> Option<()> {
         let start = ordinals.start / GRANULE * GRANULE;
         if self.counts.is_empty() {

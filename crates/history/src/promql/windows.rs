@@ -1,9 +1,10 @@
 //! A cache of the *gain* of histograms (the increase of their buckets and sum) in recently queried
 //! windows.
 //!
-//! A rule queries the same span repeatedly, each time a second later, and a graph queries a series
-//! of overlapping windows. Nearly all rows of such a window were already summed for the previous
-//! one. The total is therefore cached, and only the rows that left or entered the window are read.
+//! A rule queries a window of the same length repeatedly, each time a second later, and a graph
+//! queries many overlapping windows. Nearly all rows (stored snapshots) of such a window were
+//! already summed for the previous window. The total is therefore cached, and only the rows that
+//! left or entered the window are read.
 
 use super::distribution::distribution;
 use crate::column::ALLOCATION;
@@ -25,11 +26,11 @@ pub(crate) struct WindowCache(Mutex<Cache>);
 
 #[derive(Debug, Default)]
 struct Cache {
-    /// Keyed by the series' serial number and the window's span.
+    /// Keyed by the series' serial number and the window's length in milliseconds.
     windows: HashMap<(u64, i64), Window, foldhash::fast::RandomState>,
     bytes: usize,
-    /// The end time of the last window whose insertion triggered an eviction because the cache was
-    /// full. Further windows with that end time do not repeat the eviction for this reason.
+    /// The end time of the last window that found the cache full and evicted the idle windows.
+    /// Evicting again for the same end time would free nothing, so that is skipped.
     full_at: Option<i64>,
     /// The number of windows that remained after the last eviction.
     retained: usize,
@@ -59,8 +60,9 @@ struct RowRange {
 const MAX_IDLE_MS: i64 = 60_000;
 
 impl WindowCache {
-    /// Returns the result of [`SeriesData::gained`] for a query window of this `span`. `max_bytes`
-    /// is the size limit of the cache.
+    /// Returns the result of [`SeriesData::gained`] for the rows later than `after`, up to and
+    /// including `to`. `span` is the length of the query's window in milliseconds, and is part of
+    /// the cache key. `max_bytes` is the size limit of the cache.
     pub(crate) fn gained(
         &self,
         data: &SeriesData,
@@ -72,6 +74,8 @@ impl WindowCache {
         let cached = self.0.lock().remove(id);
         let mut rows = data.counted_rows(after, to);
         let gained = match cached.and_then(|cached| data.advance(cached, &mut rows)) {
+            // A float histogram's sum cannot be updated row by row, because each row stores only
+            // the change in the sum's bits.
             Some(gained) if data.key.definition.kind == Kind::FloatHistogram => {
                 Gain { sum: explicit::bits(data.float_sum(after, to)), ..gained }
             }
@@ -79,12 +83,12 @@ impl WindowCache {
             None => data.gained(after, to).to_gain(),
         };
         // Leaves out the empty buckets without a branch, which would often be mispredicted.
-        let (mut filled, mut len) = (vec![(0, 0); gained.buckets.len()], 0);
+        let (mut populated, mut len) = (vec![(0, 0); gained.buckets.len()], 0);
         for &(ordinal, count) in &gained.buckets {
-            filled[len] = (ordinal as usize, count);
+            populated[len] = (ordinal as usize, count);
             len += usize::from(count > 0);
         }
-        let buckets = filled[..len].iter().copied();
+        let buckets = populated[..len].iter().copied();
         let distribution = distribution(buckets, gained.sum, &data.key.definition);
         self.0.lock().insert(id, Window { rows, gained, to }, max_bytes);
         distribution
@@ -148,22 +152,22 @@ impl SeriesData {
     }
 
     /// Computes the gain of the `current` rows from the cached window `previous`, reading only the
-    /// rows in which they differ. Returns `None` if `current` lacks a block of `previous`, if the
-    /// window moved backwards, or if the rows that differ are more than half as many as those of
-    /// `current`.
+    /// rows in which they differ. Returns `None` if `current` lacks a block of `previous`, or if
+    /// the window moved backwards. Also returns `None` if updating would save little, because the
+    /// number of rows to read is more than half the number of rows in `current`.
     fn advance(&self, previous: Window, current: &mut [RowRange]) -> Option<Gain> {
         let is_same = |a: &RowRange, b: &RowRange| (a.tier, a.block) == (b.tier, b.block);
-        let mut kept = 0;
+        let mut shared_rows = 0;
         for old in &previous.rows {
             let new = &current.iter().find(|new| is_same(new, old))?.rows;
             if new.start < old.rows.start || new.end < old.rows.end {
                 return None;
             }
-            kept += (new.start..old.rows.end).len();
+            shared_rows += (new.start..old.rows.end).len();
         }
         let [old_rows, new_rows] = [&previous.rows, &*current]
             .map(|ranges| ranges.iter().map(|range| range.rows.len()).sum::<usize>());
-        if 2 * (old_rows + new_rows - 2 * kept) > new_rows {
+        if 2 * (old_rows + new_rows - 2 * shared_rows) > new_rows {
             return None;
         }
         let (mut gained, mut new_buckets) = (previous.gained, Vec::new());
@@ -183,6 +187,7 @@ impl SeriesData {
                 if rows.is_empty() {
                     continue;
                 }
+                // `true` allows the gains of several rows to be merged into one call.
                 chunk?.gained_from(cursor, new.block, precision, (rows, true), |_, gain| {
                     // A linear search is faster than a binary one here, because the list is not in
                     // the CPU's cache.

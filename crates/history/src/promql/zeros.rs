@@ -26,8 +26,9 @@ impl Key {
 }
 
 impl Rows {
-    /// The time of the zero before `stretch`, if the series started there and the zero is within
-    /// these rows.
+    /// Returns the time of the zero sample before `stretch`, a range of rows without a reset.
+    /// Returns `None` unless the series started from zero at the first row of `stretch`, and the
+    /// zero falls within the time range of `self`.
     pub(crate) fn zero_before<C>(&self, stretch: &Stretch<C>) -> Option<i64> {
         if stretch.origin != Origin::New {
             return None;
@@ -37,8 +38,11 @@ impl Rows {
             self.parts.iter().rev().find_map(|part| {
                 part.times[..part.times.partition_point(|&time| time < first)].last()
             });
+        // Place the zero a millisecond after the previous row or, if there is no such row, at the
+        // time at which all series started. The zero must precede the first sample.
         let zero = previous.map(|time| time + 1).or(self.start)?.min(first - 1);
-        // Rows that are a millisecond apart leave no time between a series' end and its restart.
+        // If two rows are a millisecond apart, the zero could coincide with the series' last sample
+        // before its restart. Omit the zero in that case.
         let is_after_previous_sample =
             stretch.before.as_ref().is_none_or(|before| before.time < zero);
         (is_after_previous_sample && zero > self.after).then_some(zero)
@@ -52,12 +56,12 @@ impl SeriesData {
         let stretches = self.stretches(self.rows.after, i64::MAX);
         let zeros = stretches.iter().filter_map(|stretch| {
             let zero = self.rows.zero_before(stretch)?;
-            let has_gained = if self.key.is_histogram() {
+            let is_first_nonzero = if self.key.is_histogram() {
                 self.count_at(stretch.first.time, 1) > 0
             } else {
                 self.key.needs_zero(stretch.first.value())
             };
-            has_gained.then_some(zero)
+            is_first_nonzero.then_some(zero)
         });
         zeros.collect()
     }

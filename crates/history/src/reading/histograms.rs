@@ -1,4 +1,12 @@
 //! Reads the increases and cumulative values of histograms.
+//!
+//! For each block of rows, a histogram has a column (a [`Chunk`]). The column holds a *base*, which
+//! is the cumulative value before the block, and a *gain* for each row, which is the increase since
+//! the previous row. A [`Run`] is a range of consecutive rows that contain the series, and a
+//! [`Part`] is the range of a block's rows that is being read.
+//!
+//! [`Chunk::gained`] takes a range of rows and a flag. If the flag is `true`, the gains of several
+//! rows may be merged into one.
 
 use super::{Cell, SeriesData};
 use crate::column::chunk::Chunk;
@@ -11,7 +19,8 @@ use tachometer_engine::{Definition, HistogramSnapshot, Kind};
 
 impl SeriesData {
     /// Returns a histogram's increase during each interruption that ends later than `after`,
-    /// converted to the definition `target`.
+    /// converted to the definition `target`. An interruption is a time during which the history did
+    /// not observe the series.
     pub(crate) fn gained_in_gaps(&self, after: i64, target: &Definition) -> Vec<HistogramSnapshot> {
         let definition = &self.key.definition;
         let cumulative_at = |cell: Cell<&Chunk>| {
@@ -29,7 +38,8 @@ impl SeriesData {
         for (last, first) in self.gaps(after) {
             if let (Some(last), Some(first)) = (cumulative_at(last), cumulative_at(first))
                 && let Ok(increase) = first.since(&last)
-                // After a reset, `since` returns all of `first`.
+                // After a reset, `since` returns all of `first`, so the counts do not add up. Such
+                // an interruption is skipped.
                 && increase.count().saturating_add(last.count()) == first.count()
             {
                 gained.push(increase);
@@ -53,7 +63,8 @@ impl SeriesData {
         })
     }
 
-    /// Returns the part, column, run and row at `time`. The series must be present at that time.
+    /// Finds the row at `time`, and returns its part, column and run, and its index in the block.
+    /// The series must be present at that time.
     fn locate(&self, time: i64) -> Option<(&Part, &Chunk, Run, usize)> {
         let index = self.rows.parts.partition_point(|part| part.times[part.hi - 1] < time);
         let (part, chunk) = (self.rows.parts.get(index)?, self.columns[index].as_ref()?);
@@ -76,7 +87,7 @@ impl SeriesData {
         let count = |gain: &Gain| explicit::count(gain, &self.key.definition);
         let (mut next, precision) = (usize::from(run.start), self.key.definition.precision);
         let mut total = chunk.base_at(next, run.origin, precision).map_or(0, |base| count(&base));
-        // The first few rows usually reach `enough`.
+        // The first few rows usually reach `enough`, so start with a small batch and let it grow.
         let mut batch_rows = 4;
         while next <= row && (total == 0 || total < enough) {
             let rows = next..row.min(next + batch_rows) + 1;
@@ -88,7 +99,7 @@ impl SeriesData {
         total
     }
 
-    /// Returns a histogram's cumulative count in each row in which it is present.
+    /// Returns the time and the cumulative count of each row that contains the histogram.
     pub(crate) fn counts(&self) -> Vec<(i64, u64)> {
         let mut counts = Vec::new();
         let count = |gain: &Gain| explicit::count(gain, &self.key.definition);
@@ -102,9 +113,9 @@ impl SeriesData {
         let precision = self.key.definition.precision;
         let mut total = Total::default();
         let base = |chunk: &Chunk| chunk.base(precision).unwrap_or_default();
-        // The index of the part whose base (its cumulative value at the start of the block) must
-        // still be added. If the base would then be subtracted again for that part, the two
-        // operations cancel and the base is not decoded.
+        // The index of the part whose base must still be added to `total`. The addition is deferred
+        // because that part may subtract its base again. The two operations then cancel, and the
+        // base need not be decoded.
         let mut pending_base = None;
         for (index, (part, chunk)) in self.parts().enumerate() {
             let Some(chunk) = chunk else { continue };
@@ -151,11 +162,11 @@ impl SeriesData {
     pub(crate) fn first_counted(&self, index: usize, after: i64) -> usize {
         let (part, chunk) = (&self.rows.parts[index], &self.columns[index]);
         let lo = part.lo.max(part.times.partition_point(|&time| time <= after));
-        // If no earlier row is retained, the first row is the baseline, and its own increase lies
-        // outside the window.
         if index > 0 || part.times[part.lo] <= after {
             return lo;
         }
+        // No row before the window is retained. If the series already existed before row `lo`, that
+        // row is the baseline, and is skipped because its own increase lies outside the window.
         let continues = |run: Run| run.origin == Origin::Continues || usize::from(run.start) < lo;
         let runs = chunk.iter().flat_map(|chunk| chunk.runs(part.block, part.times.len()));
         let mut containing = runs.filter(|run| run.end() > lo && usize::from(run.start) <= lo);
@@ -183,15 +194,16 @@ impl SeriesData {
     }
 
     /// Calls `each` with the time and the cumulative value of every row that contains the
-    /// histogram, starting at part `first`. `add` accumulates the value.
+    /// histogram, starting at the part with index `first_part`. `add` must add a gain to a
+    /// cumulative value.
     pub(crate) fn cumulative<T: Default>(
         &self,
-        first: usize,
+        first_part: usize,
         add: impl Fn(&mut T, &Gain),
         mut each: impl FnMut(i64, &T),
     ) {
         let precision = self.key.definition.precision;
-        for (part, chunk) in self.parts().skip(first) {
+        for (part, chunk) in self.parts().skip(first_part) {
             let Some(chunk) = chunk else { continue };
             let mut total = T::default();
             let rows = |run: Run| {
@@ -199,7 +211,8 @@ impl SeriesData {
                 rows.map(move |row| (row, run))
             };
             let mut rows = chunk.runs(part.block, part.times.len()).flat_map(rows).peekable();
-            // Advances to row `to`, whose increase is `gain`.
+            // Calls `each` for the remaining rows up to and including row `to`, whose increase is
+            // `gain`. The rows before `to` have no increase.
             let mut advance_to = |to: usize, gain: Option<&Gain>| {
                 while let Some((row, run)) = rows.next_if(|(row, _)| *row <= to) {
                     if row == usize::from(run.start) {

@@ -5,31 +5,34 @@ use crate::column::Origin;
 use tachometer_engine::Kind;
 
 impl SeriesData {
-    /// Calls `each` with the time of every row and the series' value, or `None` where the series is
-    /// absent. The value of a histogram is 0.
+    /// Calls `each` with the time of every row (stored snapshot) and the bits of the series' value,
+    /// or `None` where the series is absent. The value of a histogram is 0.
     pub(crate) fn scalars(&self, mut each: impl FnMut(i64, Option<u64>)) {
         for (part, chunk) in self.parts() {
-            let mut next = part.lo;
+            let mut next_row = part.lo;
             if let Some(chunk) = chunk {
+                // `values` omits the rows in which the series is absent. `index` is the position in
+                // `values` of the current run, a range of consecutive rows that contain the series.
                 let (values, mut index) = (chunk.values(), 0);
                 for run in chunk.runs(part.block, part.times.len()) {
                     for row in usize::from(run.start).max(part.lo)..run.end().min(part.hi) {
-                        for &time in &part.times[next..row] {
+                        for &time in &part.times[next_row..row] {
                             each(time, None);
                         }
                         each(part.times[row], Some(values[index + row - usize::from(run.start)]));
-                        next = row + 1;
+                        next_row = row + 1;
                     }
                     index += usize::from(run.len);
                 }
             }
-            for &time in &part.times[next..part.hi] {
+            for &time in &part.times[next_row..part.hi] {
                 each(time, None);
             }
         }
     }
 
-    /// Returns the increase of a counter over the rows later than `after`.
+    /// Returns the increase of a counter over the rows later than `after`. This is the sum of its
+    /// increases in the gaps in which it was not observed, and in each [`Stretch`] of rows.
     pub(crate) fn increase(&self, after: i64) -> u64 {
         let mut increase = 0_u64;
         for (last, first) in self.gaps(after) {
@@ -51,20 +54,20 @@ impl SeriesData {
             increase += (exported(first.value()) - exported(last.value())).max(0.0);
         }
         if self.key.definition.kind == Kind::Gauge {
-            // Version 1 of the log format stored some counters as gauges, for which a decrease does
-            // not start a new run.
-            let mut before = None;
+            // Version 1 of the log format stored some counters as gauges. A gauge's decrease is not
+            // marked as a reset, so `increase` lacks the value before each decrease. Add it here.
+            let mut previous = None;
             self.scalars(|time, value| {
                 let value = value.map(exported);
                 let continues = |stretch: &Stretch<_>| stretch.origin == Origin::Continues;
-                if let (Some(baseline), Some(current)) = (before, value)
+                if let (Some(baseline), Some(current)) = (previous, value)
                     && time > after
                     && current < baseline
                     && self.stretches(time - 1, time).iter().all(continues)
                 {
                     increase += baseline;
                 }
-                before = value;
+                previous = value;
             });
         }
         increase

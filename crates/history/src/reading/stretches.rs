@@ -1,4 +1,5 @@
-//! Divides the rows of a series into *stretches*: consecutive rows without a reset of the series.
+//! Divides the rows (stored snapshots) of a series into *stretches*: consecutive rows without a
+//! reset of the series. Unlike a [`Run`], a stretch can span several blocks of rows.
 
 use crate::column::chunk::Chunk;
 use crate::column::{Origin, Run};
@@ -33,6 +34,7 @@ pub(crate) struct Stretch<C> {
     pub(crate) before: Option<Cell<C>>,
     pub(crate) first: Cell<C>,
     pub(crate) last: Cell<C>,
+    /// The number of rows from `first` to `last`, inclusive.
     pub(crate) rows: usize,
 }
 
@@ -63,12 +65,15 @@ impl<C: Column> Cell<C> {
 }
 
 /// Appends the stretches of a series to `found`. There is usually only one. A counter reset starts
-/// a new stretch, so increases and rates need only the ends of each. Only the given range of rows
-/// is examined in each part.
+/// a new stretch, so increases and rates need only the first and last row of each stretch.
+///
+/// `parts` yields, for each block, its rows, the range of those rows to examine, and the series'
+/// column.
 pub(crate) fn stretches<'a, C: Column>(
     parts: impl Iterator<Item = (&'a Part, Range<usize>, C)>,
     found: &mut Vec<Stretch<C>>,
 ) {
+    // The latest row so far that contains the series, even if it precedes the examined range.
     let mut last = None;
     for (part, within, column) in parts {
         let mut values_before = 0;

@@ -1,8 +1,8 @@
 //! Decides which series to store when they do not all fit.
 //!
 //! Series, excluding their rows, may use two thirds of the memory limit. Ended series are evicted
-//! first, followed by live series that no rule reads. Refused series are admitted as soon as there
-//! is capacity again. The series of alerts have an additional reserve.
+//! first, followed by live series that no rule reads. A series that does not fit is *refused*, and
+//! is admitted later if there is capacity again. The series of alerts have an additional reserve.
 
 use crate::column::Origin;
 #[cfg(feature = "promql")]
@@ -25,8 +25,9 @@ use tachometer_engine::naming::Labels;
 const RETRY_GENERATIONS: u64 = 60;
 /// Ended series may take a quarter of the memory limit, or this many bytes if that is more.
 const MIN_ENDED_BYTES: usize = 1 << 20;
-/// The reserve for alerts is the memory limit divided by this number. Even with this reserve, all
-/// series together are admitted only below three quarters of the limit, to leave room for rows.
+/// The reserve for alerts is the memory limit divided by this number. Two thirds plus this reserve
+/// must stay below three quarters, the share of the limit at which series are evicted to leave room
+/// for rows.
 const ALERT_RESERVE_DIVISOR: usize = 16;
 /// The tables that are indexed by ID grow by their length divided by this number.
 const GROWTH_DIVISOR: usize = 32;
@@ -39,7 +40,8 @@ fn is_alert(definition: &Definition) -> bool {
 pub(crate) struct Admission {
     #[cfg(feature = "promql")]
     pub(crate) interests: Interests,
-    /// The number of series in the engine's layout that are not stored for lack of capacity.
+    /// The number of series in the engine's layout (its list of series) that are not stored for
+    /// lack of capacity.
     pub(crate) refused: usize,
     /// Whether rules read any of the refused series.
     pub(crate) refuses_rule_inputs: bool,
@@ -54,14 +56,14 @@ pub(crate) struct Admission {
     /// A reduced memory limit for series that no rule reads, set after some were evicted to make
     /// space for rows.
     ceiling: Option<usize>,
-    /// The generation before which refused series are not tried again.
+    /// The earliest generation (snapshot number) at which refused series are tried again.
     retry_at: u64,
 }
 
 /// Which series an eviction may remove. Each variant also includes the series of the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Eviction {
-    /// Series that have ended and are outside the range of every rule.
+    /// Series that ended so long ago that no rule reads them.
     Ended,
     /// Live series that no rule reads, and then ended series that rules still read.
     Unread,
@@ -79,7 +81,8 @@ impl Store {
         &self,
         accepts: impl Fn(&str) -> bool,
     ) -> impl Iterator<Item = &Series> {
-        // The series of one metric share its definition, and most of them are adjacent.
+        // The series of one metric share its definition, and most of them are adjacent. `accepts`
+        // is therefore called only when the definition differs from that of the previous series.
         let (mut last, mut is_accepted) = (std::ptr::null(), false);
         self.series.iter().flatten().filter(move |series| {
             let definition = &series.key.definition;
@@ -92,8 +95,8 @@ impl Store {
     }
 
     /// Returns how far back rules read a series, in milliseconds, or 0 if it has no priority.
-    /// Self-monitoring metrics and alerts also have priority, because they explain missing data and
-    /// incidents.
+    /// Self-monitoring metrics and alerts get at least 1, and thus priority, because they explain
+    /// missing data and incidents.
     #[cfg_attr(not(feature = "promql"), allow(unused_variables, clippy::let_and_return))]
     pub(crate) fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
         let reach = u32::from(definition.name.starts_with("tachometer_") || is_alert(definition));
@@ -111,12 +114,13 @@ impl Store {
         None
     }
 
-    /// The memory of a constant series without its labels, in bytes.
+    /// The memory of a series whose value has never changed, excluding its labels, in bytes.
     pub(crate) fn constant_cost(&self) -> usize {
+        // The `u32` is the series' state in the tier's `Staged`.
         let per_tier = size_of::<Track>() + size_of::<u32>();
         let value = size_of::<u64>() + size_of::<Class>();
         let tables = size_of::<Option<Series>>() + value + self.tiers.len() * per_tier;
-        // The last byte is for the bit in each tier's set of changed series.
+        // The final `+ 1` covers the series' bit in each tier's set of changed series.
         tables + tables.div_ceil(GROWTH_DIVISOR) + Index::BYTES + 1
     }
 
@@ -161,8 +165,8 @@ impl Store {
         self.admission.ceiling.filter(|_| !is_read).map_or(limit, |ceiling| ceiling.min(limit))
     }
 
-    /// The memory by which a series may exceed the limits on series, so that a full history still
-    /// records alerts.
+    /// Returns the extra bytes that are allowed when a series of this metric is admitted. Only
+    /// alerts get any, so that a full history still records them.
     pub(crate) fn reserve(&self, definition: &Definition) -> usize {
         if is_alert(definition) { self.max_bytes / ALERT_RESERVE_DIVISOR } else { 0 }
     }
@@ -175,13 +179,14 @@ impl Store {
         self.admission.refused
     }
 
-    /// Whether refused series should be tried again, because rules have changed or there is
-    /// capacity.
+    /// Returns whether the refused series of the layout should be tried again, because rules have
+    /// changed or there is capacity. Also applies the rule changes, schedules the next attempt, and
+    /// marks the refused output of recording rules for a retry.
     pub(crate) fn should_readmit(&mut self) -> bool {
         #[cfg(feature = "promql")]
-        let has_changed = self.apply_rule_changes();
+        let rules_changed = self.apply_rule_changes();
         #[cfg(not(feature = "promql"))]
-        let has_changed = false;
+        let rules_changed = false;
         if self.refused() == 0 {
             self.admission.ceiling = None;
             return false;
@@ -190,30 +195,32 @@ impl Store {
         if is_due {
             self.admission.retry_at = self.counts.generations + RETRY_GENERATIONS;
             let (used, usable) = (self.bytes() - self.vacant_bytes(), self.usable_bytes());
+            // If less than half of the memory is in use, allow series another eighth of the limit.
             if self.admission.ceiling.is_some() && used < usable / 2 {
                 self.admission.ceiling = Some(self.fixed_bytes() + self.max_bytes / 8);
             }
         }
+        // A retry is worthwhile only if more than 1/64 of the memory limit is free for series.
         let has_capacity =
             is_due && self.fixed_bytes() + self.max_bytes / 64 < self.series_limit(false);
         #[cfg(feature = "promql")]
-        if has_changed || has_capacity {
+        if rules_changed || has_capacity {
             self.recorded.retry = true;
         }
-        (has_changed || has_capacity) && self.admission.refused > 0
+        (rules_changed || has_capacity) && self.admission.refused > 0
     }
 
     /// Reserves capacity for `count` series in an empty store, because growing its index later
     /// would hash all labels again.
     pub(crate) fn expect_series(&mut self, count: usize) {
         if self.by_key.len() == 0 {
-            let most = self.series_limit(false) / self.constant_cost();
-            self.by_key.reserve(count.min(most), &self.series);
+            let max_count = self.series_limit(false) / self.constant_cost();
+            self.by_key.reserve(count.min(max_count), &self.series);
         }
     }
 
-    /// Adds a series that is not in the engine's layout. Returns its ID, or [`REFUSED`] if it does
-    /// not fit.
+    /// Adds a series that is not in the engine's layout, such as the output of a recording rule.
+    /// Returns its ID, or [`REFUSED`] if it does not fit.
     pub(crate) fn admit(&mut self, key: Key, origin: Origin) -> u32 {
         let cost = self.max_cost(&key);
         let limit = self.series_limit(is_alert(&key.definition)) + self.reserve(&key.definition);
@@ -254,7 +261,7 @@ impl Store {
             live: false,
             last_seen: 0,
             histogram: None,
-            source: 0,
+            snapshot_index: 0,
         };
         self.by_key.insert(&series, &self.series);
         for tier in &mut self.tiers {
@@ -275,7 +282,7 @@ impl Store {
         let _ = id;
     }
 
-    /// Grows the other tables that are indexed by ID to `series` entries.
+    /// Grows the tables that are indexed by ID, apart from `self.series`, to `series` entries.
     fn grow_tables(&mut self, series: usize) {
         self.values.reserve_exact(series - self.values.len());
         self.values.resize(series, 0);
@@ -288,8 +295,8 @@ impl Store {
         }
     }
 
-    /// Sets whether a series' labels count toward the history's memory. The labels of a live series
-    /// belong to the engine's layout, and do not count.
+    /// Sets whether a series' labels count toward the history's memory. They do not count while the
+    /// series is in the engine's layout, because the engine keeps them allocated anyway.
     pub(crate) fn set_owns_labels(&mut self, id: u32, owns_labels: bool) {
         let series = self.series[id as usize].as_mut();
         if let Some(series) = series.filter(|series| series.owns_labels != owns_labels) {
@@ -303,7 +310,7 @@ impl Store {
     }
 
     /// Counts the memory of a series that is no longer live, for [`Store::limit_ended`].
-    pub(crate) fn note_ended(&mut self, id: u32) {
+    pub(crate) fn add_ended_bytes(&mut self, id: u32) {
         let bytes = self.get(id).map_or(0, |series| self.max_cost(&series.key));
         self.admission.newly_ended_bytes = self.admission.newly_ended_bytes.saturating_add(bytes);
     }
@@ -318,7 +325,7 @@ impl Store {
             tier.staged.release(id);
             tier.staged.set_follows(id, false);
             chunks += tier.tracks.remove(id);
-            self.end_in(index, id);
+            self.end_in_tier(index, id);
         }
         self.by_key.remove(&series);
         self.free.push(id);
@@ -329,8 +336,8 @@ impl Store {
         chunks
     }
 
-    /// Removes series until they take at most `target` bytes. If live series were removed,
-    /// [`Store::count_refused`] must be called afterwards.
+    /// Removes series, as far as `max_eviction` allows, until [`Store::fixed_bytes`] is at most
+    /// `target`. If live series were removed, [`Store::count_refused`] must be called afterwards.
     pub(crate) fn evict(&mut self, target: usize, max_eviction: Eviction) {
         self.evict_if(target, max_eviction, |_, _| true);
     }
@@ -346,14 +353,16 @@ impl Store {
             return;
         }
         let (now, step) = (self.counts.generations, self.tiers[0].step as u64);
-        // Series with lower ranks are evicted first.
+        // Series with lower ranks are evicted first. A rank consists of the `Eviction` that covers
+        // the series, a group within that `Eviction`, and the order within the group.
         let rank = |series: &Series| {
-            let is_in_range = now.saturating_sub(series.last_seen) * step < u64::from(series.reach);
-            // Histograms have the largest rows. Removing the newest series first keeps older
-            // metrics complete.
+            let is_still_read =
+                now.saturating_sub(series.last_seen) * step < u64::from(series.reach);
+            // Among live series, histograms go first, because they have the largest rows. Then the
+            // newest series go first, which keeps older metrics complete.
             let live_order = (!series.key.is_histogram(), u64::MAX - series.serial);
             match (series.live, series.reach) {
-                (false, _) if !is_in_range => (Eviction::Ended, 0, (false, series.last_seen)),
+                (false, _) if !is_still_read => (Eviction::Ended, 0, (false, series.last_seen)),
                 (true, 0) => (Eviction::Unread, 0, live_order),
                 (false, _) => (Eviction::Unread, 1, (false, series.last_seen)),
                 (true, _) => (Eviction::All, 0, live_order),
@@ -364,21 +373,21 @@ impl Store {
         // Usually only a few series are evicted, so a heap is faster than sorting all of them.
         let mut victims: BinaryHeap<_> =
             ranked.filter(|(rank, _)| rank.0 <= max_eviction).map(Reverse).collect();
-        let mut live = 0;
+        let mut evicted_live = 0;
         while self.fixed_bytes() > target
-            && let Some(Reverse(((class, ..), id))) = victims.pop()
+            && let Some(Reverse(((eviction, ..), id))) = victims.pop()
         {
             if self.get(id).is_some_and(|series| series.live) {
-                live += 1;
-            } else if class != Eviction::Ended {
+                evicted_live += 1;
+            } else if eviction != Eviction::Ended {
                 self.counts.displaced += 1;
             }
             self.counts.displaced_chunks += self.remove(id);
         }
-        self.counts.refused += live;
+        self.counts.refused += evicted_live;
         let is_removed = |id: u32| self.series.get(id as usize).is_none_or(Option::is_none);
         self.ending.retain(|&id| !is_removed(id));
-        if live > 0 {
+        if evicted_live > 0 {
             let ids = self.ids.scalars.iter_mut().chain(&mut self.ids.histograms);
             for id in ids.filter(|id| is_removed(**id)) {
                 *id = REFUSED;
@@ -388,14 +397,18 @@ impl Store {
         }
     }
 
-    /// Evicts ended series that no rule reads. If there are none, evicts other series as far as
-    /// `max_eviction` allows, recounts the refused series and delays their readmission. Returns
-    /// `true` if a series was removed.
+    /// Evicts series to bring [`Store::fixed_bytes`] closer to `target`. Returns `true` if a series
+    /// was removed.
+    ///
+    /// If there are ended series that no rule reads, only those are evicted. Otherwise this evicts
+    /// other series as far as `max_eviction` allows, recounts the refused series and delays their
+    /// readmission.
     pub(crate) fn shed(&mut self, target: usize, max_eviction: Eviction) -> bool {
-        let before = self.fixed_bytes();
+        let bytes_before = self.fixed_bytes();
         self.evict(target, Eviction::Ended);
-        // Evicting a live constant series makes no room for rows, because its table entry remains.
-        // It is still evicted before any live series that rules read.
+        // A live series without columns has never changed. Evicting it makes no room for rows,
+        // because its table entry remains, so it is spared. `Eviction::All` is the exception: such
+        // a series must then go before the live series that rules read.
         let is_candidate = |store: &Store, series: &Series| {
             max_eviction == Eviction::All
                 || !series.live
@@ -406,16 +419,17 @@ impl Store {
             Eviction::Unread => series.reach == 0 && is_candidate(self, series),
             Eviction::All => true,
         };
-        if self.fixed_bytes() == before
-            && before > target
+        if self.fixed_bytes() == bytes_before
+            && bytes_before > target
             && self.series.iter().flatten().any(is_removable)
         {
             self.evict_if(target, max_eviction, is_candidate);
             self.count_refused();
             self.admission.ceiling = Some(self.fixed_bytes());
+            // Wait much longer than usual, so that series are not evicted and readmitted in turn.
             self.admission.retry_at = self.counts.generations + 10 * RETRY_GENERATIONS;
         }
-        self.fixed_bytes() < before
+        self.fixed_bytes() < bytes_before
     }
 
     /// If ended series use too much memory, removes those that ended earliest, so that churn does
@@ -436,6 +450,8 @@ impl Store {
         };
         let live = self.series.iter().flatten().filter(|series| series.live);
         let live_bytes: usize = live.map(live_cost).sum();
+        // Up to `limit / 16` more can end before the next count, so evict at 15/16 of the limit.
+        // Going down to 7/8 leaves some slack.
         if self.fixed_bytes() > live_bytes + limit / 16 * 15 {
             self.evict(live_bytes + limit / 8 * 7, Eviction::Ended);
         }

@@ -3,14 +3,16 @@
 //!
 //! The engine's time can be behind the last snapshot, if a process starts with a different clock
 //! than its predecessor or a fast clock is corrected. Axis time then continues from the last
-//! snapshot, so rows stay in arrival order in memory and on disk. Readers see the engine's time:
-//! the last snapshot appears at the engine's current time, and earlier rows are shifted back by the
-//! same amount. Each gap absorbs as much of the shift as fits in it, so the rows before it are
-//! shifted less or not at all. Once the engine's time passes the axis, the two agree again.
+//! snapshot, so rows (stored snapshots) stay in arrival order in memory and on disk. Once the
+//! engine's time passes the axis time, the two agree again.
+//!
+//! Readers see the engine's time. If the axis is an hour ahead, all rows appear an hour earlier
+//! than their axis time. A gap reduces that shift by its length: the rows before a gap of 20
+//! minutes appear only 40 minutes earlier.
 //!
 //! A gap is an interval longer than [`HISTORY_GAP`], caused by a stopped process, a suspended
-//! machine or a clock jump. However long it is, it ages rows by only one step of the coarsest tier,
-//! so Friday's rows survive a weekend of suspension.
+//! machine or a clock jump. However long a gap is, it adds only one step of the coarsest tier to
+//! the age of rows, so Friday's rows survive a weekend of suspension.
 
 use std::time::Duration;
 use tachometer_engine::Moment;
@@ -18,7 +20,7 @@ use tachometer_support::limits::HISTORY_GAP;
 
 /// The number of milliseconds by which snapshots can be ahead of the engine's time before readers
 /// see them shifted.
-const TOLERANCE: i64 = 10_000;
+const TOLERANCE_MS: i64 = 10_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct Axis {
@@ -26,7 +28,8 @@ pub(crate) struct Axis {
     last: Option<(Moment, i64)>,
     /// The number of times that the engine's time fell behind the last snapshot.
     pub(crate) steps_back: u64,
-    /// How far the last snapshot's axis time is ahead of the engine's time.
+    /// How many milliseconds the last snapshot's axis time is ahead of the engine's time, or 0 if
+    /// that is within [`TOLERANCE_MS`].
     pub(crate) ahead: i64,
     /// Sorted by time.
     gaps: Vec<Gap>,
@@ -34,7 +37,7 @@ pub(crate) struct Axis {
     step: i64,
 }
 
-/// A long interval between two consecutive snapshots.
+/// A long interval between two consecutive snapshots. All times are in milliseconds.
 #[derive(Debug)]
 struct Gap {
     from: i64,
@@ -55,8 +58,9 @@ impl Axis {
         let time = match self.last {
             Some((last, time)) if now <= time => {
                 let elapsed_ms = millis(moment.elapsed.saturating_sub(last.elapsed));
-                // Keep the shift exactly constant while both clocks advance normally.
-                let expected = time + 1..=time + elapsed_ms + TOLERANCE;
+                // Keep `ahead` exactly constant if that gives a plausible time. Otherwise the
+                // engine's time has jumped, so advance by the elapsed monotonic time.
+                let expected = time + 1..=time + elapsed_ms + TOLERANCE_MS;
                 let next = now + self.ahead;
                 if expected.contains(&next) { next } else { time + elapsed_ms.max(1) }
             }
@@ -66,7 +70,7 @@ impl Axis {
             self.record_gap(last, time);
         }
         let ahead = time - now;
-        let ahead = if ahead > TOLERANCE { ahead } else { 0 };
+        let ahead = if ahead > TOLERANCE_MS { ahead } else { 0 };
         self.steps_back += u64::from(self.ahead == 0 && ahead > 0);
         self.ahead = ahead;
         self.last = Some((moment, time));
@@ -81,7 +85,7 @@ impl Axis {
     /// Records a gap if two consecutive rows of a tier are far apart. If the gap is already known,
     /// its bounds are narrowed. That happens when a finer tier is loaded after a coarser one.
     pub(crate) fn record_gap(&mut self, from: i64, to: i64) {
-        // The rows of consecutive steps are at most two steps apart.
+        // The rows of consecutive steps can be up to two steps apart, which is not a gap.
         if to.saturating_sub(from) <= millis(HISTORY_GAP).max(2 * self.step) {
             return;
         }
@@ -102,17 +106,19 @@ impl Axis {
 
     /// Forgets gaps before the oldest row that is kept.
     pub(crate) fn forget(&mut self, oldest: i64) {
-        // Keep the last of them, which holds their cumulative `excluded` time.
+        // Keep the newest of those gaps, because its `excluded` holds the total for all of them.
         let past = self.gaps.partition_point(|gap| gap.to <= oldest);
         self.gaps.drain(..past.saturating_sub(1));
     }
 
-    /// Returns `time` minus the gaps before it, which is the basis for the age of rows.
+    /// Returns `time` with each earlier gap shortened to one step. The age of rows is measured on
+    /// this scale.
     pub(crate) fn without_gaps(&self, time: i64) -> i64 {
         let next = self.gaps.partition_point(|gap| gap.to <= time);
-        let before = next.checked_sub(1).map_or(0, |last| self.gaps[last].excluded);
-        let within = self.gaps.get(next).map_or(time, |gap| gap.from + self.step);
-        time.min(within) - before
+        let excluded = next.checked_sub(1).map_or(0, |last| self.gaps[last].excluded);
+        // Within a gap, time stops one step after the start of the gap.
+        let max_time = self.gaps.get(next).map_or(time, |gap| gap.from + self.step);
+        time.min(max_time) - excluded
     }
 
     /// Converts an axis time to the time that readers see.
@@ -125,15 +131,19 @@ impl Axis {
         reader_time.saturating_add(self.shift(|shift_ms| reader_time.saturating_add(shift_ms)))
     }
 
-    /// Returns the amount by which readers see a time shifted back. `axis_time` converts a
-    /// candidate shift to the axis time in question. Each gap that ends after that time reduces the
-    /// shift, starting with the newest gap.
+    /// Returns how many milliseconds a reader's time is behind the corresponding axis time. The
+    /// shift starts as `self.ahead`, and each gap that ends after the axis time reduces it, newest
+    /// gap first.
+    ///
+    /// When a reader's time is converted, the axis time itself depends on the shift. `axis_time`
+    /// therefore computes the axis time from the shift so far.
     fn shift(&self, axis_time: impl Fn(i64) -> i64) -> i64 {
         let mut shift_ms = self.ahead;
         for gap in self.gaps.iter().rev() {
             if shift_ms == 0 || axis_time(shift_ms) >= gap.to {
                 break;
             }
+            // The rows on both sides of the gap stay at least a millisecond apart.
             shift_ms = (shift_ms - (gap.to - gap.from - 1)).max(0);
         }
         shift_ms
@@ -144,7 +154,7 @@ impl Axis {
         self.last.map(|(_, time)| time - self.ahead)
     }
 
-    /// The time of the last snapshot.
+    /// The axis time of the last snapshot.
     pub(crate) fn last(&self) -> Option<i64> {
         self.last.map(|(_, time)| time)
     }

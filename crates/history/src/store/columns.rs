@@ -1,5 +1,6 @@
-//! The columns of one series in one tier. A series has none while it is
-//! [constant](super::constant).
+//! The columns of one series in one tier. A *column* holds the series' values in one block of rows.
+//! A series has no columns while it is [constant](super::constant). Its newest rows may still be
+//! [staged](super::staged), which means buffered outside the columns.
 
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
@@ -15,13 +16,15 @@ use tachometer_engine::HistogramSnapshot;
 use tachometer_engine::columns::{Gain, Gains};
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
-/// Changed only through [`Tier::edit_columns`], which keeps the memory accounting current.
+/// The columns of one series. Change them only through [`Tier::edit_columns`], which keeps the
+/// memory accounting current.
 #[derive(Debug)]
 pub(crate) struct Columns {
     /// The columns of closed blocks, by time.
     pub(crate) chunks: Vec<Chunk>,
     /// The sum of [`Chunk::heap`] over `chunks`.
     pub(super) chunk_bytes: usize,
+    /// The newest column, which is still growing.
     pub(crate) head: Head,
     /// One more than the number of the last row in the columns.
     pub(super) end: u64,
@@ -58,7 +61,8 @@ impl Columns {
 
     /// The column of a closed block.
     pub(super) fn closed(&self, block: u32) -> Option<&Chunk> {
-        // Most queries read the newest block, and searching for it would miss the CPU's cache.
+        // Most queries read the block of `head`, which has no chunk. Return early in that case,
+        // because searching `chunks` would cause cache misses.
         if !self.head.is_empty() && self.head.block <= block {
             return None;
         }
@@ -82,7 +86,8 @@ impl Columns {
         self.end = row.number + 1;
     }
 
-    /// Writes the staged rows before number `end` of a series in `state` to its columns.
+    /// Writes the series' staged rows to the columns, up to but excluding row number `end`. `state`
+    /// determines where the values of those rows are.
     pub(super) fn catch_up(&mut self, end: u64, tier: &Tier, class: Class, state: State) {
         while let Some(span) = tier.first_span(self.end..end) {
             self.close_before(span.block, tier);
@@ -93,7 +98,8 @@ impl Columns {
             self.end = span.rows.end;
         }
         if self.end < end {
-            // The tier has dropped all of these rows.
+            // The tier has already dropped the remaining rows, so skip them and keep only the last
+            // value.
             self.end = end;
             if let State::Slot(slot) = state
                 && class != Class::Histogram
@@ -129,8 +135,9 @@ impl Columns {
         self.value
     }
 
-    /// Adds rows to an idle scalar, up to its last change. Each change has the index of a row of
-    /// the open block, in ascending order, and the value from that row on.
+    /// Adds rows to a scalar series in [`State::Idle`], up to the last of `changes`. Each change is
+    /// the index of a row in the open block, and the value from that row on. The changes must be
+    /// sorted by row.
     pub(crate) fn push_changes(
         &mut self,
         tier: &Tier,
@@ -141,7 +148,7 @@ impl Columns {
         let block_start = last.number - u64::from(last.index);
         let Some(&(first, _)) = changes.peek() else { return };
         self.catch_up(block_start + u64::from(first), tier, class, State::Idle);
-        // This is later than `first` only if a damaged row has the series twice.
+        // `start` is later than `first` only if a damaged row of the log has the series twice.
         let start = (self.end - block_start) as usize;
         let (mut values, mut end) = ([0; HISTORY_BLOCK_ROWS], start);
         for (row, value) in changes {
@@ -162,7 +169,8 @@ impl Columns {
         self.end = block_start + end as u64;
     }
 
-    /// Adds the tier's last row, in which the histogram `id` has the value `now` and gained `gain`.
+    /// Adds the tier's last row, in which the histogram `id` has the cumulative value `now`. `gain`
+    /// is its increase in that row.
     pub(super) fn push_histogram(
         &mut self,
         tier: &Tier,
@@ -177,15 +185,17 @@ impl Columns {
         let continues = origin == Origin::Continues;
         let base = || Base::of(if continues { before } else { self.last_histogram.clone() });
         self.head.push_histogram(row, id, gain, origin, base);
-        // In the finest tier, the columns of all histograms begin with the same snapshot. To spread
-        // the work, each histogram packs its base at a different row.
+        // `compact` compresses the column's base, the cumulative value at its start. In the finest
+        // tier, all histograms start a column at the same snapshot. To spread the work, the row at
+        // which a base is compressed there depends on the histogram's ID.
         if tier.tracks.is_coarse || usize::from(row.index) > id as usize % HISTORY_COMPACTION_ROWS {
             self.head.compact();
         }
     }
 
     /// Sets `gain` to what a histogram gained in a row with this origin. Returns the row's actual
-    /// origin, which is [`Origin::New`] if a count decreased.
+    /// origin. That is [`Origin::New`] if the histogram was reset, and [`Origin::Unknown`] if only
+    /// the HDR buckets of a float histogram decreased.
     ///
     /// `precomputed` has the gains that the engine computed, and the histogram's index in them.
     pub(super) fn gained(
@@ -210,7 +220,7 @@ impl Columns {
                 }
                 if !is_monotonic {
                     // Only the HDR buckets decreased, not the explicit ones. That is not a reset,
-                    // but a gain cannot express it.
+                    // but a gain cannot express a decrease.
                     gain.clear();
                     return Origin::Unknown;
                 }
@@ -221,8 +231,8 @@ impl Columns {
         origin
     }
 
-    /// The memory of all rows, in bytes. The last histogram counts only in a coarser tier, because
-    /// the engine keeps that of the finest tier alive anyway.
+    /// The memory of all rows, in bytes. `last_histogram` counts only in a coarser tier. In the
+    /// finest tier it is the current value, which the engine keeps alive anyway.
     #[inline]
     pub(super) fn bytes(&self, is_coarse: bool) -> usize {
         let histogram = self.last_histogram.as_deref().filter(|_| is_coarse);
@@ -277,6 +287,7 @@ impl Columns {
 pub(super) fn staged_end(tier: &Tier, class: Class, state: State) -> u64 {
     match (class, state) {
         (_, State::Stopped) => 0,
+        // The histogram changed in the last row, which `Columns::push_histogram` must add.
         (Class::Histogram, State::Slot(_)) => tier.staged.end - 1,
         _ => tier.staged.end,
     }

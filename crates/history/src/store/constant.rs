@@ -1,8 +1,9 @@
 //! The rows of a series whose value has not changed: a scalar, or an empty histogram.
 //!
-//! Most series of a large application never change. Instead of columns, they have one value and a
-//! [`Presence`]: the rows of the tier that contain the series. Series that appear and end together
-//! share one presence, so a constant series takes no more memory as time passes.
+//! Most series of a large application never change. Instead of a value for each row (stored
+//! snapshot), such a series has one value and a [`Presence`]: the ranges of the tier's rows that
+//! contain the series. A constant series thus takes no more memory as time passes. Series that
+//! appear and end together share one presence.
 
 use crate::column::{ALLOCATION, Origin, Run};
 use crate::store::tier::{Span, Tier};
@@ -10,8 +11,8 @@ use foldhash::fast::RandomState;
 use hashbrown::HashTable;
 use std::hash::BuildHasher;
 
-/// A series that has more runs than this in the retained rows of a tier is stored in columns
-/// instead, even if its value is constant.
+/// A series that has more [`TierRun`]s than this in the retained rows of a tier is stored in
+/// columns instead, even if its value is constant.
 const MAX_RUNS: usize = 8;
 
 /// Consecutive rows that contain a series, by their numbers in the tier. They can span blocks.
@@ -34,7 +35,7 @@ impl TierRun {
 /// [staged](super::staged).
 #[derive(Debug, Default)]
 pub(crate) struct Presence {
-    /// In ascending order. The tier may have dropped their rows.
+    /// The runs in ascending order. They may include rows that the tier has already dropped.
     runs: Vec<TierRun>,
     /// The number of series that have this presence.
     users: u32,
@@ -66,11 +67,12 @@ impl Presence {
     }
 }
 
-/// The distinct presences of a tier's series. A series without rows has none.
+/// The distinct presences of a tier's series. A series without rows has the ID [`ABSENT`] instead.
 #[derive(Debug, Default)]
 pub(super) struct Presences {
     /// By ID. Unused entries have no runs.
     all: Vec<Presence>,
+    /// The IDs of the unused entries.
     free: Vec<u32>,
     /// The IDs that are in use, hashed by their runs.
     index: HashTable<u32>,
@@ -107,7 +109,7 @@ impl Presences {
         id
     }
 
-    /// Removes a user from a presence, and frees it if that was the last.
+    /// Removes a user from a presence, and frees the presence if no users remain.
     pub(super) fn release(&mut self, id: u32) {
         let Some(presence) = self.all.get_mut(id as usize) else { return };
         presence.users -= 1;
@@ -122,9 +124,9 @@ impl Presences {
         }
     }
 
-    /// Replaces the presence `id` by one that also has the rows of `next`, and returns its ID.
-    /// Leaves out the runs that lie before `first_row`. Returns `None`, and changes nothing, if
-    /// there would be too many runs.
+    /// Moves one user from the presence `id` to a presence that also has the rows of `next`, and
+    /// returns the new ID. Leaves out the runs that lie before `first_row`. Returns `None`, and
+    /// changes nothing, if there would be more than [`MAX_RUNS`] runs.
     pub(super) fn append(&mut self, id: u32, next: TierRun, first_row: u64) -> Option<u32> {
         let (mut runs, mut len) = ([TierRun::default(); MAX_RUNS], 0);
         for run in self.get(id).runs().filter(|run| run.end > first_row) {

@@ -1,4 +1,5 @@
-//! Finds series by their keys. The index holds only IDs, because the series have the keys.
+//! Finds series by their keys. The index holds only IDs, and looks up each ID's key in the store's
+//! table of series.
 
 use crate::store::Store;
 use crate::store::series::{Key, Series};
@@ -12,28 +13,28 @@ pub(crate) struct Index {
     hasher: RandomState,
 }
 
-fn key_of(all: &[Option<Series>], id: u32) -> Option<&Key> {
-    all[id as usize].as_ref().map(|series| &series.key)
+fn key_of(all_series: &[Option<Series>], id: u32) -> Option<&Key> {
+    all_series[id as usize].as_ref().map(|series| &series.key)
 }
 
 impl Index {
-    /// The memory per series. An entry takes five bytes, and a table that has just grown is 7/16
-    /// full.
+    /// The memory per series, in bytes. An entry takes five bytes (the ID and a control byte), and
+    /// a table that has just grown is only 7/16 full: 5 × 16 / 7 rounds up to 12.
     pub(super) const BYTES: usize = 12;
 
     pub(crate) fn len(&self) -> usize {
         self.ids.len()
     }
 
-    /// Makes room for `additional` series. Growing the table hashes the keys of `all` again.
-    pub(super) fn reserve(&mut self, additional: usize, all: &[Option<Series>]) {
-        let hash = |&id: &u32| key_of(all, id).map_or(0, |key| self.hasher.hash_one(key));
+    /// Makes room for `additional` series. Growing the table hashes all keys again.
+    pub(super) fn reserve(&mut self, additional: usize, all_series: &[Option<Series>]) {
+        let hash = |&id: &u32| key_of(all_series, id).map_or(0, |key| self.hasher.hash_one(key));
         self.ids.reserve(additional, hash);
     }
 
-    /// Adds a series. No series in `all` may have the same key.
-    pub(super) fn insert(&mut self, series: &Series, all: &[Option<Series>]) {
-        let hash = |&id: &u32| key_of(all, id).map_or(0, |key| self.hasher.hash_one(key));
+    /// Adds a series. No series in `all_series` may have the same key.
+    pub(super) fn insert(&mut self, series: &Series, all_series: &[Option<Series>]) {
+        let hash = |&id: &u32| key_of(all_series, id).map_or(0, |key| self.hasher.hash_one(key));
         self.ids.insert_unique(self.hasher.hash_one(&series.key), series.id, hash);
     }
 

@@ -13,9 +13,11 @@ use tachometer_engine::naming::Labels;
 /// empty, and the extra byte is the table's control byte.
 const ENTRY_BYTES: usize = 2 * (size_of::<(usize, Set)>() + 1);
 
+/// The label sets that count toward the history's memory, and their total size.
 #[derive(Debug, Default)]
 pub(crate) struct OwnedLabels {
-    /// By address. The series keep the sets alive.
+    /// The counted label sets, by address. The addresses stay valid because the series keep the
+    /// sets alive.
     sets: HashMap<usize, Set, RandomState>,
     bytes: usize,
 }
@@ -24,10 +26,11 @@ pub(crate) struct OwnedLabels {
 struct Set {
     /// The number of series and of other sets that refer to this one.
     users: u32,
-    /// Its share of [`OwnedLabels::bytes`].
+    /// This set's share of [`OwnedLabels::bytes`].
     bytes: u32,
 }
 
+/// Returns the memory of one label set in bytes, excluding its parts.
 fn own_bytes(labels: &Labels) -> usize {
     labels.own_bytes(ALLOCATION) + ENTRY_BYTES
 }

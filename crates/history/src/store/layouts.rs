@@ -32,8 +32,8 @@ fn key((definition, series): Entry<'_>) -> Key {
     Key { definition: definition.clone(), labels: series.labels.clone(), is_summary_sum }
 }
 
-/// The ID of each series of a layout, by its index in a snapshot. Refused series and unused indices
-/// have [`REFUSED`].
+/// The ID of each series of a layout, by its index in a snapshot. Unused indices have [`REFUSED`],
+/// and so do *refused* series, which did not fit within the memory limit.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Ids {
     pub(super) scalars: Vec<u32>,
@@ -67,6 +67,7 @@ pub(super) struct Relayout<'a> {
     /// Each added series with its ID: `None` if the store does not know the series, and [`REFUSED`]
     /// if it was refused before.
     added: Vec<(Entry<'a>, Option<u32>)>,
+    /// The IDs of the removed series.
     removed: Vec<u32>,
 }
 
@@ -83,7 +84,8 @@ impl Store {
     /// Looks up the series of `layout` in the store. If `readmits` is set, refused series are tried
     /// again.
     pub(super) fn plan_relayout<'a>(&self, layout: &'a Layout, readmits: bool) -> Relayout<'a> {
-        // Removed series may free memory for refused ones, so any refusal forces a full lookup.
+        // The list of changes omits refused series, which may fit once other series are removed. If
+        // any series is refused, all series are therefore looked up.
         let can_apply_changes = !readmits && self.admission.refused == 0;
         let changes = layout.changes.as_ref().filter(|changes| changes.since == self.layout.id);
         let mut relayout = match changes.filter(|_| can_apply_changes) {
@@ -97,6 +99,7 @@ impl Store {
         relayout
     }
 
+    /// Looks up only the series that `changes` lists.
     fn find_changed<'a>(&self, layout: &'a Layout, changes: &Changes) -> Relayout<'a> {
         let mut ids = self.ids.clone();
         let removed = changes
@@ -115,6 +118,7 @@ impl Store {
         }
     }
 
+    /// Looks up every series of `layout`.
     fn find_all<'a>(&self, layout: &'a Layout) -> Relayout<'a> {
         // Both layouts are sorted and mostly equal, so walking them together avoids most hashing.
         let mut previous = entries(&self.layout).peekable();
@@ -133,6 +137,8 @@ impl Store {
                 previous.next();
                 if order.is_eq() {
                     let id = self.ids.get((old_definition, old));
+                    // The name and labels are equal. Reuse the old result only if a refused series
+                    // is still the same series, or a stored series still has the same definition.
                     let is_same = match id {
                         REFUSED => old.identity() == series.identity(),
                         _ => is_shared,
@@ -169,8 +175,10 @@ impl Store {
         })
     }
 
-    /// Switches to a new layout. The previous layout is still alive at this point, so its
-    /// identities cannot collide with new ones.
+    /// Switches to a new layout. `origin` applies to new series that are known to start at zero.
+    ///
+    /// Series are matched by their [`Identity`]. The previous layout is still alive at this point,
+    /// so a new series cannot have reused the identity of one of its series.
     pub(super) fn adopt(&mut self, layout: &Arc<Layout>, relayout: Relayout<'_>, origin: Origin) {
         let Relayout { ids, added, mut removed } = relayout;
         for &id in &removed {
@@ -185,37 +193,43 @@ impl Store {
         let mut restarted = Vec::new();
         for &(entry, id) in &added {
             match id.filter(|id| *id != REFUSED) {
+                // A series that continues under its key has not moved (`false`).
                 Some(id) if self.continues(id, entry.1) => self.resume(id, entry, false),
                 Some(id) => restarted.push((id, entry)),
                 None => {}
             }
         }
-        // A series can move to another key: the unit of a histogram changes when it records its
-        // first duration, and a series loses the labels that the engine adds for as long as another
-        // series of its metric sets those labels explicitly. The series' earlier values stay under
-        // the old key.
+        // A series can move to another key while it keeps its identity. This happens in two cases:
+        // - The unit of a histogram changes when it records its first duration.
+        // - The engine omits a label that it normally adds, while another series of the metric sets
+        //   that label explicitly.
+        // The earlier values stay under the old key, so they must not count as an increase under
+        // the new key. `had_values` shows whether a moved series had such values.
         removed.retain(|&id| self.get(id).is_some_and(|series| !series.live));
         let had_values = self.had_values(&removed);
         for (id, entry) in restarted {
             self.resume(id, entry, had_values.get(&entry.1.identity()) == Some(&true));
         }
-        // A series that has returned is no longer ending. All tiers already have its earlier
-        // values.
+        // Remove the series that have returned from `ending`, the list of series whose final value
+        // some tier has yet to store. All tiers already have their earlier values.
         let has_ended =
             |id: &u32| self.series[*id as usize].as_ref().is_some_and(|series| !series.live);
         self.ending.retain(has_ended);
         removed.retain(has_ended);
         for &id in &removed {
             self.set_owns_labels(id, true);
-            self.note_ended(id);
+            self.add_ended_bytes(id);
             self.log_change(id);
         }
         self.ending.extend(removed);
 
-        let (since, had_refused) = (self.last_unix, self.admission.refused > 0);
+        let (previous_time, had_refused) = (self.last_unix, self.admission.refused > 0);
+        // The first value of an admitted series is not an increase from zero if the series moved
+        // here with earlier values, existed while it was refused, or does not start at zero.
         let origin_of = |layout_series: &SeriesLayout, found: Option<u32>| {
             let had_values = had_values.get(&layout_series.identity()).copied();
-            let was_refused = found.is_some() || had_refused && layout_series.created() < since;
+            let was_refused =
+                found.is_some() || had_refused && layout_series.created() < previous_time;
             if had_values.unwrap_or(was_refused) || !layout_series.starts_at_zero() {
                 Origin::Unknown
             } else {
@@ -266,8 +280,9 @@ impl Store {
             series.key.labels = layout_series.labels.clone();
         }
         if let Some(origin) = restart {
-            // The first value is not an increase. After an interruption, readers compare it with
-            // the last one.
+            // A series with a baseline resumes after an interruption, and keeps its earlier total.
+            // Its first value is therefore not an increase from zero. `has_resumed` makes readers
+            // compare that value with the last one before the interruption.
             let resumes = layout_series.baseline().is_some();
             series.has_resumed |= resumes && !has_moved;
             let is_unknown =
@@ -275,8 +290,8 @@ impl Store {
             self.restart(id, if is_unknown || has_moved { Origin::Unknown } else { origin });
         }
         if has_moved {
-            // Another series had this key before. Clear its value, so that a lower first value is
-            // not mistaken for a reset.
+            // The stored value belongs to another series that had this key before. Clear the value,
+            // so that a lower first value is not mistaken for a reset.
             self.values[id as usize] = 0;
         }
         if !continues {
@@ -292,12 +307,12 @@ impl Store {
             series.in_layout = true;
             series.starts_at_zero = layout_series.starts_at_zero();
             series.key.is_summary_sum = layout_series.is_summary_sum();
-            self.include(id);
+            self.include_in_next_row(id);
         }
     }
 
-    /// Admits as many of the added series without an ID as fit, beginning with those that rules
-    /// read.
+    /// Admits the series in `added` that have no ID yet, as far as memory allows. Series that rules
+    /// read are admitted first.
     fn admit_all(
         &mut self,
         added: &[(Entry<'_>, Option<u32>)],

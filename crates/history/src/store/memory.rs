@@ -1,12 +1,13 @@
 //! Keeps the store within its memory limit: compresses (*packs*) closed columns incrementally, and
-//! drops old blocks.
+//! drops old blocks. The [crate documentation](crate) defines *tier*, *block*, *row* and *column*.
+//! A *chunk* is the column of a closed block.
 //!
 //! A block expires after its tier's retention period, and its columns are freed over several
 //! snapshots. At the memory limit, these steps are taken in order until the store fits:
 //!
 //! 1. Drop the oldest closed block of the coarsest tier that has one. In the finest tier, this step
 //!    spares the blocks that rules read.
-//! 2. If there are rules, give up what they do not read: ended series, the open blocks of the
+//! 2. If there are rules, drop what they do not read: ended series, the open blocks of the
 //!    coarser tiers, each series' older blocks, and finally live series.
 //! 3. Drop the remaining closed blocks, and then all rows. The store restarts with the next
 //!    snapshot.
@@ -61,9 +62,9 @@ impl Store {
         for tier in 0..self.tiers.len() {
             self.counts.expired += self.drop_expired_chunks(tier, usize::MAX);
         }
-        for at in 0..self.packing.len() {
-            while self.packing[at].next < self.series.len() {
-                self.pack_next(at, usize::MAX);
+        for index in 0..self.packing.len() {
+            while self.packing[index].next < self.series.len() {
+                self.pack_next(index, usize::MAX);
             }
         }
         self.packing.clear();
@@ -78,7 +79,8 @@ impl Store {
         }
         self.axis.forget(now);
         self.release_buffers();
-        // Step 4. Evicting series cannot help if the rest of the store alone exceeds the limit.
+        // Step 4 in the module documentation. Evicting series cannot help if the rest of the store
+        // (`overhead`) alone exceeds the limit.
         let overhead = |store: &Store| store.bytes() - store.fixed_bytes() - store.definition_bytes;
         while self.bytes() > self.max_bytes
             && overhead(self) < self.max_bytes
@@ -89,10 +91,11 @@ impl Store {
     }
 
     /// If the store exceeds its memory limit, evicts the series that leave too little space for
-    /// rows, and then drops rows. A store that is being loaded takes no further steps. Returns
-    /// `false` if the store was already within its limit.
+    /// rows, and then drops rows. Returns `false` if the store was already within its limit.
+    ///
+    /// While a store is being loaded, this is used instead of [`Store::enforce_memory_limit`].
     pub(crate) fn make_space(&mut self, now: i64) -> bool {
-        if self.fits() {
+        if self.try_fit_losslessly() {
             return false;
         }
         while self.eviction_target().is_some_and(|target| self.shed(target, Eviction::All)) {}
@@ -100,9 +103,9 @@ impl Store {
         true
     }
 
-    /// Whether the store is within its memory limit, if necessary after freeing the memory that can
-    /// be freed without losing data.
-    fn fits(&mut self) -> bool {
+    /// If the store exceeds its memory limit, frees the memory that can be freed without losing
+    /// data. Returns `true` if the store is then within the limit.
+    fn try_fit_losslessly(&mut self) -> bool {
         if self.bytes() <= self.max_bytes {
             return true;
         }
@@ -133,6 +136,7 @@ impl Store {
 
     /// Performs steps 1 to 3 in the [module documentation](self).
     fn drop_rows(&mut self, now: i64) {
+        // The earliest time that rules read, or `None` if there are no rules.
         let read_from = self.longest_reach().map(|reach| now - reach.max(SHORTEST_RETENTION));
         let has_rules = read_from.is_some();
         while self.bytes() > self.max_bytes {
@@ -182,7 +186,7 @@ impl Store {
     /// Drops the oldest closed block of a tier.
     fn drop_block(&mut self, tier: usize, now: i64) {
         // The dropped block may contain a reset that coarser tiers would not store until their next
-        // row.
+        // row. Add that row now, so that the reset is not lost.
         for coarser in tier + 1..self.tiers.len() {
             if self.tiers[coarser].stored_generation < self.counts.generations {
                 self.counts.early_rows += 1;
@@ -202,8 +206,8 @@ impl Store {
         }
     }
 
-    /// Drops the finest tier's chunks that lie before the range in which rules read their series.
-    /// Returns `true` if there were any.
+    /// For each series, drops the chunks of the finest tier that are older than anything that rules
+    /// read from that series. Returns `true` if any chunk was dropped.
     fn trim(&mut self, now: i64) -> bool {
         let tier = &mut self.tiers[0];
         let mut dropped = 0;
@@ -232,7 +236,7 @@ impl Store {
             if self.tiers[tier].tracks.columns(id).is_none() {
                 continue;
             }
-            // No row of a dropped block may be added later.
+            // Write the buffered rows now, so that no row of a dropped block is added later.
             self.catch_up(tier, id);
             self.tiers[tier].edit_columns(id, |columns, tier| {
                 let first = tier.first_block;
@@ -244,6 +248,7 @@ impl Store {
             });
             self.tiers[tier].drop_unneeded_columns(id, self.classes[id as usize]);
         }
+        // Check whether this call finished the sweep over all series.
         if (1..=max_series).contains(&remaining) {
             self.remove_expired_series();
         }
@@ -262,7 +267,7 @@ impl Store {
     }
 
     /// Does about `max_work` units of work on the next column of `self.packing[index]`. Returns the
-    /// work done.
+    /// work done. See [`Packing::quota`] for the unit.
     fn pack_next(&mut self, index: usize, max_work: usize) -> usize {
         let Packing { tier, block, next, .. } = self.packing[index];
         let (id, floats) = (next as u32, self.classes[next].is_float());
@@ -280,6 +285,7 @@ impl Store {
                 work = Some(columns.edit_chunk(at, pack));
             });
         }
+        // Move to the next series once this one has nothing left to compress.
         if work.is_none() {
             self.packing[index].next += 1;
             self.packing[index].dense = None;
@@ -342,11 +348,12 @@ impl Store {
     }
 }
 
-/// The pending compression of a closed block: the columns of all series from `next` onward.
+/// The pending compression of a closed block.
 #[derive(Debug)]
 pub(crate) struct Packing {
     pub(crate) tier: usize,
     block: u32,
+    /// The ID of the next series to compress. All series with lower IDs are done.
     next: usize,
     /// The partly compressed column of the next series.
     dense: Option<DensePacking>,
@@ -358,8 +365,8 @@ impl Packing {
     /// The work of visiting a series that has nothing to compress.
     pub(crate) const VISIT: usize = 64;
 
-    /// Schedules `work` for a block that took `generations` snapshots to fill, so that it finishes
-    /// before the next block does.
+    /// Schedules `work` for a block that took `generations` snapshots to fill. The work is spread
+    /// over about five sixths of that number, so that it is done before the next block closes.
     pub(crate) fn new(tier: usize, block: u32, work: usize, generations: u64) -> Self {
         let (min, max) = HISTORY_PACKING_GENERATIONS;
         let spread_over = (generations * 5 / 6).clamp(min, max);

@@ -1,5 +1,11 @@
-//! Adds rows to a tier. The work is proportional to the number of series that changed; see
-//! [`staged`](super::staged).
+//! Adds rows (stored snapshots) to a tier. The work is proportional to the number of series that
+//! changed, because new values are first buffered, or *staged*:
+//!
+//! - A series that *follows* the tier is implicitly in every new row.
+//! - A scalar that changes gets a *slot*, which buffers its recent values.
+//! - A histogram that changes may be *held*, which defers writing it to its column.
+//!
+//! See [`staged`](super::staged) for the details.
 
 use crate::column::Origin;
 use crate::column::chunk::scalars_work;
@@ -32,20 +38,22 @@ const MIN_STAGED_ROWS: usize = 2;
 impl Store {
     /// Adds a row with the current values of all live series, and of the ended series whose final
     /// value the tier has not stored yet. `precomputed` has the histogram increases (*gains*) that
-    /// the engine computed. Returns `true` if the histograms are held.
+    /// the engine computed. Returns `true` if the histograms are held instead of written at once.
     pub(crate) fn push_row(&mut self, tier: usize, time: i64, precomputed: &Gains) -> bool {
         let stored_generation = self.tiers[tier].stored_generation;
         for index in 0..self.ending.len() {
             let id = self.ending[index];
             if self.get(id).is_some_and(|series| series.has_ended_by(stored_generation)) {
-                self.end_in(tier, id);
+                self.end_in_tier(tier, id);
             }
         }
         self.begin_row(tier, time);
+        // The number of snapshots since the tier's previous row.
         let pace = self.counts.generations.saturating_sub(stored_generation).max(1);
-        // Logging a row and closing a block both need the row to be complete.
-        let closes = self.tiers[tier].is_full(self.max_bytes);
-        let holds = pace >= MIN_HOLD_INTERVAL && self.log.is_none() && !closes;
+        // Logging a row and closing a block both need the row to be complete, so histograms cannot
+        // be held in those cases.
+        let closes_block = self.tiers[tier].is_full(self.max_bytes);
+        let holds_histograms = pace >= MIN_HOLD_INTERVAL && self.log.is_none() && !closes_block;
         let begins_segment = self.log.as_mut().is_some_and(|log| log.begin(tier, time));
 
         let mut changed = std::mem::take(&mut self.tiers[tier].changed);
@@ -61,7 +69,7 @@ impl Store {
             }
         }
         self.tiers[tier].changed = changed;
-        if holds {
+        if holds_histograms {
             unstaged_ids.retain(|&id| !self.hold(tier, id));
         }
         for ids in unstaged_ids.chunks(BATCH) {
@@ -81,15 +89,15 @@ impl Store {
         self.end_row(tier);
         self.tiers[tier].pace = pace;
         self.tiers[tier].stored_generation = self.counts.generations;
-        if closes {
+        if closes_block {
             self.close(tier);
         }
-        holds
+        holds_histograms
     }
 
     /// Starts a row, which has all series that [follow](super::staged) the tier.
     pub(crate) fn begin_row(&mut self, tier: usize, time: i64) {
-        self.add_held(tier, usize::MAX);
+        self.flush_held(tier, usize::MAX);
         self.tiers[tier].push(time);
     }
 
@@ -138,7 +146,7 @@ impl Store {
                 gain.clear();
             } else {
                 tier.append(id, class, |columns, tier| {
-                    let precomputed = Some((precomputed, series.source as usize));
+                    let precomputed = Some((precomputed, series.snapshot_index as usize));
                     origin = columns.gained(origin, now, gain, precomputed);
                     columns.push_histogram(tier, id, origin, now.clone(), gain);
                 });
@@ -149,8 +157,8 @@ impl Store {
             Value::Scalar(self.values[id as usize], class.is_float())
         };
         if let Some(log) = log {
-            let before = is_logged.then_some(origin);
-            log.encoders[tier_index].add_series(id, || Some(&series.key), value, before);
+            let logged_origin = is_logged.then_some(origin);
+            log.encoders[tier_index].add_series(id, || Some(&series.key), value, logged_origin);
         }
         tier.staged.set_follows(id, true);
     }
@@ -183,6 +191,7 @@ impl Store {
             (_, tiers) => budget / 4 / (tiers - 1),
         };
         let rows = budget / (size_of::<u64>() * staged.slots()).max(1);
+        // Each slot is flushed once in `period` rows. Round that down to a power of two.
         let period = 1 << rows.clamp(MIN_STAGED_ROWS, HISTORY_STAGED_ROWS).ilog2();
         let staged = &mut self.tiers[tier].staged;
         staged.push();
@@ -204,7 +213,8 @@ impl Store {
     }
 
     /// Prefetches the memory that is needed to add rows to the series `ids`. Each pass follows one
-    /// more pointer, so that the cache misses of all series overlap.
+    /// more pointer, so that the cache misses of all series overlap. Set `with_buckets` if the
+    /// increases of histograms will be computed, which reads their buckets.
     fn prefetch(&self, tier: usize, ids: impl Iterator<Item = u32> + Clone, with_buckets: bool) {
         let Tier { staged, tracks, .. } = &self.tiers[tier];
         let histogram_ids = ids.clone().filter(|&id| self.classes[id as usize] == Class::Histogram);
@@ -268,7 +278,7 @@ impl Store {
     }
 
     /// Adds up to `max_count` held histograms to their columns.
-    pub(super) fn add_held(&mut self, tier: usize, max_count: usize) {
+    pub(super) fn flush_held(&mut self, tier: usize, max_count: usize) {
         let held: Vec<u32> = self.tiers[tier].staged.held_ids().take(max_count).collect();
         for ids in held.chunks(BATCH) {
             self.prefetch(tier, ids.iter().copied(), true);
@@ -278,7 +288,8 @@ impl Store {
         }
     }
 
-    /// Writes all of a series' completed staged rows to its track.
+    /// Writes all of a series' completed staged rows to its columns. For a
+    /// [constant](super::constant) series, only records that the rows contain the series.
     #[inline]
     pub(crate) fn catch_up(&mut self, tier_index: usize, id: u32) {
         let Store { classes, tiers, gain, .. } = self;
@@ -308,7 +319,7 @@ impl Store {
     }
 
     /// Leaves a series out of the next rows of a tier.
-    pub(super) fn end_in(&mut self, tier: usize, id: u32) {
+    pub(super) fn end_in_tier(&mut self, tier: usize, id: u32) {
         self.stop(tier, id);
         self.tiers[tier].changed.remove(id);
         if let Some(log) = &mut self.log {
@@ -316,7 +327,8 @@ impl Store {
         }
     }
 
-    /// Restarts a series in the next row of each tier, with the given `origin`.
+    /// Restarts a series in the next row of each tier. `origin` states whether the series starts
+    /// from zero there.
     pub(crate) fn restart(&mut self, id: u32, origin: Origin) {
         for tier in 0..self.tiers.len() {
             self.stop(tier, id);
@@ -326,7 +338,7 @@ impl Store {
     }
 
     /// Makes sure that a series is in the next row of each tier.
-    pub(super) fn include(&mut self, id: u32) {
+    pub(super) fn include_in_next_row(&mut self, id: u32) {
         for tier in self.tiers.iter_mut().filter(|tier| tier.staged.state(id) == State::Stopped) {
             tier.changed.insert(id);
         }
@@ -348,6 +360,7 @@ impl Store {
         let tier = &mut self.tiers[tier_index];
         let block = tier.close();
         let scalar_work = scalars_work(tier.rows_of(block), tier.dense);
+        // Estimate the work of compressing the block, so that it can be spread evenly.
         let mut work = Packing::VISIT * self.series.len();
         for (id, &class) in (0..).zip(&self.classes) {
             work += match tier.tracks.columns(id) {
@@ -356,8 +369,8 @@ impl Store {
                 None => 0,
             };
         }
-        let generations = self.counts.generations - tier.closed_at;
-        tier.closed_at = self.counts.generations;
+        let generations = self.counts.generations - tier.closed_generation;
+        tier.closed_generation = self.counts.generations;
         for packing in self.packing.iter_mut().filter(|packing| packing.tier == tier_index) {
             packing.raise_quota();
         }

@@ -94,27 +94,29 @@ pub(crate) struct Series {
     /// Whether the history keeps the series' labels allocated, because the engine does not have the
     /// series.
     pub(crate) owns_labels: bool,
-    /// Whether the series is known to start at zero. A scraped series is not.
+    /// Whether the series is known to start at zero. This is `false` for a scraped series.
     pub(crate) starts_at_zero: bool,
     /// Whether the series has resumed with its cumulative total after an interruption, so that the
     /// increase during the gap is known.
     pub(crate) has_resumed: bool,
-    /// The series that holds this one's scrape times.
+    /// The ID of the series that holds the times at which this series was scraped.
     #[cfg(feature = "promql")]
     pub(crate) clock: crate::promql::scrapes::Clock,
-    /// Whether the series is in the engine's last layout. The output of a recording rule never is.
+    /// Whether the series is in the engine's latest list of series (its *layout*). This is `false`
+    /// for the output of a recording rule.
     pub(crate) in_layout: bool,
     pub(crate) class: Class,
+    /// The engine's identifier for the series, which changes if the series expires and returns.
     pub(crate) identity: Identity,
     /// Whether the series is in the latest snapshot.
     pub(crate) live: bool,
-    /// The generation of the last snapshot that contained the series. Valid once it is no longer
-    /// live.
+    /// The generation (sequence number) of the last snapshot that contained the series. Valid only
+    /// once the series is no longer live.
     pub(crate) last_seen: u64,
     /// The current value of a histogram.
     pub(crate) histogram: Option<Arc<HistogramSnapshot>>,
     /// The histogram's index in the snapshot in which it last changed.
-    pub(crate) source: u32,
+    pub(crate) snapshot_index: u32,
 }
 
 impl Series {
@@ -126,9 +128,12 @@ impl Series {
     /// The value of a histogram in the last row of `tier`, if the store still has that value as a
     /// [`HistogramSnapshot`].
     pub(crate) fn latest(&self, tier: &Tier) -> Option<Arc<HistogramSnapshot>> {
+        // See the `staged` module for these states.
         let latest = match (tier.staged.state(self.id), tier.tracks.columns(self.id)) {
             (State::Slot(_), _) => tier.staged.held(self.id),
             (State::Idle, Some(columns)) => columns.last_histogram.as_ref(),
+            // A histogram without columns is empty in all rows. Its current value equals the last
+            // row's only if it is still empty.
             (State::Idle, None) => self.histogram.as_ref().filter(|now| explicit::is_zero(now)),
             (State::Stopped, Some(columns)) if columns.end == tier.rows => {
                 columns.last_histogram.as_ref()

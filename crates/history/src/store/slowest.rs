@@ -1,7 +1,8 @@
 //! The slowest operations of each row.
 //!
-//! A tier collects the operations of the snapshots since its last row, and stores the slowest of
-//! each metric with its next row. Start times are on the [axis](super::axis).
+//! Each snapshot lists its slowest timed operations. A tier stores only some snapshots as rows, so
+//! it collects the operations of all snapshots since its last row, and stores the slowest of each
+//! metric with its next row. Start times are stored on the store's [time axis](super::axis).
 
 use crate::limits::{COARSE_SLOWEST_OPERATIONS, SLOWEST_DIVISOR};
 use crate::store::Store;
@@ -54,8 +55,8 @@ impl Slowest {
             by_metric.flat_map(|slowest| slowest.iter().take(max_count).cloned()).collect();
     }
 
-    /// Drops the oldest operations while `should_drop` returns `true` for their row's time and the
-    /// bytes in use.
+    /// Drops operations, oldest first, while `should_drop` returns `true`. Its arguments are the
+    /// time of the oldest operation's row, and the size of all kept operations in bytes.
     pub(crate) fn drop_while(&mut self, should_drop: impl Fn(i64, usize) -> bool) {
         while let Some((time, operation)) = self.kept.front()
             && should_drop(*time, self.bytes)

@@ -1,17 +1,18 @@
-//! Buffers the rows of a tier that have not yet been written to the columns of their series.
+//! Buffers the newest rows (stored snapshots) of a tier, before their values are written to the
+//! compressed columns of each series.
 //!
 //! Visiting a series costs three cache misses, whether it receives one value or 32, and most series
-//! do not change in a row. A series therefore *follows* its tier: it is in every new row until it
-//! is stopped, and its column is brought up to date later.
+//! do not change from one row to the next. A series therefore *follows* its tier: it is implicitly
+//! in every new row until it is stopped, and its column is brought up to date later.
 //!
 //! - A series that does not change is *idle*. Nothing is stored for it, because its missing rows
 //!   repeat its last value.
 //! - A scalar that changes gets a *slot*. The last [`HISTORY_STAGED_ROWS`] rows of all slots are
 //!   kept side by side, and each new row flushes a fraction of the slots to the columns. A slot
 //!   whose value did not change since its last flush is released.
-//! - The histograms of a coarser tier's last row are *held*, which means that they are kept whole.
-//!   The work of computing their increases and writing them to the columns is spread over the next
-//!   several snapshots.
+//! - The histograms of a coarser tier's last row are *held*: their cumulative values are kept
+//!   uncompressed. The work of computing their increases and writing those to the columns is spread
+//!   over the next several snapshots.
 //!
 //! Readers and the memory accounting include all of these rows.
 
@@ -50,7 +51,8 @@ pub(crate) enum State {
 /// The unwritten rows of all series of one tier.
 #[derive(Debug, Default)]
 pub(crate) struct Staged {
-    /// The encoded [`State`] of each series, by ID.
+    /// The encoded [`State`] of each series, by ID: [`STOPPED`], [`IDLE`] with a row number, or the
+    /// index of a slot.
     states: Vec<u32>,
     /// The ID of each slot's series.
     owners: Vec<u32>,
@@ -58,7 +60,8 @@ pub(crate) struct Staged {
     free: Vec<u32>,
     /// The value of each slot in the next row.
     next: Vec<u64>,
-    /// The last rows, by slot. Earlier rows may have fewer slots.
+    /// The most recent rows, oldest first. Each has one value per slot. Older rows may have fewer
+    /// slots.
     rows: VecDeque<Vec<u64>>,
     /// The total number of rows that the tier has completed.
     pub(crate) end: u64,
@@ -101,7 +104,8 @@ impl Staged {
         self.state(id) == State::Idle && u64::from(idle_rows) > self.end - row
     }
 
-    /// Makes a series without a slot follow the tier, or stops it.
+    /// Makes a series idle if `follows` is set, and stops it otherwise. The series must have no
+    /// slot.
     pub(crate) fn set_follows(&mut self, id: u32, follows: bool) {
         debug_assert!(!matches!(self.state(id), State::Slot(_)));
         self.states[id as usize] = if follows { self.idle() } else { STOPPED };
@@ -135,7 +139,7 @@ impl Staged {
         self.next[slot] = value;
     }
 
-    /// Completes a row. The slots that were [due](Staged::due) after the previous one must have
+    /// Completes a row. The slots that were [due](Staged::due) after the previous row must have
     /// been flushed.
     pub(crate) fn push(&mut self) {
         let mut row = Vec::new();
@@ -159,7 +163,8 @@ impl Staged {
         Some(self.owners[slot]).filter(|id| *id != FREE)
     }
 
-    /// The slots to flush after the last row.
+    /// The slots to flush after the last row. The slots are grouped into cache lines, and each row
+    /// takes every `period`-th line, so that each slot is due once in `period` rows.
     pub(crate) fn due(&self) -> impl Iterator<Item = usize> + use<> {
         let (slots, period) = (self.slots(), self.period.max(1));
         let first = (self.end % period as u64) as usize * SLOTS_PER_LINE;
@@ -199,7 +204,7 @@ impl Staged {
         values
     }
 
-    /// Holds the value that an idle histogram has in the next row.
+    /// Holds `histogram` as the value of the idle series `id` in the next row.
     pub(crate) fn hold(&mut self, id: u32, histogram: Arc<HistogramSnapshot>) {
         self.states[id as usize] = self.held.len() as u32;
         self.held_bytes += histogram_bytes(&histogram);
@@ -212,7 +217,7 @@ impl Staged {
         self.held.get(index)?.as_ref().filter(|held| held.0 == id).map(|held| &held.1)
     }
 
-    /// Like [`Staged::held`], but makes the series idle.
+    /// Removes and returns the held histogram of a series, and makes the series idle.
     pub(crate) fn take_held(&mut self, id: u32) -> Option<Arc<HistogramSnapshot>> {
         let State::Slot(index) = self.state(id) else { return None };
         let (_, histogram) = self.held.get_mut(index)?.take_if(|held| held.0 == id)?;
@@ -236,11 +241,12 @@ impl Staged {
 
     /// Returns the memory use in bytes, excluding the state of each series.
     pub(crate) fn heap(&self) -> usize {
-        let row_bytes =
-            |row: &Vec<u64>| if row.is_empty() { 0 } else { 8 * row.capacity() + ALLOCATION };
+        let row_bytes = |row: &Vec<u64>| {
+            if row.is_empty() { 0 } else { size_of::<u64>() * row.capacity() + ALLOCATION }
+        };
         let rows: usize = self.rows.iter().chain([&self.next]).map(row_bytes).sum();
         rows + self.rows.capacity() * size_of::<Vec<u64>>()
-            + 4 * (self.owners.capacity() + self.free.capacity())
+            + size_of::<u32>() * (self.owners.capacity() + self.free.capacity())
             + self.held.capacity() * size_of::<(u32, Arc<HistogramSnapshot>)>()
             + self.held_bytes
     }

@@ -19,7 +19,7 @@ const MIN_BLOCK_ROWS: usize = 60;
 const MIN_BLOCK_BYTES: isize = 1 << 20;
 const _: () = assert!(MIN_BLOCK_ROWS > crate::limits::HISTORY_STAGED_ROWS);
 
-/// A tier: rows of one resolution.
+/// The rows of one resolution. Each series has one *column* of values per block.
 #[derive(Debug, Default)]
 pub(crate) struct Tier {
     /// The minimum time between rows, in milliseconds. The finest tier has a row for every
@@ -27,8 +27,8 @@ pub(crate) struct Tier {
     pub(crate) step: i64,
     /// The retention, in milliseconds.
     pub(crate) span: i64,
-    /// Whether the columns of closed blocks are fully compressed. Those of the finest tier expire
-    /// soon and are read most often, so they are barely compressed, unless it is the only tier.
+    /// Whether the columns of closed blocks are fully compressed. This is `false` for the finest of
+    /// several tiers, whose columns expire soon and are read most often.
     pub(crate) dense: bool,
     /// The rows of each series.
     pub(crate) tracks: Tracks,
@@ -44,10 +44,10 @@ pub(crate) struct Tier {
     pub(crate) open_bytes: isize,
     /// The total number of rows ever appended.
     pub(crate) rows: u64,
-    /// The generation of the snapshot in the last row.
+    /// The generation (sequence number) of the snapshot in the last row.
     pub(crate) stored_generation: u64,
     /// The generation of the snapshot at which the last block closed.
-    pub(crate) closed_at: u64,
+    pub(crate) closed_generation: u64,
     /// The number of snapshots between the last two rows.
     pub(crate) pace: u64,
     /// Rows that have not yet been written to the columns of their series.
@@ -58,7 +58,7 @@ pub(crate) struct Tier {
     pub(crate) expiry: ExpirySweep,
 }
 
-/// The progress of the sweep that drops the chunks of expired blocks from each series.
+/// The progress of the sweep that drops the columns of expired blocks from each series.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ExpirySweep {
     /// The ID of the next series to visit.
@@ -74,7 +74,7 @@ struct ClosedBlock {
     first: i64,
     /// The time of the last row.
     last: i64,
-    /// The number of its first row in the tier.
+    /// The number of the block's first row, counted over all rows of the tier.
     start: u64,
     rows: usize,
     times: Box<[u8]>,
@@ -116,9 +116,10 @@ impl Span {
     }
 }
 
-/// Rows of one block, as a reader sees them.
+/// The rows of one block that a reader has selected.
 #[derive(Clone, Debug)]
 pub(crate) struct Part {
+    /// The index of the tier in the store.
     pub(crate) tier: usize,
     pub(crate) block: u32,
     /// Times of all rows of the block.
@@ -143,6 +144,7 @@ impl Tier {
         tier
     }
 
+    /// The number of the open block.
     pub(crate) fn open_block(&self) -> u32 {
         self.first_block + self.blocks.len() as u32
     }
@@ -212,6 +214,7 @@ impl Tier {
     /// Closes the open block, which must have rows, and returns its number.
     pub(crate) fn close(&mut self) -> u32 {
         let (number, times) = (self.open_block(), std::mem::take(&mut self.open));
+        // The times are packed as integers, not as the bits of floats (`false`).
         let bits: Vec<u64> = times.iter().map(|&time| time as u64).collect();
         let closed = ClosedBlock {
             first: times[0],
@@ -231,15 +234,17 @@ impl Tier {
         self.blocks.front().map(|closed| closed.last)
     }
 
-    /// Drops the oldest closed block, and schedules a sweep over `series` IDs to drop its chunks.
-    pub(crate) fn drop_oldest(&mut self, series: usize) {
+    /// Drops the oldest closed block, and schedules a sweep over all `id_count` series IDs to drop
+    /// the block's columns.
+    pub(crate) fn drop_oldest(&mut self, id_count: usize) {
         if let Some(closed) = self.blocks.pop_front() {
             self.closed_bytes -= closed.bytes();
             self.first_block += 1;
-            self.expiry.remaining = series;
+            self.expiry.remaining = id_count;
         }
     }
 
+    /// Drops all blocks, staged rows and slowest operations. The caller must clear `tracks`.
     pub(crate) fn clear(&mut self) {
         self.first_block = self.open_block() + 1;
         self.blocks.clear();
@@ -251,12 +256,12 @@ impl Tier {
         self.expiry = ExpirySweep::default();
     }
 
-    /// Returns the size in bytes of the times, the columns, the staged rows, the presences of
-    /// constant series and the slowest operations.
+    /// Returns the size in bytes of the times, the columns, the staged rows, the row ranges of
+    /// [constant](super::constant) series and the slowest operations.
     pub(crate) fn heap(&self) -> usize {
         let spare_bytes = (self.blocks.capacity() - self.blocks.len()) * size_of::<ClosedBlock>();
         self.closed_bytes
-            + 8 * self.open.capacity()
+            + size_of::<i64>() * self.open.capacity()
             + spare_bytes
             + self.staged.heap()
             + self.tracks.bytes
@@ -279,7 +284,7 @@ impl Tier {
         self.open.last().copied().or_else(|| self.blocks.back().map(|closed| closed.last))
     }
 
-    /// The time of the first row that is not before `time`.
+    /// The time of the first row at or after `time`.
     pub(crate) fn row_from(&self, time: i64) -> Option<i64> {
         let from = |times: &[i64]| times.get(times.partition_point(|&row| row < time)).copied();
         let index = self.blocks.partition_point(|closed| closed.last < time);
@@ -299,7 +304,8 @@ impl Tier {
     }
 
     /// Appends the rows later than `after`, up to and including `to`, to `parts`, newest first. If
-    /// `with_preceding` is set, also includes the preceding row.
+    /// `with_preceding` is set, also includes the last row at or before `after`. `tier` is the
+    /// index of this tier in the store.
     pub(crate) fn parts(
         &self,
         tier: usize,
