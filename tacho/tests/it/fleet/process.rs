@@ -2,6 +2,7 @@
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener};
+use std::process::Command;
 
 use test_support::loopback::wait_until;
 
@@ -84,7 +85,7 @@ fn configuration_is_loaded_once_at_startup() {
     let text = format!("[sources.one]\ntype = 'page'\nurl = 'http://{address}/metrics'\n");
     let path = pipe.to_str().expect("text").to_owned();
     std::thread::spawn(move || std::fs::write(pipe, text));
-    let fleet = Process::start(&["--config", &path]);
+    let (_process, fleet) = start_fleet(&["--config", &path]);
     wait_for_number(&fleet, "sum(fleet_target_up)", 1.0);
 }
 
