@@ -1,8 +1,11 @@
 //! The column of one series in one block: the rows that contain the series, and its values in them.
 //!
-//! Row timestamps belong to the block and are shared by all series. In the open block a column is a
-//! growable [`Head`](head::Head). When the block closes, it becomes an immutable
-//! [`Chunk`](chunk::Chunk).
+//! A *row* is one stored snapshot, and a *block* is a group of consecutive rows. A histogram's
+//! column stores a *gain* per row: the increase of its buckets and sum since the previous row.
+//!
+//! Row timestamps belong to the block and are shared by all series. In the newest block, which is
+//! still *open*, a column is a growable [`Head`](head::Head). When the block closes, the column
+//! becomes an immutable [`Chunk`](chunk::Chunk).
 
 pub(crate) mod chunk;
 pub(crate) mod head;
@@ -39,12 +42,14 @@ pub(crate) enum Origin {
 /// Consecutive rows that contain a series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Run {
+    /// The index of the first row in the block.
     pub(crate) start: u16,
     pub(crate) len: u16,
     pub(crate) origin: Origin,
 }
 
 impl Run {
+    /// The index of the row after the run.
     pub(crate) fn end(self) -> usize {
         usize::from(self.start) + usize::from(self.len)
     }
@@ -53,6 +58,7 @@ impl Run {
 /// The runs of one column. Almost every column has a single run.
 #[derive(Clone, Debug)]
 pub(crate) struct Runs {
+    /// Has a length of 0 if the column has no rows.
     pub(crate) first: Run,
     extra: Option<Box<ExtraRuns>>,
 }
@@ -62,8 +68,7 @@ pub(crate) struct Runs {
 struct ExtraRuns {
     runs: Vec<Run>,
     /// For each run of unknown origin, its first row and the histogram's value in that row. The
-    /// value is stored because it cannot be derived from the preceding gains (the increases in
-    /// earlier rows).
+    /// value is stored because it cannot be derived from the gains of earlier rows.
     bases: Vec<(u16, Base)>,
 }
 
@@ -94,8 +99,8 @@ impl Runs {
         }
     }
 
-    /// Stores the value of a histogram at `row`, which must be the start of a run other than the
-    /// first.
+    /// Stores the value of a histogram at `row`, which must be the first row of the second or a
+    /// later run.
     fn push_base(&mut self, row: u16, base: Base) {
         self.extra.get_or_insert_default().bases.push((row, base.packed()));
     }
@@ -125,10 +130,11 @@ impl Runs {
     /// The heap memory that the runs use, in bytes.
     pub(crate) fn heap(&self) -> usize {
         let Some(ExtraRuns { runs, bases }) = self.extra.as_deref() else { return 0 };
-        let lists =
+        let list_bytes =
             runs.capacity() * size_of::<Run>() + bases.capacity() * size_of::<(u16, Base)>();
-        let packed: usize = bases.iter().map(|(_, base)| base.heap()).sum();
-        size_of::<ExtraRuns>() + 3 * ALLOCATION + lists + packed
+        let base_bytes: usize = bases.iter().map(|(_, base)| base.heap()).sum();
+        // The three allocations are the box and its two lists.
+        size_of::<ExtraRuns>() + 3 * ALLOCATION + list_bytes + base_bytes
     }
 
     /// Frees spare capacity. Call it after the last run has been added.
@@ -162,9 +168,9 @@ impl Base {
         histogram.map_or(Base::None, Base::Live)
     }
 
-    /// Compresses `all`, the cumulative counts of a histogram.
-    pub(crate) fn pack(all: &Gain) -> Base {
-        Base::Packed(plain::whole(all).into())
+    /// Compresses the cumulative value of a histogram, given as one gain from zero.
+    pub(crate) fn pack(cumulative: &Gain) -> Base {
+        Base::Packed(plain::encode_cumulative(cumulative).into())
     }
 
     /// Returns the cumulative value as one gain from zero, or `None` for [`Base::None`].
@@ -172,13 +178,13 @@ impl Base {
         match self {
             Base::None => None,
             Base::Live(histogram) => Some(explicit::whole(histogram)),
-            Base::Packed(bytes) => Some(plain::take_whole(bytes)),
+            Base::Packed(bytes) => Some(plain::decode_cumulative(bytes)),
         }
     }
 
     /// Returns `true` if the histogram has no values.
     pub(crate) fn is_empty(&self) -> bool {
-        self.gain().is_none_or(|all| all.is_empty())
+        self.gain().is_none_or(|gain| gain.is_empty())
     }
 
     /// Returns the same value in a compact encoding that is fast to decode.
@@ -189,6 +195,7 @@ impl Base {
         }
     }
 
+    /// The heap memory that the value uses, in bytes.
     pub(crate) fn heap(&self) -> usize {
         match self {
             Base::None => 0,

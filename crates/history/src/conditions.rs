@@ -21,14 +21,17 @@ pub(crate) struct Conditions {
     disk: Condition,
     /// New rows are not being written to disk.
     unwritten: Condition,
-    last: Mutex<LastReport>,
+    last_report: Mutex<LastReport>,
 }
 
+/// The state at the previous [report](Conditions::report), against which new losses are detected.
 #[derive(Debug, Default)]
 struct LastReport {
     memory: Displacement,
     disk: Displacement,
+    /// The number of rows dropped so far because the disk was too slow.
     unwritten_rows: u64,
+    /// Whether the one-time warning about reaching the default memory limit has been logged.
     has_logged_limit: bool,
 }
 
@@ -42,9 +45,9 @@ struct Displacement {
 }
 
 impl Displacement {
-    /// Records the current `count`, and returns whether it has risen within the last `quiet_period`
-    /// milliseconds.
-    fn is_recent(&mut self, count: u64, now: i64, quiet_period: i64) -> bool {
+    /// Records the current `count`, and returns whether the count has risen within the last
+    /// `quiet_period` milliseconds.
+    fn record(&mut self, count: u64, now: i64, quiet_period: i64) -> bool {
         if std::mem::replace(&mut self.count, count) < count {
             self.last_increase = Some(now);
         }
@@ -58,8 +61,9 @@ impl Displacement {
 pub(crate) struct Status {
     /// The number of series that do not fit in memory.
     refused: usize,
-    /// Whether some of those series are read by rules.
+    /// Whether some of the refused series are read by rules.
     refuses_rule_inputs: bool,
+    /// The number of times that the memory limit has shortened the retention.
     displaced: u64,
     max_bytes: usize,
     /// Whether the tiers and the memory limit are the defaults, which mean "retain as much as
@@ -67,10 +71,11 @@ pub(crate) struct Status {
     is_default: bool,
     /// The age of the oldest row, in milliseconds.
     retention: i64,
+    /// The time of the last snapshot, in milliseconds.
     now: i64,
     /// How long a data loss continues to be reported, in milliseconds. A full history drops data
-    /// about once per block of its coarsest tier, so the period is two such blocks, but at most
-    /// that tier's span.
+    /// about once per block of rows of its coarsest tier. The period is therefore the duration of
+    /// two such blocks, but at most that tier's retention.
     quiet_period: i64,
 }
 
@@ -107,15 +112,16 @@ impl Conditions {
                 "the history no longer deletes files early to stay within its disk limit",
             ),
             unwritten: condition("the history is written to disk again"),
-            last: Mutex::default(),
+            last_report: Mutex::default(),
         }
     }
 
+    /// Raises or clears each condition. `log` is `None` if the history is not stored on disk.
     pub(crate) fn report(&self, status: Status, log: Option<&log::Counts>) {
         let Status { refused, max_bytes, now, quiet_period, .. } = status;
-        let mut last = self.last.lock();
+        let mut last = self.last_report.lock();
         let advice = "raise the history's max_bytes or the memory budget";
-        set(&self.refused, refused > 0, || {
+        set_condition(&self.refused, refused > 0, || {
             let effect = if status.refuses_rule_inputs {
                 "queries do not see them, and alerts that depend on them cannot fire"
             } else {
@@ -125,9 +131,11 @@ impl Conditions {
                 "the history cannot fit {refused} series into its {max_bytes} bytes: {effect}; {advice}"
             )
         });
-        let is_full = last.memory.is_recent(status.displaced, now, quiet_period);
+        let is_memory_full = last.memory.record(status.displaced, now, quiet_period);
+        // With the default settings, reaching the limit is normal as long as the retention is not
+        // too short. It is then logged once, and raises no condition.
         let is_expected = status.is_default && status.retention >= SHORTEST_RETENTION;
-        if is_full && is_expected && !std::mem::replace(&mut last.has_logged_limit, true) {
+        if is_memory_full && is_expected && !std::mem::replace(&mut last.has_logged_limit, true) {
             let seconds = status.retention / 1_000;
             let message = format!(
                 "the history has reached its default limit of {max_bytes} bytes, and retains about {seconds} s; \
@@ -135,21 +143,22 @@ impl Conditions {
             );
             log_message(Level::Warn, message);
         }
-        set(&self.memory, is_full && !is_expected, || {
+        set_condition(&self.memory, is_memory_full && !is_expected, || {
             format!(
                 "the history has reached its limit of {max_bytes} bytes, so its retention is shorter than configured; \
                  {advice}, or shorten its tiers"
             )
         });
         let Some(log) = log else { return };
-        set(&self.disk, last.disk.is_recent(log.displaced_segments, now, quiet_period), || {
+        let is_disk_full = last.disk.record(log.displaced_segments, now, quiet_period);
+        set_condition(&self.disk, is_disk_full, || {
             "the history's directory has reached its size limit, so its retention on disk is shorter than configured; \
              raise disk_bytes, or shorten its tiers"
                 .to_owned()
         });
         let is_behind =
             std::mem::replace(&mut last.unwritten_rows, log.dropped_waiting) < log.dropped_waiting;
-        set(&self.unwritten, log.failing.is_some() || is_behind, || {
+        set_condition(&self.unwritten, log.failing.is_some() || is_behind, || {
             let reason = log.failing.as_deref().unwrap_or("the disk is too slow");
             format!("{reason}: new rows of the history are only in memory")
         });
@@ -164,7 +173,7 @@ impl Conditions {
 }
 
 /// Raises `condition` as a warning if `is_active` is set, and clears it otherwise.
-fn set(condition: &Condition, is_active: bool, describe: impl FnOnce() -> String) {
+fn set_condition(condition: &Condition, is_active: bool, describe: impl FnOnce() -> String) {
     if is_active { condition.raise(Level::Warn, describe()) } else { condition.clear() }
 }
 
@@ -193,7 +202,7 @@ mod tests {
             store.counts.displaced = 1;
             conditions.report(Status::of(&store), None);
             assert_eq!(engine.handle().degradations().is_empty(), is_healthy);
-            assert_eq!(conditions.last.lock().has_logged_limit, is_healthy);
+            assert_eq!(conditions.last_report.lock().has_logged_limit, is_healthy);
         }
     }
 }

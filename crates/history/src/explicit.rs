@@ -1,5 +1,8 @@
 //! Stores a float histogram in the columns of an HDR histogram.
 //!
+//! A float histogram has an `f64` sum and two sets of buckets: *explicit* buckets, whose bounds are
+//! in its definition, and the fine-grained buckets of an HDR (high dynamic range) histogram.
+//!
 //! A [`Gain`], the increase of a histogram between two rows, identifies each bucket by its index,
 //! or *ordinal*. The explicit buckets, including `+Inf`, have the first ordinals, and the HDR
 //! buckets, called the *detail*, follow. A gain's `sum` field holds the change in the *bits* of the
@@ -11,7 +14,8 @@ use tachometer_engine::columns::{Gain, HistogramExt as _, Parts, Sums, bucket_co
 use tachometer_engine::limits::MAX_ADAPTER_BUCKETS;
 use tachometer_engine::{Definition, ExplicitBuckets, HistogramSnapshot, Kind, Precision};
 
-/// The number of ordinals that precede the HDR buckets, or `None` if this is not a float histogram.
+/// The number of explicit buckets, including `+Inf`, or `None` if `definition` is not that of a
+/// float histogram.
 pub(crate) fn buckets(definition: &Definition) -> Option<usize> {
     (definition.kind == Kind::FloatHistogram)
         .then(|| definition.buckets.bounds(definition.unit).len() + 1)
@@ -24,6 +28,7 @@ pub(crate) fn ordinal_limit(precision: Precision) -> usize {
 
 /// Returns the number of values in a gain of the histogram `definition`.
 pub(crate) fn count(gain: &Gain, definition: &Definition) -> u64 {
+    // A float histogram's HDR buckets count the same values again, so add only the explicit ones.
     let end = buckets(definition).unwrap_or(usize::MAX);
     let counted = gain.buckets.iter().take_while(|bucket| (bucket.0 as usize) < end);
     counted.fold(0, |count, (_, more)| count.wrapping_add(*more))
@@ -54,8 +59,9 @@ pub(crate) fn is_zero(histogram: &HistogramSnapshot) -> bool {
     histogram.is_empty() && whole(histogram).is_empty()
 }
 
-/// Adds the explicit buckets and the sum to `gain`, which initially holds only the HDR buckets.
-/// Returns `false` and leaves it unchanged if any bucket's count has decreased.
+/// Adds the increases of the explicit buckets and of the sum to a `gain` that has only HDR buckets.
+/// `now` and `before` are the explicit buckets in the current and the previous row. Returns `false`
+/// and leaves `gain` unchanged if any bucket's count has decreased.
 pub(crate) fn complete(gain: &mut Gain, now: &ExplicitBuckets, before: &ExplicitBuckets) -> bool {
     let pairs = || per_bucket(now).zip(per_bucket(before));
     if pairs().any(|(now, before)| now < before) {
@@ -78,7 +84,8 @@ fn per_bucket(explicit: &ExplicitBuckets) -> impl Iterator<Item = u64> {
 
 /// Puts the `counts` of the explicit buckets before the HDR buckets of `gain`.
 fn prepend(gain: &mut Gain, explicit: &ExplicitBuckets, counts: impl Iterator<Item = u64>) {
-    let (detail_len, offset) = (gain.buckets.len(), explicit.bounds().len() as u32 + 1);
+    let detail_len = gain.buckets.len();
+    let offset = explicit.bounds().len() as u32 + 1;
     for bucket in &mut gain.buckets {
         bucket.0 += offset;
     }
@@ -91,16 +98,17 @@ fn prepend(gain: &mut Gain, explicit: &ExplicitBuckets, counts: impl Iterator<It
 pub(crate) struct Split {
     /// The count of each explicit bucket.
     pub(crate) counts: Vec<u64>,
-    /// The HDR buckets that are not empty, by ordinal.
+    /// The non-empty HDR buckets as `(ordinal, count)`, where the first HDR bucket has ordinal 0.
     pub(crate) detail: Vec<(usize, u64)>,
 }
 
 impl Split {
-    /// Splits the stored ordinals of a histogram, of which the first `buckets` are explicit.
-    pub(crate) fn new(counted: impl Iterator<Item = (usize, u64)>, buckets: usize) -> Split {
-        let mut split = Split { counts: vec![0; buckets], detail: Vec::new() };
-        for (ordinal, count) in counted {
-            match ordinal.checked_sub(buckets) {
+    /// Splits the stored `(ordinal, count)` pairs of a histogram. Ordinals below `explicit_len`
+    /// belong to the explicit buckets.
+    pub(crate) fn new(pairs: impl Iterator<Item = (usize, u64)>, explicit_len: usize) -> Split {
+        let mut split = Split { counts: vec![0; explicit_len], detail: Vec::new() };
+        for (ordinal, count) in pairs {
+            match ordinal.checked_sub(explicit_len) {
                 Some(ordinal) => split.detail.push((ordinal, count)),
                 None => split.counts[ordinal] = count,
             }
@@ -116,6 +124,7 @@ impl Split {
             count
         });
         let mut cumulative: Vec<u64> = running.collect();
+        // The last entry is the `+Inf` bucket, which is passed separately as `count`.
         cumulative.pop();
         let (precision, unit, buckets) = (definition.precision, definition.unit, &self.detail);
         let detail = Parts { precision, unit, buckets, sums: Sums::Middles, extremes: None };

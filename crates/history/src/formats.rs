@@ -1,4 +1,10 @@
 //! The encodings of columns and of the log, for tests and fuzz targets.
+//!
+//! A *gain* is the increase of a histogram in one row, and an *ordinal* is the index of a bucket. A
+//! *segment* is one file of the log. See the [crate documentation](crate) for the other terms.
+//!
+//! A `precision_index` selects the precision of a histogram: 0, 1 and 2 stand for one, two and
+//! three significant figures. Larger values wrap around, so that any byte is valid.
 
 use crate::explicit::ordinal_limit;
 use crate::log::{Header, SegmentReader, load_segments};
@@ -18,59 +24,61 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 /// and the sum.
 pub type Part = (Vec<(u32, u64)>, u128);
 
-/// Maps any byte to a precision. Despite its name, `figures` is zero-based: 0 is one figure.
-fn precision(figures: u8) -> Precision {
-    [Precision::One, Precision::Two, Precision::Three][usize::from(figures) % 3]
+fn precision(precision_index: u8) -> Precision {
+    [Precision::One, Precision::Two, Precision::Three][usize::from(precision_index) % 3]
 }
 
 /// The maximum number of buckets, including the explicit ones of a float histogram.
-pub fn buckets(figures: u8) -> u32 {
-    ordinal_limit(precision(figures)) as u32
+pub fn buckets(precision_index: u8) -> u32 {
+    ordinal_limit(precision(precision_index)) as u32
 }
 
-/// Encodes a histogram's base value and the gains of its rows. Returns `None` if the counts are too
-/// large for the dense encoding. The plain encoding ignores `base`.
+/// Encodes a histogram's column. `base` is the cumulative value before the first row, and `rows`
+/// holds the index and the gain of each row.
+///
+/// `dense` selects the smallest encoding, and the result is `None` if the counts are too large for
+/// that encoding. Otherwise the plain encoding is used, which ignores `base`.
 pub fn pack(
-    figures: u8,
+    precision_index: u8,
     base: Option<&Part>,
     rows: &[(u32, Part)],
     dense: bool,
 ) -> Option<Vec<u8>> {
     let gain = |part: &Part| Gain { buckets: part.0.clone(), sum: part.1 };
-    let (base, mut plain_rows, mut last) = (base.map(gain), Vec::new(), 0);
+    let (base, mut plain_rows, mut previous_row) = (base.map(gain), Vec::new(), 0);
     for (row, part) in rows {
-        plain::push(&mut plain_rows, row - last, &gain(part));
-        last = *row;
+        plain::push(&mut plain_rows, row - previous_row, &gain(part));
+        previous_row = *row;
     }
     if !dense {
         return Some(plain_rows);
     }
-    let mut packer = Packer::new(precision(figures), base.as_ref(), &plain_rows)?;
+    let mut packer = Packer::new(precision(precision_index), base.as_ref(), &plain_rows)?;
     packer.advance(&plain_rows, usize::MAX);
     Some(packer.finish())
 }
 
-/// Reads what [`pack`] wrote.
-pub fn unpack(figures: u8, bytes: &[u8], dense: bool) -> (Option<Part>, Vec<(u32, Part)>) {
+/// Reads the base value and the rows that [`pack`] wrote.
+pub fn unpack(precision_index: u8, bytes: &[u8], dense: bool) -> (Option<Part>, Vec<(u32, Part)>) {
     let part = |gain: &Gain| (gain.buckets.clone(), gain.sum);
-    let (mut rows, until) = (Vec::new(), HISTORY_BLOCK_ROWS as u32);
+    let (mut rows, end_row) = (Vec::new(), HISTORY_BLOCK_ROWS as u32);
     let mut each = |row: u32, gain: &Gain| rows.push((row, part(gain)));
     let base = if dense {
-        let packed = Dense::open(bytes, precision(figures));
+        let packed = Dense::open(bytes, precision(precision_index));
         let base = packed.base.as_ref().map(part);
-        packed.rows(0..until, false, &mut each);
+        packed.rows(0..end_row, false, &mut each);
         base
     } else {
-        plain::rows(bytes, 0..until, &mut each);
+        plain::rows(bytes, 0..end_row, &mut each);
         None
     };
     (base, rows)
 }
 
 /// Returns the total gain of `rows` in a densely encoded result of [`pack`].
-pub fn gained(figures: u8, bytes: &[u8], rows: Range<u32>) -> Part {
+pub fn gained(precision_index: u8, bytes: &[u8], rows: Range<u32>) -> Part {
     let (mut buckets, mut sum) = (BTreeMap::new(), 0u128);
-    Dense::open(bytes, precision(figures)).rows(rows, true, |_, gain| {
+    Dense::open(bytes, precision(precision_index)).rows(rows, true, |_, gain| {
         for &(ordinal, count) in &gain.buckets {
             let cell = buckets.entry(ordinal).or_insert(0u64);
             *cell = cell.wrapping_add(count);
@@ -101,7 +109,9 @@ pub fn history(tiers: &[(i64, i64)], max_bytes: usize, segments: &[&[u8]]) -> (H
     (History::detached(store, Claim::new(Kept::History, max_bytes)), damaged)
 }
 
-/// Builds a segment with valid checksums from arbitrary row payloads.
+/// Builds a segment with valid checksums from arbitrary row payloads. `step` is its tier's step in
+/// milliseconds, `finest` is whether that tier is the finest, and `number` is the segment's
+/// sequence number.
 pub fn segment(step: i64, finest: bool, number: u64, payloads: &[Vec<u8>]) -> Vec<u8> {
     let mut bytes = Header { step, span: step, finest, number, run: 0 }.write();
     let mut checksum = Checksum::chained(&bytes);

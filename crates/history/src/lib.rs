@@ -1,9 +1,9 @@
 //! Stores the series of each snapshot in memory and on disk.
 //!
 //! Applications use this crate through `tachometer::history`, whose documentation gives an
-//! overview. That module does not re-export these items: `rules` is for `tachometer-rules`,
-//! [`check`] for `tachometer-config`, and [`own_declarations`] for the reference of metrics.
-//! [`formats`] is for tests and fuzz targets.
+//! overview. Four public items are not re-exported there. `rules` is for `tachometer-rules`,
+//! [`check`] is for `tachometer-config`, [`own_declarations`] is for generating the documentation
+//! of the built-in metrics, and [`formats`] is for tests and fuzz targets.
 //!
 //! # Terms
 //!
@@ -11,9 +11,10 @@
 //! - A *row* is one stored snapshot. A *block* is up to 240 consecutive rows of a tier.
 //! - A *column* holds the values of one series in one block.
 //! - A *gain* is the increase of a histogram's buckets and sum between two rows. It identifies each
-//!   bucket by its *ordinal*, which is its index among all buckets.
+//!   bucket by an *ordinal*, which is the bucket's index among all buckets.
 //! - A *generation* is the sequence number of a snapshot.
 //! - *Packing* is compression.
+//! - The *log* is the copy of the history on disk, and a *segment* is one of its files.
 //!
 //! # Data flow
 //!
@@ -31,8 +32,8 @@
 //! A series that has not changed has neither a head nor chunks, only its value and the rows that
 //! contain it.
 //!
-//! A window or a query collects the columns for its time range from all three in-memory stages, and
-//! then reads them without holding a lock.
+//! A window or a query collects the columns for its time range from all three in-memory stages
+//! (staged, head and chunk), and then reads the columns without holding a lock.
 
 #![warn(missing_docs)]
 #![cfg_attr(not(feature = "promql"), allow(dead_code, reason = "only queries use some readers"))]
@@ -89,6 +90,7 @@ pub struct History {
     shared: Arc<SharedStore>,
 }
 
+/// The state that all clones of a [`History`] share. It receives the engine's snapshots.
 #[derive(Debug)]
 struct SharedStore {
     owner: Arc<StoreOwner>,
@@ -96,8 +98,8 @@ struct SharedStore {
     /// `None` if the history is not attached to an engine.
     conditions: Option<Conditions>,
     log: OnceLock<LogThread>,
-    /// Whether the engine has a manual clock, and can therefore take snapshots faster than they are
-    /// written.
+    /// Whether the engine has a manual clock, and can therefore take snapshots faster than the log
+    /// can write them.
     is_manual: bool,
     /// The history's share of the memory budget.
     claim: Claim,
@@ -109,7 +111,8 @@ impl Subscriber for SharedStore {
     fn published(&self, snapshot: &Snapshot) {
         self.pace.record_due();
         // Values are cumulative, so skipping a snapshot loses nothing unless a series ends with it.
-        // A snapshot is therefore only skipped if the set of series is unchanged.
+        // While `pace` throttles the history, a snapshot is therefore skipped if the set of series
+        // is unchanged. Only its slowest operations are kept, for the next row.
         if !self.pace.wait().is_zero() {
             let mut store = self.owner.lock();
             if store.layout.id == snapshot.columns().layout.id {
@@ -120,21 +123,23 @@ impl Subscriber for SharedStore {
             log.queue.wait_for_capacity(HISTORY_PATIENCE);
         }
         let (start, _working) = (Instant::now(), self.pace.begin());
-        let (mut store, dropped) = self.owner.lock_for_append();
+        let (mut store, dropped_snapshots) = self.owner.lock_for_append();
         store.max_bytes = self.claim.limit();
-        let (before, steps_back, origin) =
-            (store.counts, store.axis.steps_back, store.first_origin);
+        let counts_before = store.counts;
+        let steps_back_before = store.axis.steps_back;
+        let origin = store.first_origin;
         store.append(snapshot, origin);
         let log_counts = self.log.get().map(|log| {
-            // This row is lost to the log if loading has ended and the log is not open.
+            // The row reaches the disk either through the open log or, during loading, through the
+            // backlog. If the store has neither, count the row as dropped.
             let is_unwritten = store.log.is_none() && store.backlog.is_none();
-            log.queue.count_dropped(dropped, is_unwritten.into());
+            log.queue.count_dropped(dropped_snapshots, is_unwritten.into());
             log.queue.counts()
         });
         self.claim.hold(store.bytes());
-        self.metrics.appended(&store, before, steps_back, start.elapsed());
+        self.metrics.record_append(&store, counts_before, steps_back_before, start.elapsed());
         if let Some(counts) = &log_counts {
-            self.metrics.logged(counts, self.owner.load_report.get());
+            self.metrics.record_log_counts(counts, self.owner.load_report.get());
         }
         let status = Status::of(&store);
         drop(store);
@@ -146,6 +151,7 @@ impl Subscriber for SharedStore {
     fn finish(&self, limit: Duration) {
         let start = Instant::now();
         if let Some(log) = self.log.get() {
+            // Wait until loading has finished, and then until all rows are written and synced.
             drop(self.owner.lock_loaded(limit));
             log.queue.wait(true, limit.saturating_sub(start.elapsed()));
         }
@@ -155,8 +161,10 @@ impl Subscriber for SharedStore {
 impl History {
     /// Creates a history that is not attached to an engine.
     fn detached(store: Store, claim: Claim) -> History {
-        let (owner, metrics) = (Arc::new(StoreOwner::new(store)), OwnMetrics::default());
-        let (log, pace) = (OnceLock::new(), Pace::new(Work::History));
+        let owner = Arc::new(StoreOwner::new(store));
+        let metrics = OwnMetrics::default();
+        let log = OnceLock::new();
+        let pace = Pace::new(Work::History);
         let shared =
             SharedStore { owner, metrics, conditions: None, log, is_manual: false, claim, pace };
         History { shared: Arc::new(shared) }
@@ -208,8 +216,8 @@ impl History {
         self.store().slowest(from, to)
     }
 
-    /// Locks the store, after waiting for the persisted history to load. A query that asked not to
-    /// wait gets the data loaded so far.
+    /// Locks the store, after waiting for the persisted history to load. A query that is set to
+    /// skip waiting gets the store at once, with only the snapshots taken since startup.
     fn store(&self) -> MutexGuard<'_, Store> {
         #[cfg(feature = "promql")]
         if self.loaded(Duration::ZERO).is_err() && tachometer_query::current::skips_waiting() {
@@ -230,6 +238,8 @@ impl History {
         if is_loading { Err(Error::TimedOut(limit)) } else { Ok(()) }
     }
 
+    /// Implements [`History::between`]. `after` (exclusive) and `to` (inclusive) are in
+    /// milliseconds since the Unix epoch.
     fn read(
         &self,
         name: &str,
@@ -239,10 +249,10 @@ impl History {
     ) -> Result<Window, Error> {
         let store = self.store();
         let rows = store.rows(after, to);
-        let named = || store.series_named(|other| other == name);
+        let same_name = || store.series_named(|other| other == name);
         let has_wanted_labels = |series: &&Series| has_labels(&series.key.labels, labels);
         let read = |series| Some((series, store.read(series, &rows)?));
-        let found: Vec<_> = named().filter(has_wanted_labels).filter_map(read).collect();
+        let found: Vec<_> = same_name().filter(has_wanted_labels).filter_map(read).collect();
         // An upgrade may have changed the metric's definition. Use the most recent one.
         let recency =
             |(series, _): &&(&Series, _)| (series.live, series.in_layout, series.last_seen);
@@ -252,7 +262,7 @@ impl History {
             return Ok(Window::new(definition, rows, series));
         }
         let label_pairs: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
-        let advice = match (named().next(), named().find(has_wanted_labels)) {
+        let advice = match (same_name().next(), same_name().find(has_wanted_labels)) {
             (_, Some(_)) => "the series has no samples in this window; use a longer window",
             (Some(_), None) => "the metric exists, but none of its series has these labels",
             _ => {
@@ -272,6 +282,8 @@ impl History {
         let store = self.store();
         let reader_time = |time| duration_from_millis(store.axis.to_reader_time(time));
         let (from, to) = store.kept()?;
+        // If some series have lost their oldest rows, start at the time from which all are
+        // complete.
         Some((reader_time(from.max(store.trimmed.unwrap_or(from))), reader_time(to)))
     }
 
@@ -284,7 +296,7 @@ impl History {
     ///
     /// Returns an error if writing fails or does not finish within `limit`.
     pub fn sync(&self, limit: Duration) -> Result<(), Error> {
-        self.wait(true, limit)
+        self.wait_until_written(true, limit)
     }
 
     /// Like [`History::sync`], but only waits until the data has been handed to the operating
@@ -295,10 +307,11 @@ impl History {
     ///
     /// Returns the same errors as [`History::sync`].
     pub fn flush(&self, limit: Duration) -> Result<(), Error> {
-        self.wait(false, limit)
+        self.wait_until_written(false, limit)
     }
 
-    fn wait(&self, sync: bool, limit: Duration) -> Result<(), Error> {
+    /// Implements [`History::sync`] if `sync` is set, and otherwise [`History::flush`].
+    fn wait_until_written(&self, sync: bool, limit: Duration) -> Result<(), Error> {
         let Some(log) = self.shared.log.get() else { return Ok(()) };
         let start = Instant::now();
         self.loaded(limit)?;
@@ -316,7 +329,8 @@ impl History {
         let log = self.shared.log.get()?;
         // Wait until loading has finished.
         drop(self.store());
-        let (counts, load_report) = (log.queue.counts(), self.shared.owner.load_report.get());
+        let counts = log.queue.counts();
+        let load_report = self.shared.owner.load_report.get();
         Some(Persistence {
             bytes: counts.bytes,
             segments: counts.segments,

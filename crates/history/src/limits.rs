@@ -1,9 +1,11 @@
 //! Internal limits of the history. The public limits are in [`tachometer_support::limits`].
+//!
+//! See the [crate documentation](crate) for the terms tier, row, block, column and generation.
 
 use tachometer_engine::limits::{MAX_HISTOGRAMS, SLOWEST_OPERATIONS};
 use tachometer_support::limits::{HISTORY_BLOCK_ROWS, MIN_HISTORY_DISK_BYTES};
 
-/// The number of segments into which the disk space limit is divided.
+/// The number of segments (files of the log) into which the disk space limit is divided.
 pub(crate) const HISTORY_SEGMENTS: u64 = 32;
 /// The lower and upper bounds on the size at which a segment is closed. A segment may always grow
 /// to four times the size of its first row.
@@ -17,7 +19,8 @@ pub(crate) const HISTORY_PACKING_GENERATIONS: (u64, u64) = (200, 3_000);
 pub(crate) const HISTORY_STAGED_ROWS: usize = 32;
 /// When a coarser tier adds a row, each histogram must be compared with its previous value. This is
 /// the minimum and maximum number of snapshots over which that work is spread. Within these bounds,
-/// the work ends one snapshot before the next row.
+/// the work ends one snapshot before the next row. The store *holds* each histogram, uncompressed,
+/// until it has been compared.
 pub(crate) const HISTORY_HELD_GENERATIONS: (usize, usize) = (8, 16);
 /// A block stores the value that each histogram had at its start. Compressing those values is
 /// spread over this many rows of the finest tier. Until a value is compressed, it keeps a whole
@@ -34,8 +37,8 @@ pub(crate) const MAX_SHARED_LABEL_SETS: usize = 1 << 17;
 pub(crate) const COARSE_SLOWEST_OPERATIONS: usize = 4;
 /// The slowest operations take at most the memory limit divided by this number.
 pub(crate) const SLOWEST_DIVISOR: usize = 8;
-/// The maximum number of slowest operations that are read from a row of the log. A process cannot
-/// write more, because its number of histograms is limited.
+/// The maximum number of slowest operations that are read from a row of the log. No valid row has
+/// more, because the number of histograms in a process is limited.
 pub(crate) const MAX_ROW_OPERATIONS: usize = MAX_HISTOGRAMS * SLOWEST_OPERATIONS;
 
 const _: () = assert!(

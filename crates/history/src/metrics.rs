@@ -79,7 +79,7 @@ pub(super) struct OwnMetrics {
     in_memory: Option<InMemory>,
     on_disk: Option<OnDisk>,
     /// The log's counts at the last update.
-    logged: Mutex<log::Counts>,
+    last_log_counts: Mutex<log::Counts>,
 }
 
 impl OwnMetrics {
@@ -87,18 +87,18 @@ impl OwnMetrics {
         let metrics = register_own_metrics(registry, |registry| {
             let on_disk = if has_log { Some(OnDisk::register(registry)?) } else { None };
             let in_memory = Some(InMemory::register(registry)?);
-            Ok(OwnMetrics { in_memory, on_disk, logged: Mutex::default() })
+            Ok(OwnMetrics { in_memory, on_disk, last_log_counts: Mutex::default() })
         });
         Ok(metrics?.unwrap_or_default())
     }
 
-    /// Updates the metrics after a snapshot. `before` and `steps_back` are the store's counts from
-    /// before that snapshot.
-    pub(super) fn appended(
+    /// Updates the metrics after a snapshot. `before` holds the store's counts from before that
+    /// snapshot, and `steps_back_before` is how often the clock had gone backwards until then.
+    pub(super) fn record_append(
         &self,
         store: &Store,
         before: Counts,
-        steps_back: u64,
+        steps_back_before: u64,
         elapsed: Duration,
     ) {
         let Some(metrics) = &self.in_memory else { return };
@@ -110,14 +110,18 @@ impl OwnMetrics {
         metrics.dropped.at(Deleted::Bytes).add(now.displaced_chunks - before.displaced_chunks);
         metrics.refused.add(now.refused - before.refused);
         metrics.early.add(now.early_rows - before.early_rows);
-        metrics.steps_back.add(store.axis.steps_back - steps_back);
+        metrics.steps_back.add(store.axis.steps_back - steps_back_before);
         metrics.append.record_duration(elapsed);
     }
 
     /// Updates the metrics of the log.
-    pub(super) fn logged(&self, now: &log::Counts, load_report: Option<&log::LoadReport>) {
+    pub(super) fn record_log_counts(
+        &self,
+        now: &log::Counts,
+        load_report: Option<&log::LoadReport>,
+    ) {
         let Some(metrics) = &self.on_disk else { return };
-        let last = std::mem::replace(&mut *self.logged.lock(), now.clone());
+        let last = std::mem::replace(&mut *self.last_log_counts.lock(), now.clone());
         metrics.bytes.set(now.bytes as f64);
         metrics.segments.set(now.segments as f64);
         metrics.written.add(now.written_bytes - last.written_bytes);

@@ -3,6 +3,9 @@
 //! The application keeps running during loading. Its snapshots are appended to a temporary store
 //! and also kept in a backlog. When loading finishes, the backlog is appended to the loaded store,
 //! which then replaces the temporary one. Readers wait for this replacement.
+//!
+//! The *log* is the copy of the history on disk. See the [crate documentation](crate) for the other
+//! terms.
 
 use crate::column::Origin;
 use crate::log::{LoadReport, Log};
@@ -19,14 +22,17 @@ use tachometer_support::sync::{Condvar, Mutex, MutexGuard};
 const BACKLOG_DIVISOR: usize = 8;
 
 /// When the backlog has this many snapshots, an engine with a manual clock waits for loading to
-/// finish. The log's thread queues the backlog's rows before it starts to write, so two such
-/// backlogs must fit into half of the queue.
-const MANUAL_BACKLOG: usize = MAX_HISTORY_QUEUE_ROWS / (4 * MAX_HISTORY_TIERS);
+/// finish.
+///
+/// The log's thread queues the backlog's rows, up to one per snapshot and tier, before it starts to
+/// write. The backlog can fill up again meanwhile. The divisor of 4 lets two full backlogs fit into
+/// half of the queue.
+const MAX_MANUAL_BACKLOG: usize = MAX_HISTORY_QUEUE_ROWS / (4 * MAX_HISTORY_TIERS);
 
 #[derive(Debug, Default)]
 pub(crate) struct StoreOwner {
     store: Mutex<Store>,
-    /// Lock order: `store` first, then this.
+    /// Lock order: `store` first, then `series_cache`.
     #[cfg(feature = "promql")]
     series_cache: Mutex<crate::promql::series_cache::SeriesCache>,
     /// Notified when loading has finished.
@@ -40,11 +46,13 @@ pub(crate) struct StartState {
     pub(crate) now: Moment,
     /// The latest snapshot, which becomes the first row.
     pub(crate) latest: Option<Arc<Snapshot>>,
-    /// Whether everything in the first snapshot was recorded while this engine ran.
+    /// Whether this is the first engine to take snapshots of the registry. Meaningful only if
+    /// `latest` is `None`.
     pub(crate) fresh: bool,
     /// The time at which the series started from zero, if `fresh` is set.
     pub(crate) start_time: StartTime,
-    /// Whether the rows on disk come from the same registry.
+    /// Whether the last rows on disk were written for this engine's registry, and therefore by this
+    /// process.
     pub(crate) same_run: bool,
 }
 
@@ -96,39 +104,44 @@ impl StoreOwner {
     /// if loading is in progress. Also returns the number of snapshots dropped from a full backlog.
     pub(crate) fn lock_for_append(&self) -> (MutexGuard<'_, Store>, u64) {
         let mut store = self.lock();
-        let capacity = store.max_bytes / BACKLOG_DIVISOR;
+        let capacity_bytes = store.max_bytes / BACKLOG_DIVISOR;
         let is_full = |backlog: &Backlog| {
             let latest = backlog.engine.latest();
             // An estimate: a word for each scalar, and 1 KiB for each histogram.
             let snapshot_bytes =
                 8 * latest.columns().scalars.len() + 1_024 * latest.columns().histograms.len();
-            backlog.snapshot_count() > (capacity / snapshot_bytes.max(1)).max(2)
+            backlog.snapshot_count() > (capacity_bytes / snapshot_bytes.max(1)).max(2)
         };
         let must_wait = |backlog: &Backlog| {
             backlog.engine.is_manual()
-                && (backlog.snapshot_count() == MANUAL_BACKLOG || is_full(backlog))
+                && (backlog.snapshot_count() == MAX_MANUAL_BACKLOG || is_full(backlog))
         };
         if store.backlog.as_ref().is_some_and(must_wait) {
-            // An engine with a manual clock can take snapshots arbitrarily fast.
+            // An engine with a manual clock can take snapshots arbitrarily fast, so make it wait
+            // for loading instead of dropping its snapshots.
             drop(store);
             store = self.lock_loaded(HISTORY_PATIENCE);
         }
         let Some(backlog) = &mut store.backlog else { return (store, 0) };
         backlog.items.push(BacklogItem::Snapshot(backlog.engine.latest()));
-        let (before, mut keep) = (backlog.snapshot_count(), false);
+        let count_before = backlog.snapshot_count();
+        let mut keep = false;
         if is_full(backlog) {
             // Snapshots are cumulative, so dropping every other one only lowers the resolution.
+            // The output of recording rules is kept or dropped with the snapshot before it.
             backlog.items.retain(|item| {
                 keep ^= matches!(item, BacklogItem::Snapshot(_));
                 keep
             });
         }
-        let dropped = (before - backlog.snapshot_count()) as u64;
+        let dropped = (count_before - backlog.snapshot_count()) as u64;
         (store, dropped)
     }
 
-    /// Appends the backlog to the loaded store `loaded`, and makes that the current store. If the
-    /// current store has no backlog, it stays current and only takes over the log of `loaded`.
+    /// Appends the backlog to the store `loaded`, and makes `loaded` the current store.
+    ///
+    /// There is no backlog if the directory could not be opened at startup. The current store then
+    /// stays current, and only takes over the log of `loaded`.
     pub(crate) fn adopt(&self, mut loaded: Store, load_report: LoadReport) {
         let _ = self.load_report.set(load_report);
         let start = self.lock().backlog.as_ref().map(|backlog| backlog.start.clone());
@@ -144,8 +157,9 @@ impl StoreOwner {
             let mut store = self.lock();
             let backlog = store.backlog.as_mut();
             let items = backlog.map_or(Vec::new(), |backlog| std::mem::take(&mut backlog.items));
-            // Keep the store locked, and finish, only if at most one snapshot and its recording
-            // rule output remain. That bounds how long the application is blocked.
+            // If at most two items remain (one snapshot and its recording rule output), this is the
+            // last round, and the store stays locked until it is replaced. Longer backlogs are
+            // appended without the lock, which bounds how long the application is blocked.
             let final_guard = (items.len() <= 2).then_some(store);
             for item in items {
                 match item {
@@ -162,15 +176,15 @@ impl StoreOwner {
                 *self.series_cache() = Default::default();
                 loaded.admission.interests = store.admission.interests.for_another_store();
             }
-            let before = std::mem::replace(&mut *store, loaded);
+            let temporary_store = std::mem::replace(&mut *store, loaded);
             drop(store);
             self.loading_done.notify_all();
-            return drop(before);
+            return drop(temporary_store);
         }
     }
 
-    /// Whether the backlog is empty.
-    pub(crate) fn is_idle(&self) -> bool {
+    /// Whether no snapshot is waiting to be appended to the loaded store.
+    pub(crate) fn is_backlog_empty(&self) -> bool {
         let is_empty =
             |backlog: &Backlog| backlog.items.is_empty() && backlog.start.latest.is_none();
         self.lock().backlog.as_ref().is_none_or(is_empty)
@@ -184,7 +198,9 @@ impl Store {
         if let Some(last) = self.replayed {
             self.axis.resume(*now, last);
             for pair in self.tiers.windows(2) {
-                // A coarser tier lacks the row for its last step.
+                // A coarser tier (`pair[1]`) has no row for its last step yet. A long pause between
+                // its newest row and the next row of the finer tier may therefore have been missed
+                // while each tier was loaded on its own, so record that gap here.
                 if let Some(from) = pair[1].newest()
                     && let Some(to) = pair[0].row_from(from + 1)
                 {
@@ -200,7 +216,8 @@ impl Store {
             Some(*start_time).filter(|_| *fresh && latest.is_none() && self.replayed.is_none());
         match latest {
             Some(latest) => self.append(latest, origin),
-            // The time of updates made under an earlier engine is unknown.
+            // Unless `fresh` is set, the first snapshot includes updates made under an earlier
+            // engine, at unknown times, so its series cannot simply be treated as new.
             None => self.first_origin = if *fresh { Origin::New } else { origin },
         }
     }

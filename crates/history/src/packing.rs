@@ -1,5 +1,8 @@
 //! Compression of columns. This module is independent of series, tiers and timestamps.
 //!
+//! A *column* holds the values of one series in one *block* of rows, and a *gain* is the increase
+//! of a histogram in one row. See the [crate documentation](crate) for the other terms.
+//!
 //! | module | packs | used for |
 //! |---|---|---|
 //! | [`numbers`] | a block of scalars, delta-encoded | closed blocks of coarse tiers |

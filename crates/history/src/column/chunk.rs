@@ -1,5 +1,9 @@
 //! Columns of closed blocks. Their values are immutable and are shared with readers. The columns
 //! are compressed gradually, a few each time a snapshot is stored.
+//!
+//! A column holds the values of one series in one block of rows. A histogram's column stores a
+//! *gain* per row: the increase of its buckets and sum since the previous row. See the
+//! [crate documentation](crate) for the other terms.
 
 use crate::column::{ALLOCATION, Base, Origin, Run, Runs, SHARED, allocated};
 use crate::packing::dense::{self, Dense};
@@ -11,8 +15,8 @@ use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
-/// The fixed work of compressing a histogram's column. One unit of work is compressing one byte of
-/// scalars.
+/// The fixed cost of compressing a histogram's column, in units of *work*. One unit is the time
+/// that it takes to compress one byte of scalars.
 const GAINS_WORK: usize = 512;
 /// The work per byte of a histogram's rows in the dense encoding.
 const DENSE_WORK: usize = 10;
@@ -29,8 +33,8 @@ pub(crate) enum Body {
     /// The contents of `Raw`, copied into a single allocation. The finest tier stores scalars this
     /// way.
     Pieces(Arc<[u8]>),
-    /// Scalars, compressed as a whole. They are not reference-counted, because this is the most
-    /// common variant and the counts would be a significant part of its size.
+    /// Scalars, compressed as a whole. This is the most common variant, so it uses a `Box`: the
+    /// reference counts of an `Arc` would be a significant part of its size.
     Packed(Box<[u8]>),
     /// A histogram's rows, as they were appended.
     Gains(Arc<Gains>),
@@ -40,7 +44,7 @@ pub(crate) enum Body {
     DenseGains(Arc<[u8]>),
 }
 
-/// A histogram's value before the first row, and its gain in each [row](plain).
+/// A histogram's value before the first row, and its gain in each row, in the [`plain`] encoding.
 #[derive(Clone, Debug)]
 pub(crate) struct Gains {
     pub(crate) base: Base,
@@ -118,26 +122,26 @@ impl Chunk {
         }
     }
 
-    /// Absorbs the chunk of the next block, which has `rows` rows, if the series did not change in
-    /// it. Returns `true` in that case.
+    /// Extends this chunk to cover the block of `next`, if the series is present and unchanged in
+    /// all `rows` rows of that block. Returns `true` if so, and `next` is then redundant.
     pub(crate) fn extend(&mut self, next: &Chunk, rows: usize) -> bool {
         let is_unchanged = match (&self.body, &next.body) {
             (Body::Same(current), Body::Same(next)) => current == next,
-            // Require a single run: if the histogram restarted in the first block, that block's
-            // base is not its value in later blocks.
+            // Require a single run: if the histogram restarted in the first block, the stored
+            // `Gains::base` is not the histogram's value in later blocks.
             _ => {
-                let is_idle =
+                let has_no_gains =
                     |chunk: &Chunk| chunk.plain_gains().is_some_and(|gains| gains.rows.is_empty());
                 usize::from(self.runs.first.len) == self.runs.len()
-                    && is_idle(self)
-                    && is_idle(next)
+                    && has_no_gains(self)
+                    && has_no_gains(next)
             }
         };
         // `is_whole` also implies that the series continues from the last row of the previous
         // block.
-        let joins = is_unchanged && self.last + 1 == next.first && next.runs.is_whole(rows);
-        self.last += u32::from(joins);
-        joins
+        let can_extend = is_unchanged && self.last + 1 == next.first && next.runs.is_whole(rows);
+        self.last += u32::from(can_extend);
+        can_extend
     }
 
     /// Drops the blocks before `block`, which has `rows` rows.
@@ -155,9 +159,12 @@ impl Chunk {
 
     /// Compresses the chunk, and returns the work done. See [`GAINS_WORK`] for the unit.
     ///
-    /// `floats` is whether the scalars are the bits of floats. If `dense` has the precision of the
-    /// series, the smallest encoding is used; otherwise this only frees spare capacity. The dense
-    /// encoding of a histogram pauses after about `max_work`, and resumes from `progress`.
+    /// `floats` is whether the scalars are the bits of floats. To select the smallest encoding, set
+    /// `dense` to the precision of the series. If `dense` is `None`, the rows keep their encoding
+    /// and only spare capacity is freed.
+    ///
+    /// The dense encoding of a histogram pauses after about `max_work` and saves its state in
+    /// `progress`, from which the next call resumes.
     pub(crate) fn pack(
         &mut self,
         floats: bool,
@@ -177,10 +184,12 @@ impl Chunk {
             Body::Gains(gains) => {
                 let paused = paused.filter(|packing| Arc::ptr_eq(gains, &packing.gains));
                 if let Some(mut packing) = paused.or_else(|| DensePacking::new(gains, dense?)) {
-                    let done = packing.packer.advance(&gains.rows, max_work.div_ceil(DENSE_WORK));
-                    if done > 0 {
+                    let max_packer_work = max_work.div_ceil(DENSE_WORK);
+                    let packer_work = packing.packer.advance(&gains.rows, max_packer_work);
+                    // The packer does no work only if an earlier call has compressed all rows.
+                    if packer_work > 0 {
                         *progress = Some(packing);
-                        return DENSE_WORK * done;
+                        return DENSE_WORK * packer_work;
                     }
                     Body::DenseGains(packing.packer.finish().into())
                 } else {
@@ -195,6 +204,7 @@ impl Chunk {
         work
     }
 
+    /// The heap memory that the chunk uses, in bytes.
     pub(crate) fn heap(&self) -> usize {
         let body = match &self.body {
             Body::Same(_) => 0,
@@ -224,8 +234,8 @@ impl Chunk {
             || (first.len > 0 && first.start == 0 && first.origin == Origin::Continues)
     }
 
-    /// Returns one scalar for each row that contains the series. For a histogram, they are all
-    /// zero.
+    /// Returns one scalar for each row that contains the series. A constant is repeated to the
+    /// maximum length of a block, and a histogram yields that many zeros.
     pub(crate) fn values(&self) -> Vec<u64> {
         match &self.body {
             Body::Raw(values) => values.values(),
@@ -267,9 +277,9 @@ impl Chunk {
         }
     }
 
-    /// Calls `each` for every row of `block` in which the histogram has a gain. `rows` holds the
-    /// range of rows to visit, and a flag that allows the gains of several rows to be merged into
-    /// one call.
+    /// Calls `each` for every row of `block` in which the histogram has a gain. `rows` is
+    /// `(range, may_merge)`: the rows to visit, and whether the gains of several rows may be added
+    /// up and passed to `each` in one call.
     pub(crate) fn gained(
         &self,
         block: u32,
@@ -280,7 +290,7 @@ impl Chunk {
         self.gained_from(&mut plain::Cursor::default(), block, precision, rows, each);
     }
 
-    /// The total of the sums that a histogram gained in these rows of `block`.
+    /// Adds up the `sum` fields of a histogram's gains in the given `rows` of `block`.
     pub(crate) fn gained_sum(&self, block: u32, precision: Precision, rows: Range<usize>) -> u128 {
         if let Some(gains) = self.plain_gains().filter(|_| block == self.first) {
             return plain::sum(&gains.rows, rows.start as u32..rows.end as u32);
@@ -301,6 +311,7 @@ impl Chunk {
     ) {
         let rows = rows.start as u32..rows.end as u32;
         match &self.body {
+            // A chunk covers later blocks only if the histogram has no gains in them.
             _ if block != self.first => {}
             Body::Gains(gains) | Body::CompactGains(gains) => {
                 plain::rows_from(&gains.rows, cursor, rows, each)

@@ -1,5 +1,8 @@
-//! A column that is still growing. It belongs to the open block, or to a closed block whose columns
-//! have not all been finished.
+//! A column that is still growing.
+//!
+//! A column holds the values of one series in one block of rows. A histogram's column stores a
+//! *gain* per row: the increase of its buckets and sum since the previous row. See the
+//! [crate documentation](crate) for the other terms.
 
 use crate::column::chunk::{Body, Chunk, Gains, gains_work, scalars_work};
 use crate::column::{Base, Origin, Run, Runs, allocated};
@@ -9,8 +12,8 @@ use crate::store::tier::RowPosition;
 use std::sync::Arc;
 use tachometer_engine::columns::{Gain, prefetch};
 
-/// A column that is still growing. Its block is either open, or has closed without this column
-/// having been converted to a [`Chunk`] yet.
+/// A column that is still growing. Its block is usually the open (newest) one. After the block
+/// closes, the column remains a `Head` until [`Head::finish`] converts it to a [`Chunk`].
 #[derive(Clone, Debug)]
 pub(crate) struct Head {
     /// The number of the column's block. Valid once the column has a row.
@@ -21,10 +24,15 @@ pub(crate) struct Head {
     body: OpenBody,
 }
 
+/// The values of a [`Head`].
 #[derive(Clone, Debug)]
 enum OpenBody {
+    /// The same scalar in every row.
     Same(u64),
+    /// One scalar per row.
     Values(Pieces),
+    /// A histogram's cumulative value before the first row, and its gains in the [`plain`]
+    /// encoding.
     Gains { base: Base, rows: Vec<u8> },
 }
 
@@ -63,15 +71,16 @@ impl Head {
         origin: Origin,
         floats: bool,
     ) {
-        if let Some(pieces) = self.pieces_for(&[value], floats) {
+        if let Some(pieces) = self.prepare_pieces(&[value], floats) {
             pieces.extend(&[value], floats);
         }
         self.block = row.block;
         self.runs.push(row.index, origin);
     }
 
-    /// Adds one or more rows that continue the last one. Set `is_read_only` if the column will only
-    /// be read afterwards, so that the values need not be compressed.
+    /// Adds a row for each of `values`, starting at index `row` of `block`. The rows continue the
+    /// last run. Set `is_read_only` if the column will only be read afterwards, so that the values
+    /// need not be compressed.
     pub(crate) fn extend_scalars(
         &mut self,
         (block, row): (u32, u16),
@@ -79,7 +88,7 @@ impl Head {
         floats: bool,
         is_read_only: bool,
     ) {
-        match self.pieces_for(values, floats) {
+        match self.prepare_pieces(values, floats) {
             Some(pieces) if is_read_only => pieces.append(values),
             Some(pieces) => pieces.extend(values, floats),
             None => {}
@@ -88,7 +97,8 @@ impl Head {
         self.runs.extend(row, values.len() as u16);
     }
 
-    /// Adds `rows` rows that continue the last one with the same `value`.
+    /// Adds `rows` rows that all hold `value`, starting at index `row` of `block`. The rows
+    /// continue the last run.
     pub(crate) fn repeat_scalar(
         &mut self,
         (block, row): (u32, u16),
@@ -96,7 +106,7 @@ impl Head {
         value: u64,
         floats: bool,
     ) {
-        if let Some(pieces) = self.pieces_for(&[value], floats) {
+        if let Some(pieces) = self.prepare_pieces(&[value], floats) {
             pieces.repeat(value, rows.into(), floats);
         }
         self.block = block;
@@ -115,9 +125,10 @@ impl Head {
         self.runs.last().len += run.len - 1;
     }
 
-    /// Returns the pieces to which `values` must be added, or `None` if the column is still
-    /// constant after adding them.
-    fn pieces_for(&mut self, values: &[u64], floats: bool) -> Option<&mut Pieces> {
+    /// Prepares the column for `values`, and returns the [`Pieces`] to which the caller must add
+    /// them. A constant column is converted to `Pieces` if any of the values differs. Returns
+    /// `None` if the column stays constant.
+    fn prepare_pieces(&mut self, values: &[u64], floats: bool) -> Option<&mut Pieces> {
         if self.is_empty() {
             self.body = OpenBody::Same(values[0]);
         }
@@ -134,8 +145,8 @@ impl Head {
         }
     }
 
-    /// Adds `rows` rows in which a histogram did not change. They continue the last row. `base`
-    /// returns the histogram's cumulative value.
+    /// Adds `rows` rows in which a histogram did not change, starting at index `row` of `block`.
+    /// The rows continue the last run. `base` returns the histogram's cumulative value.
     pub(crate) fn repeat_histogram(
         &mut self,
         (block, row): (u32, u16),
@@ -150,30 +161,30 @@ impl Head {
     }
 
     /// Adds a row of the histogram `id`. `gain` is the increase since the previous row, or the
-    /// whole value of a new series. `before` is the previous cumulative value, or the current one
-    /// if the origin is unknown.
+    /// whole value of a new series. `base` returns the cumulative value in the previous row, or in
+    /// this row if the origin is unknown.
     pub(crate) fn push_histogram(
         &mut self,
         row: RowPosition,
         id: u32,
         gain: &Gain,
         origin: Origin,
-        before: impl FnOnce() -> Base,
+        base: impl FnOnce() -> Base,
     ) {
         if self.is_empty() {
-            let base = if origin == Origin::New { Base::None } else { before() };
+            let base = if origin == Origin::New { Base::None } else { base() };
             self.body = OpenBody::Gains { base, rows: Vec::new() };
         } else if origin == Origin::Unknown {
-            self.runs.push_base(row.index, before());
+            self.runs.push_base(row.index, base());
         }
         self.set_gain(row.index, gain, id as usize);
         self.block = row.block;
         self.runs.push(row.index, origin);
     }
 
-    /// Sets a histogram's increase in `row`, which must come after all rows that have one.
-    /// `stagger` differs between series and varies the buffer's growth, so that their buffers are
-    /// not all reallocated in the same row.
+    /// Sets a histogram's increase in `row`, which must come after [`Head::last_gain_row`] if any
+    /// increase is stored already. `stagger` is a number that differs between series. It varies how
+    /// much the buffer grows, so that the series do not all reallocate in the same row.
     #[inline]
     fn set_gain(&mut self, row: u16, gain: &Gain, stagger: usize) {
         if let OpenBody::Gains { rows, .. } = &mut self.body
@@ -192,7 +203,8 @@ impl Head {
         }
     }
 
-    /// Appends encoded increases that follow [`Head::last_gain_row`] and end with `last_row`.
+    /// Appends gains that are already in the [`plain`] encoding. The first gain's row must be
+    /// encoded relative to [`Head::last_gain_row`], and the last gain's row is `last_row`.
     pub(crate) fn extend_gains(&mut self, encoded: &[u8], last_row: u16) {
         if let OpenBody::Gains { rows, .. } = &mut self.body {
             rows.reserve_exact(encoded.len());
@@ -210,6 +222,7 @@ impl Head {
         }
     }
 
+    /// The heap memory that the column uses, in bytes.
     pub(crate) fn heap(&self) -> usize {
         let body = match &self.body {
             OpenBody::Same(_) => 0,
@@ -238,6 +251,7 @@ impl Head {
     }
 
     /// Estimates the cost of compressing the column, as the equivalent number of bytes of scalars.
+    /// `dense` selects the smallest encoding.
     pub(crate) fn work(&self, dense: bool) -> usize {
         match &self.body {
             OpenBody::Gains { rows, .. } => gains_work(rows.len(), self.runs.len(), dense),

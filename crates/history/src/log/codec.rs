@@ -33,26 +33,29 @@ pub(super) fn put_labels(out: &mut Vec<u8>, labels: &Labels) {
     }
 }
 
-/// Writes the XOR of a float with the previous one, without its leading and trailing zero bytes.
+/// Writes the XOR of the bits of two floats, without the leading and trailing zero bytes of the
+/// result.
+///
 /// The first byte holds the number of omitted leading bytes in its high four bits, and the number
 /// of omitted trailing bytes in its low four bits.
-pub(super) fn put_float(out: &mut Vec<u8>, bits: u64, last: u64) {
-    let differing = bits ^ last;
-    let lead = (differing.leading_zeros() / 8).min(7) as usize;
-    let trail = if differing == 0 { 0 } else { (differing.trailing_zeros() / 8) as usize };
-    out.push((lead << 4 | trail) as u8);
-    out.extend_from_slice(&differing.to_be_bytes()[lead..8 - trail]);
+pub(super) fn put_float(out: &mut Vec<u8>, bits: u64, previous: u64) {
+    let differing = bits ^ previous;
+    let leading = (differing.leading_zeros() / 8).min(7) as usize;
+    let trailing = if differing == 0 { 0 } else { (differing.trailing_zeros() / 8) as usize };
+    out.push((leading << 4 | trailing) as u8);
+    out.extend_from_slice(&differing.to_be_bytes()[leading..8 - trailing]);
 }
 
-/// Writes a histogram's increase: the number of buckets, then each bucket, then the sum. A bucket
-/// is written as the number of ordinals skipped since the previous bucket, followed by its count.
+/// Writes a histogram's increase, or *gain*: the number of buckets, then each bucket, then the sum.
+/// A bucket is written as its *gap*, followed by its count. The gap is the number of *ordinals*
+/// (bucket indices) skipped since the previous bucket.
 pub(super) fn put_gain(out: &mut Vec<u8>, gain: &Gain) {
     put(out, gain.buckets.len() as u64);
-    let mut next = 0;
+    let mut next_ordinal = 0;
     for &(ordinal, count) in &gain.buckets {
-        put(out, u64::from(ordinal - next));
+        put(out, u64::from(ordinal - next_ordinal));
         put(out, count);
-        next = ordinal + 1;
+        next_ordinal = ordinal + 1;
     }
     varint(out, gain.sum);
 }
@@ -96,7 +99,7 @@ impl<'a> Input<'a> {
         Err("a number is too large")
     }
 
-    /// Reads a number of up to 63 bits. Returns `None` and reads nothing if it is longer or
+    /// Reads a varint of up to 63 bits. Returns `None` and reads nothing if the varint is longer or
     /// incomplete.
     #[inline(always)]
     fn short_varint(&mut self) -> Option<u64> {
@@ -115,11 +118,13 @@ impl<'a> Input<'a> {
         None
     }
 
+    /// Reads what [`put`] wrote.
     #[inline(always)]
     pub(super) fn number(&mut self) -> Result<u64, &'static str> {
         self.short_varint().map_or_else(|| self.long_varint(64).map(|value| value as u64), Ok)
     }
 
+    /// Reads what [`put_signed`] wrote.
     #[inline(always)]
     pub(super) fn signed(&mut self) -> Result<i64, &'static str> {
         self.number().map(unzigzag)
@@ -135,6 +140,7 @@ impl<'a> Input<'a> {
         Ok(count as usize)
     }
 
+    /// Reads what [`put_text`] wrote, which must be at most `limit` bytes long.
     pub(super) fn text(&mut self, limit: usize) -> Result<&'a str, &'static str> {
         let length = self.count()?;
         if length > limit {
@@ -143,16 +149,16 @@ impl<'a> Input<'a> {
         std::str::from_utf8(self.take(length)?).map_err(|_| "a string is not valid UTF-8")
     }
 
-    /// Reads what [`put_float`] wrote. `last` and the result are the bits of floats.
+    /// Reads what [`put_float`] wrote. `previous` and the result are the bits of floats.
     #[inline]
-    pub(super) fn float(&mut self, last: u64) -> Result<u64, &'static str> {
+    pub(super) fn float(&mut self, previous: u64) -> Result<u64, &'static str> {
         let header = self.byte()?;
-        let (lead, trail) = (usize::from(header >> 4), usize::from(header & 15));
-        if lead + trail >= 8 {
+        let (leading, trailing) = (usize::from(header >> 4), usize::from(header & 15));
+        if leading + trailing >= 8 {
             return Err("a float has no bytes");
         }
-        let bytes = self.take(8 - trail - lead)?.iter();
-        Ok(last ^ bytes.fold(0, |bits, &byte| bits << 8 | u64::from(byte)) << (8 * trail))
+        let bytes = self.take(8 - trailing - leading)?.iter();
+        Ok(previous ^ bytes.fold(0, |bits, &byte| bits << 8 | u64::from(byte)) << (8 * trailing))
     }
 
     /// Reads what [`put_gain`] wrote, if it is a [`ShortGain`]. Otherwise returns `None` and reads
@@ -172,8 +178,8 @@ impl<'a> Input<'a> {
         Some(ShortGain { first, rest: rest.as_chunks().0, sum })
     }
 
-    /// Reads what [`put_gain`] wrote. Calls `each` with the buckets, whose ordinals must be below
-    /// `limit`, and returns the sum.
+    /// Reads what [`put_gain`] wrote. Calls `each` with the ordinal and count of every bucket, and
+    /// returns the sum. Fails if an ordinal is not below `limit`, or if a count is zero.
     #[inline(always)]
     pub(super) fn gain(
         &mut self,
@@ -181,7 +187,7 @@ impl<'a> Input<'a> {
         mut each: impl FnMut(u32, u64),
     ) -> Result<u128, &'static str> {
         let length = self.count()?;
-        let (mut rest, mut next) = (self.0, 0u64);
+        let (mut rest, mut next_ordinal) = (self.0, 0u64);
         for _ in 0..length {
             let (gap, count);
             (gap, count, rest) = match rest {
@@ -193,12 +199,12 @@ impl<'a> Input<'a> {
                     (input.number()?, input.number()?, input.0)
                 }
             };
-            let ordinal = next.saturating_add(gap);
+            let ordinal = next_ordinal.saturating_add(gap);
             if ordinal >= u64::from(limit) || count == 0 {
                 return Err("a bucket is invalid");
             }
             each(ordinal as u32, count);
-            next = ordinal + 1;
+            next_ordinal = ordinal + 1;
         }
         self.0 = rest;
         self.short_varint().map_or_else(|| self.long_varint(128), |sum| Ok(sum.into()))

@@ -1,4 +1,7 @@
 //! Decodes the rows of one segment. A row takes effect only once it has been read completely.
+//!
+//! A *segment* is one file of the log, a *row* is one stored snapshot, and a row's *payload* is its
+//! encoded bytes. [`encode`](super::encode) describes the format.
 
 use super::codec::Input;
 use super::encode::{KINDS, UNITS, flags};
@@ -23,35 +26,38 @@ struct SeriesState {
     /// Whether the last row contained the series.
     is_present: bool,
     /// The number of buckets that a histogram can have.
-    ordinals: u32,
+    max_buckets: u32,
     /// The last value of a scalar, or the count of a histogram.
     bits: u64,
 }
 
 impl SeriesState {
     /// Validates and skips a histogram's gain (its increase), adds the gain's count to `bits`, and
-    /// returns its position in `payload`. `input` must be the unread rest of `payload`.
+    /// returns the gain's position in `payload`. `input` must be the unread rest of `payload`.
     #[inline]
-    fn gain(
+    fn skip_gain(
         &mut self,
         payload: &[u8],
         input: &mut Input<'_>,
     ) -> Result<Range<usize>, &'static str> {
-        let (start, mut count) = (payload.len() - input.0.len(), u128::from(self.bits));
+        let start = payload.len() - input.0.len();
+        let mut count = u128::from(self.bits);
         if let Some(short) = input.short_gain() {
-            let (mut last_ordinal, mut rest_count, mut min_count) =
-                (short.first.0 as usize, 0_u64, 1_u8);
+            let mut last_ordinal = short.first.0 as usize;
+            let mut rest_count = 0_u64;
+            // Drops to 0 if any bucket is empty, which is invalid.
+            let mut min_count = 1_u8;
             for &[gap, bucket_count] in short.rest {
                 last_ordinal += usize::from(gap) + 1;
                 rest_count += u64::from(bucket_count);
                 min_count = min_count.min(bucket_count);
             }
-            if last_ordinal >= self.ordinals as usize || min_count == 0 {
+            if last_ordinal >= self.max_buckets as usize || min_count == 0 {
                 return Err("a bucket is invalid");
             }
             count += u128::from(short.first.1) + u128::from(rest_count);
         } else {
-            input.gain(self.ordinals, |_, more| count += u128::from(more))?;
+            input.gain(self.max_buckets, |_, more| count += u128::from(more))?;
         }
         self.bits = u64::try_from(count).map_err(|_| "a histogram has too many values")?;
         Ok(start..payload.len() - input.0.len())
@@ -84,7 +90,7 @@ pub(super) struct Added {
 pub(super) struct Named {
     /// An index into [`Row::definitions`].
     pub(super) definition: usize,
-    /// The position of its labels in the payload. [`Names::shared_labels`] validates them.
+    /// The position of the series' labels in the payload. [`Names::shared_labels`] validates them.
     pub(super) labels: Range<usize>,
     pub(super) is_summary_sum: bool,
 }
@@ -115,6 +121,7 @@ pub(super) struct Names {
 }
 
 impl Names {
+    /// Returns a shared copy of `definition`.
     fn definition(&mut self, definition: Definition) -> Arc<Definition> {
         if let Some(shared) =
             self.definitions.get(&definition.name).filter(|existing| ***existing == definition)
@@ -126,6 +133,7 @@ impl Names {
         definition
     }
 
+    /// Returns a shared copy of `metric`.
     pub(super) fn metric(&mut self, metric: StagedMetric) -> Arc<StagedMetric> {
         if let Some(shared) = self.metrics.get(&metric) {
             return shared.clone();
@@ -138,6 +146,7 @@ impl Names {
         metric
     }
 
+    /// Reads a label set, and returns a shared copy of it.
     pub(super) fn labels(&mut self, input: &mut Input<'_>) -> Result<Labels, &'static str> {
         Ok(self.shared_labels(encoded_labels(input)?)?.1)
     }
@@ -150,7 +159,7 @@ impl Names {
         if let Some((bytes, known)) = self.labels.get_key_value(bytes) {
             return Ok((bytes.clone(), known.clone()));
         }
-        let labels = labels(&mut Input(bytes))?;
+        let labels = read_labels(&mut Input(bytes))?;
         if self.labels.len() >= MAX_SHARED_LABEL_SETS {
             self.labels.clear();
         }
@@ -163,7 +172,9 @@ impl Names {
 /// The state that carries over from row to row within a segment.
 #[derive(Debug, Default)]
 pub(super) struct Decoder {
+    /// Indexed by series number.
     series: Vec<SeriesState>,
+    /// The time of the last row, in milliseconds.
     time: i64,
 }
 
@@ -184,34 +195,34 @@ impl Decoder {
         row.added.clear();
         row.scalars.clear();
         row.gains.clear();
-        let mut last = -1;
+        let mut previous = -1;
         for _ in 0..input.count()? {
-            let number = self.number(input, &mut last)?;
+            let number = self.read_number(input, &mut previous)?;
             let series = &mut self.series[number];
             if !std::mem::take(&mut series.is_present) {
                 return Err("a row removes an unknown series");
             }
             row.removed.push(number);
         }
-        let mut last = -1;
+        let mut previous = -1;
         for _ in 0..input.count()? {
-            let added = self.added(payload, input, &mut last, names, row)?;
+            let added = self.read_added(payload, input, &mut previous, names, row)?;
             row.added.push(added);
         }
-        let mut last = -1;
+        let mut previous = -1;
         let changes = input.count()?;
         if changes > self.series.len() {
             return Err("a row changes more series than exist");
         }
         for _ in 0..changes {
-            let number = self.number(input, &mut last)?;
+            let number = self.read_number(input, &mut previous)?;
             let series = &mut self.series[number];
             if !series.is_present {
                 return Err("a row changes an unknown series");
             }
             series.bits = match series.class {
                 Class::Histogram => {
-                    row.gains.push((number, series.gain(payload, input)?));
+                    row.gains.push((number, series.skip_gain(payload, input)?));
                     continue;
                 }
                 Class::Float | Class::FloatCounter => input.float(series.bits)?,
@@ -226,21 +237,26 @@ impl Decoder {
         Ok(())
     }
 
-    /// Reads a series number, which is stored as its distance from `last`, and updates `last`.
+    /// Reads a series number, which is stored as its distance from `previous + 1`, and updates
+    /// `previous`. At the start of each list of series, `previous` must be -1.
     #[inline(always)]
-    fn number(&self, input: &mut Input<'_>, last: &mut i64) -> Result<usize, &'static str> {
-        let number = input.signed()?.checked_add(*last + 1);
+    fn read_number(
+        &self,
+        input: &mut Input<'_>,
+        previous: &mut i64,
+    ) -> Result<usize, &'static str> {
+        let number = input.signed()?.checked_add(*previous + 1);
         let number = number.filter(|number| (0..self.series.len() as i64).contains(number));
-        *last = number.ok_or("a series has no name")?;
-        Ok(*last as usize)
+        *previous = number.ok_or("a series has no name")?;
+        Ok(*previous as usize)
     }
 
-    /// Reads a series that was added or reset. `last` is as for [`Decoder::number`].
-    fn added(
+    /// Reads a series that was added or reset. `previous` is as for [`Decoder::read_number`].
+    fn read_added(
         &mut self,
         payload: &[u8],
         input: &mut Input<'_>,
-        last: &mut i64,
+        previous: &mut i64,
         names: &mut Names,
         row: &mut Row,
     ) -> Result<Added, &'static str> {
@@ -255,25 +271,27 @@ impl Decoder {
             return Err("a flag is unknown");
         }
         let number = if flag_bits & flags::NAMED != 0 {
-            let at = definition_index(input, names, &mut row.definitions)?;
-            let (definition, length) = (&row.definitions[at], encoded_labels(input)?.len());
+            let index = definition_index(input, names, &mut row.definitions)?;
+            let definition = &row.definitions[index];
+            let labels_len = encoded_labels(input)?.len();
             let class = Class::of(definition.kind);
             let explicit = explicit::buckets(definition).unwrap_or(0);
-            let ordinals = (explicit + bucket_count_of(definition.precision)) as u32;
-            self.series.push(SeriesState { class, is_present: false, ordinals, bits: 0 });
+            let max_buckets = (explicit + bucket_count_of(definition.precision)) as u32;
+            self.series.push(SeriesState { class, is_present: false, max_buckets, bits: 0 });
             let end = payload.len() - input.0.len();
             let is_summary_sum = flag_bits & flags::SUMMARY_SUM != 0;
-            row.named.push(Named { definition: at, labels: end - length..end, is_summary_sum });
+            let labels = end - labels_len..end;
+            row.named.push(Named { definition: index, labels, is_summary_sum });
             self.series.len() - 1
         } else {
-            self.number(input, last)?
+            self.read_number(input, previous)?
         };
         let age = i64::try_from(input.number()?).map_err(|_| "a timestamp is too large")?;
         let series = &mut self.series[number];
         series.is_present = true;
         let content = if series.class == Class::Histogram {
             series.bits = 0;
-            Content::Histogram(series.gain(payload, input)?)
+            Content::Histogram(series.skip_gain(payload, input)?)
         } else {
             let bits =
                 input.take(8)?.first_chunk().ok_or("the data ends in the middle of a number")?;
@@ -294,15 +312,16 @@ fn definition_index(
 ) -> Result<usize, &'static str> {
     let number = input.number()?;
     if number == definitions.len() as u64 {
-        definitions.push(names.definition(definition(input)?));
+        definitions.push(names.definition(read_definition(input)?));
     }
-    let index = usize::try_from(number).ok().filter(|at| *at < definitions.len());
+    let index = usize::try_from(number).ok().filter(|index| *index < definitions.len());
     index.ok_or("a definition is missing")
 }
 
 /// Skips a label set, and returns its bytes.
 fn encoded_labels<'a>(input: &mut Input<'a>) -> Result<&'a [u8], &'static str> {
     let mut rest = Input(input.0);
+    // Each label is two strings: its name and its value.
     for _ in 0..2 * rest.count()? {
         let length = rest.count()?;
         rest.take(length)?;
@@ -310,7 +329,7 @@ fn encoded_labels<'a>(input: &mut Input<'a>) -> Result<&'a [u8], &'static str> {
     input.take(input.0.len() - rest.0.len())
 }
 
-fn labels(input: &mut Input<'_>) -> Result<Labels, &'static str> {
+fn read_labels(input: &mut Input<'_>) -> Result<Labels, &'static str> {
     let count = input.count()?;
     let mut labels: Vec<(String, String)> = Vec::with_capacity(count.min(MAX_LABELS));
     for _ in 0..count {
@@ -323,7 +342,7 @@ fn labels(input: &mut Input<'_>) -> Result<Labels, &'static str> {
     Ok(labels.into())
 }
 
-fn definition(input: &mut Input<'_>) -> Result<Definition, &'static str> {
+fn read_definition(input: &mut Input<'_>) -> Result<Definition, &'static str> {
     let name = input.text(MAX_NAME_BYTES)?.to_owned();
     check_metric_name(&name).map_err(|_| "a metric name is invalid")?;
     let help = input.text(MAX_HELP_BYTES)?.to_owned();
@@ -333,13 +352,13 @@ fn definition(input: &mut Input<'_>) -> Result<Definition, &'static str> {
         figures @ 1..=3 => precision_of(figures),
         _ => return Err("a precision is unknown"),
     };
-    // The bounds of an HDR histogram only select what is exported. The application supplies them
-    // again when it registers the metric.
-    let buckets = if kind == Kind::FloatHistogram { bounds(input)? } else { Buckets::Auto };
+    // Only a float histogram's bounds are stored. The bounds of other histograms only select what
+    // is exported, and the application supplies them again when it registers the metric.
+    let buckets = if kind == Kind::FloatHistogram { read_bounds(input)? } else { Buckets::Auto };
     Ok(Definition { name, help, kind, unit, precision, buckets })
 }
 
-fn bounds(input: &mut Input<'_>) -> Result<Buckets, &'static str> {
+fn read_bounds(input: &mut Input<'_>) -> Result<Buckets, &'static str> {
     let count = input.count()?;
     if count > MAX_ADAPTER_BUCKETS {
         return Err("a histogram has too many bounds");

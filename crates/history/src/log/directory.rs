@@ -1,4 +1,6 @@
 //! The directory of a log: creates and locks it, loads its segments, and hands them to a writer.
+//!
+//! A *segment* is one file of the log. It holds rows of one tier, that is, of one resolution.
 
 use super::format::{self, HeaderError};
 use super::load::{LoadReport, SegmentReader, replay};
@@ -16,8 +18,8 @@ use tachometer_records::{
 };
 
 /// The lock file. It marks the directory as containing a history, and is locked while a process
-/// uses it.
-const LOCK: &str = "tachometer-history.lock";
+/// uses the directory.
+const LOCK_FILE_NAME: &str = "tachometer-history.lock";
 
 /// A directory that this process has locked.
 #[derive(Debug)]
@@ -32,6 +34,7 @@ pub(crate) struct Directory {
     report: LoadReport,
 }
 
+/// Describes a failed `attempt` on `path`, with advice for the common causes.
 fn io_error(path: &Path, attempt: &str, error: &io::Error) -> Error {
     let advice = match error.kind() {
         ErrorKind::NotFound => "; create the parent directory first",
@@ -74,8 +77,9 @@ impl Directory {
         let names = std::fs::read_dir(path).and_then(|all| all.map(name).collect());
         let names: Vec<String> =
             names.map_err(|error| io_error(path, "list the directory", &error))?;
-        // A copied directory may lack the lock file.
-        let is_history_file = |name: &String| name == LOCK || format::number_of(name).is_some();
+        // A segment also identifies a history, because a copied directory may lack the lock file.
+        let is_history_file =
+            |name: &String| name == LOCK_FILE_NAME || format::number_of(name).is_some();
         if !names.is_empty() && !names.iter().any(is_history_file) {
             let reason =
                 "the directory contains other files and no history; choose an empty directory";
@@ -85,16 +89,16 @@ impl Directory {
             Ok(lock) => lock,
             Err(reason) => return Ok(Err(reason)),
         };
-        let mut numbers: Vec<(u64, String)> = names
+        let mut numbered_names: Vec<(u64, String)> = names
             .into_iter()
             .filter_map(|name| format::number_of(&name).map(|number| (number, name)))
             .collect();
-        numbers.sort();
-        let next_number = numbers.last().map_or(1, |last| last.0.saturating_add(1));
+        numbered_names.sort();
+        let next_number = numbered_names.last().map_or(1, |last| last.0.saturating_add(1));
         let (segments, unreadable, report) = Default::default();
         let mut directory = Directory { lock, segments, unreadable, next_number, report };
-        for (number, name) in numbers {
-            directory.read_header(number, path.join(name))?;
+        for (number, name) in numbered_names {
+            directory.add_segment(number, path.join(name))?;
         }
         Ok(Ok(directory))
     }
@@ -106,7 +110,7 @@ impl Directory {
 
     /// Reads the header of a segment, and adds the segment to `segments` or reports it as damaged.
     /// Deletes a file whose header is truncated.
-    fn read_header(&mut self, number: u64, path: PathBuf) -> Result<(), Error> {
+    fn add_segment(&mut self, number: u64, path: PathBuf) -> Result<(), Error> {
         let failed = |error| io_error(&path, "read the history segment", &error);
         let file = OpenOptions::new().read(true).write(true).open(&path);
         let file = or_read_only(&path, file).map_err(failed)?;
@@ -115,20 +119,22 @@ impl Directory {
             Ok(segment) if segment.header.number == number => self.segments.push(segment),
             Ok(_) => {
                 let reason = "the file name does not match the segment number";
-                self.report.skip(&path, 0, length, &reason);
+                self.report.record_damage(&path, 0, length, &reason);
             }
             Err(error) => {
-                self.report.skip(&path, 0, length, &error);
+                self.report.record_damage(&path, 0, length, &error);
                 match error {
                     HeaderError::Version(_) => return Err(invalid_directory(&path, error)),
                     HeaderError::BadMagic => {}
                     // The process was killed just after creating the file, so it has no rows.
                     HeaderError::Torn => drop(std::fs::remove_file(&path)),
                     HeaderError::Damaged => {
+                        // The age of the rows is unknown, so the segment never expires. It is
+                        // deleted only to stay within the size limit.
                         self.unreadable.push(Segment {
                             path,
                             bytes: length,
-                            last: i64::MAX,
+                            last_time: i64::MAX,
                             span: 0,
                         });
                     }
@@ -147,36 +153,42 @@ impl Directory {
         is_cancelled: &dyn Fn() -> bool,
     ) -> Option<(LoadReport, Writer)> {
         let Directory { lock, mut segments, unreadable, next_number, mut report } = self;
-        let (start, mut log) = (Instant::now(), Log::new(store, &settings));
+        let start = Instant::now();
+        let mut log = Log::new(store, &settings);
         let replay = replay(store, &mut segments, &mut |_| !is_cancelled())?;
         report.rows = replay.rows;
         replay.resume(&mut log.encoders);
         store.log = Some(log);
         let mut tiers: Vec<_> =
             store.tiers.iter().map(|tier| TierFiles::new(tier.step, tier.span)).collect();
-        let mut others = TierFiles::new(0, 0);
+        // Collects the segments that match no tier of `store`. Its own step and span are unused.
+        let mut unmatched = TierFiles::new(0, 0);
         for segment in segments {
             let mut bytes = segment.length;
             if let Some(stopped) = &segment.stopped {
-                report.skip(&segment.path, segment.end, segment.length, stopped);
+                report.record_damage(&segment.path, segment.read_until, segment.length, stopped);
                 // Discard the partial record at the end.
-                if matches!(stopped, Stopped::Torn) && segment.reader.set_len(segment.end).is_ok() {
-                    bytes = segment.end;
+                if matches!(stopped, Stopped::Torn)
+                    && segment.reader.set_len(segment.read_until).is_ok()
+                {
+                    bytes = segment.read_until;
                 }
             }
-            let files = segment.tier(store).map_or(&mut others, |tier| &mut tiers[tier]);
-            let last = store.axis.without_gaps(segment.last.unwrap_or(i64::MAX));
+            let files = segment.tier(store).map_or(&mut unmatched, |tier| &mut tiers[tier]);
+            // A segment without a readable row has no known age, so it never expires.
+            let last_time = store.axis.without_gaps(segment.last_time.unwrap_or(i64::MAX));
             let (path, span) = (segment.path, segment.header.span);
-            files.segments.push_back(Segment { path, bytes, last, span });
+            files.segments.push_back(Segment { path, bytes, last_time, span });
         }
-        others.segments.extend(unreadable);
-        tiers.push(others);
+        unmatched.segments.extend(unreadable);
+        tiers.push(unmatched);
         report.time = start.elapsed();
         Some((report, Writer { settings, tiers, next_number, _lock: lock }))
     }
 }
 
-/// Falls back to opening the file read-only if the disk is full or read-only.
+/// Returns `opened`, the result of opening `path` for writing. If that failed because the disk is
+/// full or read-only, opens the file for reading instead.
 fn or_read_only(path: &Path, opened: io::Result<File>) -> io::Result<File> {
     opened.or_else(|error| {
         if is_transient(error.kind()) { File::open(path).map_err(|_| error) } else { Err(error) }
@@ -185,7 +197,7 @@ fn or_read_only(path: &Path, opened: io::Result<File>) -> io::Result<File> {
 
 /// Locks the directory. The inner error is the reason for a failure that is worth retrying.
 fn lock(path: &Path) -> Result<Result<LockedFile, String>, Error> {
-    let path = path.join(LOCK);
+    let path = path.join(LOCK_FILE_NAME);
     let file = match or_read_only(&path, open_or_create(&path)) {
         Err(error) if is_transient(error.kind()) => {
             return Ok(Err(io_error(&path, "make", &error).to_string()));

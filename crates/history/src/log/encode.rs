@@ -1,20 +1,23 @@
 //! Encodes the rows of one tier for its log, on the aggregator's thread.
 //!
-//! A row holds the changes since the previous row of its segment: removed series; added or reset
-//! series, with their full values and, on first use in the segment, their names; and the deltas of
-//! the others. The first row of a segment contains all series, so each segment can be read
-//! independently.
+//! A *row* is one stored snapshot, and a *segment* is one file of the log. A row holds only the
+//! changes since the previous row of its segment. Added or reset series have their full values, and
+//! other changed series have deltas. The first row of a segment adds all series, so each segment
+//! can be read independently.
+//!
+//! The first time that a series appears in a segment, its name (definition and labels) is written,
+//! and the series is assigned the next *series number*. Later rows refer to it by that number.
 //!
 //! | part of a row | content |
 //! |---|---|
 //! | time | milliseconds since the previous row, or since the Unix epoch in the first row |
 //! | removed | count; then each series' number |
-//! | added | count; then each series' flags, definition and labels or number, age, full value |
+//! | added | count; then each series' flags, name or number, age in milliseconds, and full value |
 //! | changed | count; then each series' number, and its delta or the changed bits of a float |
 //! | slowest | the [slowest operations](super::slowest), if there are any |
 //!
-//! A float histogram has its bounds in its definition, and the counts and sums that [`explicit`]
-//! describes.
+//! The bucket bounds of a float histogram are part of its definition. Its counts and sum are stored
+//! as [`explicit`] describes.
 //!
 //! Series numbers are delta-encoded.
 
@@ -29,13 +32,13 @@ use tachometer_engine::{Definition, HistogramSnapshot, Kind, SlowOperation, Unit
 
 /// The flags of an added series.
 pub(super) mod flags {
-    /// Its definition and labels follow.
+    /// The series' definition and labels follow.
     pub(crate) const NAMED: u8 = 1;
-    /// It started from zero after the previous row.
+    /// The series started from zero after the previous row.
     pub(crate) const NEW: u8 = 2;
-    /// Its value before this row is unknown.
+    /// The series' value before this row is unknown.
     pub(crate) const UNKNOWN: u8 = 4;
-    /// Its value before its start time is unknown.
+    /// The series is not known to have been zero at its start time.
     pub(crate) const START_UNKNOWN: u8 = 8;
     /// The newly named series is the sum of a summary.
     pub(crate) const SUMMARY_SUM: u8 = 16;
@@ -66,7 +69,7 @@ fn code<T: PartialEq>(all: &[T], value: &T) -> u8 {
 /// The value of a series in a row.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Value<'a> {
-    /// A value, and whether that value holds the bits of a float.
+    /// A single number, and `true` if that number is the bits of a float.
     Scalar(u64, bool),
     /// A histogram, and what it gained since the previous row.
     Histogram(&'a HistogramSnapshot, &'a Gain),
@@ -75,25 +78,27 @@ pub(crate) enum Value<'a> {
 /// The state of a series in a tier's log.
 #[derive(Clone, Copy, Debug)]
 struct SeriesInLog {
-    /// The last segment that assigned the series a number, and that number.
+    /// The value of [`Encoder::segment`] when the series' name was last written.
     segment: u32,
+    /// The series number in that segment.
     number: u32,
     /// Whether the series is present in that segment. It stays present until it is removed.
     is_present: bool,
-    /// Its last scalar value.
-    last: u64,
-    /// The time of its first row, in milliseconds.
+    /// The last value that was written, if the series is a scalar.
+    last_value: u64,
+    /// The time of the series' first row, in milliseconds.
     start_time: i64,
     /// Set unless the series is known to have started from zero.
     is_start_unknown: bool,
 }
 
 impl SeriesInLog {
+    /// The state of a series that the encoder has not seen yet.
     const NONE: SeriesInLog = SeriesInLog {
         segment: 0,
         number: 0,
         is_present: false,
-        last: 0,
+        last_value: 0,
         start_time: i64::MIN,
         is_start_unknown: true,
     };
@@ -105,20 +110,20 @@ struct SeriesList {
     bytes: Vec<u8>,
     count: u64,
     /// The last series number that was written, or -1. The next one is encoded relative to it.
-    number: i64,
+    last_number: i64,
 }
 
 impl SeriesList {
     fn clear(&mut self) {
         self.bytes.clear();
         self.count = 0;
-        self.number = -1;
+        self.last_number = -1;
     }
 
     /// Adds the series `number`, and returns the buffer to which its data is appended.
     fn push(&mut self, number: u32) -> &mut Vec<u8> {
-        put_signed(&mut self.bytes, i64::from(number) - self.number - 1);
-        self.number = i64::from(number);
+        put_signed(&mut self.bytes, i64::from(number) - self.last_number - 1);
+        self.last_number = i64::from(number);
         self.count += 1;
         &mut self.bytes
     }
@@ -134,16 +139,18 @@ pub(crate) struct Encoder {
     definitions: HashMap<usize, (u32, Arc<Definition>), foldhash::fast::RandomState>,
     /// The number of segments started so far.
     segment: u32,
-    /// How many series have their names in this segment. This is also the next series number.
-    numbers: u32,
-    /// The times of the segment's first row, of the previous row and of the current row.
+    /// The next series number, which is also how many series have their names in this segment.
+    next_number: u32,
+    /// The time of the segment's first row, in milliseconds.
     first_time: i64,
+    /// The time of the segment's previous row, or 0 if there is none.
     last_time: i64,
+    /// The time of the current row.
     time: i64,
     /// The size of the segment, and of its first row, in bytes.
     bytes: usize,
     first_row_bytes: usize,
-    /// Whether the current row will be written. Otherwise the next one must start a segment.
+    /// Whether the current row will be written. If not, the next row must start a segment.
     pub(super) is_recording: bool,
     removed: SeriesList,
     added: SeriesList,
@@ -155,15 +162,15 @@ impl Encoder {
     pub(super) fn needs_new_segment(&self, time: i64, max_duration: i64, max_bytes: usize) -> bool {
         // The first row repeats all names, so a segment may grow to four times the size of that row
         // even if that exceeds `max_bytes`.
-        let full = self.bytes >= max_bytes.max(4 * self.first_row_bytes);
-        !self.is_recording || full || time.saturating_sub(self.first_time) >= max_duration
+        let is_full = self.bytes >= max_bytes.max(4 * self.first_row_bytes);
+        !self.is_recording || is_full || time.saturating_sub(self.first_time) >= max_duration
     }
 
     /// Starts a row, and also a segment if `new_segment` is set.
     pub(super) fn begin(&mut self, time: i64, new_segment: bool) {
         if new_segment {
             self.segment += 1;
-            self.numbers = 0;
+            self.next_number = 0;
             self.bytes = 0;
             self.first_row_bytes = 0;
             self.first_time = time;
@@ -197,11 +204,12 @@ impl Encoder {
         }
     }
 
-    /// Adds a series to the row. Usually only its change is written. `before` tells how `value`
-    /// relates to the series' value in the previous row. The whole value is written if the series
-    /// has restarted, or if `before` is `None`, which means that the store has dropped the previous
-    /// value. A series that the segment already [has](Encoder::has) carries over to later rows, and
-    /// needs this call only when it changes.
+    /// Adds a series to the row. A series that the segment already [has](Encoder::has) carries over
+    /// to later rows, and needs this call only when it changes.
+    ///
+    /// `known_origin` is how `value` relates to the series' value in the previous row, or `None` if
+    /// the store has dropped that previous value. If the series is in the segment and continues,
+    /// only its change is written. Otherwise its full value is written.
     ///
     /// `key` is called only if the segment has no number for the series yet.
     pub(crate) fn add_series<'k>(
@@ -209,13 +217,14 @@ impl Encoder {
         id: u32,
         key: impl FnOnce() -> Option<&'k Key>,
         value: Value<'_>,
-        before: Option<Origin>,
+        known_origin: Option<Origin>,
     ) {
-        let origin = before.unwrap_or(Origin::Continues);
+        let origin = known_origin.unwrap_or(Origin::Continues);
         self.grow_to(id);
         let state = &mut self.series[id as usize];
-        // A series that predates the log gets a new start time too, so that it is not mistaken for
-        // the continuation of a series that an earlier process wrote.
+        // A restarted series gets a new start time. So does a series that the encoder sees for the
+        // first time, so that it is not mistaken for the continuation of a series that an earlier
+        // process wrote.
         if origin != Origin::Continues || state.start_time == SeriesInLog::NONE.start_time {
             state.start_time = self.time;
             state.is_start_unknown = origin != Origin::New;
@@ -228,17 +237,17 @@ impl Encoder {
         if !is_named && key.is_none() {
             return;
         }
-        let is_present = std::mem::replace(&mut state.is_present, true) && is_named;
-        if is_present && before == Some(Origin::Continues) {
+        let was_present = std::mem::replace(&mut state.is_present, true) && is_named;
+        if was_present && known_origin == Some(Origin::Continues) {
             match value {
-                Value::Scalar(value, _) if value == state.last => {}
+                Value::Scalar(value, _) if value == state.last_value => {}
                 Value::Scalar(value, true) => {
-                    put_float(self.changed.push(state.number), value, state.last)
+                    put_float(self.changed.push(state.number), value, state.last_value)
                 }
                 Value::Scalar(value, false) => {
                     put_signed(
                         self.changed.push(state.number),
-                        value.wrapping_sub(state.last) as i64,
+                        value.wrapping_sub(state.last_value) as i64,
                     );
                 }
                 Value::Histogram(_, gain) if gain.is_empty() => {}
@@ -254,8 +263,8 @@ impl Encoder {
             if let Some(key) = key {
                 flag_bits |= if key.is_summary_sum { flags::SUMMARY_SUM } else { 0 };
                 state.segment = self.segment;
-                state.number = self.numbers;
-                self.numbers += 1;
+                state.number = self.next_number;
+                self.next_number += 1;
                 self.added.count += 1;
                 self.added.bytes.push(flag_bits | flags::NAMED);
                 encode_key(&mut self.added.bytes, &mut self.definitions, key);
@@ -271,13 +280,13 @@ impl Encoder {
             }
         }
         if let Value::Scalar(value, _) = value {
-            state.last = value;
+            state.last_value = value;
         }
     }
 
     /// Finishes the row and appends it to `out`. Returns `true` if it is the first of a segment.
     pub(super) fn end(&mut self, out: &mut Vec<u8>, slowest: &[SlowOperation]) -> bool {
-        let from = out.len();
+        let row_start = out.len();
         put_signed(out, self.time.wrapping_sub(self.last_time));
         for list in [&self.removed, &self.added, &self.changed] {
             put(out, list.count);
@@ -285,11 +294,11 @@ impl Encoder {
         }
         super::slowest::encode(out, self.time, slowest);
         self.last_time = self.time;
-        self.bytes += out.len() - from;
+        self.bytes += out.len() - row_start;
         let starts_segment = self.first_row_bytes == 0;
         if starts_segment {
             self.first_row_bytes = self.bytes;
-            // This row named all series, so it is much larger than the next ones.
+            // Free the buffer. This row named all series, so later rows need much less space.
             self.added = SeriesList::default();
         }
         self.removed.clear();
@@ -311,14 +320,14 @@ impl Encoder {
     }
 
     /// Restores the start time of a series from a loaded log.
-    pub(super) fn remember(&mut self, id: u32, start_time: i64, is_start_unknown: bool) {
+    pub(super) fn restore_start_time(&mut self, id: u32, start_time: i64, is_start_unknown: bool) {
         self.grow_to(id);
         self.series[id as usize] =
             SeriesInLog { start_time, is_start_unknown, ..SeriesInLog::NONE };
     }
 
-    /// Extends the table of series up to `id`. It grows in small steps, because all of it counts
-    /// towards the memory limit.
+    /// Extends the table of series up to `id`. The table grows by an eighth instead of doubling,
+    /// because its spare capacity counts towards the memory limit.
     #[inline]
     fn grow_to(&mut self, id: u32) {
         let length = id as usize + 1;
@@ -330,6 +339,7 @@ impl Encoder {
         }
     }
 
+    /// The heap memory that the encoder uses, in bytes. A map entry is estimated at 32 bytes.
     pub(super) fn heap(&self) -> usize {
         let capacities =
             [&self.removed, &self.added, &self.changed].map(|list| list.bytes.capacity());
@@ -339,18 +349,19 @@ impl Encoder {
     }
 }
 
-/// Encodes the definition and labels of a series.
+/// Encodes the definition and labels of a series. A definition is written in full only on its first
+/// use in the segment. After that, its number in `definitions` is enough.
 fn encode_key(
     out: &mut Vec<u8>,
     definitions: &mut HashMap<usize, (u32, Arc<Definition>), foldhash::fast::RandomState>,
     key: &Key,
 ) {
-    let next = definitions.len() as u32;
+    let next_number = definitions.len() as u32;
     let address = Arc::as_ptr(&key.definition).addr();
     let (number, definition) =
-        &*definitions.entry(address).or_insert_with(|| (next, key.definition.clone()));
+        &*definitions.entry(address).or_insert_with(|| (next_number, key.definition.clone()));
     put(out, u64::from(*number));
-    if *number == next {
+    if *number == next_number {
         put_text(out, &definition.name);
         put_text(out, &definition.help);
         out.push(code(&KINDS, &definition.kind));

@@ -1,5 +1,8 @@
 //! The file format of a segment: a header followed by records.
 //!
+//! A *segment* is one file of the history's log. It holds *rows* (stored snapshots) of one *tier*
+//! (resolution).
+//!
 //! | bytes | header field |
 //! |---|---|
 //! | 8 | `tachhist` |
@@ -16,14 +19,15 @@
 
 use std::fmt;
 
-/// The version that is written. Version 2 adds float counters, float histograms and summaries to
-/// version 1, and version 3 adds the slowest operations, so one decoder reads them all.
+/// The version that is written. Version 2 added float counters, float histograms and summaries,
+/// and version 3 added the slowest operations. Each version only extends the previous one, so one
+/// decoder reads all versions.
 const VERSION: u32 = 3;
 const MAGIC: [u8; 8] = *b"tachhist";
 /// The size in bytes of the fields that all versions share.
-const PRELUDE: usize = 16;
+const PRELUDE_BYTES: usize = 16;
 /// The size of a header in bytes: the prelude, 33 bytes of fields, and their checksum.
-pub(super) const HEADER: usize = PRELUDE + 33 + 4;
+pub(super) const HEADER_BYTES: usize = PRELUDE_BYTES + 33 + 4;
 
 /// The header of a segment.
 #[derive(Clone, Copy, Debug)]
@@ -32,7 +36,9 @@ pub(crate) struct Header {
     pub(crate) step: i64,
     /// How long the tier keeps its rows, in milliseconds.
     pub(crate) span: i64,
+    /// Whether the segment belongs to the finest tier.
     pub(crate) finest: bool,
+    /// The sequence number of the segment, counted across all tiers.
     pub(crate) number: u64,
     /// The random ID of the registry that wrote the segment.
     pub(crate) run: u64,
@@ -41,11 +47,13 @@ pub(crate) struct Header {
 /// Why a file is not a segment of a known version.
 #[derive(Debug)]
 pub(crate) enum HeaderError {
+    /// The file has this unsupported format version.
     Version(u32),
     /// The magic bytes are wrong.
     BadMagic,
     /// The header is truncated.
     Torn,
+    /// A checksum or a field is invalid.
     Damaged,
 }
 
@@ -68,7 +76,7 @@ impl fmt::Display for HeaderError {
 
 impl Header {
     pub(crate) fn write(&self) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(HEADER);
+        let mut bytes = Vec::with_capacity(HEADER_BYTES);
         bytes.extend_from_slice(&MAGIC);
         bytes.extend_from_slice(&VERSION.to_le_bytes());
         bytes.extend_from_slice(&crc32fast::hash(&bytes).to_le_bytes());
@@ -77,13 +85,13 @@ impl Header {
         bytes.push(self.finest.into());
         bytes.extend_from_slice(&self.number.to_le_bytes());
         bytes.extend_from_slice(&self.run.to_le_bytes());
-        bytes.extend_from_slice(&crc32fast::hash(&bytes[PRELUDE..]).to_le_bytes());
+        bytes.extend_from_slice(&crc32fast::hash(&bytes[PRELUDE_BYTES..]).to_le_bytes());
         bytes
     }
 
     /// Parses the header at the start of `bytes`.
     pub(super) fn read(bytes: &[u8]) -> Result<Header, HeaderError> {
-        let Some(prelude) = bytes.first_chunk::<PRELUDE>() else {
+        let Some(prelude) = bytes.first_chunk::<PRELUDE_BYTES>() else {
             let has_magic_prefix = MAGIC.starts_with(bytes.get(..8).unwrap_or(bytes));
             return Err(if has_magic_prefix { HeaderError::Torn } else { HeaderError::BadMagic });
         };
@@ -97,17 +105,17 @@ impl Header {
         if crc32fast::hash(&prelude[..12]).to_le_bytes() != prelude[12..] {
             return Err(HeaderError::Damaged);
         }
-        let version = u32::from_le_bytes(word(&prelude[8..]));
+        let version = u32::from_le_bytes(first_bytes(&prelude[8..]));
         if !(1..=VERSION).contains(&version) {
             return Err(HeaderError::Version(version));
         }
-        let body = bytes.get(PRELUDE..HEADER).ok_or(HeaderError::Torn)?;
+        let body = bytes.get(PRELUDE_BYTES..HEADER_BYTES).ok_or(HeaderError::Torn)?;
         let header = Header {
-            step: i64::from_le_bytes(word(body)),
-            span: i64::from_le_bytes(word(&body[8..])),
+            step: i64::from_le_bytes(first_bytes(body)),
+            span: i64::from_le_bytes(first_bytes(&body[8..])),
             finest: body[16] == 1,
-            number: u64::from_le_bytes(word(&body[17..])),
-            run: u64::from_le_bytes(word(&body[25..])),
+            number: u64::from_le_bytes(first_bytes(&body[17..])),
+            run: u64::from_le_bytes(first_bytes(&body[25..])),
         };
         if crc32fast::hash(&body[..33]).to_le_bytes() != body[33..] || header.step <= 0 {
             return Err(HeaderError::Damaged);
@@ -117,11 +125,11 @@ impl Header {
 }
 
 /// Returns the first `N` bytes. Callers have already checked the length.
-fn word<const N: usize>(bytes: &[u8]) -> [u8; N] {
+fn first_bytes<const N: usize>(bytes: &[u8]) -> [u8; N] {
     bytes.first_chunk().copied().unwrap_or([0; N])
 }
 
-/// The name of a segment's file.
+/// The name of a segment's file, such as `000000000042-15000ms.history`.
 pub(super) fn name(step: i64, number: u64) -> String {
     format!("{number:012}-{step}ms.history")
 }

@@ -1,6 +1,7 @@
 //! Converts the histogram gains of a log to the rows of a column, and to cumulative counts.
 //!
-//! A *gain* is the increase of a histogram's buckets and sum from one row to the next.
+//! A *gain* is the increase of a histogram's buckets and sum from one row to the next. The log
+//! and the in-memory columns encode gains differently.
 
 use super::codec::Input;
 use super::pending::Change;
@@ -10,7 +11,8 @@ use crate::packing::plain;
 use crate::total::Total;
 use tachometer_engine::columns::Gain;
 
-/// Reads a gain that the decoder has validated.
+/// Reads a gain in the log's encoding into `gain`. The input must already have been validated, so
+/// errors are ignored.
 #[inline]
 pub(super) fn decode(input: &mut Input<'_>, gain: &mut Gain) {
     // Peek at the number of buckets through a copy of the input.
@@ -40,7 +42,8 @@ pub(super) fn difference(later: &Gain, earlier: &Gain) -> Option<Gain> {
     old_buckets.next().is_none().then_some(Gain { buckets, sum })
 }
 
-/// Scratch buffers that all histograms share, so that they stay in the CPU's cache.
+/// Converts gains from the log's encoding to that of a column. All histograms share its scratch
+/// buffers, so that the buffers stay in the CPU's cache.
 #[derive(Debug, Default)]
 pub(super) struct Transcoder {
     /// Empty between calls.
@@ -50,8 +53,8 @@ pub(super) struct Transcoder {
 }
 
 impl Transcoder {
-    /// Adds the `changes` of a histogram to its column and to its cumulative `counts`. `gains`
-    /// holds the encoded gains, which have already been validated.
+    /// Adds the `changes` of a histogram to its column `head` and to its cumulative `counts`. The
+    /// value of each change is the offset in `gains` of an encoded, already validated gain.
     pub(super) fn append(
         &mut self,
         changes: &[Change],
@@ -60,11 +63,11 @@ impl Transcoder {
         counts: &mut Base,
     ) {
         let Transcoder { total, gain, rows } = self;
-        let mut last = head.last_gain_row;
+        let mut last_row = head.last_gain_row;
         rows.clear();
         for change in changes {
             let mut input = Input(&gains[change.value() as usize..]);
-            let distance = u32::from(change.row - last);
+            let distance = u32::from(change.row - last_row);
             if let Some(short) = input.short_gain() {
                 total.add_short(&short);
                 plain::push_short(rows, distance, &short);
@@ -76,9 +79,9 @@ impl Transcoder {
                 total.add(gain);
                 plain::push(rows, distance, gain);
             }
-            last = change.row;
+            last_row = change.row;
         }
-        head.extend_gains(rows, last);
+        head.extend_gains(rows, last_row);
         self.move_total_to(counts);
     }
 

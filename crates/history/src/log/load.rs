@@ -1,8 +1,8 @@
-//! Loads segments into a store.
+//! Loads segments, which are the files of the log, into a store.
 
 use super::Damage;
 use super::decode::{Decoder, Row};
-use super::format::{HEADER, Header, HeaderError};
+use super::format::{HEADER_BYTES, Header, HeaderError};
 use super::replay::Replay;
 use crate::store::Store;
 use std::cmp::Reverse;
@@ -18,16 +18,25 @@ use tachometer_support::limits::{MAX_HISTORY_DAMAGE, MAX_HISTORY_RECORD_BYTES};
 pub(crate) struct LoadReport {
     /// The first [`MAX_HISTORY_DAMAGE`] damaged segments.
     pub(crate) damage: Vec<Damage>,
-    /// The number of all damaged segments, and of their skipped bytes.
+    /// The number of damaged segments, including those that `damage` omits.
     pub(crate) damaged: usize,
+    /// The number of bytes skipped in all damaged segments.
     pub(crate) damaged_bytes: u64,
+    /// The number of rows loaded.
     pub(crate) rows: u64,
+    /// How long loading took.
     pub(crate) time: Duration,
 }
 
 impl LoadReport {
     /// Records that `file`, which has `length` bytes, was skipped from `offset` on.
-    pub(super) fn skip(&mut self, file: &Path, offset: u64, length: u64, reason: &impl ToString) {
+    pub(super) fn record_damage(
+        &mut self,
+        file: &Path,
+        offset: u64,
+        length: u64,
+        reason: &impl ToString,
+    ) {
         let bytes = length.saturating_sub(offset);
         self.damaged += 1;
         self.damaged_bytes += bytes;
@@ -43,15 +52,16 @@ impl LoadReport {
 pub(crate) struct SegmentReader<R = File> {
     pub(super) path: PathBuf,
     pub(super) header: Header,
+    /// The size of the file, in bytes.
     pub(super) length: u64,
     /// Positioned after the header.
     pub(super) reader: R,
-    /// The checksum that the first row continues.
+    /// The checksum of the header, from which the first row's checksum is chained.
     checksum: Checksum,
-    /// The time of the last row that was read.
-    pub(super) last: Option<i64>,
+    /// The time of the last row that was read, in milliseconds.
+    pub(super) last_time: Option<i64>,
     /// The offset at which the rows that were read end.
-    pub(super) end: u64,
+    pub(super) read_until: u64,
     /// The reason why reading stopped before the end of the segment, if it did.
     pub(crate) stopped: Option<Stopped>,
 }
@@ -63,26 +73,28 @@ impl<R: Read> SegmentReader<R> {
         mut reader: R,
         length: u64,
     ) -> io::Result<Result<Self, HeaderError>> {
-        let mut bytes = Vec::with_capacity(HEADER);
-        reader.by_ref().take(HEADER as u64).read_to_end(&mut bytes)?;
+        let mut bytes = Vec::with_capacity(HEADER_BYTES);
+        reader.by_ref().take(HEADER_BYTES as u64).read_to_end(&mut bytes)?;
         Ok(Header::read(&bytes).map(|header| SegmentReader {
             path: path.to_owned(),
             header,
             length,
             reader,
             checksum: Checksum::chained(&bytes),
-            last: None,
-            end: HEADER as u64,
+            last_time: None,
+            read_until: HEADER_BYTES as u64,
             stopped: None,
         }))
     }
 
-    /// Calls `each` with the rows. Stops at the first row that is damaged or that `each` rejects.
+    /// Calls `each` with the encoded bytes of every row. Stops at the first row that is damaged or
+    /// that `each` rejects.
     pub(crate) fn scan(&mut self, each: impl FnMut(&[u8]) -> Result<(), &'static str>) {
-        let (reader, rows) = (BufReader::new(&mut self.reader), self.end..self.length);
+        let reader = BufReader::new(&mut self.reader);
+        let range = self.read_until..self.length;
         let scanned =
-            tachometer_records::scan(reader, rows, self.checksum, MAX_HISTORY_RECORD_BYTES, each);
-        self.end = scanned.end;
+            tachometer_records::scan(reader, range, self.checksum, MAX_HISTORY_RECORD_BYTES, each);
+        self.read_until = scanned.end;
         self.stopped = scanned.stopped;
     }
 
@@ -108,33 +120,35 @@ pub(super) fn replay<'a>(
     segments.sort_by_key(|segment| {
         (Reverse(segment.tier(store).unwrap_or(usize::MAX)), segment.header.number)
     });
-    let (mut replay, mut done) = (Replay::new(store), 0);
+    let mut replay = Replay::new(store);
+    let mut bytes_read = 0;
     for segment in segments {
-        let (tier, end) = (segment.tier(replay.store), done + segment.length);
+        let tier = segment.tier(replay.store);
+        let bytes_after_segment = bytes_read + segment.length;
         let (mut decoder, mut row, mut ids) = (Decoder::default(), Row::default(), Vec::new());
-        let (mut last, mut is_cancelled) = (None, false);
+        let (mut last_time, mut is_cancelled) = (None, false);
         segment.scan(|payload| {
-            done += payload.len() as u64;
-            is_cancelled = !proceed(done);
+            bytes_read += payload.len() as u64;
+            is_cancelled = !proceed(bytes_read);
             if is_cancelled {
                 return Err("reading was cancelled");
             }
             decoder.read(payload, &mut replay.resolver.names, &mut row)?;
             if let Some(tier) = tier {
-                replay.row(tier, &mut ids, payload, &mut row)?;
+                replay.add_row(tier, &mut ids, payload, &mut row)?;
             } else {
                 for named in &row.named {
                     replay.resolver.names.shared_labels(&payload[named.labels.clone()])?;
                 }
             }
-            last = Some(row.time);
+            last_time = Some(row.time);
             Ok(())
         });
         if is_cancelled {
             return None;
         }
-        segment.last = last;
-        done = end;
+        segment.last_time = last_time;
+        bytes_read = bytes_after_segment;
     }
     Some(replay)
 }

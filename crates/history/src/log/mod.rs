@@ -1,12 +1,15 @@
 //! The history on disk: a directory of append-only segments.
 //!
-//! Each row of a tier is one record. The aggregator's thread encodes it into a buffer and pushes
-//! that onto a bounded queue; the log's thread writes it with one system call. A segment holds rows
-//! of one tier, and its first row has the names and full values of all series. Old segments can
-//! therefore be deleted as whole files, and damage loses at most the rest of one segment.
+//! A *row* is one stored snapshot, and a *tier* holds the rows of one resolution. The aggregator's
+//! thread, which takes the snapshots, encodes each row as one record and pushes the record onto a
+//! bounded queue. The log's thread writes each record with one system call.
+//!
+//! A *segment* is a file with rows of one tier. Its first row has the names and full values of all
+//! series. Old segments can therefore be deleted as whole files, and damage loses at most the rest
+//! of one segment.
 //!
 //! - [`encode`], [`decode`]: the encoding of a row; [`codec`]: the numbers in it; [`slowest`]: the
-//!   slowest operations that it stores.
+//!   slowest operations that a row stores.
 //! - [`format`]: a segment's header.
 //! - [`thread`]: opens and loads the directory, then runs the writer.
 //! - [`queue`], [`writer`]: move rows from the aggregator to the disk, within the size limit.
@@ -57,7 +60,7 @@ pub(super) struct Log {
     pub(super) encoders: Vec<Encoder>,
     /// The maximum duration of a segment in each tier, in milliseconds.
     max_durations: Vec<i64>,
-    /// The size from which a segment is considered full.
+    /// The size at which a segment is full.
     segment_bytes: usize,
     queue: Arc<Queue>,
 }
@@ -74,11 +77,11 @@ impl Log {
         }
     }
 
-    /// Starts a row of `tier`. Returns `true` if it is the first of a segment, to which the caller
-    /// must add all series.
+    /// Starts a row of `tier`. Returns `true` if the row is the first of a segment. The caller must
+    /// then add all series to the row, including the unchanged ones.
     pub(super) fn begin(&mut self, tier: usize, time: i64) -> bool {
         let encoder = &mut self.encoders[tier];
-        let Some(starts_segment) = self.queue.admits(tier) else {
+        let Some(starts_segment) = self.queue.admit_row(tier) else {
             encoder.skip_row(time);
             return false;
         };
@@ -88,7 +91,8 @@ impl Log {
         starts_segment
     }
 
-    /// Finishes the row and queues it for writing. `time` determines when its segment expires.
+    /// Finishes the row and queues it for writing. `time`, in milliseconds, determines when the
+    /// row's segment expires.
     pub(super) fn end(&mut self, tier: usize, time: i64, slowest: &[SlowOperation]) {
         let encoder = &mut self.encoders[tier];
         if !encoder.is_recording {
@@ -96,6 +100,7 @@ impl Log {
         }
         let mut record = self.queue.buffer();
         record.clear();
+        // Reserve space for the frame header, which the writer fills in.
         record.resize(FRAME, 0);
         let starts_segment = encoder.end(&mut record, slowest);
         if record.len() > MAX_HISTORY_RECORD_BYTES {
@@ -103,7 +108,8 @@ impl Log {
                 "a row of {} bytes exceeds the limit of {MAX_HISTORY_RECORD_BYTES}: there are too many series",
                 record.len()
             );
-            return self.queue.fail(tier, reason, true);
+            let backoff = true;
+            return self.queue.record_write_failure(tier, reason, backoff);
         }
         self.queue.push(Job { tier, time, starts_segment, record });
     }

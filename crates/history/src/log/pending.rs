@@ -1,5 +1,8 @@
 //! Transposes the rows of a log into columns.
 //!
+//! The log stores one *row* per snapshot, with the changes of all series. In memory, each series
+//! has its own *column* of values.
+//!
 //! A *change* is either the new value of a scalar or the *gain* of a histogram, which is the
 //! increase of its buckets.
 //!
@@ -9,7 +12,7 @@
 
 use tachometer_engine::columns::prefetch;
 
-/// The number of series that share a bin.
+/// The number of series that share a bin. Each has one bit in [`Bin::changed_series`].
 const BIN_SERIES: usize = u64::BITS as usize;
 /// A bin is full once it has this many changes, or this many bytes of encoded gains.
 const BIN_CHANGES: usize = 128 * BIN_SERIES;
@@ -17,17 +20,17 @@ const BIN_GAIN_BYTES: usize = 256 << 10;
 
 /// How many bytes past the end of a `Vec` to prefetch. There are too many bins for the hardware
 /// prefetcher to track.
-const AHEAD_BYTES: usize = 256;
+const PREFETCH_BYTES: usize = 256;
 
 /// Prefetches the spare capacity of `list` that will soon be written.
 #[inline]
 fn prefetch_spare<T>(list: &mut Vec<T>) {
-    if let Some(spare) = list.spare_capacity_mut().get(AHEAD_BYTES / size_of::<T>()) {
+    if let Some(spare) = list.spare_capacity_mut().get(PREFETCH_BYTES / size_of::<T>()) {
         prefetch::value(spare);
     }
 }
 
-/// The change of a series in one row of the open block.
+/// The change of a series in one row of the block (group of rows) that is being filled.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Change {
     /// Stored as bytes to avoid alignment padding, which makes the struct a quarter smaller.
@@ -49,8 +52,9 @@ impl Change {
 #[derive(Debug, Default)]
 struct Bin {
     /// One bit for each series that has changes.
-    series: u64,
+    changed_series: u64,
     changes: Vec<Change>,
+    /// The encoded gains, to which the changes of histograms hold offsets.
     gains: Vec<u8>,
 }
 
@@ -80,18 +84,19 @@ impl Pending {
     /// Whether a series has changes.
     #[inline]
     pub(super) fn contains(&self, id: u32) -> bool {
-        self.bins[id as usize / BIN_SERIES].series >> (id as usize % BIN_SERIES) & 1 == 1
+        self.bins[id as usize / BIN_SERIES].changed_series >> (id as usize % BIN_SERIES) & 1 == 1
     }
 
     /// Adds the new value of a scalar. Returns `true` if its bin is now full.
     #[inline]
     pub(super) fn push_scalar(&mut self, id: u32, row: u16, value: u64) -> bool {
-        let (bin, series) = (&mut self.bins[id as usize / BIN_SERIES], id as usize % BIN_SERIES);
-        let before = bin.allocated_bytes();
-        bin.series |= 1 << series;
+        let bin = &mut self.bins[id as usize / BIN_SERIES];
+        let series = id as usize % BIN_SERIES;
+        let bytes_before = bin.allocated_bytes();
+        bin.changed_series |= 1 << series;
         bin.changes.push(Change { value: value.to_ne_bytes(), row, series: series as u8 });
         prefetch_spare(&mut bin.changes);
-        self.bytes += bin.allocated_bytes() - before;
+        self.bytes += bin.allocated_bytes() - bytes_before;
         bin.changes.len() >= BIN_CHANGES
     }
 
@@ -106,35 +111,36 @@ impl Pending {
         self.push_scalar(id, row, offset as u64) || offset >= BIN_GAIN_BYTES
     }
 
-    /// Empties the bin of `id`. Calls `each` with the ID of every series in it, its changes in the
-    /// order of their rows, and the encoded gains.
+    /// Empties the bin that contains the series `id`. Calls `each` once per changed series in the
+    /// bin, with the series' ID, its changes in row order, and the bin's encoded gains.
     pub(super) fn drain(&mut self, id: u32, mut each: impl FnMut(u32, &[Change], &[u8])) {
         // The bin's memory is freed, because its series may never change again.
         let bin = std::mem::take(&mut self.bins[id as usize / BIN_SERIES]);
         self.bytes -= bin.allocated_bytes();
         // The gains are not read in the order in which they were written, so prefetch them all.
-        for part in bin.gains.chunks(AHEAD_BYTES) {
+        for part in bin.gains.chunks(PREFETCH_BYTES) {
             prefetch::slice(part);
         }
-        // A counting sort, after which `next` has the end of each series' changes.
-        let mut next = [0; BIN_SERIES];
+        // Group the changes by series with a counting sort. First, count each series' changes.
+        let mut positions = [0; BIN_SERIES];
         for change in &bin.changes {
-            next[usize::from(change.series) % BIN_SERIES] += 1;
+            positions[usize::from(change.series) % BIN_SERIES] += 1;
         }
         // Replace each series' count with the index at which its changes start.
         let mut start = 0;
-        for count in &mut next {
+        for count in &mut positions {
             start += std::mem::replace(count, start);
         }
         self.sorted.resize(self.sorted.len().max(bin.changes.len()), Change::default());
         let sorted = self.sorted.as_mut_slice();
         for change in &bin.changes {
-            let at = &mut next[usize::from(change.series) % BIN_SERIES];
-            sorted[*at] = *change;
-            *at += 1;
+            let position = &mut positions[usize::from(change.series) % BIN_SERIES];
+            sorted[*position] = *change;
+            *position += 1;
         }
+        // Each position has now advanced to the end of its series' changes.
         let mut start = 0;
-        for (end, id) in next.into_iter().zip(id - id % BIN_SERIES as u32..) {
+        for (end, id) in positions.into_iter().zip(id - id % BIN_SERIES as u32..) {
             if start < end {
                 each(id, &sorted[start..end], &bin.gains);
             }

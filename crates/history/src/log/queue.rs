@@ -1,4 +1,8 @@
 //! The bounded queue between the aggregator's thread and the writer, and the writer's status.
+//!
+//! The aggregator's thread queues *rows* (encoded snapshots) for each *tier* (resolution). The
+//! writer appends them to *segments*, which are the files of the log. A row holds only the changes
+//! since the previous row, so after a lost row the tier must start a new segment.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -12,7 +16,7 @@ use tachometer_support::sync::{Condvar, Mutex, MutexGuard};
 #[derive(Debug)]
 pub(super) struct Job {
     pub(super) tier: usize,
-    /// The time that determines when the segment expires.
+    /// The time of the row in milliseconds, which determines when its segment expires.
     pub(super) time: i64,
     /// Whether the row starts a segment.
     pub(super) starts_segment: bool,
@@ -27,14 +31,17 @@ pub(crate) struct Counts {
     pub(crate) bytes: u64,
     pub(crate) segments: usize,
     pub(crate) written_bytes: u64,
+    /// The number of rows written.
     pub(crate) rows: u64,
     /// The number of rows dropped because too many earlier rows were waiting to be written.
     pub(crate) dropped_waiting: u64,
     /// The number of rows dropped because of an I/O error or the size limit.
     pub(crate) dropped_failed: u64,
+    /// The number of segments deleted because they were older than their tier's retention.
     pub(crate) expired_segments: u64,
     /// The number of segments deleted before they expired, because of the size limit.
     pub(crate) displaced_segments: u64,
+    /// The number of failed attempts to open, write, sync or delete.
     pub(crate) errors: u64,
     /// The reason why a tier's last write, or the last sync, failed.
     pub(crate) failing: Option<String>,
@@ -51,7 +58,7 @@ struct TierStatus {
     /// The reason why the last write failed, if it did.
     reason: Option<String>,
     /// The end of the backoff after a failed write.
-    retry: Option<Instant>,
+    retry_at: Option<Instant>,
 }
 
 #[derive(Debug, Default)]
@@ -60,14 +67,15 @@ pub(super) struct QueueState {
     /// The total size of `jobs`, in bytes.
     pub(super) queued_bytes: usize,
     /// Buffers for reuse.
-    pub(super) spare: Vec<Vec<u8>>,
+    pub(super) spare_buffers: Vec<Vec<u8>>,
     tiers: Vec<TierStatus>,
-    /// The reason why the last sync or deletion failed, if it did.
+    /// Why the directory could not be opened, or why the last sync or deletion failed.
     pub(super) last_error: Option<String>,
     pub(super) counts: Counts,
     /// Whether the writer is processing a job.
-    pub(super) busy: bool,
-    pub(super) stop: bool,
+    pub(super) is_writing: bool,
+    /// Whether the writer should exit once the queue is empty.
+    pub(super) should_stop: bool,
     /// Whether [`Queue::wait_for_capacity`] has timed out since it last found the queue empty.
     has_stalled: bool,
     /// The numbers of requested and completed syncs.
@@ -101,23 +109,23 @@ impl Queue {
 
     /// Decides whether the next row of `tier` may be queued, and updates the tier's status.
     ///
-    /// Returns `None`, and counts the row as dropped, if it may not. Otherwise returns
+    /// If the row is rejected, counts it as dropped and returns `None`. Otherwise returns
     /// `Some(starts_segment)`, which is `true` if the row must start a segment because earlier rows
     /// are missing.
-    pub(super) fn admits(&self, tier: usize) -> Option<bool> {
+    pub(super) fn admit_row(&self, tier: usize) -> Option<bool> {
         let mut state = self.lock();
         let state = &mut *state;
-        let full =
+        let is_full =
             state.jobs.len() >= MAX_HISTORY_QUEUE_ROWS || state.queued_bytes >= self.claim.limit();
         let status = &mut state.tiers[tier];
         let starts_segment = status.failed || status.skipped;
         let admitted = if starts_segment {
-            // A segment's first row is large, so wait until the writer has caught up and the
-            // backoff has elapsed.
-            let is_backing_off = status.retry.is_some_and(|retry| Instant::now() < retry);
-            state.jobs.is_empty() && !state.busy && !is_backing_off
+            // A segment's first row is large, so admit it only once the writer has caught up and
+            // the backoff has elapsed.
+            let is_backing_off = status.retry_at.is_some_and(|retry_at| Instant::now() < retry_at);
+            state.jobs.is_empty() && !state.is_writing && !is_backing_off
         } else {
-            !full
+            !is_full
         };
         status.skipped = !admitted;
         match (admitted, status.failed) {
@@ -130,8 +138,8 @@ impl Queue {
 
     /// Waits until the queue is less than half full, for at most `timeout`.
     ///
-    /// After a timeout it returns at once until the queue is empty, so that a disk that hangs does
-    /// not delay every snapshot.
+    /// After one timeout, later calls return at once, until a call finds the queue empty. A disk
+    /// that hangs therefore does not delay every snapshot.
     pub(crate) fn wait_for_capacity(&self, timeout: Duration) {
         let must_wait = |state: &mut QueueState| {
             let is_half_full = state.jobs.len() >= MAX_HISTORY_QUEUE_ROWS / 2
@@ -145,7 +153,7 @@ impl Queue {
 
     /// Returns a buffer for the next row, reusing a spare one if possible.
     pub(super) fn buffer(&self) -> Vec<u8> {
-        self.lock().spare.pop().unwrap_or_default()
+        self.lock().spare_buffers.pop().unwrap_or_default()
     }
 
     pub(super) fn push(&self, job: Job) {
@@ -159,22 +167,22 @@ impl Queue {
 
     /// Records a failed write. The tier's next row starts a segment, after a backoff if `backoff`
     /// is set.
-    pub(super) fn fail(&self, tier: usize, reason: String, backoff: bool) {
+    pub(super) fn record_write_failure(&self, tier: usize, reason: String, backoff: bool) {
         let mut state = self.lock();
         state.counts.dropped_failed += 1;
-        let retry = backoff.then(|| Instant::now() + HISTORY_LOG_RETRY);
+        let retry_at = backoff.then(|| Instant::now() + HISTORY_LOG_RETRY);
         state.tiers[tier] =
-            TierStatus { skipped: false, failed: true, reason: Some(reason), retry };
+            TierStatus { skipped: false, failed: true, reason: Some(reason), retry_at };
     }
 
     /// Records that a row of `tier` was written, which ends any backoff.
-    pub(super) fn written(&self, tier: usize, bytes: u64) {
+    pub(super) fn record_write(&self, tier: usize, bytes: u64) {
         let mut state = self.lock();
         state.counts.written_bytes += bytes;
         state.counts.rows += 1;
         let status = &mut state.tiers[tier];
         status.reason = None;
-        status.retry = None;
+        status.retry_at = None;
     }
 
     /// Records a failed sync or deletion.
@@ -190,15 +198,18 @@ impl Queue {
         let mut state = self.lock();
         state.counts.errors += 1;
         state.last_error = Some(reason.to_owned());
+        // Nothing can be synced yet. Release the callers that wait for a sync, so that they see the
+        // error. A new request for a sync ends the wait early.
         state.syncs_completed = state.syncs_requested;
         self.progress.notify_all();
-        let is_idle =
-            |state: &mut QueueState| !state.stop && state.syncs_requested == state.syncs_completed;
-        !self.work.wait_timeout_while(state, HISTORY_LOG_RETRY, is_idle).stop
+        let is_idle = |state: &mut QueueState| {
+            !state.should_stop && state.syncs_requested == state.syncs_completed
+        };
+        !self.work.wait_timeout_while(state, HISTORY_LOG_RETRY, is_idle).should_stop
     }
 
-    /// Counts rows that never reached the log, because the startup backlog was full (`waiting`) or
-    /// the log was not open yet (`failed`).
+    /// Counts rows that were not written. `waiting` rows were dropped because too many snapshots
+    /// arrived while the log was loading. `failed` rows had no open log or segment to go to.
     pub(crate) fn count_dropped(&self, waiting: u64, failed: u64) {
         let mut state = self.lock();
         state.counts.dropped_waiting += waiting;
@@ -217,10 +228,12 @@ impl Queue {
     pub(crate) fn wait(&self, sync: bool, timeout: Duration) -> bool {
         let mut state = self.lock();
         state.syncs_requested += u64::from(sync);
-        let ticket = state.syncs_requested;
+        let syncs_needed = state.syncs_requested;
         self.work.notify_one();
         let is_busy = |state: &mut QueueState| {
-            !state.jobs.is_empty() || state.busy || sync && state.syncs_completed < ticket
+            !state.jobs.is_empty()
+                || state.is_writing
+                || sync && state.syncs_completed < syncs_needed
         };
         let mut state = self.progress.wait_timeout_while(state, timeout, is_busy);
         !is_busy(&mut state)

@@ -1,7 +1,8 @@
 //! Loads the history directory of another process, running or not, without locking or writing.
 //!
-//! The process may keep running meanwhile. Rows that it appends after a segment was opened are
-//! ignored, and so are segments that it deletes before they are opened.
+//! The other process may keep writing during the load. Rows that it appends to a segment (a file of
+//! the log) after that segment was opened here are ignored. So are segments that it deletes before
+//! they are opened.
 
 use super::directory::invalid_directory;
 use super::format::{self, HeaderError};
@@ -50,7 +51,7 @@ pub(crate) fn load_read_only(
             Err(error @ HeaderError::Version(_)) => return Err(invalid_directory(&path, error)),
             // The process is still creating the file.
             Err(HeaderError::Torn) => {}
-            Err(error) => report.skip(&path, 0, length, &error),
+            Err(error) => report.record_damage(&path, 0, length, &error),
         }
     }
     if segments.is_empty() {
@@ -65,20 +66,22 @@ pub(crate) fn load_read_only(
         match &segment.stopped {
             // A partial last record is normal if the process is running or was killed.
             None | Some(Stopped::Torn) => {}
-            Some(stopped) => report.skip(&segment.path, segment.end, segment.length, stopped),
+            Some(stopped) => {
+                report.record_damage(&segment.path, segment.read_until, segment.length, stopped);
+            }
         }
     }
     if let Some(last) = store.replayed {
-        store
-            .axis
-            .resume(Moment { unix: duration_from_millis(last), elapsed: Duration::ZERO }, last);
+        // No snapshots will follow, so make the time of the last row the store's current time.
+        let now = Moment { unix: duration_from_millis(last), elapsed: Duration::ZERO };
+        store.axis.resume(now, last);
     }
     report.time = start.elapsed();
     Ok((store, report))
 }
 
-/// Loads the segments that match a tier of the empty `store`, and removes the others from
-/// `segments`. Returns the number of rows.
+/// Loads the segments that match a tier of the empty `store`, and removes all other segments from
+/// `segments`. Returns the number of rows loaded.
 pub(crate) fn load_segments(
     store: &mut Store,
     segments: &mut Vec<SegmentReader<impl Read>>,
@@ -86,8 +89,8 @@ pub(crate) fn load_segments(
 ) -> u64 {
     segments.retain(|segment| segment.tier(store).is_some());
     let total = segments.iter().map(|segment| segment.length).sum();
-    let mut proceed = |done| {
-        progress(done, total);
+    let mut proceed = |bytes_read| {
+        progress(bytes_read, total);
         true
     };
     let Some(mut replay) = replay(store, segments, &mut proceed) else { return 0 };
@@ -99,7 +102,8 @@ pub(crate) fn load_segments(
     rows
 }
 
-/// The step and span of each tier, taken from its newest segment. `segments` is sorted by number.
+/// Returns the step (resolution) and span (retention) of each tier in milliseconds, finest first.
+/// Both come from the tier's newest segment. `segments` must be sorted by number.
 fn tiers(segments: &[SegmentReader]) -> Vec<(i64, i64)> {
     let (step, span) = DEFAULT_HISTORY_TIERS[0];
     let (mut finest, mut coarser) = ((millis(step), millis(span)), BTreeMap::new());

@@ -1,13 +1,18 @@
 //! Replays the rows of a log into the store.
 //!
+//! See the [crate documentation](crate) for the terms tier, row, block, column, gain and segment.
+//!
 //! Coarse tiers are replayed before finer ones, so that the store stays within its memory limit
 //! throughout. Afterwards the store is in the same state as after the last snapshot of the process
-//! that wrote the log: a coarser tier still waits for the end of its step, and all series restart
-//! with the next snapshot.
+//! that wrote the log. In particular, a coarser tier has no row yet for its unfinished step. All
+//! series restart with the next snapshot.
 //!
 //! Changes are [pending](super::pending) until many rows can be added to a column together. The
-//! store would treat a series with pending changes as idle, so its changes are flushed before the
-//! store visits it.
+//! store cannot see pending changes and would treat their series as unchanged. A series' changes
+//! are therefore flushed to its column before the store accesses that series.
+//!
+//! A series *follows* a tier while the store [includes it in every new row](crate::store::staged),
+//! repeating its last value unless a change is added.
 //!
 //! After missing rows (damaged, dropped or deleted), a series continues if its logged start time
 //! precedes the gap; the next row then includes its increase during the gap. A series that started
@@ -38,16 +43,19 @@ struct SeriesState {
     counts: Base,
     /// One more than the number of the last row that set or increased the histogram.
     updated_until: u64,
+    /// The time of the series' first row, in milliseconds.
     start_time: i64,
+    /// Set unless the series is known to have started from zero.
     is_start_unknown: bool,
     /// Whether the last row contains the series.
     is_present: bool,
-    /// The last segment that contained the series.
+    /// The value of [`Replay::segment`] when a row last added the series.
     segment: u32,
     /// The number of the first row without the series, once the series has ended.
-    end: u64,
+    end_row: u64,
 }
 
+/// The state of loading a log into a store.
 #[derive(Debug)]
 pub(super) struct Replay<'a> {
     pub(super) store: &'a mut Store,
@@ -55,11 +63,12 @@ pub(super) struct Replay<'a> {
     /// The pending changes of the tier that is being read.
     pending: Pending,
     transcoder: Transcoder,
-    /// By tier and ID.
+    /// Indexed by tier, and then by series ID.
     states: Vec<Vec<SeriesState>>,
-    /// The time of each tier's last row.
-    last: Vec<Option<i64>>,
-    /// For each tier, the number of rows of the finest tier that are not later than its last row.
+    /// The time of each tier's last row, in milliseconds.
+    last_times: Vec<Option<i64>>,
+    /// For each tier, the number of rows of the finest tier that are not later than that tier's
+    /// last row. This is the sequence number of the last snapshot that the tier has stored.
     stored_generation: Vec<u64>,
     /// The tier that is being read.
     tier: usize,
@@ -67,6 +76,7 @@ pub(super) struct Replay<'a> {
     segment: u32,
     /// The gain of the current histogram in the current row.
     gain: Gain,
+    /// The number of rows replayed so far, in all tiers.
     pub(super) rows: u64,
 }
 
@@ -79,7 +89,7 @@ impl<'a> Replay<'a> {
             pending: Pending::default(),
             transcoder: Transcoder::default(),
             states: vec![Vec::new(); tiers],
-            last: vec![None; tiers],
+            last_times: vec![None; tiers],
             stored_generation: vec![0; tiers],
             tier: 0,
             segment: 0,
@@ -89,15 +99,16 @@ impl<'a> Replay<'a> {
     }
 
     /// Adds a row that was decoded from `payload`. `ids` maps the series numbers of the row's
-    /// segment to the store's IDs. The series whose names are in this row are appended to it.
-    pub(super) fn row(
+    /// segment to the store's IDs. The IDs of the series that this row names for the first time are
+    /// appended to `ids`.
+    pub(super) fn add_row(
         &mut self,
         tier: usize,
         ids: &mut Vec<u32>,
         payload: &[u8],
         row: &mut Row,
     ) -> Result<(), &'static str> {
-        if self.last[tier].is_some_and(|last| row.time <= last) {
+        if self.last_times[tier].is_some_and(|last| row.time <= last) {
             return Err("a row is not later than the previous row");
         }
         if tier != self.tier {
@@ -122,6 +133,7 @@ impl<'a> Replay<'a> {
             self.add_series(position, ids[added.number], added, payload);
         }
         if begins_segment {
+            // The first row of a segment lists all series, so the series that it omits have ended.
             for id in 0..self.states[tier].len() {
                 if self.states[tier][id].segment != self.segment {
                     self.end_series(id as u32);
@@ -129,7 +141,7 @@ impl<'a> Replay<'a> {
             }
         }
         for &(number, value) in &row.scalars {
-            self.scalar(position, ids[number], Origin::Continues, value);
+            self.set_scalar(position, ids[number], Origin::Continues, value);
         }
         for (number, bytes) in &row.gains {
             self.add_gain(position, ids[*number], &payload[bytes.clone()]);
@@ -147,7 +159,7 @@ impl<'a> Replay<'a> {
     fn end_series(&mut self, id: u32) {
         let Some(state) = self.states[self.tier].get_mut(id as usize) else { return };
         if std::mem::take(&mut state.is_present) {
-            state.end = self.store.tiers[self.tier].staged.end;
+            state.end_row = self.store.tiers[self.tier].staged.end;
             self.flush(id);
             self.store.stop(self.tier, id);
         }
@@ -158,18 +170,21 @@ impl<'a> Replay<'a> {
         let tier = self.tier;
         let Some(state) = self.states[tier].get_mut(id as usize) else { return };
         // A series that was removed in this row was still present in the previous one.
-        let is_present = state.is_present || state.end == row.number && row.number > 0;
+        let was_present = state.is_present || state.end_row == row.number && row.number > 0;
         let start_origin = if added.is_start_unknown { Origin::Unknown } else { Origin::New };
-        let mut origin = match (added.origin, self.last[tier]) {
+        // The logged origin is relative to a row that may be missing, so check it against the last
+        // row that was loaded.
+        let mut origin = match (added.origin, self.last_times[tier]) {
             (Origin::Continues, Some(last)) if added.start_time > last => start_origin,
-            (Origin::Continues, _) if !is_present => Origin::Unknown,
+            (Origin::Continues, _) if !was_present => Origin::Unknown,
             (origin, _) => origin,
         };
         state.start_time = added.start_time;
         state.is_start_unknown = added.is_start_unknown;
         state.segment = self.segment;
+        // A series that started after the last row of a coarser tier must restart in that tier too.
         for coarser in tier + 1..self.store.tiers.len() {
-            if self.last[coarser].is_none_or(|last| added.start_time > last) {
+            if self.last_times[coarser].is_none_or(|last| added.start_time > last) {
                 self.store.tiers[coarser].tracks.restart(id, start_origin);
             }
         }
@@ -179,32 +194,33 @@ impl<'a> Replay<'a> {
             Content::Scalar(value) if continues && *value == self.store.values[id as usize] => {
                 return;
             }
-            Content::Scalar(value) => return self.scalar(row, id, origin, *value),
+            Content::Scalar(value) => return self.set_scalar(row, id, origin, *value),
             Content::Histogram(bytes) => &payload[bytes.clone()],
         };
         self.flush(id);
         decode(&mut Input(bytes), &mut self.gain);
         let counts = &mut self.states[tier][id as usize].counts;
-        let before = std::mem::replace(counts, Base::pack(&self.gain));
+        let previous_counts = std::mem::replace(counts, Base::pack(&self.gain));
+        // Turn the cumulative value into a gain. If a bucket has decreased, the series was reset.
         if origin == Origin::Continues {
-            match difference(&self.gain, &before.gain().unwrap_or_default()) {
+            match difference(&self.gain, &previous_counts.gain().unwrap_or_default()) {
                 Some(gain) if continues && gain.is_empty() => return,
                 Some(gain) => self.gain = gain,
                 None => origin = Origin::New,
             }
         }
-        self.push(row, id, origin, before);
+        self.push_to_column(row, id, origin, previous_counts);
     }
 
     /// Sets the value of a scalar from `row` on.
     #[inline(always)]
-    fn scalar(&mut self, row: RowPosition, id: u32, origin: Origin, value: u64) {
+    fn set_scalar(&mut self, row: RowPosition, id: u32, origin: Origin, value: u64) {
         let Some(current) = self.store.values.get_mut(id as usize) else { return };
         *current = value;
         let follows_tier = self.store.tiers[self.tier].staged.state(id) != State::Stopped;
         if origin != Origin::Continues || !follows_tier {
             self.flush(id);
-            self.push(row, id, origin, Base::None);
+            self.push_to_column(row, id, origin, Base::None);
         } else if self.pending.push_scalar(id, row.index, value) {
             self.flush(id);
         }
@@ -214,20 +230,23 @@ impl<'a> Replay<'a> {
     #[inline]
     fn add_gain(&mut self, row: RowPosition, id: u32, bytes: &[u8]) {
         let state = self.states[self.tier].get_mut(id as usize);
-        // Only a damaged row has a series twice.
+        // Ignore a second update of the histogram in the same row. Only a damaged row has one.
         let Some(state) = state.filter(|state| state.updated_until <= row.number) else { return };
         state.updated_until = row.number + 1;
+        // The first row of a column also needs the previous cumulative value, so its gain is added
+        // directly. Later gains become pending.
         if row.index == 0 || !state.is_present {
             decode(&mut Input(bytes), &mut self.gain);
-            let before = state.counts.clone();
+            let previous_counts = state.counts.clone();
             self.transcoder.add(&self.gain, &mut state.counts);
-            self.push(row, id, Origin::Continues, before);
+            self.push_to_column(row, id, Origin::Continues, previous_counts);
         } else if self.pending.push_gain(id, row.index, bytes) {
             self.flush(id);
         }
     }
 
-    /// If a series has pending changes, adds the changes of all series in its bin to their columns.
+    /// Adds the pending changes of a series, if it has any, to its column. Series with adjacent IDs
+    /// share a buffer of pending changes, so their changes are added too.
     fn flush(&mut self, id: u32) {
         if !self.pending.contains(id) {
             return;
@@ -248,14 +267,15 @@ impl<'a> Replay<'a> {
                     columns.push_changes(tier, class, changes);
                 });
             }
-            // Restart the count of idle rows, because the series has just changed.
+            // The series has just changed. This call resets the count of its unchanged rows.
             store.tiers[*tier].staged.set_follows(id, true);
         });
     }
 
-    /// Adds the first row of a block to every histogram that has columns, because a histogram's
-    /// column starts with its cumulative value in each block. Also adds that row to scalars whose
-    /// earlier rows were dropped because of the memory limit.
+    /// Adds the first row of a block to the series that need it even though they are unchanged.
+    /// These are the histograms that have columns, because each block's column starts with the
+    /// histogram's cumulative value, and the series whose earlier rows were dropped because of the
+    /// memory limit.
     fn begin_block(&mut self, row: RowPosition) {
         self.gain.clear();
         for id in 0..self.states[self.tier].len() as u32 {
@@ -265,34 +285,37 @@ impl<'a> Replay<'a> {
             if self.states[self.tier][id as usize].is_present
                 && (needs_base || tier.staged.state(id) == State::Stopped)
             {
-                let before = self.states[self.tier][id as usize].counts.clone();
-                self.push(row, id, Origin::Continues, before);
+                let previous_counts = self.states[self.tier][id as usize].counts.clone();
+                self.push_to_column(row, id, Origin::Continues, previous_counts);
             }
         }
     }
 
     /// Adds a row directly to the column of a series, with its current scalar value or with
-    /// [`Replay::gain`]. `before` is a histogram's cumulative value in the previous row.
-    fn push(&mut self, row: RowPosition, id: u32, origin: Origin, before: Base) {
+    /// [`Replay::gain`]. `previous_counts` is a histogram's cumulative value in the previous row.
+    fn push_to_column(&mut self, row: RowPosition, id: u32, origin: Origin, previous_counts: Base) {
         let Replay { store, gain, .. } = self;
         store.stop(self.tier, id);
-        let (tier, class) = (&mut store.tiers[self.tier], store.classes[id as usize]);
+        let tier = &mut store.tiers[self.tier];
+        let class = store.classes[id as usize];
         let state = &mut self.states[self.tier][id as usize];
         state.is_present = true;
         state.updated_until = row.number + 1;
         tier.staged.set_follows(id, true);
         if tier.tracks.end(id) > row.number {
+            // The series already has this row.
             return;
         }
         let origin = tier.tracks.take_logged_origin(id, origin);
         if class != Class::Histogram {
             return tier.push_scalar(id, class, origin, store.values[id as usize]);
         }
-        let mut base = before;
+        let mut base = previous_counts;
         if origin == Origin::Unknown {
             gain.clear();
             base = state.counts.clone();
         }
+        // A histogram that has always been empty is stored as a constant, without a column.
         let is_empty = tier.tracks.columns(id).is_none() && gain.is_empty() && base.is_empty();
         if !(is_empty && tier.push_constant(id, origin, 0)) {
             tier.append(id, class, |columns, tier| {
@@ -308,19 +331,20 @@ impl<'a> Replay<'a> {
     fn finish_row(&mut self, time: i64, ids: &mut [u32]) {
         let (store, tier) = (&mut *self.store, self.tier);
         self.rows += 1;
-        if let Some(last) = self.last[tier].replace(time) {
+        if let Some(last) = self.last_times[tier].replace(time) {
             store.axis.record_gap(last, time);
         }
         store.replayed = store.replayed.max(Some(time));
         if tier == 0 {
-            for (stored_generation, last) in self.stored_generation.iter_mut().zip(&self.last) {
+            let tiers = self.stored_generation.iter_mut().zip(&self.last_times);
+            for (stored_generation, last) in tiers {
                 *stored_generation += u64::from(last.is_some_and(|last| time <= last));
             }
         }
-        let (pending, max_bytes) = (self.pending.bytes, store.max_bytes);
+        let (pending_bytes, max_bytes) = (self.pending.bytes, store.max_bytes);
         if store.tiers[tier].is_full(max_bytes)
-            || pending > max_bytes / PENDING_DIVISOR
-            || store.bytes() + pending > max_bytes
+            || pending_bytes > max_bytes / PENDING_DIVISOR
+            || store.bytes() + pending_bytes > max_bytes
         {
             self.flush_all();
             if self.store.tiers[tier].is_full(max_bytes) {
@@ -330,8 +354,8 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Enforces the memory limit, and forgets the series that this evicts, because their IDs may be
-    /// reused. No changes may be pending.
+    /// Enforces the memory limit, and forgets any evicted series, because their IDs may be reused.
+    /// Their entries in `ids` become [`REFUSED`]. All pending changes must have been flushed.
     fn enforce_limit(&mut self, time: i64, ids: &mut [u32]) {
         self.store.settle(time);
         let series_before = self.store.by_key.len();
@@ -362,8 +386,8 @@ impl<'a> Replay<'a> {
             self.end_series(id);
         }
         self.pending = Pending::default();
-        if let Some(time) = self.last[self.tier] {
-            // Only closed blocks can be dropped to meet the limit.
+        if let Some(time) = self.last_times[self.tier] {
+            // Close a full block first, because only closed blocks can be dropped one at a time.
             if self.store.tiers[self.tier].is_full(self.store.max_bytes) {
                 self.store.close(self.tier);
             }
@@ -383,17 +407,17 @@ impl<'a> Replay<'a> {
         for series in store.series.iter_mut().flatten() {
             let state = self.states[0].get(series.id as usize);
             series.live = false;
-            series.last_seen = state.map_or(0, |state| state.end);
+            series.last_seen = state.map_or(0, |state| state.end_row);
         }
         store.remove_expired_series();
     }
 
-    /// Restores the store to its state after the last snapshot, so that more can be appended.
-    /// Passes the start time of each series on to the `encoders` of the tiers.
+    /// Restores the store to its state after the last snapshot, so that new snapshots can be
+    /// appended. Passes the start time of each series on to the `encoders` of the tiers.
     pub(super) fn resume(mut self, encoders: &mut [Encoder]) {
         self.finish();
         let Replay { store, states, .. } = self;
-        let min_stored = store.stored_generation();
+        let stored_by_all_tiers = store.stored_generation();
         for series in store.series.iter_mut().flatten() {
             let (id, definition) = (series.id, &series.key.definition);
             let is_histogram = series.class == Class::Histogram;
@@ -403,18 +427,19 @@ impl<'a> Replay<'a> {
                 Arc::new(total.histogram(definition))
             };
             for (tier, states) in states.iter().enumerate() {
-                let Some(state) = states.get(id as usize).filter(|state| state.end > 0) else {
+                let Some(state) = states.get(id as usize).filter(|state| state.end_row > 0) else {
                     continue;
                 };
-                encoders[tier].remember(id, state.start_time, state.is_start_unknown);
-                if tier > 0 && is_histogram && state.end == store.tiers[tier].rows {
+                encoders[tier].restore_start_time(id, state.start_time, state.is_start_unknown);
+                if tier > 0 && is_histogram && state.end_row == store.tiers[tier].rows {
                     store.tiers[tier].edit_columns(id, |columns, _| {
                         columns.last_histogram = Some(histogram(state));
                     });
                 }
             }
-            if series.last_seen > min_stored {
-                // A coarser tier has yet to store its last value.
+            if series.last_seen > stored_by_all_tiers {
+                // A coarser tier has yet to store the series' last value, so keep that value and
+                // mark the series as changed.
                 series.histogram = is_histogram.then(|| histogram(&states[0][id as usize]));
                 for tier in &mut store.tiers {
                     tier.changed.insert(id);

@@ -1,7 +1,9 @@
-//! Finds the stored series that a segment names, and admits those that are new.
+//! Maps the series names in a segment (a file of the log) to the IDs of stored series, and adds new
+//! series to the store.
 //!
-//! Each segment names all series again, in mostly the same order as the one before. Comparing the
-//! encoded name with that of the expected series avoids decoding and hashing it.
+//! Each segment names all series again, in mostly the same order as the previous segment. The
+//! resolver therefore predicts which series comes next, and compares the encoded names. If they
+//! match, the name does not need to be decoded or hashed.
 
 use super::decode::{Named, Names};
 use crate::column::Origin;
@@ -24,7 +26,7 @@ struct EncodedName {
 #[derive(Debug, Default)]
 pub(super) struct Resolver {
     pub(super) names: Names,
-    /// By ID.
+    /// The name of each stored series, indexed by its ID.
     encoded: Vec<Option<EncodedName>>,
     /// The ID of the stored series that was resolved most recently.
     previous: u32,
@@ -33,8 +35,9 @@ pub(super) struct Resolver {
 }
 
 impl Resolver {
-    /// Returns the ID of a series, or [`REFUSED`](crate::store::REFUSED). Fails if its labels are
-    /// invalid.
+    /// Returns the ID of the series `named`, or [`REFUSED`](crate::store::REFUSED) if the store has
+    /// no room for it. `payload` is the encoded row that names the series. Fails if the series'
+    /// labels are invalid.
     pub(super) fn resolve(
         &mut self,
         store: &mut Store,
@@ -49,14 +52,15 @@ impl Resolver {
                 Arc::ptr_eq(&name.definition, definition) && *name.labels == *labels
             })
         };
-        // Try the series that followed the previous one last time, and then the next ID.
+        // Try the series that came after `self.previous` last time, and then the next higher ID.
         let expected = [encoded(self.previous).map_or(0, |name| name.next), self.previous + 1];
         let id = match expected.into_iter().find(has_name) {
             Some(id) => id,
             None => self.find_or_admit(store, definition, labels)?,
         };
         let Some(series) = store.series.get_mut(id as usize) else { return Ok(id) };
-        // The flag is never cleared here, because segments of format 1 do not have it.
+        // Only ever set `is_summary_sum`. Segments of format version 1 lack the flag, so a missing
+        // flag must not clear it.
         if named.is_summary_sum
             && let Some(series) = series
         {
@@ -76,6 +80,8 @@ impl Resolver {
         }
     }
 
+    /// Decodes `labels` and looks the series up in the store, adding it if it is new. Remembers its
+    /// encoded name for later predictions.
     fn find_or_admit(
         &mut self,
         store: &mut Store,
@@ -84,9 +90,9 @@ impl Resolver {
     ) -> Result<u32, &'static str> {
         let (bytes, labels) = self.names.shared_labels(labels)?;
         let key = Key { definition: definition.clone(), labels, is_summary_sum: false };
-        let known = store.find(&key);
-        let id = known.unwrap_or_else(|| store.admit(key, Origin::Unknown));
-        if known.is_none()
+        let existing_id = store.find(&key);
+        let id = existing_id.unwrap_or_else(|| store.admit(key, Origin::Unknown));
+        if existing_id.is_none()
             && let Some(Some(series)) = store.series.get_mut(id as usize)
         {
             // Marking the series as live keeps it in the store until all rows are read.

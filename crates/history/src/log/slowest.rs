@@ -1,4 +1,5 @@
-//! Encodes and decodes the slowest operations of a row. A row without any omits this part.
+//! Encodes and decodes the slowest operations of a row (a stored snapshot) in the log. They are the
+//! last part of the row, and take no bytes if there are none.
 //!
 //! | part | content |
 //! |---|---|
@@ -6,7 +7,8 @@
 //! | names | the metric's name; the count and the names of its stages |
 //! | operations | count; then each one's labels, ID, start and stages |
 //!
-//! The start is in nanoseconds before the time of the row, and the stages are in nanoseconds.
+//! An operation's start is stored as the nanoseconds before the time of the row. Each of its stages
+//! is stored as a duration in nanoseconds.
 
 use super::codec::{Input, put, put_labels, put_signed, put_text};
 use super::decode::Names;
@@ -18,10 +20,11 @@ use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES, MAX_STAGE
 
 /// Converts the time of a row from milliseconds to nanoseconds. Like the engine's clocks, the
 /// result wraps at 64 bits.
-fn nanos(time: i64) -> u64 {
+fn millis_to_nanos(time: i64) -> u64 {
     (time as u64).wrapping_mul(1_000_000)
 }
 
+/// Appends the `operations` of the row at `time`, which is in milliseconds.
 pub(super) fn encode(out: &mut Vec<u8>, time: i64, operations: &[SlowOperation]) {
     if operations.is_empty() {
         return;
@@ -40,7 +43,8 @@ pub(super) fn encode(out: &mut Vec<u8>, time: i64, operations: &[SlowOperation])
         for operation in operations {
             put_labels(out, &operation.labels);
             put(out, operation.id);
-            put_signed(out, nanos(time).wrapping_sub(operation.start.as_nanos() as u64) as i64);
+            let age = millis_to_nanos(time).wrapping_sub(operation.start.as_nanos() as u64);
+            put_signed(out, age as i64);
             for nanos in &operation.nanos[..stages.len()] {
                 put(out, *nanos);
             }
@@ -54,29 +58,33 @@ pub(super) fn decode(
     time: i64,
     names: &mut Names,
 ) -> Result<Vec<SlowOperation>, &'static str> {
-    let mut all = Vec::new();
+    let mut operations = Vec::new();
     if input.0.is_empty() {
-        return Ok(all);
+        return Ok(operations);
     }
     for _ in 0..input.count()? {
-        let (name, count) = (input.text(MAX_NAME_BYTES)?.to_owned(), input.count()?);
-        if count > MAX_STAGES {
+        let name = input.text(MAX_NAME_BYTES)?.to_owned();
+        let stage_count = input.count()?;
+        if stage_count > MAX_STAGES {
             return Err("an operation has too many stages");
         }
-        let stages = (0..count).map(|_| input.text(MAX_LABEL_VALUE_BYTES).map(str::to_owned));
+        let stages = (0..stage_count).map(|_| input.text(MAX_LABEL_VALUE_BYTES).map(str::to_owned));
         let metric = names.metric(StagedMetric { name, stages: stages.collect::<Result<_, _>>()? });
         for _ in 0..input.count()? {
-            if all.len() == MAX_ROW_OPERATIONS {
+            if operations.len() == MAX_ROW_OPERATIONS {
                 return Err("a row has too many operations");
             }
-            let (metric, labels, id) = (metric.clone(), names.labels(input)?, input.number()?);
-            let start = Duration::from_nanos(nanos(time).wrapping_sub(input.signed()? as u64));
+            let metric = metric.clone();
+            let labels = names.labels(input)?;
+            let id = input.number()?;
+            let age = input.signed()? as u64;
+            let start = Duration::from_nanos(millis_to_nanos(time).wrapping_sub(age));
             let mut nanos = [0; MAX_STAGES];
-            for stage in &mut nanos[..count] {
+            for stage in &mut nanos[..stage_count] {
                 *stage = input.number()?;
             }
-            all.push(SlowOperationParts { metric, labels, id, start, nanos }.assemble());
+            operations.push(SlowOperationParts { metric, labels, id, start, nanos }.assemble());
         }
     }
-    if all.is_empty() { Err("unexpected bytes follow a row") } else { Ok(all) }
+    if operations.is_empty() { Err("unexpected bytes follow a row") } else { Ok(operations) }
 }

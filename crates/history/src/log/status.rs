@@ -31,15 +31,15 @@ impl fmt::Display for Damage {
 pub struct Persistence {
     /// The total size of all segments, in bytes.
     pub bytes: u64,
-    /// The number of segments.
+    /// The number of segments, which are the files of the log.
     pub segments: usize,
     /// The number of bytes written since startup.
     pub written_bytes: u64,
     /// The number of rows written since startup: one per snapshot for the finest tier, and one per
-    /// step for the others.
+    /// step for each coarser tier.
     pub written_rows: u64,
     /// The number of rows that were not written because the disk was too slow, rejected the write
-    /// or was full. They are still in the in-memory history.
+    /// or was full. These rows are still in the in-memory history.
     pub dropped_rows: u64,
     /// The number of segments deleted because they were older than their tier's span or the size
     /// limit was reached.

@@ -11,11 +11,13 @@ use tachometer_engine::Error;
 use tachometer_engine::runtime::spawn_error;
 use tachometer_support::worker::{Mailbox, Worker};
 
-/// The location and settings of a log. `run` is the ID of the registry.
+/// The location and settings of a log.
 #[derive(Debug)]
 pub(crate) struct LogSettings {
     pub(crate) path: PathBuf,
+    /// The limit on the total size of the files.
     pub(crate) disk_bytes: u64,
+    /// The random ID of the registry whose snapshots are written.
     pub(crate) run: u64,
     pub(crate) queue: Arc<Queue>,
 }
@@ -29,7 +31,7 @@ pub(crate) struct LogThread {
 
 impl LogThread {
     /// Starts the thread, which loads the directory into `owner` and then writes new rows to disk.
-    /// If `directory` is an error, the thread retries opening it.
+    /// If `directory` is an error, the thread retries opening the directory.
     pub(crate) fn start(
         owner: Arc<StoreOwner>,
         settings: LogSettings,
@@ -49,14 +51,16 @@ impl LogThread {
 
 impl Drop for LogThread {
     fn drop(&mut self) {
+        // The thread does not exist in a forked child, so there is nothing to stop there.
         if !self.thread.is_forked() {
-            self.queue.lock().stop = true;
+            self.queue.lock().should_stop = true;
             self.queue.work.notify_one();
             self.thread.join();
         }
     }
 }
 
+/// The body of the log's thread.
 fn run(owner: Arc<StoreOwner>, settings: LogSettings, mut directory: Result<Directory, String>) {
     let queue = settings.queue.clone();
     let directory = loop {
@@ -72,12 +76,13 @@ fn run(owner: Arc<StoreOwner>, settings: LogSettings, mut directory: Result<Dire
         let tiers: Vec<_> = store.tiers.iter().map(|tier| (tier.step, tier.span)).collect();
         Store::new(&tiers, store.max_bytes)
     };
-    let is_cancelled = || queue.lock().stop && owner.is_idle();
+    // If the history stops during loading, give up, unless snapshots are waiting to be written.
+    let is_cancelled = || queue.lock().should_stop && owner.is_backlog_empty();
     let Some((report, writer)) = directory.load(&mut loaded, settings, &is_cancelled) else {
         return;
     };
     let mut state = queue.lock();
-    writer.report(&mut state.counts);
+    writer.update_counts(&mut state.counts);
     state.last_error = None;
     drop(state);
     owner.adopt(loaded, report);

@@ -1,8 +1,11 @@
 //! The writer, which runs on the log's thread. It writes each row with one system call, syncs every
 //! few seconds, and deletes old segments.
+//!
+//! A *segment* is one file of the log. It holds *rows* (encoded snapshots) of one *tier*. A tier
+//! has a resolution, its *step*, and a retention, its *span*.
 
 use super::LogSettings;
-use super::format::{self, HEADER, Header};
+use super::format::{self, HEADER_BYTES, Header};
 use super::queue::{Counts, Job};
 use std::collections::VecDeque;
 use std::io;
@@ -21,9 +24,10 @@ const MAX_SPARE_BYTES: usize = 4 << 20;
 pub(super) struct Segment {
     pub(super) path: PathBuf,
     pub(super) bytes: u64,
-    /// The time of its last row, or the best estimate. It determines when the segment expires.
-    pub(super) last: i64,
-    /// The retention of its tier, in milliseconds.
+    /// The time of the last row in milliseconds, which determines when the segment expires. If the
+    /// time is unknown, this lies far in the future.
+    pub(super) last_time: i64,
+    /// The retention of the segment's tier, in milliseconds.
     pub(super) span: i64,
 }
 
@@ -55,11 +59,14 @@ pub(super) struct Writer {
     pub(super) settings: LogSettings,
     /// Finest first. The last entry holds segments of tiers that this history does not have.
     pub(super) tiers: Vec<TierFiles>,
+    /// The sequence number of the next new segment.
     pub(super) next_number: u64,
+    /// Keeps the directory locked for as long as the writer exists.
     pub(super) _lock: LockedFile,
 }
 
 impl Writer {
+    /// Writes queued rows and syncs them, until the queue is stopped and empty.
     pub(super) fn run(mut self) {
         let mut last_sync = Instant::now();
         let queue = self.settings.queue.clone();
@@ -68,39 +75,41 @@ impl Writer {
             if let Some(mut job) = state.jobs.pop_front() {
                 state.queued_bytes -= job.record.len();
                 queue.claim.hold(state.queued_bytes);
-                state.busy = true;
+                state.is_writing = true;
                 drop(state);
                 self.process(&mut job);
                 state = queue.lock();
-                self.report(&mut state.counts);
-                state.busy = false;
-                if state.spare.len() < MAX_SPARE_BUFFERS && job.record.capacity() <= MAX_SPARE_BYTES
+                self.update_counts(&mut state.counts);
+                state.is_writing = false;
+                if state.spare_buffers.len() < MAX_SPARE_BUFFERS
+                    && job.record.capacity() <= MAX_SPARE_BYTES
                 {
-                    state.spare.push(job.record);
+                    state.spare_buffers.push(job.record);
                 }
                 queue.progress.notify_all();
             }
             let syncs_requested = state.syncs_requested;
             let is_sync_due = last_sync.elapsed() >= HISTORY_LOG_SYNC && !self.is_synced();
-            let idle = state.jobs.is_empty();
-            let stop = state.stop && idle;
-            if is_sync_due || stop || idle && syncs_requested > state.syncs_completed {
+            let is_idle = state.jobs.is_empty();
+            let should_stop = state.should_stop && is_idle;
+            if is_sync_due || should_stop || is_idle && syncs_requested > state.syncs_completed {
                 drop(state);
                 let result = self.sync();
                 last_sync = Instant::now();
                 state = queue.lock();
                 state.counts.errors += u64::from(result.is_err());
                 state.last_error = result.err().map(|error| format!("cannot sync: {error}"));
-                if idle {
+                // A requested sync must cover all queued rows, so it counts only if none were left.
+                if is_idle {
                     state.syncs_completed = syncs_requested;
                 }
                 queue.progress.notify_all();
-                if stop && state.jobs.is_empty() {
+                if should_stop && state.jobs.is_empty() {
                     return;
                 }
                 continue;
             }
-            if idle {
+            if is_idle {
                 let remaining = HISTORY_LOG_SYNC.saturating_sub(last_sync.elapsed());
                 state = if self.is_synced() {
                     queue.work.wait(state)
@@ -112,7 +121,7 @@ impl Writer {
     }
 
     /// Updates the total size and the number of segments in `counts`.
-    pub(super) fn report(&self, counts: &mut Counts) {
+    pub(super) fn update_counts(&self, counts: &mut Counts) {
         counts.bytes = self.bytes();
         counts.segments = self.tiers.iter().map(|tier| tier.segments.len()).sum();
     }
@@ -125,28 +134,33 @@ impl Writer {
         self.tiers.iter().flat_map(|tier| &tier.segments).map(|segment| segment.bytes).sum()
     }
 
-    /// Writes a row if possible.
+    /// Deletes expired segments, makes space for the row and writes it. Records the outcome in the
+    /// queue.
     fn process(&mut self, job: &mut Job) {
         self.delete_expired(job.time);
         if job.starts_segment {
             self.close(job.tier);
         } else if self.tiers[job.tier].open.is_none() {
-            // The row is a delta from rows that were not written.
+            // An earlier write failed. This row holds changes relative to the lost row, so count it
+            // as one more failed row instead of writing it.
             return self.settings.queue.count_dropped(0, 1);
         }
-        let bytes = (job.record.len() + if job.starts_segment { HEADER } else { 0 }) as u64;
+        let bytes = (job.record.len() + if job.starts_segment { HEADER_BYTES } else { 0 }) as u64;
         if let Err(reason) = self.free_space(bytes) {
-            // Closing the segment makes it eligible for deletion.
+            // Closing the segment makes it eligible for deletion, so the next row may fit. Back off
+            // only if this row already started a new segment.
             self.close(job.tier);
-            self.settings.queue.fail(job.tier, reason, job.starts_segment);
+            self.settings.queue.record_write_failure(job.tier, reason, job.starts_segment);
         } else if let Err(error) = self.write(job) {
-            // The segment's complete rows are kept.
+            // Stop appending to the segment, but keep the file for the rows that are complete.
             self.close(job.tier);
             let LogSettings { path, queue, .. } = &self.settings;
             queue.lock().counts.errors += 1;
-            queue.fail(job.tier, format!("cannot write to {}: {error}", path.display()), true);
+            let reason = format!("cannot write to {}: {error}", path.display());
+            let backoff = true;
+            queue.record_write_failure(job.tier, reason, backoff);
         } else {
-            self.settings.queue.written(job.tier, bytes);
+            self.settings.queue.record_write(job.tier, bytes);
         }
     }
 
@@ -160,7 +174,7 @@ impl Writer {
             seal(&mut job.record, checksum);
             file.append(&job.record)?;
             segment.bytes = file.length();
-            segment.last = job.time;
+            segment.last_time = job.time;
             return Ok(());
         }
         let header = Header {
@@ -178,11 +192,12 @@ impl Writer {
         self.next_number += 1;
         let file = LogFile::create(&path, &header_and_row)?;
         let bytes = file.length();
-        tier.segments.push_back(Segment { path, bytes, last: job.time, span: tier.span });
+        tier.segments.push_back(Segment { path, bytes, last_time: job.time, span: tier.span });
         tier.open = Some((file, checksum));
         Ok(())
     }
 
+    /// Syncs and closes the tier's open segment, if there is one.
     fn close(&mut self, tier: usize) {
         if let Some((mut file, _)) = self.tiers[tier].open.take()
             && let Err(error) = file.sync()
@@ -200,12 +215,12 @@ impl Writer {
     }
 
     /// Deletes expired segments. Rows are kept for one segment's duration beyond their tier's span,
-    /// because a window as long as the span also needs the row before it.
+    /// because a query over the whole span also needs the row that precedes the span.
     fn delete_expired(&mut self, now: i64) {
         for index in 0..self.tiers.len() {
             let is_expired = |segment: &Segment| {
                 let retention = segment.span.saturating_add(segment.span / HISTORY_SPAN_SEGMENTS);
-                segment.last < now.saturating_sub(retention)
+                segment.last_time < now.saturating_sub(retention)
             };
             while self.tiers[index].oldest_closed().is_some_and(is_expired) {
                 self.delete_oldest(index);

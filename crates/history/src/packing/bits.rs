@@ -1,35 +1,39 @@
 //! A writer and a reader of single bits, varints and Rice codes.
 //!
+//! A Rice code with parameter `k` stores the *quotient* `value >> k` in unary (that many ones, then
+//! a zero), followed by the lowest `k` bits of the value.
+//!
 //! A reader returns zeros past the end of its input, so no input can make it panic.
 
-/// The smallest quotient for which a Rice code is replaced by an escape and the full 64-bit value.
+/// A Rice code whose quotient is at least this large is *escaped*: it is written as this many ones,
+/// followed by the full 64-bit value.
 const UNARY_LIMIT: u64 = 24;
 
 /// Writes bits, lowest first.
 #[derive(Debug, Default)]
 pub(crate) struct BitWriter {
     out: Vec<u8>,
-    /// Buffered bits. The lowest `used` are valid, and `used` is less than 64.
+    /// Buffered bits. Only the lowest `valid_bits` are in use, which is always fewer than 64.
     buffer: u64,
-    used: u32,
+    valid_bits: u32,
 }
 
 impl BitWriter {
     /// A writer that appends to `out`.
     pub(crate) fn appending(out: Vec<u8>) -> Self {
-        BitWriter { out, buffer: 0, used: 0 }
+        BitWriter { out, buffer: 0, valid_bits: 0 }
     }
 
     /// Writes the lowest `width` bits of `value`. `width` is at most 64.
     pub(crate) fn put(&mut self, value: u64, width: u32) {
         debug_assert!(width <= 64 && (width == 64 || value >> width == 0));
-        self.buffer |= value << self.used;
-        let used = self.used + width;
-        if used >= 64 {
+        self.buffer |= value << self.valid_bits;
+        let total_bits = self.valid_bits + width;
+        if total_bits >= 64 {
             self.out.extend_from_slice(&self.buffer.to_le_bytes());
-            self.buffer = value.checked_shr(64 - self.used).unwrap_or(0);
+            self.buffer = value.checked_shr(64 - self.valid_bits).unwrap_or(0);
         }
-        self.used = used % 64;
+        self.valid_bits = total_bits % 64;
     }
 
     /// Writes a varint, in groups of seven bits.
@@ -59,7 +63,7 @@ impl BitWriter {
     }
 
     pub(crate) fn finish(mut self) -> Vec<u8> {
-        let bytes = self.used.div_ceil(8) as usize;
+        let bytes = self.valid_bits.div_ceil(8) as usize;
         self.out.extend_from_slice(&self.buffer.to_le_bytes()[..bytes]);
         self.out
     }
@@ -89,13 +93,15 @@ impl<'a> BitReader<'a> {
     /// input.
     #[inline]
     fn fill(&mut self) {
-        let Some(eight) = self.rest.first_chunk::<8>() else { return self.fill_from_tail() };
-        self.word |= u64::from_le_bytes(*eight) << self.valid_bits;
+        let Some(bytes) = self.rest.first_chunk::<8>() else { return self.fill_from_tail() };
+        self.word |= u64::from_le_bytes(*bytes) << self.valid_bits;
         self.rest = &self.rest[(63 - self.valid_bits) as usize / 8..];
-        // This counts the whole bytes that were just buffered, which gives 56 to 63 valid bits.
+        // Only the bytes that fit entirely are consumed. The `|` adds exactly their bits: it keeps
+        // `valid_bits % 8`, and raises `valid_bits` to between 56 and 63.
         self.valid_bits |= MIN_FILLED_BITS;
     }
 
+    /// Like [`BitReader::fill`], for when fewer than eight bytes remain.
     #[cold]
     fn fill_from_tail(&mut self) {
         while self.valid_bits < MIN_FILLED_BITS {
@@ -113,6 +119,7 @@ impl<'a> BitReader<'a> {
         self.valid_bits -= bits;
     }
 
+    /// Reads `width` bits, up to 64.
     #[inline]
     pub(crate) fn take(&mut self, width: u32) -> u64 {
         if width > self.valid_bits {
@@ -139,6 +146,7 @@ impl<'a> BitReader<'a> {
         value
     }
 
+    /// Reads a Rice code with parameter `k`.
     #[inline]
     pub(crate) fn rice(&mut self, k: u32) -> u64 {
         if self.valid_bits < MIN_FILLED_BITS / 2 {
@@ -187,6 +195,7 @@ pub(crate) fn zigzag(value: i64) -> u64 {
     (value << 1 ^ value >> 63) as u64
 }
 
+/// The inverse of [`zigzag`].
 pub(crate) fn unzigzag(value: u64) -> i64 {
     (value >> 1) as i64 ^ -((value & 1) as i64)
 }

@@ -2,13 +2,16 @@
 //! is a *gain*: the increase of the histogram's buckets and sum since the previous row.
 //!
 //! Each bucket's share of the next recorded values is predicted from the preceding rows and from
-//! the *base*, which is the histogram's cumulative state before the block. A block is divided into
-//! segments of rows. The totals of all segments come first: the number of values, a flag for each
-//! non-empty *stretch* (a group of sixteen adjacent buckets), and the counts. The rows follow, with
-//! each [`Segment`] coded independently, so that a window decodes only the segments at its edges.
+//! the *base*, which is the histogram's cumulative state before the block. A bucket is identified
+//! by its *ordinal* (index), and a *stretch* is a group of sixteen adjacent buckets.
 //!
-//! The same code encodes and decodes; see [`Coder`]. It uses only integer arithmetic, so the result
-//! is the same on every machine.
+//! A block is divided into *segments* of consecutive rows. The totals of all segments come first:
+//! the number of values, a flag for each non-empty stretch, and the counts. The rows follow, with
+//! each [`Segment`] coded independently. To add up a range of rows, a reader therefore decodes
+//! single rows only in the segments at the two ends of the range.
+//!
+//! To *code* a value means to encode or decode it, because the same functions do both; see
+//! [`Coder`]. They use only integer arithmetic, so the result is the same on every machine.
 
 mod cells;
 mod counts;
@@ -33,9 +36,9 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The number of buckets in a stretch.
 pub(crate) const STRETCH: usize = 16;
-/// The first matching entry `(n, segments)` gives the number of segments in a block that has at
-/// least 2ⁿ values. With more values, a row takes longer to decode and the relative overhead of a
-/// segment is lower.
+/// An entry `(n, segments)` gives the number of segments in a block that has at least 2ⁿ values.
+/// The first matching entry applies. A block with more values gets more segments, because its rows
+/// take longer to decode and the overhead of a segment matters less.
 const SEGMENTS: [(u64, usize); 4] = [(17, 8), (14, 4), (12, 2), (0, 1)];
 /// A histogram whose base has more values than this keeps the plain encoding.
 const MAX_BASE_VALUES: u64 = 1 << 44;
@@ -47,13 +50,14 @@ const MAX_BLOCK_VALUES: u64 = 1 << 40;
 pub(crate) struct Stretches(Vec<u32>);
 
 impl Stretches {
+    /// The heap memory used, in bytes.
     fn heap(&self) -> usize {
         4 * self.0.capacity()
     }
 
     /// Codes the range of the stretches, and then one flag for each stretch in it. A flag is
-    /// predicted from the previous flag, and from whether `before` has the stretch.
-    fn code(&mut self, coder: &mut impl Coder, precision: Precision, before: &Stretches) {
+    /// predicted from the previous flag, and from whether the histogram's base has the stretch.
+    fn code(&mut self, coder: &mut impl Coder, precision: Precision, base: &Stretches) {
         let limit = ordinal_limit(precision).div_ceil(STRETCH) as u64;
         let first = self.0.first().copied().map_or(0, u64::from);
         let end = self.0.last().map_or(0, |last| u64::from(last + 1));
@@ -61,15 +65,15 @@ impl Stretches {
         let first = numbers.code(coder, first).min(limit);
         let end = numbers.code(coder, end).min(limit);
         let mut probabilities = [Probability::EVEN; 4];
-        let input = std::mem::take(&mut self.0);
-        let (mut input, mut before) = (input.into_iter().peekable(), before.0.iter().peekable());
+        let mut input = std::mem::take(&mut self.0).into_iter().peekable();
+        let mut base = base.0.iter().peekable();
         let mut last_flag = true;
         for index in first as u32..end as u32 {
-            while before.next_if(|stretch| **stretch < index).is_some() {}
-            let was_present = before.peek() == Some(&&index);
-            let present = input.next_if_eq(&index).is_some();
-            let context = usize::from(was_present) * 2 + usize::from(last_flag);
-            last_flag = coder.bit(&mut probabilities[context], present);
+            while base.next_if(|stretch| **stretch < index).is_some() {}
+            let is_in_base = base.peek() == Some(&&index);
+            let is_present = input.next_if_eq(&index).is_some();
+            let context = usize::from(is_in_base) * 2 + usize::from(last_flag);
+            last_flag = coder.bit(&mut probabilities[context], is_present);
             if last_flag {
                 self.0.push(index);
             }
@@ -90,7 +94,8 @@ impl Stretches {
         }
     }
 
-    /// Returns one count for each bucket of the stretches, and ignores the other `buckets`.
+    /// Expands the `(ordinal, count)` pairs in `buckets` to [`STRETCH`] counts per stretch, with
+    /// zeros for empty buckets. Pairs outside the stretches are ignored.
     fn spread(&self, buckets: &[(u32, u64)]) -> Vec<u64> {
         let mut cells = Cells::new(self);
         cells.add(self, buckets);
@@ -104,20 +109,23 @@ impl Stretches {
 pub(crate) struct Sums {
     /// Whether the sum is within the range that the buckets imply.
     is_in_range: Probability,
-    /// For a sum outside the range that the buckets imply: whether it needs more than 64 bits, and
-    /// the six bits that give the number of leading zeros in its low word.
+    /// Whether a sum outside that range needs more than 64 bits.
     is_wide: Probability,
+    /// For a sum outside the range: the six bits of the number of leading zeros in its low word.
     lengths: [Probability; 6],
-    /// The range is divided into equal *places*. This codes the distance from the middle place.
-    places: Numbers,
+    /// The range is divided into equal *slices*. This codes the distance of the sum's slice from
+    /// the middle slice.
+    slices: Numbers,
 }
 
 impl Sums {
     pub(crate) fn new() -> Sums {
         let (is_wide, lengths) = (Probability::EVEN, [Probability::EVEN; 6]);
-        Sums { is_in_range: Probability::of(0xff00, 8), is_wide, lengths, places: Numbers::NEW }
+        // A sum is initially expected to be in range 255 times out of 256.
+        Sums { is_in_range: Probability::of(0xff00, 8), is_wide, lengths, slices: Numbers::NEW }
     }
 
+    /// Codes `gain.sum`. The buckets of `gain` must already be coded, and hold `values` values.
     pub(crate) fn code(
         &mut self,
         coder: &mut impl Coder,
@@ -125,11 +133,11 @@ impl Sums {
         values: u64,
         gain: &mut Gain,
     ) {
-        let (min_sum, slack) = sum_range(&gain.buckets, precision);
-        let above = gain.sum.wrapping_sub(min_sum);
-        if !coder.bit(&mut self.is_in_range, above <= slack) || slack == u128::MAX {
-            // This is the usual case for a float histogram, whose sums are mostly of about the same
-            // length.
+        let (min_sum, max_excess) = sum_range(&gain.buckets, precision);
+        let excess = gain.sum.wrapping_sub(min_sum);
+        if !coder.bit(&mut self.is_in_range, excess <= max_excess) || max_excess == u128::MAX {
+            // Code the sum itself: its bit length, and then its bits. This is the usual case for a
+            // float histogram, whose sums mostly have about the same bit length.
             let (low, high) = (gain.sum as u64, (gain.sum >> 64) as u64);
             let zeros = low.leading_zeros().min(63);
             let bit = |(index, probability)| {
@@ -142,27 +150,29 @@ impl Sums {
             gain.sum = u128::from(high) << 64 | u128::from(low);
             return;
         }
-        // With more values, the sum is relatively closer to the middle of its range.
-        let places = (16 * u128::from(values.max(1).isqrt())).clamp(1, slack + 1);
-        let width = (slack + 1).div_ceil(places);
-        let middle = (slack / 2 / width) as i64;
-        let offset = zigzag(((above / width) as i64).wrapping_sub(middle));
-        let offset = unzigzag(self.places.code(coder, offset));
-        let within = coder.up_to(width - 1, above % width);
-        let place = middle.wrapping_add(offset) as u64;
-        gain.sum = min_sum.wrapping_add(width.wrapping_mul(place.into())).wrapping_add(within);
+        // Code the slice that contains the sum, and then the position within that slice. With more
+        // values, the sum is relatively closer to the middle of its range, so use more slices.
+        let slices = (16 * u128::from(values.max(1).isqrt())).clamp(1, max_excess + 1);
+        let slice_width = (max_excess + 1).div_ceil(slices);
+        let middle = (max_excess / 2 / slice_width) as i64;
+        let offset = zigzag(((excess / slice_width) as i64).wrapping_sub(middle));
+        let offset = unzigzag(self.slices.code(coder, offset));
+        let in_slice = coder.up_to(slice_width - 1, excess % slice_width);
+        let slice = middle.wrapping_add(offset) as u64;
+        let slice_start = min_sum.wrapping_add(slice_width.wrapping_mul(slice.into()));
+        gain.sum = slice_start.wrapping_add(in_slice);
     }
 }
 
-/// The minimum sum that the bucket counts allow, and the width of its range. Ordinals beyond the
-/// last HDR bucket are ignored.
+/// Returns the minimum sum that the bucket counts allow, and by how much the maximum sum exceeds
+/// that minimum. Ordinals beyond the last bucket of `precision` are ignored.
 fn sum_range(gained: &[(u32, u64)], precision: Precision) -> (u128, u128) {
     let limit = bucket_count_of(precision) as u32;
     let present = gained.iter().filter(|bucket| bucket.0 < limit);
-    present.fold((0, 0), |(min_sum, slack), &(ordinal, count)| {
+    present.fold((0, 0), |(min_sum, max_excess), &(ordinal, count)| {
         let (low, high) = ends(precision, ordinal as usize);
         let times = |each: u64| u128::from(each).wrapping_mul(count.into());
-        (u128::wrapping_add(min_sum, times(low)), u128::wrapping_add(slack, times(high - low)))
+        (u128::wrapping_add(min_sum, times(low)), u128::wrapping_add(max_excess, times(high - low)))
     })
 }
 
@@ -171,7 +181,8 @@ fn code_base(coder: &mut impl Coder, precision: Precision, gain: &mut Gain) {
     let mut stretches = Stretches::default();
     stretches.add(&gain.buckets);
     stretches.code(coder, precision, &Stretches::default());
-    let (mut counts, mut cells) = (Counts::new(), stretches.spread(&gain.buckets));
+    let mut counts = Counts::new();
+    let mut cells = stretches.spread(&gain.buckets);
     gain.buckets.clear();
     let (mut recent_counts, mut previous_stretch, mut total) = ([0u64; 3], None, 0u64);
     for (&stretch, cells) in stretches.0.iter().zip(cells.chunks_exact_mut(STRETCH)) {
@@ -194,16 +205,17 @@ fn code_base(coder: &mut impl Coder, precision: Precision, gain: &mut Gain) {
     Sums::new().code(coder, precision, total, gain);
 }
 
-/// The expected fraction of the remaining values per unit of weight.
+/// The expected number of values per unit of weight, in units of 2⁻³². It divides the values that
+/// remain to be coded among the remaining buckets, in proportion to the buckets' weights.
 #[derive(Clone, Copy)]
 pub(crate) struct Share(u64);
 
 impl Share {
-    /// `left` is the number of remaining values, and `rest` is the remaining weight.
-    pub(crate) fn new(left: u64, rest: u64) -> Share {
-        // Both are far below 2⁶⁴, but shifting by 32 bits could still overflow.
-        let shift = (64 - left.leading_zeros()).saturating_sub(31);
-        Share(((left >> shift) << 32) / (rest >> shift).max(1))
+    pub(crate) fn new(values_left: u64, weight_left: u64) -> Share {
+        // Scale both numbers down until `values_left` fits in 31 bits, so that the shift by
+        // 32 bits cannot overflow.
+        let shift = (64 - values_left.leading_zeros()).saturating_sub(31);
+        Share(((values_left >> shift) << 32) / (weight_left >> shift).max(1))
     }
 
     /// The expected count for `weight`, in units of 2⁻¹⁶.
@@ -224,10 +236,11 @@ impl Header {
     fn code(&mut self, coder: &mut impl Coder, precision: Precision, base: Option<&Gain>) {
         let exponent = u64::from(self.values.max(1).ilog2());
         let mut numbers = Numbers::NEW;
+        // No valid block reaches this bound. It keeps damaged input from causing an overflow.
         self.values = 1 << numbers.code(coder, exponent).min(44);
-        let mut before = Stretches::default();
-        before.add(base.map_or(&[], |base| &base.buckets));
-        self.stretches.code(coder, precision, &before);
+        let mut base_stretches = Stretches::default();
+        base_stretches.add(base.map_or(&[], |base| &base.buckets));
+        self.stretches.code(coder, precision, &base_stretches);
     }
 }
 
@@ -265,6 +278,7 @@ pub(crate) struct Dense<'a> {
 impl<'a> Dense<'a> {
     pub(crate) fn open(mut bytes: &'a [u8], precision: Precision) -> Self {
         let mut reader = RangeReader::new(take_piece(&mut bytes, 0));
+        // The first bit is set if the block has a base.
         let base = (reader.one_of(2, 0) == 1).then(|| {
             let mut gain = Gain::default();
             code_base(&mut reader, precision, &mut gain);
@@ -284,34 +298,37 @@ impl<'a> Dense<'a> {
         let (base, coder) = (self.base.as_ref(), &mut self.reader);
         let mut header = Header { values: 0, stretches: Stretches::default() };
         header.code(coder, self.precision, base);
-        let (segment_rows, stretches) = (rows_per_segment(header.values), header.stretches.clone());
-        let (mut model, mut is_full) = (Model::new(self.precision, header, base), FULL_SEGMENT);
-        let (mut whole, mut gain) = (Gain::default(), Gain::default());
+        let segment_rows = rows_per_segment(header.values);
+        let stretches = header.stretches.clone();
+        let mut model = Model::new(self.precision, header, base);
+        let mut is_full = FULL_SEGMENT;
+        let (mut total, mut gain) = (Gain::default(), Gain::default());
         for first in (0..(HISTORY_BLOCK_ROWS as u32).min(range.end)).step_by(segment_rows as usize)
         {
-            let count = code_row_count(coder, &mut is_full, segment_rows, 0);
-            if count == 0 {
+            let row_count = code_row_count(coder, &mut is_full, segment_rows, 0);
+            if row_count == 0 {
                 continue;
             }
-            whole.clear();
-            model.code(coder, &mut whole);
+            total.clear();
+            model.code(coder, &mut total);
             let end = first + segment_rows;
             let piece = take_piece(&mut self.pieces, end);
             if end <= range.start {
                 continue;
             }
             if may_merge && range.start <= first && end <= range.end {
-                each(first, &whole);
+                each(first, &total);
                 continue;
             }
-            let mut rows = Segment::new(self.precision, &stretches, count, &whole);
-            let (mut coder, mut next, mut row) = (RangeReader::new(piece), first, 0);
+            let mut segment = Segment::new(self.precision, &stretches, row_count, &total);
+            let mut coder = RangeReader::new(piece);
+            let (mut next_row, mut row) = (first, 0);
             gain.clear();
-            while rows.code(&mut coder, next, &mut row, end.min(range.end), &mut gain) {
+            while segment.code(&mut coder, next_row, &mut row, end.min(range.end), &mut gain) {
                 if row >= range.start {
                     each(row, &gain);
                 }
-                next = row.saturating_add(1);
+                next_row = row.saturating_add(1);
                 gain.clear();
             }
         }

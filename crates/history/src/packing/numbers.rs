@@ -3,16 +3,16 @@
 //! 1. Floats with few decimal digits are scaled to integers. Other floats keep their bits.
 //! 2. The integers are delta-encoded zero, one or two times, whichever takes the fewest bits. That
 //!    number is the *order*.
-//! 3. A *frame* of numbers stores their minimum, the greatest common divisor of the distances from
-//!    it, and each distance at the width of the largest. Using several short frames instead of one
-//!    limits the effect of outliers.
+//! 3. A *frame* stores a group of numbers as their distances from the group's minimum. The
+//!    distances are divided by their greatest common divisor, and all take as many bits as the
+//!    largest one. Using several short frames instead of one limits the effect of outliers.
 //! 4. Alternatively, each distance from the median is divided by the common divisor and stored as a
 //!    Rice code. This replaces the frames if it takes fewer bits.
 //!
 //! The output begins with seven bits: three for the scale (the *mode*), two for the order, and two
 //! for the encoding. One initial value (a *head*) follows for each round of delta encoding.
 //!
-//! `docs/decisions/history.md` compares this with `pco`.
+//! `docs/decisions/history.md` compares this encoding with the `pco` crate.
 
 use crate::packing::bits::{BitReader, BitWriter, rice_bits, unzigzag, zigzag};
 
@@ -20,13 +20,15 @@ use crate::packing::bits::{BitReader, BitWriter, rice_bits, unzigzag, zigzag};
 const SHORT_FRAME: usize = 48;
 /// The scales that are tried for converting floats to integers.
 const SCALES: [f64; 7] = [1.0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6];
+/// The estimated size of a head, in bits.
+const HEAD_BITS: usize = 70;
 /// The mode for values that are stored as raw bits rather than scaled decimals.
 const AS_BITS: u64 = SCALES.len() as u64;
 
 /// Compresses integers, or the bits of floats, to the smallest available encoding.
 ///
-/// All orders are tried with frames, but only the best one with a Rice code. That code is several
-/// times slower to evaluate, and its best order is also the best for frames.
+/// Frames are tried with every order. The size of a Rice code takes several times longer to
+/// compute, so it is tried only with the order that is best for frames, which also suits it best.
 pub(crate) fn pack(values: &[u64], floats: bool) -> Vec<u8> {
     let mut numbers = vec![0; values.len()];
     let mode = to_integers(values, floats, &mut numbers);
@@ -43,13 +45,13 @@ pub(crate) fn pack(values: &[u64], floats: bool) -> Vec<u8> {
             break;
         }
         let (encoding, bits) = Encoding::frames(numbers);
-        // Each order stores one more initial value, whose size is estimated at 70 bits.
-        if bits + 70 * order < best.0 {
-            best = (bits + 70 * order, order, encoding);
+        // Each round of delta encoding stores one head.
+        if bits + HEAD_BITS * order < best.0 {
+            best = (bits + HEAD_BITS * order, order, encoding);
         }
     }
     let (encoding, bits) = Encoding::rice(&orders[best.1]);
-    if bits + 70 * best.1 < best.0 {
+    if bits + HEAD_BITS * best.1 < best.0 {
         best = (bits, best.1, encoding);
     }
     let (bits, order, encoding) = best;
@@ -71,11 +73,11 @@ pub(crate) fn unpack(bytes: &[u8], count: usize) -> Vec<u64> {
     values
 }
 
-/// Like [`pack`], but appends a single frame to `out`, and allocates nothing else. `scratch` is as
-/// long as `values`.
+/// Like [`pack`], but appends a single frame to `out`, and allocates nothing else. `scratch` must
+/// be as long as `values`.
 ///
 /// `out` grows by exactly the required size. The frame is preceded by the result of `header`, which
-/// receives the frame's length.
+/// receives the frame's length in bytes.
 pub(crate) fn pack_frame<const N: usize>(
     values: &[u64],
     floats: bool,
@@ -89,10 +91,11 @@ pub(crate) fn pack_frame<const N: usize>(
     while order < 2 && order + 1 < scratch.len() {
         let numbers = &mut scratch[order..];
         let differences = numbers.windows(2).map(|pair| pair[1].wrapping_sub(pair[0]));
-        let next = differences.fold((i64::MAX, i64::MIN), widen);
+        let next_range = differences.fold((i64::MAX, i64::MIN), widen);
         let bits = |(lowest, highest): (i64, i64)| 64 - highest.abs_diff(lowest).leading_zeros();
-        let saved = bits(range).saturating_sub(bits(next)) as usize * numbers.len();
-        if saved <= varint_bits(zigzag(next.0)) {
+        let saved_bits = bits(range).saturating_sub(bits(next_range)) as usize * numbers.len();
+        // Another round of delta encoding must save more than the extra varint that it needs.
+        if saved_bits <= varint_bits(zigzag(next_range.0)) {
             break;
         }
         heads[order] = zigzag(numbers[0]);
@@ -100,11 +103,12 @@ pub(crate) fn pack_frame<const N: usize>(
             numbers[index] = numbers[index].wrapping_sub(numbers[index - 1]);
         }
         order += 1;
-        range = next;
+        range = next_range;
     }
     let (heads, numbers) = (&heads[..order], &scratch[order..]);
     let frame = Frame::within(numbers, range);
     let head_bits: usize = heads.iter().map(|head| varint_bits(*head)).sum();
+    // The first seven bits hold the mode, the order and the encoding.
     let bytes = (7 + head_bits + frame.bits(numbers.len())).div_ceil(8);
     out.reserve_exact(N + bytes);
     out.extend_from_slice(&header(bytes));
@@ -121,20 +125,23 @@ pub(crate) fn pack_frame<const N: usize>(
 pub(crate) fn unpack_from_frame(bytes: &[u8], index: usize) -> u64 {
     let mut reader = BitReader::new(bytes);
     let Header { mode, order, heads, .. } = Header::read(&mut reader);
-    let (lowest, divisor, width) = (unzigzag(reader.varint()), reader.varint(), reader.take(7));
-    // With order 1, each delta up to `index` is added once. With order 2, it is added once for
-    // every row from its own up to `index`.
+    let lowest = unzigzag(reader.varint());
+    let divisor = reader.varint();
+    let width = reader.take(7);
+    // Each stored number is `lowest + distance * divisor`. With order 0, the value is the last
+    // number read. With order 1 it needs the sum of the numbers, and with order 2 the sum of their
+    // running sums. The distances are summed first, and `lowest` and `divisor` are applied once.
     let count = (index + 1).saturating_sub(order) as u64;
-    let (mut last, mut once, mut by_rows) = (0, 0u64, 0u64);
+    let (mut distance, mut sum, mut sum_of_sums) = (0, 0u64, 0u64);
     for _ in 0..if width == 0 { 0 } else { count } {
-        last = reader.take(width as u32);
-        once = once.wrapping_add(last);
-        by_rows = by_rows.wrapping_add(once);
+        distance = reader.take(width as u32);
+        sum = sum.wrapping_add(distance);
+        sum_of_sums = sum_of_sums.wrapping_add(sum);
     }
     let (lowest_count, distances) = match order {
-        0 => (1, last),
-        1 => (count, once),
-        _ => (count * (count + 1) / 2, by_rows),
+        0 => (1, distance),
+        1 => (count, sum),
+        _ => (count * (count + 1) / 2, sum_of_sums),
     };
     let start = heads[0].wrapping_add(heads[1].wrapping_mul(index as i64));
     let number = start.wrapping_add(lowest.wrapping_mul(lowest_count as i64));
@@ -148,7 +155,9 @@ pub(crate) fn unpack_into(bytes: &[u8], values: &mut [u64]) {
     let order = order.min(values.len());
     // 2 is the code of `Encoding::Rice`, and 3 is unused.
     if encoding >= 2 {
-        let (median, divisor, k) = (unzigzag(reader.varint()), reader.varint(), reader.take(6));
+        let median = unzigzag(reader.varint());
+        let divisor = reader.varint();
+        let k = reader.take(6);
         for value in &mut values[order..] {
             let distance = unzigzag(reader.rice(k as u32)).wrapping_mul(divisor as i64);
             *value = median.wrapping_add(distance) as u64;
@@ -184,6 +193,7 @@ struct Header {
     mode: u64,
     order: usize,
     encoding: u64,
+    /// Only the first `order` heads are read. The third is needed only for damaged input.
     heads: [i64; 3],
 }
 
@@ -202,7 +212,7 @@ impl Header {
 /// Converts `values` to `numbers`, and returns the mode: the number of decimal digits, or
 /// [`AS_BITS`].
 fn to_integers(values: &[u64], floats: bool, numbers: &mut [i64]) -> u64 {
-    if floats && let Some(digits) = decimals(values, numbers) {
+    if floats && let Some(digits) = scale_to_integers(values, numbers) {
         return digits as u64;
     }
     for (number, value) in numbers.iter_mut().zip(values) {
@@ -211,38 +221,42 @@ fn to_integers(values: &[u64], floats: bool, numbers: &mut [i64]) -> u64 {
     AS_BITS
 }
 
+/// The inverse of [`to_integers`], for one number.
 fn from_integer(mode: u64, number: i64) -> u64 {
     SCALES.get(mode as usize).map_or(number as u64, |scale| (number as f64 / scale).to_bits())
 }
 
-/// Multiplies floats by `10^digits` to turn them into integers. Returns the fewest `digits` for
-/// which that loses nothing, or `None` if no scale is exact.
-fn decimals(values: &[u64], numbers: &mut [i64]) -> Option<usize> {
-    /// Adding this to a float of magnitude below 2⁵¹ leaves no fractional bits. That rounds it, and
-    /// puts the integer in the lowest bits.
+/// Multiplies floats by `10^digits`, and writes the resulting integers to `numbers`. Returns the
+/// fewest `digits` for which the conversion is lossless, or `None` if no scale is exact.
+fn scale_to_integers(values: &[u64], numbers: &mut [i64]) -> Option<usize> {
+    /// Adding this to a float of magnitude below 2⁵¹ leaves no fractional bits. The addition
+    /// therefore rounds the float, and puts the resulting integer in the lowest bits.
     const ROUNDING_BIAS: f64 = (3u64 << 51) as f64;
     const MAX_MAGNITUDE: f64 = (1u64 << 51) as f64;
-    /// The batch size. A loop without an early exit can be vectorized.
+    /// Values are checked in batches of this size, because the loop over a batch has no early exit
+    /// and can therefore be vectorized.
     const BATCH: usize = 16;
     SCALES.into_iter().position(|scale| {
         let mut parts = values.chunks(BATCH).zip(numbers.chunks_mut(BATCH));
         parts.all(|(values, numbers)| {
-            let mut same = true;
+            let mut is_exact = true;
             for (&bits, number) in values.iter().zip(numbers) {
                 let scaled = f64::from_bits(bits) * scale;
                 let rounded = scaled + ROUNDING_BIAS;
                 *number = rounded.to_bits().wrapping_sub(ROUNDING_BIAS.to_bits()) as i64;
-                same &= (scaled.abs() < MAX_MAGNITUDE)
+                is_exact &= (scaled.abs() < MAX_MAGNITUDE)
                     & (((rounded - ROUNDING_BIAS) / scale).to_bits() == bits);
             }
-            same
+            is_exact
         })
     })
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Encoding {
+    /// One frame for all numbers.
     Frame(Frame),
+    /// One frame for every [`SHORT_FRAME`] numbers.
     ShortFrames,
     /// The median, the common divisor of all distances from it, and the Rice parameter.
     Rice(i64, u64, u32),
@@ -263,14 +277,15 @@ impl Encoding {
         if numbers.is_empty() {
             return (Encoding::ShortFrames, 0);
         }
-        let (mut all, mut bits): (Option<Frame>, usize) = (None, 0);
+        let mut combined: Option<Frame> = None;
+        let mut bits: usize = 0;
         for numbers in numbers.chunks(SHORT_FRAME) {
             let frame = Frame::of(numbers);
             bits += frame.bits(numbers.len());
-            all = Some(all.map_or(frame, |all| all.union(frame)));
+            combined = Some(combined.map_or(frame, |combined| combined.union(frame)));
         }
-        let whole = all.map(|all| (Encoding::Frame(all), all.bits(numbers.len())));
-        whole.filter(|whole| whole.1 <= bits).unwrap_or((Encoding::ShortFrames, bits))
+        let single = combined.map(|frame| (Encoding::Frame(frame), frame.bits(numbers.len())));
+        single.filter(|single| single.1 <= bits).unwrap_or((Encoding::ShortFrames, bits))
     }
 
     /// Chooses the Rice parameter from the mean distance to the median. Also returns the size in
@@ -284,19 +299,22 @@ impl Encoding {
             if divisor == 1 { 1 } else { common_divisor(divisor, distance) }
         });
         let divisor = divisor.max(1);
-        let distances = numbers.iter().map(|&number| u128::from(steps(number, median, divisor)));
+        let distances =
+            numbers.iter().map(|&number| u128::from(scaled_distance(number, median, divisor)));
         let mean = distances.sum::<u128>() / numbers.len().max(1) as u128;
+        // Try `k = log2(mean)` and `k - 1`, and keep whichever gives fewer bits.
         let k = (63 - (mean as u64 | 1).leading_zeros()).min(56);
         let (mut lower_k_bits, mut k_bits) = (0, 0);
         for &number in numbers {
-            let distance = steps(number, median, divisor);
+            let distance = scaled_distance(number, median, divisor);
             lower_k_bits += rice_bits(distance, k.saturating_sub(1));
             k_bits += rice_bits(distance, k);
         }
         let (k, bits) =
             if lower_k_bits < k_bits { (k.saturating_sub(1), lower_k_bits) } else { (k, k_bits) };
-        let head = varint_bits(zigzag(median)) + varint_bits(divisor) + 6;
-        (Encoding::Rice(median, divisor, k), head + bits)
+        // The parameters precede the codes, and `k` takes 6 bits.
+        let parameter_bits = varint_bits(zigzag(median)) + varint_bits(divisor) + 6;
+        (Encoding::Rice(median, divisor, k), parameter_bits + bits)
     }
 
     fn write(self, numbers: &[i64], out: &mut BitWriter) {
@@ -312,7 +330,7 @@ impl Encoding {
                 out.varint(divisor);
                 out.put(k.into(), 6);
                 for &number in numbers {
-                    out.rice(steps(number, median, divisor), k);
+                    out.rice(scaled_distance(number, median, divisor), k);
                 }
             }
         }
@@ -320,7 +338,7 @@ impl Encoding {
 }
 
 /// The distance of `number` from `median` in multiples of `divisor`, zigzag-encoded.
-fn steps(number: i64, median: i64, divisor: u64) -> u64 {
+fn scaled_distance(number: i64, median: i64, divisor: u64) -> u64 {
     let distance = number.wrapping_sub(median);
     if divisor == 1 {
         return zigzag(distance);
@@ -333,6 +351,7 @@ fn varint_bits(value: u64) -> usize {
     8 * (64 - (value | 1).leading_zeros() as usize).div_ceil(7)
 }
 
+/// Extends the range `(lowest, highest)` to include `number`.
 fn widen((lowest, highest): (i64, i64), number: i64) -> (i64, i64) {
     (lowest.min(number), highest.max(number))
 }
@@ -379,6 +398,7 @@ impl Frame {
         }
     }
 
+    /// The number of bits that each number takes.
     fn width(self) -> u32 {
         64 - (self.highest.abs_diff(self.lowest) / self.divisor.max(1)).leading_zeros()
     }
@@ -404,8 +424,8 @@ impl Frame {
     }
 }
 
-/// The greatest common divisor, where that of 0 and `n` is `n`. It uses the binary algorithm,
-/// because division is ten times slower.
+/// The greatest common divisor of `a` and `b`. If one of them is 0, the result is the other. This
+/// uses the binary algorithm, because division is ten times slower.
 fn common_divisor(a: u64, b: u64) -> u64 {
     if a == 0 || b == 0 {
         return a | b;

@@ -1,7 +1,8 @@
-//! The numbers of one series in an open block or in the finest tier, packed in short pieces.
+//! The numbers of one series in one block of rows, packed (compressed) in short pieces.
 //!
 //! A piece is quick to pack, and reading a number decodes only its piece. Pieces take somewhat more
-//! space than packing the block as a whole, which coarser tiers do once the block has closed.
+//! space than packing the block as a whole. They are therefore used only while a block is still
+//! growing, and in the finest tier, whose blocks are read most often.
 
 use crate::column::allocated;
 use crate::limits::HISTORY_STAGED_ROWS;
@@ -12,22 +13,26 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 /// The size of a piece's header, which has its number of values and its length in bytes.
 const HEADER_BYTES: usize = 4;
 
-/// A piece with this many numbers is not extended any more.
+/// A piece with this many numbers is not extended any more. Numbers mostly arrive in batches of up
+/// to [`HISTORY_STAGED_ROWS`], and a nearly full batch becomes a piece of its own.
 const FULL_PIECE: usize = HISTORY_STAGED_ROWS * 3 / 4;
 
+/// A growable list of numbers, stored as independently packed pieces.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pieces {
     /// The pieces, concatenated.
     pub(crate) packed: Vec<u8>,
     /// The number of values in all pieces.
     count: u16,
-    /// The offset and the number of values of the last piece.
-    last: (u16, u16),
-    /// Unpacked values that follow the pieces. Only a reader's copy has any.
+    /// The offset of the last piece in `packed`.
+    last_offset: u16,
+    /// The number of values in the last piece.
+    last_count: u16,
+    /// Unpacked values that follow the pieces. Only a copy that was made for reading has any.
     tail: Option<Box<Tail>>,
 }
 
-/// Boxed, so that it takes only one word in each growing column.
+/// Unpacked values. [`Pieces`] boxes them, so that the usually absent tail takes only one word.
 #[derive(Clone, Debug)]
 struct Tail(Vec<u64>);
 
@@ -36,19 +41,20 @@ impl Pieces {
         self.tail.as_ref().map_or(&[], |tail| &tail.0)
     }
 
-    /// Appends `times` copies of `value`, which must fit in a block.
+    /// Appends `times` copies of `value`. `times` must not exceed the number of rows in a block.
     pub(crate) fn repeat(&mut self, value: u64, times: usize, floats: bool) {
         self.extend(&[value; HISTORY_BLOCK_ROWS][..times], floats);
     }
 
-    /// Adds and packs `values`.
+    /// Adds and packs `values`. `floats` is whether they are the bits of floats.
     ///
     /// If there are only a few values and the last piece is short, they are merged into that piece.
     /// Keeping them unpacked until a piece is full would take more memory than all pieces of a
     /// slowly changing series.
     pub(crate) fn extend(&mut self, values: &[u64], floats: bool) {
         debug_assert!(self.tail().is_empty(), "a reader's copy must only grow through `append`");
-        let (offset, last_count) = (usize::from(self.last.0), usize::from(self.last.1));
+        let offset = usize::from(self.last_offset);
+        let last_count = usize::from(self.last_count);
         if values.is_empty() {
             return;
         }
@@ -60,7 +66,7 @@ impl Pieces {
         numbers::unpack_into(&self.packed[offset + HEADER_BYTES..], &mut joined[..last_count]);
         joined[last_count..].copy_from_slice(values);
         self.packed.truncate(offset);
-        self.count -= self.last.1;
+        self.count -= self.last_count;
         self.pack(joined, floats);
     }
 
@@ -71,12 +77,13 @@ impl Pieces {
 
     /// Compresses `values` into a new piece.
     fn pack(&mut self, values: &[u64], floats: bool) {
-        let (mut short, mut long) = ([0; 2 * FULL_PIECE], Vec::new());
-        let scratch = short.get_mut(..values.len()).unwrap_or_else(|| {
-            long.resize(values.len(), 0);
-            &mut long
+        let (mut stack_buffer, mut heap_buffer) = ([0; 2 * FULL_PIECE], Vec::new());
+        let scratch = stack_buffer.get_mut(..values.len()).unwrap_or_else(|| {
+            heap_buffer.resize(values.len(), 0);
+            &mut heap_buffer
         });
-        self.last = (self.packed.len() as u16, values.len() as u16);
+        self.last_offset = self.packed.len() as u16;
+        self.last_count = values.len() as u16;
         let header = |bytes| (values.len() as u32 | (bytes as u32) << 16).to_le_bytes();
         numbers::pack_frame::<HEADER_BYTES>(values, floats, scratch, &mut self.packed, header);
         self.count += values.len() as u16;
@@ -84,7 +91,7 @@ impl Pieces {
 
     /// Prefetches the last piece.
     pub(crate) fn prefetch(&self) {
-        prefetch::slice(&self.packed[self.last.0.into()..]);
+        prefetch::slice(&self.packed[self.last_offset.into()..]);
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -104,6 +111,7 @@ impl Pieces {
         }
     }
 
+    /// The heap memory used, in bytes.
     pub(crate) fn heap(&self) -> usize {
         let tail = |tail: &Tail| allocated(size_of::<Tail>()) + allocated(8 * tail.0.capacity());
         allocated(self.packed.capacity()) + self.tail.as_deref().map_or(0, tail)
@@ -113,11 +121,11 @@ impl Pieces {
 /// Iterates over the pieces in `packed`, each with its number of values.
 fn pieces(mut packed: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     std::iter::from_fn(move || {
-        let (head, after) = packed.split_first_chunk::<HEADER_BYTES>()?;
-        let head = u32::from_le_bytes(*head) as usize;
-        let (piece, after) = after.split_at_checked(head >> 16)?;
-        packed = after;
-        Some((head & 0xffff, piece))
+        let (header, rest) = packed.split_first_chunk::<HEADER_BYTES>()?;
+        let header = u32::from_le_bytes(*header) as usize;
+        let (piece, rest) = rest.split_at_checked(header >> 16)?;
+        packed = rest;
+        Some((header & 0xffff, piece))
     })
 }
 
@@ -143,8 +151,8 @@ pub(crate) fn value(packed: &[u8], mut index: usize) -> Option<u64> {
     None
 }
 
-/// Offsets fit in 16 bits: an incompressible number takes eight bytes, and the headers of a piece
-/// take less than 56 bytes.
+/// Offsets fit in 16 bits. In the worst case each number is a piece of its own and takes 64 bytes:
+/// eight for the number, and less than 56 for the headers.
 const _: () = assert!(64 * HISTORY_BLOCK_ROWS < u16::MAX as usize);
 
 #[cfg(test)]
@@ -170,6 +178,8 @@ mod tests {
             let mut pieces = Pieces::default();
             pieces.repeat(same, times, floats);
             let mut expected = vec![same; times];
+            // With an `order` above 0, small random numbers are summed that many times, which gives
+            // values that suit delta encoding of that order.
             let noise = |(value, shift): (u64, u32)| value >> if order > 0 { 56 } else { shift };
             let mut values: Vec<u64> = values.into_iter().map(noise).collect();
             for _ in 0..order {
@@ -187,15 +197,15 @@ mod tests {
                 if rest.is_empty() {
                     break;
                 }
-                let (some, more) = rest.split_at(batch_len.min(rest.len()));
-                pieces.extend(some, floats);
-                expected.extend_from_slice(some);
+                let (batch, remainder) = rest.split_at(batch_len.min(rest.len()));
+                pieces.extend(batch, floats);
+                expected.extend_from_slice(batch);
                 if batch_len % 4 == 0 {
-                    pieces.repeat(some[0], times, floats);
-                    expected.resize(expected.len() + times, some[0]);
+                    pieces.repeat(batch[0], times, floats);
+                    expected.resize(expected.len() + times, batch[0]);
                 }
                 prop_assert_eq!(pieces.len(), expected.len());
-                rest = more;
+                rest = remainder;
             }
             prop_assert_eq!(pieces.values(), &expected[..]);
             let compacted = pieces.packed.clone();
@@ -217,10 +227,12 @@ mod tests {
         for floats in [true, false] {
             let mut pieces = Pieces::default();
             for index in 0..HISTORY_BLOCK_ROWS as u64 {
+                // A multiplicative hash gives pseudo-random noise of about 11 bits.
                 let noise = index * index * 2_654_435_761 % 2_003;
                 let value =
                     if floats { (noise as f64 / 100.0).to_bits() } else { index * 15_000 + noise };
                 pieces.extend(&[value], floats);
+                // Two bytes per value, plus an allowance for the headers and the allocation.
                 assert!(pieces.heap() <= 2 * pieces.len() + 96);
             }
             assert!(pieces.heap() <= 4 * HISTORY_BLOCK_ROWS, "{} bytes", pieces.heap());

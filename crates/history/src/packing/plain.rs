@@ -1,9 +1,12 @@
 //! A byte-aligned encoding of a histogram's increase in each row: the populated buckets and the
 //! exact sum.
 //!
-//! Most buckets take one byte, with the distance from the previous bucket in the upper bits and a
-//! small count in the lower bits. Each row starts with its length, so that a reader can skip the
-//! rows before its window.
+//! A row is one stored snapshot, and its increase is called a *gain*. Rows without an increase are
+//! omitted. Each other row starts with its distance from the previous stored row and its length in
+//! bytes, so that a reader can skip the rows that it does not need.
+//!
+//! Most buckets take one byte. The upper bits hold the *gap*, which is the number of *ordinals*
+//! (bucket indices) skipped since the previous bucket. The lower bits hold a small, *inline* count.
 
 use std::ops::Range;
 use tachometer_engine::columns::Gain;
@@ -12,12 +15,12 @@ use tachometer_engine::columns::Gain;
 /// each bucket.
 const ROW_COUNT_BITS: u32 = 2;
 /// The number of bits for an inline count in a cumulative histogram.
-const WHOLE_COUNT_BITS: u32 = 11;
-/// The number of bytes that are buffered before they are appended.
+const CUMULATIVE_COUNT_BITS: u32 = 11;
+/// The size of the stack buffer in which [`put`] collects buckets before it appends them.
 const BUFFER_BYTES: usize = 64;
 
 /// An increase whose buckets after the first are close together and have small counts, as in nearly
-/// all rows. It borrows its bytes from a log record.
+/// all rows. It borrows its bytes from a record of the on-disk log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ShortGain<'a> {
     /// The ordinal and the count of the first bucket.
@@ -27,26 +30,28 @@ pub(crate) struct ShortGain<'a> {
     pub(crate) sum: u64,
 }
 
-/// Appends the increase `gain`, which comes `rows` rows after the previous non-empty row.
-pub(crate) fn push(out: &mut Vec<u8>, rows: u32, gain: &Gain) {
-    push_with(out, rows, |out| put::<ROW_COUNT_BITS>(out, gain));
+/// Appends the increase `gain`, which comes `distance` rows after the previous non-empty row.
+pub(crate) fn push(out: &mut Vec<u8>, distance: u32, gain: &Gain) {
+    push_with(out, distance, |out| put::<ROW_COUNT_BITS>(out, gain));
 }
 
-/// Like [`push`], and writes the same bytes.
+/// Like [`push`], but faster for a [`ShortGain`]. Both functions write the same bytes.
 #[inline]
-pub(crate) fn push_short(out: &mut Vec<u8>, rows: u32, gain: &ShortGain<'_>) {
+pub(crate) fn push_short(out: &mut Vec<u8>, distance: u32, gain: &ShortGain<'_>) {
     const MAX_INLINE: u8 = (1 << ROW_COUNT_BITS) - 1;
-    push_with(out, rows, |out| {
+    push_with(out, distance, |out| {
         varint(out, gain.sum.into());
         put_bucket::<ROW_COUNT_BITS>(out, gain.first.0, gain.first.1);
         let mut used = out.len();
+        // A bucket takes at most three bytes: two for the gap and inline count, and one for the
+        // rest of the count.
         out.resize(used + 3 * gain.rest.len(), 0);
         let bytes = out.as_mut_slice();
         for &[gap, count] in gain.rest {
-            let (both, length) = two_bytes(
+            let (encoded, length) = two_bytes(
                 u32::from(gap) << ROW_COUNT_BITS | u32::from((count - 1).min(MAX_INLINE)),
             );
-            bytes[used..used + 2].copy_from_slice(&both);
+            bytes[used..used + 2].copy_from_slice(&encoded);
             used += length;
             if count > MAX_INLINE {
                 bytes[used] = count - 1 - MAX_INLINE;
@@ -59,9 +64,10 @@ pub(crate) fn push_short(out: &mut Vec<u8>, rows: u32, gain: &ShortGain<'_>) {
 
 /// Appends a row whose sum and buckets `write` encodes.
 #[inline]
-fn push_with(out: &mut Vec<u8>, rows: u32, write: impl FnOnce(&mut Vec<u8>)) {
-    varint(out, rows.into());
+fn push_with(out: &mut Vec<u8>, distance: u32, write: impl FnOnce(&mut Vec<u8>)) {
+    varint(out, distance.into());
     let start = out.len();
+    // A placeholder for the length, which is known only after the row is written.
     out.push(0);
     write(out);
     let length = out.len() - start - 1;
@@ -70,11 +76,11 @@ fn push_with(out: &mut Vec<u8>, rows: u32, write: impl FnOnce(&mut Vec<u8>)) {
         return;
     }
     // The length needs more than one byte, so move the row to make space for it.
-    let more = (64 - (length as u64).leading_zeros() as usize).div_ceil(7) - 1;
-    out.extend_from_slice(&[0; 9][..more]);
-    out.copy_within(start + 1..start + 1 + length, start + 1 + more);
-    for (index, byte) in out[start..=start + more].iter_mut().enumerate() {
-        *byte = (length >> (7 * index)) as u8 & 0x7f | if index < more { 0x80 } else { 0 };
+    let extra_bytes = (64 - (length as u64).leading_zeros() as usize).div_ceil(7) - 1;
+    out.extend_from_slice(&[0; 9][..extra_bytes]);
+    out.copy_within(start + 1..start + 1 + length, start + 1 + extra_bytes);
+    for (index, byte) in out[start..=start + extra_bytes].iter_mut().enumerate() {
+        *byte = (length >> (7 * index)) as u8 & 0x7f | if index < extra_bytes { 0x80 } else { 0 };
     }
 }
 
@@ -91,8 +97,8 @@ pub(crate) fn rows(bytes: &[u8], rows: Range<u32>, each: impl FnMut(u32, &Gain))
     rows_from(bytes, &mut Cursor::default(), rows, each);
 }
 
-/// Like [`rows`], but resumes at `cursor`, and leaves it after the last row that was read. Restarts
-/// from the beginning if the cursor is already past the first requested row.
+/// Like [`rows`], but resumes at `cursor`, and moves the cursor past the last row that was read.
+/// Restarts from the beginning if the cursor is already past the first requested row.
 pub(crate) fn rows_from(
     bytes: &[u8],
     cursor: &mut Cursor,
@@ -104,7 +110,7 @@ pub(crate) fn rows_from(
     }
     let (mut rest, mut gain) = (&bytes[cursor.offset..], Gain::default());
     while !rest.is_empty() {
-        let (distance, body) = next(&mut rest);
+        let (distance, body) = take_row(&mut rest);
         let row = cursor.row.wrapping_add(distance);
         if row >= rows.end {
             return;
@@ -121,7 +127,7 @@ pub(crate) fn rows_from(
 pub(crate) fn sum(mut bytes: &[u8], rows: Range<u32>) -> u128 {
     let (mut row, mut sum) = (0_u32, 0_u128);
     while !bytes.is_empty() {
-        let (distance, mut body) = next(&mut bytes);
+        let (distance, mut body) = take_row(&mut bytes);
         row = row.wrapping_add(distance);
         if row >= rows.end {
             break;
@@ -135,29 +141,30 @@ pub(crate) fn sum(mut bytes: &[u8], rows: Range<u32>) -> u128 {
 
 /// Reads the next row into `gain`, and returns its distance from the previous row.
 pub(crate) fn take(bytes: &mut &[u8], gain: &mut Gain) -> u32 {
-    let (distance, body) = next(bytes);
+    let (distance, body) = take_row(bytes);
     take_gain(body, ROW_COUNT_BITS, gain);
     distance
 }
 
 /// Encodes a histogram's cumulative value before its first row.
-pub(crate) fn whole(gain: &Gain) -> Vec<u8> {
+pub(crate) fn encode_cumulative(gain: &Gain) -> Vec<u8> {
     let mut out = Vec::with_capacity(16 + 2 * gain.buckets.len());
-    put::<WHOLE_COUNT_BITS>(&mut out, gain);
+    put::<CUMULATIVE_COUNT_BITS>(&mut out, gain);
     out.shrink_to_fit();
     out
 }
 
-/// Decodes the output of [`whole`].
-pub(crate) fn take_whole(bytes: &[u8]) -> Gain {
+/// Decodes the output of [`encode_cumulative`].
+pub(crate) fn decode_cumulative(bytes: &[u8]) -> Gain {
     // A bucket mostly takes two bytes.
     let mut gain = Gain { buckets: Vec::with_capacity(bytes.len() / 2), sum: 0 };
-    take_gain(bytes, WHOLE_COUNT_BITS, &mut gain);
+    take_gain(bytes, CUMULATIVE_COUNT_BITS, &mut gain);
     gain
 }
 
-/// Returns the next row's distance from the previous row, and its bytes.
-fn next<'a>(bytes: &mut &'a [u8]) -> (u32, &'a [u8]) {
+/// Removes the next row from `bytes`. Returns its distance from the previous row, and its encoded
+/// sum and buckets.
+fn take_row<'a>(bytes: &mut &'a [u8]) -> (u32, &'a [u8]) {
     let distance = take_short(bytes) as u32;
     let length = take_short(bytes).min(bytes.len() as u64) as usize;
     let (body, rest) = bytes.split_at(length);
@@ -165,43 +172,48 @@ fn next<'a>(bytes: &mut &'a [u8]) -> (u32, &'a [u8]) {
     (distance, body)
 }
 
-/// Writes the sum, followed by one varint per bucket. Its upper bits hold the gap to the previous
-/// bucket, and its lower `BITS` bits hold the count minus one. If those bits are all ones, a second
-/// varint holds the rest of the count.
+/// Writes the sum, followed by one varint per bucket. The varint's upper bits hold the gap to the
+/// previous bucket, and its lower `BITS` bits hold the count minus one. If the lower bits are all
+/// ones, a second varint holds the rest of the count.
 fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
     varint(out, gain.sum);
-    let (mut next, max_inline) = (0, (1 << BITS) - 1);
+    let (mut next_ordinal, max_inline) = (0, (1 << BITS) - 1);
     let mut rest = gain.buckets.as_slice();
     while !rest.is_empty() {
-        let (mut buffer, mut used, mut done) = ([0; BUFFER_BYTES + 1], 0, 0);
+        // Collect buckets in the buffer for as long as each fits a varint of two bytes (14 bits).
+        let mut buffer = [0; BUFFER_BYTES + 1];
+        let (mut used_bytes, mut buckets_done) = (0, 0);
         for &(ordinal, count) in rest.iter().take(BUFFER_BYTES / 2) {
-            let (gap, more) = (ordinal - next, count - 1);
-            if more >= max_inline || gap >= 1 << (14 - BITS) {
+            let (gap, count_minus_one) = (ordinal - next_ordinal, count - 1);
+            if count_minus_one >= max_inline || gap >= 1 << (14 - BITS) {
                 break;
             }
-            let (bytes, length) = two_bytes(gap << BITS | more as u32);
+            let (bytes, length) = two_bytes(gap << BITS | count_minus_one as u32);
             // The modulo never changes the index, but it eliminates the bounds check.
-            buffer[used % BUFFER_BYTES..][..2].copy_from_slice(&bytes);
-            used += length;
-            done += 1;
-            next = ordinal + 1;
+            buffer[used_bytes % BUFFER_BYTES..][..2].copy_from_slice(&bytes);
+            used_bytes += length;
+            buckets_done += 1;
+            next_ordinal = ordinal + 1;
         }
-        out.extend_from_slice(&buffer[..used]);
-        if let Some(&(ordinal, count)) = rest.get(done).filter(|_| done < BUFFER_BYTES / 2) {
-            put_bucket::<BITS>(out, ordinal - next, count);
-            done += 1;
-            next = ordinal + 1;
+        out.extend_from_slice(&buffer[..used_bytes]);
+        // If the loop stopped early, the next bucket needs the general encoding.
+        let stopped_early = buckets_done < BUFFER_BYTES / 2;
+        if let Some(&(ordinal, count)) = rest.get(buckets_done).filter(|_| stopped_early) {
+            put_bucket::<BITS>(out, ordinal - next_ordinal, count);
+            buckets_done += 1;
+            next_ordinal = ordinal + 1;
         }
-        rest = &rest[done..];
+        rest = &rest[buckets_done..];
     }
 }
 
+/// Writes one bucket in the format of [`put`], for any gap and count.
 #[inline]
 fn put_bucket<const BITS: u32>(out: &mut Vec<u8>, gap: u32, count: u64) {
-    let (more, max_inline) = (count - 1, (1 << BITS) - 1);
-    varint(out, (u64::from(gap) << BITS | more.min(max_inline)).into());
-    if more >= max_inline {
-        varint(out, (more - max_inline).into());
+    let (count_minus_one, max_inline) = (count - 1, (1 << BITS) - 1);
+    varint(out, (u64::from(gap) << BITS | count_minus_one.min(max_inline)).into());
+    if count_minus_one >= max_inline {
+        varint(out, (count_minus_one - max_inline).into());
     }
 }
 
@@ -209,10 +221,12 @@ fn put_bucket<const BITS: u32>(out: &mut Vec<u8>, gap: u32, count: u64) {
 /// because a branch would be mispredicted half of the time.
 #[inline(always)]
 fn two_bytes(value: u32) -> ([u8; 2], usize) {
-    let longer = u32::from(value >= 0x80);
-    (((value + (value & !0x7f) + (longer << 7)) as u16).to_le_bytes(), 1 + longer as usize)
+    let is_long = u32::from(value >= 0x80);
+    // Adding the bits above the lowest seven to themselves moves them into the second byte.
+    (((value + (value & !0x7f) + (is_long << 7)) as u16).to_le_bytes(), 1 + is_long as usize)
 }
 
+/// Reads what [`put`] wrote into `gain`. `bits` is the number of bits for an inline count.
 fn take_gain(mut bytes: &[u8], bits: u32, gain: &mut Gain) {
     gain.buckets.clear();
     gain.sum = take_varint(&mut bytes);
@@ -220,19 +234,20 @@ fn take_gain(mut bytes: &[u8], bits: u32, gain: &mut Gain) {
         // Most buckets take one byte. This avoids growing the list in several steps.
         gain.buckets.reserve(bytes.len());
     }
-    let (mut next, max_inline) = (0u32, (1 << bits) - 1);
+    let (mut next_ordinal, max_inline) = (0u32, (1 << bits) - 1);
     while !bytes.is_empty() {
         let combined = take_short(&mut bytes);
-        let ordinal = next.wrapping_add((combined >> bits) as u32);
-        let mut more = combined & max_inline;
-        if more == max_inline {
-            more = more.wrapping_add(take_short(&mut bytes));
+        let ordinal = next_ordinal.wrapping_add((combined >> bits) as u32);
+        let mut count_minus_one = combined & max_inline;
+        if count_minus_one == max_inline {
+            count_minus_one = count_minus_one.wrapping_add(take_short(&mut bytes));
         }
-        gain.buckets.push((ordinal, more.wrapping_add(1)));
-        next = ordinal.wrapping_add(1);
+        gain.buckets.push((ordinal, count_minus_one.wrapping_add(1)));
+        next_ordinal = ordinal.wrapping_add(1);
     }
 }
 
+/// Writes a varint: seven bits per byte, lowest first.
 #[inline]
 pub(crate) fn varint(out: &mut Vec<u8>, mut value: u128) {
     while value >= 0x80 {
@@ -247,14 +262,15 @@ pub(crate) fn varint(out: &mut Vec<u8>, mut value: u128) {
 fn take_short(bytes: &mut &[u8]) -> u64 {
     match **bytes {
         [first, second, ..] if first & second < 0x80 => {
-            let longer = first >> 7;
-            *bytes = &bytes[1 + usize::from(longer)..];
-            u64::from(first & 0x7f) | u64::from(second & longer.wrapping_neg()) << 7
+            let is_long = first >> 7;
+            *bytes = &bytes[1 + usize::from(is_long)..];
+            u64::from(first & 0x7f) | u64::from(second & is_long.wrapping_neg()) << 7
         }
         _ => take_varint(bytes) as u64,
     }
 }
 
+/// Reads what [`varint`] wrote. Stops early at the end of `bytes`.
 pub(crate) fn take_varint(bytes: &mut &[u8]) -> u128 {
     let mut value = 0;
     for shift in (0..128).step_by(7) {

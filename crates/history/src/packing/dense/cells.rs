@@ -1,4 +1,8 @@
-//! The counts of a gain, laid out by stretch.
+//! The bucket counts of a histogram's increase, as an array that is indexed by position.
+//!
+//! The array covers only certain *stretches*, which are groups of [`STRETCH`] adjacent buckets. A
+//! *cell* is the count of one bucket in the array. Outside the array, a bucket is an
+//! `(ordinal, count)` pair, where the ordinal is the bucket's index in the whole histogram.
 
 use crate::packing::dense::{STRETCH, Stretches};
 
@@ -33,7 +37,8 @@ impl Cells {
         total
     }
 
-    /// Moves the counts to `buckets`, and calls `each` with the index and count of each.
+    /// Replaces the contents of `buckets` with the non-zero counts, and resets those counts to
+    /// zero. Calls `each` with the index in `self.counts` and the value of every count it moves.
     #[inline]
     pub(super) fn drain(
         &mut self,
@@ -46,7 +51,8 @@ impl Cells {
             if !std::mem::take(filled) {
                 continue;
             }
-            let (start, first_ordinal) = (stretch * STRETCH, stretches.0[stretch] * STRETCH as u32);
+            let start = stretch * STRETCH;
+            let first_ordinal = stretches.0[stretch] * STRETCH as u32;
             for (offset, cell) in self.counts[start..][..STRETCH].iter_mut().enumerate() {
                 let count = std::mem::take(cell);
                 if count > 0 {

@@ -1,19 +1,22 @@
 //! Codes the count of a bucket, given its expected count.
 //!
-//! A small count is a series of binary decisions, whose probabilities start from a Poisson
-//! distribution. A large count is coded as its distance from the expectation. All probabilities
-//! adapt.
+//! If the expectation is small, the count is coded in unary, as a series of decisions: "is it above
+//! 0?", "is it above 1?", and so on. Their probabilities start from a Poisson or binomial
+//! distribution. If the expectation is large, the count's distance from it is coded instead. All
+//! probabilities adapt to the counts that were coded before.
+//!
+//! The [parent module](super) defines the terms *code*, *segment* and *stretch*.
 
 use crate::packing::bits::{unzigzag, zigzag};
-use crate::packing::dense::range::{Coder, Numbers, Probability, length, mantissa};
+use crate::packing::dense::range::{Coder, Numbers, Probability, code_length, code_mantissa};
 
 /// The smallest expected count is 2 to this power, in units of 2⁻¹⁶. That is a count of 2⁻¹⁰, and
 /// lower expectations are rounded up to it.
 const MIN_EXPONENT: u32 = 6;
-/// The number of classes of small expectations: four per power of two, up to an expectation of six.
-const SMALL: usize = 50;
+/// The number of [classes](class) of small expectations, which are those below a count of six.
+const SMALL_CLASSES: usize = 50;
 /// The number of classes of large expectations, up to 2¹².
-const LARGE: usize = 36;
+const LARGE_CLASSES: usize = 36;
 /// Counts below this are coded in unary.
 const UNARY_COUNTS: usize = 14;
 
@@ -26,7 +29,8 @@ pub(crate) const fn class(expected: u64) -> usize {
 }
 
 /// Returns the expected count in the middle of a class.
-const fn middle(class: usize) -> f64 {
+const fn class_middle(class: usize) -> f64 {
+    // Class 0 starts at a count of 1/1024, and each class is a quarter of a power of two wide.
     let mut middle = (4.5 + (class % 4) as f64) / 4.0 / 1024.0;
     let mut exponent = 0;
     while exponent < class / 4 {
@@ -36,7 +40,8 @@ const fn middle(class: usize) -> f64 {
     middle
 }
 
-/// Computes `exp(-x)`. It is evaluated at compile time, so the result is the same on every machine.
+/// Computes `exp(-x)` from the first 60 terms of the Taylor series of `exp(x)`. It is evaluated at
+/// compile time, so the result is the same on every machine.
 const fn exp_neg(x: f64) -> f64 {
     let (mut sum, mut term, mut index) = (1.0, 1.0, 1);
     while index < 60 {
@@ -47,13 +52,15 @@ const fn exp_neg(x: f64) -> f64 {
     1.0 / sum
 }
 
+/// Converts a `fraction` between 0 and 1 to a probability. The more `observations` it is given, the
+/// more slowly it adapts.
 const fn probability(fraction: f64, observations: u32) -> Probability {
     Probability::of((fraction * 65_536.0) as u32, observations)
 }
 
 /// The number of *phases*. A row takes some fraction of its segment's remaining values, so its
-/// count in each bucket follows a binomial distribution. The phase classifies that fraction. In the
-/// first phase, the fraction is small enough for the Poisson approximation.
+/// count in each bucket follows a binomial distribution. The phase is a coarse measure of that
+/// fraction; see [`phase`]. In phase 0, the fraction is small enough for the Poisson approximation.
 pub(crate) const PHASES: usize = 3;
 /// An extra phase for buckets that have always been empty. It starts from Poisson probabilities and
 /// adapts separately.
@@ -62,7 +69,8 @@ pub(crate) const ALWAYS_EMPTY: usize = PHASES;
 const PHASE_FRACTIONS: [(f64, f64); PHASES + 1] =
     [(0.0, 0.0), (0.2, 0.223_144), (0.5, std::f64::consts::LN_2), (0.0, 0.0)];
 
-/// The phase for taking `wanted` of the `rest` remaining values.
+/// The phase of a row that takes `wanted` of its segment's `rest` remaining values: 0 below an
+/// eighth, 1 below three eighths, and otherwise 2.
 pub(crate) fn phase(wanted: u64, rest: u64) -> usize {
     match (8 * u128::from(wanted), u128::from(rest)) {
         (wanted, rest) if wanted < rest => 0,
@@ -72,25 +80,27 @@ pub(crate) fn phase(wanted: u64, rest: u64) -> usize {
 }
 
 /// For each phase, class and `n`, the probability that a count of at least `n` exceeds `n`.
-const SMALL_PROBABILITIES: [[[Probability; UNARY_COUNTS]; SMALL]; PHASES + 1] = {
-    let mut all = [[[Probability::EVEN; UNARY_COUNTS]; SMALL]; PHASES + 1];
+const SMALL_PROBABILITIES: [[[Probability; UNARY_COUNTS]; SMALL_CLASSES]; PHASES + 1] = {
+    let mut all = [[[Probability::EVEN; UNARY_COUNTS]; SMALL_CLASSES]; PHASES + 1];
     let mut index = 0;
-    while index < all.len() * SMALL {
-        all[index / SMALL][index % SMALL] =
-            probabilities_of(middle(index % SMALL), PHASE_FRACTIONS[index / SMALL]);
+    while index < all.len() * SMALL_CLASSES {
+        let (phase, class) = (index / SMALL_CLASSES, index % SMALL_CLASSES);
+        all[phase][class] = probabilities_of(class_middle(class), PHASE_FRACTIONS[phase]);
         index += 1;
     }
     all
 };
 
-/// The entry of [`SMALL_PROBABILITIES`] for one expectation and phase.
+/// The entry of [`SMALL_PROBABILITIES`] for one expectation and phase. The second argument is the
+/// phase's entry in [`PHASE_FRACTIONS`].
 const fn probabilities_of(
     expected: f64,
     (fraction, neg_log): (f64, f64),
 ) -> [Probability; UNARY_COUNTS] {
     let mut all = [Probability::EVEN; UNARY_COUNTS];
-    let poisson = fraction == 0.0;
-    let exactly = exp_neg(if poisson { expected } else { expected / fraction * neg_log });
+    let is_poisson = fraction == 0.0;
+    // The probability of a count of zero. The binomial case has `expected / fraction` trials.
+    let exactly = exp_neg(if is_poisson { expected } else { expected / fraction * neg_log });
     // The probabilities that the count is exactly `index`, and that it is at least `index`.
     let (mut index, mut exactly, mut at_least) = (0, exactly, 1.0);
     while index < UNARY_COUNTS {
@@ -99,7 +109,7 @@ const fn probabilities_of(
         at_least = if at_least - exactly > 1e-9 { at_least - exactly } else { 1e-9 };
         let last = index as f64;
         index += 1;
-        exactly = if poisson {
+        exactly = if is_poisson {
             exactly * expected / index as f64
         } else if expected / fraction > last {
             exactly * (expected / fraction - last) / index as f64 * fraction / (1.0 - fraction)
@@ -110,10 +120,10 @@ const fn probabilities_of(
     all
 }
 
-/// A stretch whose expected count is at least this, in units of 2⁻¹⁶, is coded without a flag that
-/// tells whether it is empty.
+/// A stretch with a low expected count starts with a flag for whether it has any values. If the
+/// expected count is at least this, in units of 2⁻¹⁶, the flag is omitted.
 pub(crate) const MIN_UNFLAGGED_COUNT: u64 = 2 << 16;
-/// The number of classes in [`FIRST_NON_EMPTY`].
+/// The number of inner indices of [`FIRST_NON_EMPTY`].
 pub(crate) const RATIOS: usize = 40;
 
 /// For each phase and class, the probability that a stretch is not empty.
@@ -123,20 +133,20 @@ pub(crate) const NON_EMPTY: [[Probability; class(MIN_UNFLAGGED_COUNT) + 1]; PHAS
     while index < PHASES * all[0].len() {
         let class = index % all[0].len();
         all[index / all[0].len()][class] =
-            probabilities_of(middle(class), PHASE_FRACTIONS[index / all[0].len()])[0];
+            probabilities_of(class_middle(class), PHASE_FRACTIONS[index / all[0].len()])[0];
         index += 1;
     }
     all
 };
 
 /// The probability that a bucket is the first non-empty one of its stretch. The outer index grows
-/// with the stretch's expected count. The inner index is the difference between the bucket's class
-/// and that of the rest of the stretch.
+/// with the stretch's expected count. The inner index is the class of the rest of the stretch,
+/// including the bucket, minus the bucket's class. It measures the ratio of their expected counts.
 pub(crate) const FIRST_NON_EMPTY: [[Probability; RATIOS]; 4] = {
     let mut all = [[Probability::EVEN; RATIOS]; 4];
     let mut index = 0;
     while index < 4 * RATIOS {
-        let ratio = middle(0) / middle(index % RATIOS);
+        let ratio = class_middle(0) / class_middle(index % RATIOS);
         all[index / RATIOS][index % RATIOS] =
             probability(if ratio < 0.98 { ratio } else { 0.98 }, 4);
         index += 1;
@@ -147,13 +157,14 @@ pub(crate) const FIRST_NON_EMPTY: [[Probability; RATIOS]; 4] = {
 /// The adaptive probabilities for counts.
 #[derive(Clone, Debug)]
 pub(crate) struct Counts {
-    small: [[[Probability; UNARY_COUNTS]; SMALL]; PHASES + 1],
+    /// For a small expectation: the unary decisions. See [`SMALL_PROBABILITIES`].
+    small: [[[Probability; UNARY_COUNTS]; SMALL_CLASSES]; PHASES + 1],
     /// Codes the part of a count that exceeds the unary range.
     escaped: Numbers,
-    /// For a large count: the bit length of its distance from the expectation, by phase and class.
-    large: [[[Probability; 24]; LARGE]; PHASES + 1],
+    /// For a large expectation: the bit length of the count's distance from it, by phase and class.
+    large: [[[Probability; 24]; LARGE_CLASSES]; PHASES + 1],
     /// The two bits after the leading one of that distance, by bit length.
-    heads: [[Probability; 3]; 65],
+    top_bits: [[Probability; 3]; 65],
 }
 
 impl Counts {
@@ -161,13 +172,13 @@ impl Counts {
         Counts {
             small: SMALL_PROBABILITIES,
             escaped: Numbers::NEW,
-            large: [[[Probability::EVEN; 24]; LARGE]; PHASES + 1],
-            heads: [[Probability::EVEN; 3]; 65],
+            large: [[[Probability::EVEN; 24]; LARGE_CLASSES]; PHASES + 1],
+            top_bits: [[Probability::EVEN; 3]; 65],
         }
     }
 
-    /// Codes a count in `least..=most`. `expected` is in units of 2⁻¹⁶, and `phase` may be
-    /// [`ALWAYS_EMPTY`].
+    /// Codes a count in `least..=most`. `expected` is in units of 2⁻¹⁶. `phase` is a result of
+    /// [`phase`], or [`ALWAYS_EMPTY`].
     pub(crate) fn code(
         &mut self,
         coder: &mut impl Coder,
@@ -177,23 +188,24 @@ impl Counts {
         count: u64,
     ) -> u64 {
         let class = class(expected);
-        if class >= SMALL {
+        if class >= SMALL_CLASSES {
             let predicted = (expected >> 16) as i64;
             let offset = zigzag((count as i64).wrapping_sub(predicted));
-            let probabilities = &mut self.large[phase][(class - SMALL).min(LARGE - 1)];
-            let length = length(coder, probabilities, offset);
-            let offset = mantissa(coder, &mut self.heads[length as usize], length, offset);
+            let large_class = (class - SMALL_CLASSES).min(LARGE_CLASSES - 1);
+            let probabilities = &mut self.large[phase][large_class];
+            let length = code_length(coder, probabilities, offset);
+            let offset = code_mantissa(coder, &mut self.top_bits[length as usize], length, offset);
             let count = predicted.wrapping_add(unzigzag(offset)).max(0) as u64;
             return count.clamp(least, most);
         }
-        let decided = (UNARY_COUNTS as u64).min(most);
+        let unary_end = (UNARY_COUNTS as u64).min(most);
         let probabilities = &mut self.small[phase][class];
-        for index in least..decided {
+        for index in least..unary_end {
             if !coder.bit(&mut probabilities[index as usize], count > index) {
                 return index;
             }
         }
-        let lower_bound = least.max(decided);
+        let lower_bound = least.max(unary_end);
         if lower_bound == most {
             return most;
         }

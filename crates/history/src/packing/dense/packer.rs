@@ -1,4 +1,7 @@
 //! Compresses a block incrementally, a few segments at a time.
+//!
+//! A *block* holds a histogram's increase in each of its rows, and a *segment* is a group of
+//! consecutive rows of the block. The [parent module](super) describes the encoding.
 
 use crate::packing::dense::range::{Coder, Probability, RangeWriter};
 use crate::packing::dense::segment::Segment;
@@ -14,7 +17,8 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 /// The fixed work of compressing a row, as an equivalent number of bytes.
 pub(crate) const ROW_WORK: usize = 100;
 
-/// Incrementally compresses a histogram's base value and the plain-encoded rows of a block.
+/// Incrementally compresses the [`plain`]-encoded rows of a block, together with the histogram's
+/// *base*, which is its cumulative value before the block.
 #[derive(Debug)]
 pub(crate) struct Packer {
     precision: Precision,
@@ -27,10 +31,11 @@ pub(crate) struct Packer {
     /// The number of rows per segment.
     segment_rows: u32,
     /// The first row of the next segment.
-    first: u32,
-    /// The number of input bytes consumed, and the last row in them.
-    done: usize,
-    row: u32,
+    next_segment_start: u32,
+    /// The number of bytes of the plain-encoded rows that have been consumed.
+    consumed_bytes: usize,
+    /// The index of the last row that has been consumed.
+    last_row: u32,
     /// The exclusive end row and the encoded rows of each segment.
     pieces: Vec<(u32, Vec<u8>)>,
 }
@@ -42,26 +47,29 @@ impl Packer {
         base: Option<&Gain>,
         plain_rows: &[u8],
     ) -> Option<Packer> {
-        let sum = |gain: &Gain| {
-            gain.buckets.iter().try_fold(0u64, |sum, bucket| sum.checked_add(bucket.1))
+        let value_count = |gain: &Gain| {
+            gain.buckets.iter().try_fold(0u64, |count, bucket| count.checked_add(bucket.1))
         };
-        if base.is_some_and(|base| sum(base).is_none_or(|sum| sum > MAX_BASE_VALUES)) {
+        if base.is_some_and(|base| value_count(base).is_none_or(|count| count > MAX_BASE_VALUES)) {
             return None;
         }
         let (mut stretches, mut values) = (Stretches::default(), Some(0u64));
         plain::rows(plain_rows, 0..u32::MAX, |_, gain| {
-            values = values.zip(sum(gain)).and_then(|(values, more)| values.checked_add(more));
+            values =
+                values.zip(value_count(gain)).and_then(|(values, more)| values.checked_add(more));
             stretches.add(&gain.buckets);
         });
         let mut header =
             Header { values: values.filter(|values| *values <= MAX_BLOCK_VALUES)?, stretches };
         let mut coder = RangeWriter::new();
+        // The first bit is set if the block has a base.
         coder.one_of(2, base.is_some().into());
         if let Some(base) = base {
             code_base(&mut coder, precision, &mut base.clone());
         }
         header.code(&mut coder, precision, base);
-        let (segment_rows, stretches) = (rows_per_segment(header.values), header.stretches.clone());
+        let segment_rows = rows_per_segment(header.values);
+        let stretches = header.stretches.clone();
         let model = Model::new(precision, header, base);
         Some(Packer {
             precision,
@@ -70,22 +78,22 @@ impl Packer {
             is_full: FULL_SEGMENT,
             stretches,
             segment_rows,
-            first: 0,
-            done: 0,
-            row: 0,
+            next_segment_start: 0,
+            consumed_bytes: 0,
+            last_row: 0,
             pieces: Vec::new(),
         })
     }
 
-    /// Compresses segments until about `bytes` of work is done, counting each row's size plus
-    /// [`ROW_WORK`]. `plain_rows` must be the same in every call. Returns the work done, which is 0
-    /// only if the whole block was already compressed.
-    pub(crate) fn advance(&mut self, plain_rows: &[u8], bytes: usize) -> usize {
-        if self.first >= HISTORY_BLOCK_ROWS as u32 {
+    /// Compresses segments until the work done reaches `max_work`. The work of a row is its size in
+    /// bytes plus [`ROW_WORK`]. `plain_rows` must be the same in every call. Returns the work done,
+    /// which is 0 only if the whole block was already compressed.
+    pub(crate) fn advance(&mut self, plain_rows: &[u8], max_work: usize) -> usize {
+        if self.next_segment_start >= HISTORY_BLOCK_ROWS as u32 {
             return 0;
         }
         let mut work = 0;
-        while self.first < HISTORY_BLOCK_ROWS as u32 && work < bytes {
+        while self.next_segment_start < HISTORY_BLOCK_ROWS as u32 && work < max_work {
             work += self.pack_segment(plain_rows);
         }
         work.max(1)
@@ -93,46 +101,50 @@ impl Packer {
 
     /// Compresses the next segment, and returns the work done.
     fn pack_segment(&mut self, plain_rows: &[u8]) -> usize {
-        let from = self.done;
-        let (mut next, end) = (self.first, self.first + self.segment_rows);
-        self.first = end;
+        let start_offset = self.consumed_bytes;
+        let mut next_row = self.next_segment_start;
+        let end = self.next_segment_start + self.segment_rows;
+        self.next_segment_start = end;
         let mut rows = Vec::new();
-        while self.done < plain_rows.len() {
-            let (mut rest, mut gain) = (&plain_rows[self.done..], Gain::default());
-            let row = self.row.wrapping_add(plain::take(&mut rest, &mut gain));
+        while self.consumed_bytes < plain_rows.len() {
+            let (mut rest, mut gain) = (&plain_rows[self.consumed_bytes..], Gain::default());
+            let row = self.last_row.wrapping_add(plain::take(&mut rest, &mut gain));
             if row >= end {
                 break;
             }
-            self.row = row;
-            self.done = plain_rows.len() - rest.len();
+            self.last_row = row;
+            self.consumed_bytes = plain_rows.len() - rest.len();
             rows.push((row, gain));
         }
         let row_count = rows.len() as u64;
         code_row_count(&mut self.coder, &mut self.is_full, self.segment_rows, row_count);
-        let work = self.done - from + ROW_WORK * rows.len();
+        let work = self.consumed_bytes - start_offset + ROW_WORK * rows.len();
         if row_count == 0 {
             return work;
         }
-        let (mut cells, mut whole) = (Cells::new(&self.stretches), Gain::default());
+        let (mut cells, mut total) = (Cells::new(&self.stretches), Gain::default());
         for (_, gain) in &rows {
             cells.add(&self.stretches, &gain.buckets);
-            whole.sum = whole.sum.wrapping_add(gain.sum);
+            total.sum = total.sum.wrapping_add(gain.sum);
         }
-        cells.drain(&self.stretches, &mut whole.buckets, |_, _| {});
-        let mut segment = Segment::new(self.precision, &self.stretches, row_count, &whole);
-        self.model.code(&mut self.coder, &mut whole);
+        cells.drain(&self.stretches, &mut total.buckets, |_, _| {});
+        let mut segment = Segment::new(self.precision, &self.stretches, row_count, &total);
+        self.model.code(&mut self.coder, &mut total);
         let mut coder = RangeWriter::new();
         for (row, gain) in &mut rows {
-            segment.code(&mut coder, next, row, u32::MAX, gain);
-            next = *row + 1;
+            segment.code(&mut coder, next_row, row, u32::MAX, gain);
+            next_row = *row + 1;
         }
         self.pieces.push((end, coder.finish()));
         work
     }
 
+    /// Returns the compressed block: the segment totals, and then the rows of each segment. Each of
+    /// these pieces has a length prefix, unless its segment ends the block.
     pub(crate) fn finish(self) -> Vec<u8> {
-        let (mut out, main) = (Vec::new(), self.coder.finish());
-        for (end, piece) in std::iter::once((0, main)).chain(self.pieces) {
+        let mut out = Vec::new();
+        let totals = self.coder.finish();
+        for (end, piece) in std::iter::once((0, totals)).chain(self.pieces) {
             if end < HISTORY_BLOCK_ROWS as u32 {
                 plain::varint(&mut out, piece.len() as u128);
             }

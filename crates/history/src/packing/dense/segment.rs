@@ -1,9 +1,12 @@
 //! Codes the rows of one segment, given their total.
 //!
-//! The rows divide the total among themselves, bucket by bucket. A row is predicted to take its
-//! share of the remainder and cannot exceed that remainder; the last row takes the rest, which
-//! needs no bytes. Storing the total is therefore almost free, and a reader that needs the whole
-//! segment can skip its rows.
+//! A *segment* is a group of consecutive rows, each of which is an increase of a histogram. A
+//! *stretch* is a group of adjacent buckets. See the [parent module](super).
+//!
+//! Each row is subtracted from the total once it is coded. What remains in a bucket both predicts
+//! and bounds the next row's count in that bucket. The last row equals the remainder, so its counts
+//! need no bytes. Storing the total therefore adds almost nothing to the size, and a reader that
+//! needs only the total can skip the rows.
 
 use crate::packing::dense::counts::{
     Counts, FIRST_NON_EMPTY, MIN_UNFLAGGED_COUNT, NON_EMPTY, PHASES, RATIOS, class, phase,
@@ -19,10 +22,10 @@ pub(crate) struct Segment<'a> {
     precision: Precision,
     stretches: &'a Stretches,
     /// The number of rows that remain, and their sum.
-    rows: u64,
-    sum: u128,
+    rows_left: u64,
+    sum_left: u128,
     /// The remaining counts per bucket, per stretch and in total.
-    left: Vec<u64>,
+    bucket_left: Vec<u64>,
     stretch_left: Vec<u64>,
     all_left: u64,
     /// The row's counts. Empty between rows.
@@ -34,123 +37,132 @@ pub(crate) struct Segment<'a> {
     /// Codes the count of a bucket.
     counts: Counts,
     /// The probabilities that a stretch has any values.
-    any: [[Probability; class(MIN_UNFLAGGED_COUNT) + 1]; PHASES],
+    non_empty: [[Probability; class(MIN_UNFLAGGED_COUNT) + 1]; PHASES],
     /// The probabilities that a bucket is the first non-empty one of its stretch.
-    firsts: [[Probability; RATIOS]; 4],
+    first_non_empty: [[Probability; RATIOS]; 4],
     sums: Sums,
 }
 
 impl<'a> Segment<'a> {
-    /// Creates a segment of `rows` rows that add up to `whole`, whose buckets all lie in
+    /// Creates a segment of `rows` rows that add up to `total`, whose buckets all lie in
     /// `stretches`.
     pub(crate) fn new(
         precision: Precision,
         stretches: &'a Stretches,
         rows: u64,
-        whole: &Gain,
+        total: &Gain,
     ) -> Segment<'a> {
-        let left = stretches.spread(&whole.buckets);
+        let bucket_left = stretches.spread(&total.buckets);
         let stretch_left: Vec<u64> =
-            left.chunks_exact(STRETCH).map(|cells| cells.iter().sum()).collect();
+            bucket_left.chunks_exact(STRETCH).map(|cells| cells.iter().sum()).collect();
         Segment {
             precision,
             stretches,
-            rows,
-            sum: whole.sum,
+            rows_left: rows,
+            sum_left: total.sum,
             all_left: stretch_left.iter().sum(),
             cells: Cells::new(stretches),
-            left,
+            bucket_left,
             stretch_left,
             gaps: Numbers::NEW,
             totals: Counts::new(),
             counts: Counts::new(),
-            any: NON_EMPTY,
-            firsts: FIRST_NON_EMPTY,
+            non_empty: NON_EMPTY,
+            first_non_empty: FIRST_NON_EMPTY,
             sums: Sums::new(),
         }
     }
 
-    /// Codes one row: the distance of its index `row` from `next`, its counts and its sum. `next`
-    /// is the lowest index that the row can have. Returns `false` if no rows remain or the row is
-    /// not before `until`.
+    /// Codes one row: its index `row`, and the counts and sum in `gain`. The index is coded as its
+    /// distance from `min_row`, the lowest index that the row can have. Returns `false` if no rows
+    /// remain, or if the index is `end_row` or higher.
     pub(crate) fn code(
         &mut self,
         coder: &mut impl Coder,
-        next: u32,
+        min_row: u32,
         row: &mut u32,
-        until: u32,
+        end_row: u32,
         gain: &mut Gain,
     ) -> bool {
-        if self.rows == 0 {
+        if self.rows_left == 0 {
             return false;
         }
-        let gap = self.gaps.code(coder, u64::from(row.wrapping_sub(next)));
-        *row = next.saturating_add(gap.min(u32::MAX.into()) as u32);
-        if *row >= until {
+        let gap = self.gaps.code(coder, u64::from(row.wrapping_sub(min_row)));
+        *row = min_row.saturating_add(gap.min(u32::MAX.into()) as u32);
+        if *row >= end_row {
             return false;
         }
         let mut total = self.cells.add(self.stretches, &gain.buckets);
-        let is_last_row = self.rows == 1;
+        let is_last_row = self.rows_left == 1;
         if is_last_row {
             total = self.all_left;
         } else {
-            let predicted = (u128::from(self.all_left) << 16) / u128::from(self.rows);
+            let predicted = (u128::from(self.all_left) << 16) / u128::from(self.rows_left);
             total = self.totals.code(coder, 0, predicted as u64, (0, self.all_left), total);
         }
         self.code_cells(coder, total);
         self.cells.drain(self.stretches, &mut gain.buckets, |index, count| {
-            self.left[index] -= count;
+            self.bucket_left[index] -= count;
             self.stretch_left[index / STRETCH] -= count;
             self.all_left -= count;
         });
         if is_last_row {
-            gain.sum = self.sum;
+            gain.sum = self.sum_left;
         } else {
             self.sums.code(coder, self.precision, total, gain);
         }
-        self.sum = self.sum.wrapping_sub(gain.sum);
-        self.rows -= 1;
+        self.sum_left = self.sum_left.wrapping_sub(gain.sum);
+        self.rows_left -= 1;
         true
     }
 
-    /// Codes the distribution of a row's values over the buckets. A bucket takes at most its
-    /// remainder, and at least what the later buckets cannot hold.
+    /// Codes the distribution of a row's values over the buckets. A bucket's count is at most the
+    /// segment's remainder in that bucket, and at least the number of values that do not fit into
+    /// the remainders of the later buckets.
     fn code_cells(&mut self, coder: &mut impl Coder, total: u64) {
-        // `wanted` counts the row's values that are not placed yet, and `rest` counts the segment's
-        // remaining values in the buckets that are not visited yet.
-        let (mut wanted, mut rest) = (total, self.all_left);
+        // `unplaced` counts the row's values that are not placed yet. `available` counts the
+        // segment's remaining values in the buckets that are not visited yet.
+        let (mut unplaced, mut available) = (total, self.all_left);
         for index in 0..self.stretches.0.len() {
-            if wanted == 0 {
+            if unplaced == 0 {
                 break;
             }
-            let own = self.stretch_left[index];
-            if own == 0 {
+            let stretch_total = self.stretch_left[index];
+            if stretch_total == 0 {
                 continue;
             }
-            let share = Share::new(wanted, rest);
-            let (expected, phase) = (share.of(own), phase(wanted, rest));
-            let has_flag = expected < MIN_UNFLAGGED_COUNT && wanted <= rest - own;
+            let mut share = Share::new(unplaced, available);
+            let expected = share.of(stretch_total);
+            let phase = phase(unplaced, available);
+            // A stretch with few expected values starts with a flag for whether it has any. No flag
+            // is needed if the later stretches cannot hold all unplaced values.
+            let has_flag = expected < MIN_UNFLAGGED_COUNT && unplaced <= available - stretch_total;
             let filled = &mut self.cells.filled[index];
-            *filled = !has_flag || coder.bit(&mut self.any[phase][class(expected)], *filled);
+            *filled = !has_flag || coder.bit(&mut self.non_empty[phase][class(expected)], *filled);
             if !*filled {
-                rest -= own;
+                available -= stretch_total;
                 continue;
             }
+            // Twelve classes are a factor of eight in the expected count.
             let density_class = (class(expected) / 12).min(3);
-            let (mut left_in_stretch, mut is_empty_so_far, mut share) = (own, has_flag, share);
+            let mut left_in_stretch = stretch_total;
+            let mut is_empty_so_far = has_flag;
             let cells = self.cells.counts[index * STRETCH..][..STRETCH].iter_mut();
-            for (cell, &left) in cells.zip(&self.left[index * STRETCH..][..STRETCH]) {
+            for (cell, &left) in cells.zip(&self.bucket_left[index * STRETCH..][..STRETCH]) {
                 if left == 0 {
                     continue;
                 }
-                let least = wanted.saturating_sub(rest - left);
-                let most = left.min(wanted);
+                let least = unplaced.saturating_sub(available - left);
+                let most = left.min(unplaced);
                 let predicted = share.of(left);
                 let count = if least == most {
                     least
                 } else if is_empty_so_far && least == 0 {
+                    // The stretch has a value, so code whether this is its first non-empty bucket.
+                    // It must be, if no later bucket of the stretch has a remainder.
                     let ratio = class(share.of(left_in_stretch)).saturating_sub(class(predicted));
-                    let probability = &mut self.firsts[density_class][ratio.min(RATIOS - 1)];
+                    let probability =
+                        &mut self.first_non_empty[density_class][ratio.min(RATIOS - 1)];
                     if left_in_stretch == left || coder.bit(probability, *cell > 0) {
                         self.counts.code(coder, phase, predicted, (1, most), *cell)
                     } else {
@@ -160,14 +172,14 @@ impl<'a> Segment<'a> {
                     self.counts.code(coder, phase, predicted, (least, most), *cell)
                 };
                 *cell = count;
-                wanted -= count;
-                rest -= left;
+                unplaced -= count;
+                available -= left;
                 left_in_stretch -= left;
                 if is_empty_so_far && count > 0 {
                     is_empty_so_far = false;
-                    share = Share::new(wanted, rest);
+                    share = Share::new(unplaced, available);
                 }
-                if wanted == 0 {
+                if unplaced == 0 {
                     break;
                 }
             }
