@@ -6,10 +6,11 @@
 //! - pending → inactive: the expression no longer returns the label set;
 //! - firing → resolved: the label set has been absent for `keep_firing_for`.
 //!
-//! Unlike in Prometheus, an alert ends only if its condition was observed to clear
-//! (`resolution.rs`), and a rule that has reached its maximum number of alerts keeps its existing
-//! alerts and omits new ones. A resolved alert is retained for [`RESOLVED_RETENTION`], and may
-//! become pending again.
+//! A resolved alert is retained for [`RESOLVED_RETENTION`], and may become pending again.
+//!
+//! There are two differences from Prometheus. First, an alert does not end merely because its input
+//! data is missing; see `resolution.rs`. Second, a rule that has reached its maximum number of
+//! alerts keeps its existing alerts and omits new ones.
 
 use crate::evaluate::millis;
 use crate::file::Rule;
@@ -28,8 +29,8 @@ pub enum AlertState {
     Pending,
     /// The condition has held for at least the `for` duration.
     Firing,
-    /// The alert was firing and has stopped. Prometheus also calls this state inactive, and reports
-    /// the change to Alertmanager.
+    /// The alert was firing and has stopped. Prometheus has no separate state for such an alert: it
+    /// calls the alert inactive, and reports it to Alertmanager as resolved.
     Resolved,
 }
 
@@ -110,10 +111,13 @@ impl Alert {
 /// State changes, each with the previous state and the updated alert.
 pub(crate) type Changes = Vec<(AlertState, Alert)>;
 
-/// Updates a rule's alerts from the current result of its expression. `results` maps the labels of
-/// each alert to its annotations and value. `max_alerts` limits the number of active alerts. An
-/// alert that is missing from the result ends only if `has_cleared` returns `true` for it. Returns
-/// the state changes, and the number of alerts omitted because of the limit.
+/// Updates a rule's alerts from the current result of its expression.
+///
+/// `results` maps the labels of each alert to its annotations and value. An active alert that is
+/// missing from `results` ends only if `has_cleared` returns `true` for it.
+///
+/// Returns the state changes, and the number of new alerts that were omitted because `max_alerts`
+/// alerts were already active.
 pub(crate) fn advance(
     alerts: &mut BTreeMap<Labels, Alert>,
     results: BTreeMap<Labels, (Labels, f64)>,

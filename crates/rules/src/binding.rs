@@ -9,7 +9,8 @@ use tachometer_support::sync::Mutex;
 /// results, but is slower.
 const MAX_BINDING_BYTES: usize = 256 << 20;
 
-/// Holds the bindings of one rule between its evaluations. The mutex only makes them `Sync`.
+/// Holds the bindings of one rule between its evaluations. The mutex is only there to make the slot
+/// `Sync`.
 #[derive(Debug, Default)]
 pub(crate) struct BindingSlot(Mutex<Option<Box<Bindings>>>);
 
@@ -23,25 +24,27 @@ impl Clone for BindingSlot {
 /// Keeps the bindings of all rules within [`MAX_BINDING_BYTES`] and the memory budget.
 #[derive(Debug, Default)]
 pub(crate) struct BindingBudget {
+    /// The share of the process's memory budget that the bindings may use.
     allowance: Allowance,
+    /// The total size of the bindings of all rules.
     bytes: usize,
 }
 
 impl BindingBudget {
     /// Recomputes the total size of the bindings, because rules may have been replaced since the
     /// last call.
-    pub(crate) fn recount<'a>(&mut self, all: impl Iterator<Item = &'a BindingSlot>) {
-        self.bytes = all.filter_map(|slot| Some(slot.0.lock().as_ref()?.bytes())).sum();
+    pub(crate) fn recount<'a>(&mut self, slots: impl Iterator<Item = &'a BindingSlot>) {
+        self.bytes = slots.filter_map(|slot| Some(slot.0.lock().as_ref()?.bytes())).sum();
         self.allowance.hold(self.bytes);
     }
 
-    /// Calls `evaluate` with the bindings in `slot`, and then releases them if they do not fit.
+    /// Calls `evaluate` with the bindings in `slot`, and then frees them if they exceed the limit.
     pub(crate) fn lend<R>(
         &mut self,
         slot: &mut BindingSlot,
         evaluate: impl FnOnce(&mut Bindings) -> R,
     ) -> R {
-        // The slot is empty meanwhile, so that a panic cannot leave half-updated bindings in it.
+        // Take the bindings out of the slot, so that a panic cannot leave them there half-updated.
         let mut bindings = slot.0.get_mut().take().unwrap_or_default();
         let other_bytes = self.bytes.saturating_sub(bindings.bytes());
         let result = evaluate(&mut bindings);

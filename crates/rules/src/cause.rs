@@ -4,18 +4,21 @@
 //! but the faulty one. [`causes`] therefore uses the labels that name a peer to decide which node
 //! each alert is attributed to.
 //!
-//! - An alert with one of the [`ACCUSED`] labels accuses that node. If the accuser is accused too,
-//!   whichever of the two is involved in more accusations is at fault.
-//! - A node's consensus or network alert about itself is a complaint. It is attributed to the
-//!   group's only faulty node, if there is one, and never to the node that complains.
-//! - If there is an alert about a whole process, with only an `instance` label, the other alerts of
-//!   that process are grouped with it. A fleet (`tacho fleet`) scrapes other processes. The alerts
-//!   of a process that it cannot reach are stale, and accuse no node.
+//! - An alert with one of the [`ACCUSED_LABELS`], such as `peer="3"`, accuses the node that the
+//!   label names. If the accuser is accused too, whichever of the two is involved in more
+//!   accusations is at fault.
+//! - A consensus or network alert that accuses no node is a complaint. If exactly one node of the
+//!   consensus group is at fault, the complaint is attributed to that node. A complaint alone does
+//!   not put the complaining node at fault.
+//! - An alert that names a process but no node is about the whole process. The other alerts of that
+//!   process are grouped with it.
+//! - A fleet monitor (`tacho fleet`) scrapes other processes. If the monitor cannot reach a
+//!   process, the alerts of that process are out of date, and accuse no node.
 //! - A pending alert can share a cause with a firing alert, but does not affect which node is
 //!   blamed for the firing alert.
 //! - A node that has lost its quorum and accuses several peers is cut off, and is the cause of its
-//!   own alerts. Peers that another node also accuses, or that a fleet cannot reach, do not count
-//!   towards this.
+//!   own alerts. A peer is not counted here if another node also accuses it, or if the fleet
+//!   monitor cannot reach it.
 //!
 //! These rules apply within each consensus group. The results are then merged across groups, so
 //! that a node has one cause however many groups it belongs to.
@@ -52,34 +55,34 @@ impl Cause {
     /// ```
     pub fn group_count(&self, alerts: &[&Labels]) -> usize {
         let members = self.alerts.iter().filter_map(|index| alerts.get(*index));
-        let groups = members.map(|labels| GROUPS.map(|name| labels.get(name)));
+        let groups = members.map(|labels| GROUP_LABELS.map(|name| labels.get(name)));
         groups.filter(|group| group.iter().any(Option::is_some)).collect::<BTreeSet<_>>().len()
     }
 }
 
 /// Labels that name the peer an alert accuses.
-const ACCUSED: [&str; 3] = ["peer", "follower", "validator"];
+const ACCUSED_LABELS: [&str; 3] = ["peer", "follower", "validator"];
 /// Labels that name the node that raised an alert.
-const REPORTERS: [&str; 3] = ["replica", "node", "node_id"];
+const REPORTER_LABELS: [&str; 3] = ["replica", "node", "node_id"];
 /// The name of a node whose alerts have neither a node label nor a process label.
 const THIS_NODE: &str = "this node";
 /// Labels that identify a cluster. Nodes of different clusters are unrelated.
-const CLUSTERS: [&str; 4] = ["cluster", "job", "namespace", "region"];
+const CLUSTER_LABELS: [&str; 4] = ["cluster", "job", "namespace", "region"];
 /// Labels that identify a consensus group within a cluster.
-const GROUPS: [&str; 3] = ["group", "shard", "partition"];
-/// Labels that name a process: `instance` in its own alerts, and `source` in a fleet's alerts.
-const PROCESSES: [&str; 2] = ["instance", "source"];
-/// Components in which one node's fault also affects the others.
+const GROUP_LABELS: [&str; 3] = ["group", "shard", "partition"];
+/// Labels that name a process: `instance` in its own alerts, and `source` in a fleet monitor's.
+const PROCESS_LABELS: [&str; 2] = ["instance", "source"];
+/// The values of the `component` label for which one node's fault also affects the other nodes.
 const SHARED_COMPONENTS: [&str; 2] = ["consensus", "network"];
 /// The rank that [`severity`] returns for `critical`.
 const CRITICAL_RANK: usize = 1;
 
-/// The values of [`CLUSTERS`], and the `instance` label. The second field is empty unless it is
-/// needed to distinguish nodes that have the same name.
-type Cluster<'a> = ([&'a str; CLUSTERS.len()], &'a str);
+/// The values of [`CLUSTER_LABELS`], and the `instance` label. The second field is empty unless it
+/// is needed to distinguish nodes that have the same name.
+type Cluster<'a> = ([&'a str; CLUSTER_LABELS.len()], &'a str);
 
-/// A consensus group: its cluster and the values of [`GROUPS`].
-type Group<'a> = (Cluster<'a>, [&'a str; GROUPS.len()]);
+/// A consensus group: its cluster and the values of [`GROUP_LABELS`].
+type Group<'a> = (Cluster<'a>, [&'a str; GROUP_LABELS.len()]);
 
 /// A node as a member of one consensus group: the group and the node's name.
 type Node<'a> = (Group<'a>, &'a str);
@@ -96,7 +99,7 @@ struct Report<'a> {
     labels: &'a Labels,
     is_firing: bool,
     group: Group<'a>,
-    /// The node named by the alert's node label, which is one of [`REPORTERS`].
+    /// The node named by the alert's node label, which is one of [`REPORTER_LABELS`].
     reporter: Option<Node<'a>>,
     /// The node that raised the alert: `reporter`, or its process if it has no node label.
     origin: Node<'a>,
@@ -107,10 +110,11 @@ impl<'a> Report<'a> {
     /// `by_instance` makes the `instance` label part of a node's identity.
     fn new((labels, state): (&'a Labels, AlertState), by_instance: bool) -> Report<'a> {
         let value = |name: &str| labels.get(name).unwrap_or_default();
-        let process = if by_instance { value(PROCESSES[0]) } else { "" };
-        let group = ((CLUSTERS.map(value), process), GROUPS.map(value));
+        let process = if by_instance { value(PROCESS_LABELS[0]) } else { "" };
+        let group = ((CLUSTER_LABELS.map(value), process), GROUP_LABELS.map(value));
         let node = |names: &[&str]| Some((group, names.iter().find_map(|name| labels.get(name))?));
-        let (reporter, accused) = (node(&REPORTERS), node(&ACCUSED));
+        let reporter = node(&REPORTER_LABELS);
+        let accused = node(&ACCUSED_LABELS);
         let origin = reporter.unwrap_or((group, process_of(labels).unwrap_or(THIS_NODE)));
         Report { labels, is_firing: state == AlertState::Firing, group, reporter, origin, accused }
     }
@@ -138,17 +142,17 @@ impl<'a> Report<'a> {
 
     /// The alert's process, if the alert is about the whole process rather than a node.
     fn process(&self) -> Option<&'a str> {
-        let is_whole = self.reporter.is_none() && self.accused.is_none();
-        process_of(self.labels).filter(|_| is_whole && !self.is_complaint())
+        let names_no_node = self.reporter.is_none() && self.accused.is_none();
+        process_of(self.labels).filter(|_| names_no_node && !self.is_complaint())
     }
 }
 
 fn process_of(labels: &Labels) -> Option<&str> {
-    PROCESSES.iter().find_map(|name| labels.get(name))
+    PROCESS_LABELS.iter().find_map(|name| labels.get(name))
 }
 
-/// The processes that a firing, critical fleet alert reports as unreachable.
-fn unreachable<'a>(reports: &[Report<'a>]) -> BTreeSet<&'a str> {
+/// The processes that a firing, critical alert of the fleet monitor reports as unreachable.
+fn unreachable_processes<'a>(reports: &[Report<'a>]) -> BTreeSet<&'a str> {
     let is_unreachable = |report: &&Report<'_>| {
         report.is_firing
             && report.labels.get("component") == Some("fleet")
@@ -202,14 +206,15 @@ fn cut_off<'a>(reports: &[Report<'a>], is_down: impl Fn(Node<'a>) -> bool) -> BT
     let unconfirmed =
         pairs.iter().filter(|(_, accused)| accuser_counts[accused] == 1 && !is_down(*accused));
     // For each accuser, the number of peers that only it accuses and that are not known to be down.
-    let unconfirmed = tally(unconfirmed.map(|(reporter, _)| *reporter));
-    let isolated = unconfirmed.into_iter().filter(|(_, peers)| *peers > 1);
+    let unconfirmed_counts = tally(unconfirmed.map(|(reporter, _)| *reporter));
+    let isolated_nodes = unconfirmed_counts.into_iter().filter(|(_, peers)| *peers > 1);
     // For each host, the number of groups in which it has several such peers.
-    let isolated = tally(isolated.map(|(node, _)| host_of(node)));
-    let accusing = tally(pairs.iter().map(|(reporter, _)| *reporter));
+    let isolated_groups = tally(isolated_nodes.map(|(node, _)| host_of(node)));
+    let accusers = tally(pairs.iter().map(|(reporter, _)| *reporter));
     // For each host, the number of groups in which it accuses any peer.
-    let accusing = tally(accusing.into_keys().map(host_of));
-    let is_isolated = |host: &Host<'a>| isolated.get(host).is_some_and(|n| 2 * n > accusing[host]);
+    let accusing_groups = tally(accusers.into_keys().map(host_of));
+    let is_isolated =
+        |host: &Host<'a>| isolated_groups.get(host).is_some_and(|n| 2 * n > accusing_groups[host]);
     let without_quorum = reports.iter().filter(|report| report.has_lost_quorum());
     without_quorum.map(|report| host_of(report.origin)).filter(is_isolated).collect()
 }
@@ -231,16 +236,16 @@ impl<'a, 'b> Accusations<'a, 'b> {
     ) -> Self {
         let by_others = reports.clone().filter(|report| report.reporter != report.accused);
         let accused = by_others.filter_map(|report| report.accused).collect();
-        let mut all = Accusations { involvement, cut_off, accused, culprits: BTreeMap::new() };
+        let mut result = Accusations { involvement, cut_off, accused, culprits: BTreeMap::new() };
         for report in reports {
-            if let Some(node) = all.culprit(report) {
-                all.culprits.entry(node.0).or_default().insert(node);
+            if let Some(node) = result.culprit(report) {
+                result.culprits.entry(node.0).or_default().insert(node);
             }
         }
-        all
+        result
     }
 
-    /// The node at fault for an alert that accuses a node or comes from one that is cut off.
+    /// The node at fault, if the alert accuses a node or comes from a node that is cut off.
     fn culprit(&self, report: &Report<'a>) -> Option<Node<'a>> {
         // An alert without a node label may come from a part of the process other than the node. It
         // is only treated as the node's own if it is an accusation or a complaint.
@@ -313,7 +318,7 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
     let by_instance = has_ambiguous_node_names(alerts);
     let mut reports: Vec<Report<'_>> =
         alerts.iter().map(|alert| Report::new(*alert, by_instance)).collect();
-    let unreachable = unreachable(&reports);
+    let unreachable = unreachable_processes(&reports);
     for report in &mut reports {
         if process_of(report.labels).is_some_and(|process| unreachable.contains(process)) {
             report.accused = None;
@@ -325,6 +330,8 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
     let is_down =
         |node| directory.process_of(node).is_some_and(|process| unreachable.contains(process));
     let cut_off = cut_off(&reports, is_down);
+    // The blame for a firing alert is based on firing alerts only, and the blame for a pending
+    // alert on all alerts.
     let all = Accusations::of(reports.iter(), &involvement, &cut_off);
     let firing =
         Accusations::of(reports.iter().filter(|report| report.is_firing), &involvement, &cut_off);
@@ -333,12 +340,12 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
         reports.iter().map(|report| accusations_for(report).blamed(report)).collect();
     // For each group and alert name, the number of nodes that raise the alert about themselves
     // without being accused.
-    let own_reports = reports.iter().zip(&blamed).filter_map(|(report, node)| {
+    let self_reports = reports.iter().zip(&blamed).filter_map(|(report, node)| {
         node.filter(|node| !accusations_for(report).is_culprit(*node))
             .map(|node| (report.kind(), node))
     });
     let reporter_counts =
-        tally(own_reports.collect::<BTreeSet<_>>().into_iter().map(|(kind, _)| kind));
+        tally(self_reports.collect::<BTreeSet<_>>().into_iter().map(|(kind, _)| kind));
     // For each process with alerts about it as a whole, whether any of them is firing.
     let mut is_firing_by_process: BTreeMap<&str, bool> = BTreeMap::new();
     for report in &reports {
@@ -357,6 +364,7 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
             Some(node) => directory.process_of(node),
             None => own_process,
         };
+        // A pending alert about the whole process does not become the cause of a firing alert.
         let has_whole_process_alert = |process: &&str| {
             is_firing_by_process
                 .get(process)
@@ -375,7 +383,7 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
                 Key::Complaint(report.group.0, report.labels.get("alertname"))
             }
             (None, _) => Key::Other(
-                report.labels.iter().filter(|(name, _)| !GROUPS.contains(name)).collect(),
+                report.labels.iter().filter(|(name, _)| !GROUP_LABELS.contains(name)).collect(),
             ),
         }
     };
@@ -390,7 +398,7 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
     }
     for cause in &mut causes {
         // Within a severity, alerts about the whole process come first, then accusations of the
-        // node, then its own alerts, then consequences.
+        // blamed node, then the blamed node's own alerts, then all remaining alerts.
         cause.alerts.sort_by_cached_key(|index| {
             let (report, node) = (&reports[*index], blamed[*index]);
             let rank = match (report.process(), report.accused) {
@@ -413,12 +421,12 @@ enum Key<'a> {
     Node(Host<'a>, Option<&'a str>),
     /// An alert name, for complaints that are not attributed to any node.
     Complaint(Cluster<'a>, Option<&'a str>),
-    /// All labels other than [`GROUPS`].
+    /// All labels other than [`GROUP_LABELS`], for an alert that fits none of the other variants.
     Other(Vec<(&'a str, &'a str)>),
 }
 
-/// What the nodes' own alerts reveal about them: the process that each runs in, and the label that
-/// holds its name.
+/// Information about nodes, collected from the alerts that they raise: the process that each node
+/// runs in, and the label that holds its name.
 #[derive(Default)]
 struct Directory<'a> {
     processes: HashMap<Node<'a>, &'a str>,
@@ -432,24 +440,24 @@ struct Directory<'a> {
 
 impl<'a> Directory<'a> {
     fn of(reports: &[Report<'a>]) -> Self {
-        let mut all = Directory::default();
+        let mut directory = Directory::default();
         for report in reports {
             let Some(node) = report.reporter else {
-                all.unlabelled.insert(host_of(report.origin));
+                directory.unlabelled.insert(host_of(report.origin));
                 continue;
             };
             if let Some(label) =
-                REPORTERS.into_iter().find(|name| report.labels.get(name).is_some())
+                REPORTER_LABELS.into_iter().find(|name| report.labels.get(name).is_some())
             {
-                all.labels.entry(report.group.0).or_insert(label);
+                directory.labels.entry(report.group.0).or_insert(label);
             }
             if let Some(process) = process_of(report.labels) {
-                all.processes.entry(node).or_insert(process);
-                let host_process = all.hosts.entry(host_of(node)).or_insert(Some(process));
+                directory.processes.entry(node).or_insert(process);
+                let host_process = directory.hosts.entry(host_of(node)).or_insert(Some(process));
                 *host_process = host_process.filter(|host_process| *host_process == process);
             }
         }
-        all
+        directory
     }
 
     fn process_of(&self, node: Node<'a>) -> Option<&'a str> {

@@ -5,7 +5,7 @@ use super::binding::{BindingBudget, BindingSlot};
 use super::evaluate::{Context, Output, Samples, millis};
 use super::file::{Group, Rule, RuleFile};
 use super::missing::MetricCheck;
-use super::output::{OutputLabels, ended};
+use super::output::{OutputLabels, replace_series};
 use super::recorded::{Layers, Overlay, Recorded};
 use super::replace::RemovedRules;
 use super::resolution::reads_any;
@@ -26,7 +26,7 @@ pub struct RuleSettings {
     pub interval: Duration,
     /// The settings and limits for evaluating each expression.
     pub query: Settings,
-    /// How long recorded samples remain available to other rules; see
+    /// How long recorded samples remain available to other rules. Defaults to
     /// [`DEFAULT_RECORDED_RETENTION`]. For a rule to look further back, the application must store
     /// the samples in [`Evaluation::recorded`](super::Evaluation::recorded).
     ///
@@ -36,7 +36,7 @@ pub struct RuleSettings {
     /// The value of `$externalLabels` in templates.
     pub external_labels: Labels,
     /// The value of `$externalURL` in templates, and the base URL for links in notifications. If it
-    /// is empty, a listener that serves the rules fills in its own address.
+    /// is empty, an HTTP listener that serves the rules fills in its own address.
     pub external_url: String,
 }
 
@@ -96,7 +96,7 @@ pub struct Evaluation {
 
 impl Evaluation {
     /// Appends the transition of `alert` from the state `from` to its current state.
-    pub(crate) fn changed(
+    pub(crate) fn push_transition(
         &mut self,
         time_ms: i64,
         (group, rule): (String, String),
@@ -104,7 +104,8 @@ impl Evaluation {
         alert: Alert,
         silences: &Silences,
     ) {
-        let (to, is_silenced) = (alert.state, silences.cover(&alert, time_ms));
+        let to = alert.state;
+        let is_silenced = silences.cover(&alert, time_ms);
         self.transitions.push(Transition { time_ms, group, rule, from, to, alert, is_silenced });
     }
 
@@ -150,12 +151,12 @@ pub struct RuleState {
     pub(crate) restored_ms: Option<i64>,
     /// The series that the last evaluation recorded. Any that the next evaluation does not record
     /// are marked stale.
-    pub(crate) previous: Arc<[Labels]>,
+    pub(crate) last_series: Arc<[Labels]>,
     /// The cached output series of a recording rule.
     pub(crate) output_labels: OutputLabels,
     /// Caches which series the rule's expression selects, and how they are grouped.
     pub(crate) bindings: BindingSlot,
-    /// The result of the last evaluation.
+    /// The evaluation statistics, including the error of the last evaluation.
     pub status: RuleStatus,
     /// The result of checking whether the rule's input metrics exist.
     pub metrics: MetricCheck,
@@ -164,8 +165,8 @@ pub struct RuleState {
 }
 
 impl RuleState {
-    /// Returns a warning about a problem that does not fail the rule, but may keep it from having a
-    /// result.
+    /// Returns a warning if the rule reads a metric that does not exist, or reads further back than
+    /// the history's retention. Neither problem is an error, but either may leave the result empty.
     pub fn note(&self) -> Option<&str> {
         self.metrics.note.as_deref().or(self.beyond_retention.as_deref())
     }
@@ -183,9 +184,9 @@ pub struct GroupState {
     pub interval: Duration,
     /// The state of each rule in the group.
     pub rules: Vec<RuleState>,
-    /// The time of the last evaluation divided by `interval`. The group is due again when this
-    /// quotient changes.
-    pub(crate) slot: Option<i64>,
+    /// The number of whole intervals between the Unix epoch and the last evaluation. The group is
+    /// due again when this number changes.
+    pub(crate) interval_number: Option<i64>,
     /// The time of the last evaluation, in milliseconds since the Unix epoch, and its duration.
     pub last: Option<(i64, Duration)>,
 }
@@ -202,7 +203,7 @@ impl GroupState {
                 interval: group.interval.unwrap_or(settings.interval),
                 rules: vec![RuleState::default(); group.rules.len()],
                 group: Arc::new(group),
-                slot: None,
+                interval_number: None,
                 last: None,
             })
         };
@@ -218,6 +219,7 @@ pub struct Rules {
     /// The series that rules have recorded. Clones share the data, so they see later evaluations.
     pub(crate) recorded: Recorded,
     pub(crate) settings: RuleSettings,
+    /// The alerts and series of removed rules, which the next evaluation ends.
     pub(crate) removed: RemovedRules,
     /// Limits the total memory of the rules' bindings.
     budget: BindingBudget,
@@ -226,7 +228,8 @@ pub struct Rules {
     /// The time of the last evaluation, as passed to [`Rules::advance_to`].
     #[cfg_attr(not(feature = "history"), allow(dead_code, reason = "only a manager has a clock"))]
     pub(crate) last_time_ms: Option<i64>,
-    /// The application's registry, if a manager has provided it.
+    /// The application's registry, if a `RuleManager` has provided it. It is used to check that the
+    /// metrics that rules read exist.
     pub(crate) registry: Option<WeakRegistry>,
 }
 
@@ -267,20 +270,22 @@ impl Rules {
     /// alerts unchanged, and the other rules are still evaluated.
     ///
     /// A firing alert resolves only when its expression is observed to be false or its rule is
-    /// removed. It does not resolve while a recording rule that it depends on is failing, or after
-    /// a restart until there are samples for the whole range that it reads.
+    /// removed. It does not resolve while a recording rule that it depends on is failing. After a
+    /// restart, it does not resolve merely because the range that it reads still lacks samples.
     ///
     /// A rule that exceeds its alert limit keeps its existing alerts, drops the new ones and counts
     /// as failed.
     pub fn evaluate(&mut self, now_ms: i64, source: &dyn Source) -> Evaluation {
-        self.evaluate_due(Duration::ZERO, now_ms, source, None, true)
+        let is_fresh = true;
+        self.evaluate_due(Duration::ZERO, now_ms, source, None, is_fresh)
     }
 
     /// Like [`Rules::evaluate`], for a caller that evaluates about once per `tick`. Groups whose
     /// interval is at most `tick` are always due. No alert resolves unless the source has new data
     /// (`is_fresh`).
     ///
-    /// `bind` binds selectors to the series of `source`. It must be the same in every call.
+    /// `bind`, if set, lets each rule cache which series of `source` it selects. These caches (the
+    /// bindings) are kept between calls, so `bind` must be the same in every call.
     pub(crate) fn evaluate_due(
         &mut self,
         tick: Duration,
@@ -289,8 +294,8 @@ impl Rules {
         bind: Option<&dyn Bind>,
         is_fresh: bool,
     ) -> Evaluation {
-        // The known labels of the series from rules that are failing, or that depend on a failing
-        // rule.
+        // Track the output series of rules that are failing, or that depend on a failing rule. A
+        // rule that reads one of these series lacks input, so its alerts must not resolve.
         let failing = self.iter().filter(|(_, _, state)| state.status.last_error.is_some());
         let mut failing_outputs: HashSet<Labels> =
             failing.map(|(_, rule, _)| rule.known_labels()).collect();
@@ -299,13 +304,13 @@ impl Rules {
         let overlay = Overlay { recorded, base: source };
         let bind = bind.map(|base| Layers { recorded: &*recorded, base });
         let mut out = Evaluation::default();
-        removed.report(now_ms, silences, &mut out);
+        removed.end_alerts(now_ms, silences, &mut out);
         let elapsed = || settings.query.clock.elapsed();
         for group_state in &mut *groups {
             let interval = group_state.interval;
-            let slot = Some(now_ms.div_euclid(millis(interval).max(1)));
+            let interval_number = Some(now_ms.div_euclid(millis(interval).max(1)));
             // The group is not due, but failures still propagate through its rules.
-            if group_state.slot == slot && interval > tick {
+            if group_state.interval_number == interval_number && interval > tick {
                 for rule in &group_state.group.rules {
                     if reads_any(&rule.query, &failing_outputs) {
                         failing_outputs.insert(rule.known_labels());
@@ -313,12 +318,14 @@ impl Rules {
                 }
                 continue;
             }
-            group_state.slot = slot;
+            group_state.interval_number = interval_number;
             out.groups += 1;
             let group_started = elapsed();
             let group = &*group_state.group;
-            let (at_ms, limit) = (now_ms.saturating_sub(millis(group.query_offset())), group.limit);
+            let query_time_ms = now_ms.saturating_sub(millis(group.query_offset()));
+            let limit = group.limit;
             for (rule, state) in group.rules.iter().zip(&mut group_state.rules) {
+                // Forget the rule's previous failure. It is added again below if it recurs.
                 if !failing_outputs.is_empty() {
                     failing_outputs.remove(&rule.known_labels());
                 }
@@ -328,7 +335,8 @@ impl Rules {
                 let source: &dyn Source = if rule.is_alert { &tracked } else { &overlay };
                 let on_read = |has_data| tracked.record_read(|| has_data);
                 let bound = bind.as_ref().map(|bind| Inputs { source, bind, on_read: &on_read });
-                let context = Context { source, settings, now_ms, at_ms, limit, lacks_input };
+                let context =
+                    Context { source, settings, now_ms, query_time_ms, limit, lacks_input };
                 let started = elapsed();
                 let result = context.evaluate(rule, state, bound, budget);
                 state.has_no_data = rule.is_alert && tracked.found_no_data();
@@ -348,14 +356,14 @@ impl Rules {
                 state.status.series = samples.len();
                 for (from, alert) in changes {
                     let names = (group.name.clone(), rule.name.clone());
-                    out.changed(now_ms, names, from, alert, silences);
+                    out.push_transition(now_ms, names, from, alert, silences);
                 }
-                let ended = ended(&mut state.previous, &samples);
-                out.record(recorded, at_ms, samples, ended);
+                let ended = replace_series(&mut state.last_series, &samples);
+                out.record(recorded, query_time_ms, samples, ended);
             }
             group_state.last = Some((now_ms, elapsed().saturating_sub(group_started)));
         }
-        out.record(recorded, now_ms, Samples::new(), removed.ended(groups));
+        out.record(recorded, now_ms, Samples::new(), removed.take_ended_series(groups));
         recorded.write().expire(now_ms, millis(settings.recorded_retention));
         self.check_metrics(now_ms, source);
         out
@@ -405,10 +413,10 @@ impl Rules {
     }
 
     /// Removes the silence with the given ID. Returns `true` if it existed.
-    pub fn unsilence(&mut self, number: u64) -> bool {
-        let before = self.silences.all.len();
-        self.silences.all.retain(|(id, _)| *id != number);
-        self.silences.all.len() < before
+    pub fn unsilence(&mut self, id: u64) -> bool {
+        let count_before = self.silences.all.len();
+        self.silences.all.retain(|(silence_id, _)| *silence_id != id);
+        self.silences.all.len() < count_before
     }
 
     /// Returns the silences with their IDs, including recently expired ones.

@@ -30,7 +30,7 @@ pub(crate) struct Context<'a> {
     pub(crate) now_ms: i64,
     /// The time at which the expression is evaluated and its results are recorded: `now_ms` minus
     /// the group's `query_offset`.
-    pub(crate) at_ms: i64,
+    pub(crate) query_time_ms: i64,
     /// The group's limit on series or alerts per rule, or 0 for no limit.
     pub(crate) limit: u64,
     /// Whether input data is missing, in which case no alert may resolve.
@@ -50,27 +50,29 @@ pub(crate) struct Output {
 }
 
 impl Context<'_> {
-    /// Evaluates `rule` and updates its alerts. `bound` has the series that its bindings read, if
-    /// the source supports bindings.
+    /// Evaluates `rule` and updates its alerts.
+    ///
+    /// If there are `binding_inputs`, the query uses the rule's bindings, which cache the series
+    /// that it selects between evaluations. Pass `None` if the source does not support bindings.
     pub(crate) fn evaluate(
         &self,
         rule: &Rule,
         state: &mut RuleState,
-        bound: Option<Inputs<'_>>,
+        binding_inputs: Option<Inputs<'_>>,
         budget: &mut BindingBudget,
     ) -> Result<Output, String> {
         if let Some(stored) = &rule.stored {
             self.load_stored(rule, stored, &mut state.alerts);
             return Ok(Output::default());
         }
-        let results = match bound {
+        let results = match binding_inputs {
             Some(inputs) => samples_of(budget.lend(&mut state.bindings, |bindings| {
-                bindings.instant(&rule.query, inputs, self.at_ms, &self.settings.query)
+                bindings.instant(&rule.query, inputs, self.query_time_ms, &self.settings.query)
             }))?,
-            None => self.query_at(&rule.query, self.at_ms)?,
+            None => self.query_at(&rule.query, self.query_time_ms)?,
         };
         if rule.is_alert {
-            return self.alert(rule, state, results);
+            return self.update_alerts(rule, state, results);
         }
         let Some(series) = state.output_labels.series(rule, &results) else {
             return Err(DUPLICATE_LABELS_ERROR.to_owned() + "rule labels");
@@ -83,19 +85,23 @@ impl Context<'_> {
         Ok(Output { samples, ..Output::default() })
     }
 
-    /// Evaluates `query` at `at_ms`, without bindings.
-    pub(crate) fn query_at(&self, query: &Query, at_ms: i64) -> Result<Vec<InstantSample>, String> {
-        samples_of(query.instant(self.source, at_ms, &self.settings.query))
+    /// Evaluates `query` at `time_ms`, without bindings.
+    pub(crate) fn query_at(
+        &self,
+        query: &Query,
+        time_ms: i64,
+    ) -> Result<Vec<InstantSample>, String> {
+        samples_of(query.instant(self.source, time_ms, &self.settings.query))
     }
 
     /// Updates the alerts of an alerting rule from the `results` of its expression.
-    fn alert(
+    fn update_alerts(
         &self,
         rule: &Rule,
         state: &mut RuleState,
         results: Vec<InstantSample>,
     ) -> Result<Output, String> {
-        let active = &mut state.alerts;
+        let alerts = &mut state.alerts;
         let mut current_alerts = BTreeMap::new();
         for sample in results {
             let expand = |template: &Template| self.expand(template, rule, &sample);
@@ -112,26 +118,29 @@ impl Context<'_> {
         // Matches a pending or firing alert that the expression no longer returns.
         let is_missing =
             |alert: &Alert| alert.is_active() && !current_alerts.contains_key(&alert.labels);
-        // For a while after a restart, a restored alert resolves only if its series are present.
-        // That is unnecessary if a remote server evaluates the query, because it still has the data
-        // from before the restart.
+        // Just after a restart, the expression may return nothing merely because samples are still
+        // missing. During this "restart hold", a restored alert therefore resolves only if its
+        // series are present. No hold is needed if the source evaluates queries itself, because it
+        // is then a remote server that still has the data from before the restart.
         let is_in_restart_hold = !self.source.evaluates()
             && state.restored_ms.is_some_and(|restored_ms| {
-                self.at_ms.saturating_sub(restored_ms).max(0)
+                self.query_time_ms.saturating_sub(restored_ms).max(0)
                     < restart_hold_ms(&rule.query, lookback_ms)
             });
-        let present_series = (is_in_restart_hold && active.values().any(is_missing)).then(|| {
-            PresentSeries::of(active.values(), &rule.query, self.source, (self.at_ms, lookback_ms))
+        let present_series = (is_in_restart_hold && alerts.values().any(is_missing)).then(|| {
+            let time_and_lookback_ms = (self.query_time_ms, lookback_ms);
+            PresentSeries::of(alerts.values(), &rule.query, self.source, time_and_lookback_ms)
         });
         let has_cleared = |alert: &Alert| {
-            !self.lacks_input && present_series.as_ref().is_none_or(|all| all.has(&alert.labels))
+            !self.lacks_input
+                && present_series.as_ref().is_none_or(|series| series.could_produce(&alert.labels))
         };
         let max_alerts = self.max_alerts();
         let (changes, omitted) =
-            alert::advance(active, current_alerts, self.now_ms, rule, max_alerts, has_cleared);
+            alert::advance(alerts, current_alerts, self.now_ms, rule, max_alerts, has_cleared);
         let mut samples = Vec::new();
-        for alert in active.values().filter(|alert| alert.is_active()) {
-            let since_secs = alert.active_at_ms.div_euclid(1_000) as f64;
+        for alert in alerts.values().filter(|alert| alert.is_active()) {
+            let active_at_secs = alert.active_at_ms.div_euclid(1_000) as f64;
             // As in Prometheus, if a label expanded to an empty string, `ALERTS` and
             // `ALERTS_FOR_STATE` use the label's template text as its value.
             let mut base = alert.labels.clone();
@@ -142,7 +151,7 @@ impl Context<'_> {
             }
             let labels = base.with(METRIC_NAME, ALERTS);
             samples.push((labels.with("alertstate", alert.state.as_str()), Sample::Float(1.0)));
-            samples.push((base.with(METRIC_NAME, ALERTS_FOR_STATE), Sample::Float(since_secs)));
+            samples.push((base.with(METRIC_NAME, ALERTS_FOR_STATE), Sample::Float(active_at_secs)));
         }
         Ok(Output { samples, changes, omitted })
     }
@@ -179,6 +188,7 @@ impl Context<'_> {
         rule: &Rule,
         sample: &InstantSample,
     ) -> String {
+        // Prometheus gives the template this name, which appears in error messages.
         let name = &["__alert_", &rule.name].concat();
         let query = |text: &str| {
             let query = Query::parse(text).map_err(|error| error.to_string())?;

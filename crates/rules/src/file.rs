@@ -37,7 +37,8 @@ use tachometer_query::{Labels, METRIC_NAME, Query};
 pub struct RuleFile {
     pub(crate) name: String,
     pub(crate) groups: Vec<Group>,
-    /// The bytes that parsing counted towards the limits on expanded text and regular expressions.
+    /// The size of the file's text after YAML aliases are expanded, plus the size of its compiled
+    /// regular expressions, as counted towards the limits. This is 0 if the file was not parsed.
     pub(crate) expanded_bytes: usize,
 }
 
@@ -66,7 +67,8 @@ pub struct Rule {
     pub(crate) hold: Duration,
     pub(crate) keep_firing: Duration,
     pub(crate) annotations: Vec<(String, Template)>,
-    /// If set, the rule reports these stored alerts instead of the result of its expression.
+    /// Alerts that were read from another process's history. If set, the rule reports these alerts
+    /// instead of the result of its expression.
     pub(crate) stored: Option<Arc<[StoredAlert]>>,
 }
 
@@ -79,7 +81,7 @@ impl RuleFile {
     /// Returns every error found, with its file, line, group and rule and what was expected. If the
     /// text is not valid YAML, only the first error is returned.
     pub fn parse(name: &str, text: &str) -> Result<RuleFile, RuleErrors> {
-        super::read::file(name, text)
+        super::read::parse_file(name, text)
     }
 
     /// Returns the name that identifies the file in error messages.

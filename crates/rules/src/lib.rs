@@ -1,8 +1,8 @@
 //! In-process evaluation of Prometheus recording and alerting rules.
 //!
-//! Applications use `tachometer::rules`, which has the overview. That module omits some items of
-//! this crate: [`AlertConfig`], [`ConsensusKind`] and [`Span`] are part of `tachometer::config`,
-//! and `status` is for the crates that show rules or react to them.
+//! Applications use this crate through `tachometer::rules`, which has the overview, and find
+//! [`AlertConfig`], [`ConsensusKind`] and [`Span`] in `tachometer::config`. The `status` module is
+//! only for the other tachometer crates, which display rules or react to them.
 
 #![warn(missing_docs)]
 
@@ -64,8 +64,8 @@ mod yaml;
 /// A rule file with alerts for a Raft node that records `catalogue::raft`.
 ///
 /// It covers a missing leader, leader flapping, follower lag, commit latency, stalled commits, RPC
-/// errors and stale data. These are the alerts of the first release. [`RuleFile::of_bundles`] also
-/// includes alerts that were added later, such as the one for a silent follower.
+/// errors and stale data. These are the alerts of tachometer's first release. To include newer
+/// alerts, such as the alert for a silent follower, build the file with [`RuleFile::of_bundles`].
 ///
 /// ```
 /// use tachometer::rules::{RAFT_RULES, RuleFile};

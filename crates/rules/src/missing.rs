@@ -2,8 +2,9 @@
 //! rule returns nothing, and appears healthy forever.
 //!
 //! A metric exists if it has series, if a rule records it, or if this process has registered it.
-//! Registration counts because a metric has no series before its first update. A metric that `or`,
-//! `unless` or `absent` makes optional is not reported.
+//! Registration counts because a metric has no series before its first update. A missing metric is
+//! not reported if the rule can have a result without it, as with `b` in `a or b`, `a unless b` and
+//! `absent(b)`.
 
 use super::engine::Rules;
 use super::evaluate::{ALERTS, ALERTS_FOR_STATE, millis};
@@ -25,7 +26,8 @@ pub struct MetricCheck {
     checked_ms: Option<(i64, i64)>,
     /// A message that names the missing metrics and the closest existing names.
     pub note: Option<Arc<str>>,
-    /// The cache key of `note`: the missing names, and the number of candidate names.
+    /// The missing names, and the number of existing names, when `note` was written. The note is
+    /// rewritten only if either changes.
     note_key: (String, usize),
 }
 
@@ -67,6 +69,7 @@ fn missing_metrics<'a>(node: &'a Node, exists: &mut dyn FnMut(&str) -> bool) -> 
     }
 }
 
+/// Returns a message that names each `missing` metric and the most similar of the existing `names`.
 fn describe(missing: &[&str], names: &BTreeSet<String>) -> Arc<str> {
     let messages =
         missing.iter().map(|missing| match nearest(missing, names.iter().map(String::as_str)) {
@@ -117,6 +120,7 @@ impl Rules {
             return;
         }
         let registry = self.registry.as_ref().and_then(WeakRegistry::upgrade);
+        // The names of the metrics that are known to exist without reading the source.
         let mut names: BTreeSet<String> = registry.iter().flat_map(registered_names).collect();
         names.extend([ALERTS, ALERTS_FOR_STATE].map(str::to_owned));
         let mut not_yet_recorded = BTreeSet::new();
@@ -129,7 +133,7 @@ impl Rules {
         let from_ms = now_ms.saturating_sub(millis(self.settings.query.lookback));
         let stored_names =
             |matchers: &[Matcher]| source.label_values(METRIC_NAME, matchers, from_ms, now_ms).ok();
-        // Returns `None` if the source cannot be read.
+        // Returns whether a metric exists, or `None` if the source cannot be read.
         let look_up = |name: &String| {
             let matcher = Matcher::new(METRIC_NAME, MatchOp::Equal, name).ok()?;
             Some(names.contains(name) || !stored_names(&[matcher])?.is_empty())

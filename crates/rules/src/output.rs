@@ -18,8 +18,8 @@ pub(crate) struct OutputLabels {
 }
 
 impl OutputLabels {
-    /// Returns the recorded labels for each sample, or `None` if two samples would get the same
-    /// labels.
+    /// Returns the labels under which each sample is recorded, and updates the cache. Returns
+    /// `None` if two samples would get the same labels.
     pub(crate) fn series(&mut self, rule: &Rule, samples: &[InstantSample]) -> Option<&[Labels]> {
         let results = samples.iter().map(|sample| &sample.labels);
         if !results.clone().eq(&*self.results) {
@@ -34,9 +34,10 @@ impl OutputLabels {
             let recorded: Arc<[Labels]> = results.clone().zip(&positions).map(output).collect();
             // The cached label sets are distinct, so any duplicate involves a set that was not
             // cached.
-            let (mut new, all) = (LabelSet::default(), || recorded.iter().zip(&positions));
-            if all().any(|(labels, position)| position.is_none() && !new.insert(labels))
-                || all().any(|(labels, position)| position.is_some() && new.contains(labels))
+            let mut uncached = LabelSet::default();
+            let all = || recorded.iter().zip(&positions);
+            if all().any(|(labels, position)| position.is_none() && !uncached.insert(labels))
+                || all().any(|(labels, position)| position.is_some() && uncached.contains(labels))
             {
                 return None;
             }
@@ -46,9 +47,12 @@ impl OutputLabels {
     }
 }
 
-/// Replaces `previous` with the label sets of `samples`, and returns those that are no longer
-/// present.
-pub(crate) fn ended(previous: &mut Arc<[Labels]>, samples: &[(Labels, Sample)]) -> Vec<Labels> {
+/// Replaces `previous` with the label sets of `samples`. Returns the series that have ended: the
+/// label sets that were in `previous` but are not in `samples`.
+pub(crate) fn replace_series(
+    previous: &mut Arc<[Labels]>,
+    samples: &[(Labels, Sample)],
+) -> Vec<Labels> {
     let current = samples.iter().map(|(labels, _)| labels);
     if current.clone().eq(&**previous) {
         return Vec::new();
@@ -59,7 +63,8 @@ pub(crate) fn ended(previous: &mut Arc<[Labels]>, samples: &[(Labels, Sample)]) 
     }
     let missing = previous.iter().zip(is_found).filter(|(_, is_found)| !is_found);
     let mut ended: LabelSet<'_> = missing.map(|(labels, _)| labels).collect();
-    // Two alerts can record the same series, which does not end while one of them remains.
+    // Two alerts can record the same series, so a label set may occur twice in `previous`. The
+    // series has not ended if either alert still records it.
     for labels in current.clone() {
         ended.remove(labels);
     }
@@ -71,8 +76,8 @@ pub(crate) fn ended(previous: &mut Arc<[Labels]>, samples: &[(Labels, Sample)]) 
 /// Returns the position in `old` of each label set in `new`, or `None` if `old` lacks it. No
 /// position is returned twice.
 ///
-/// The lists are usually sorted and nearly equal, so they are merged, and only the sets that the
-/// merge does not pair are put in a hash table.
+/// The lists are usually sorted and nearly equal, so a first pass walks both in step and pairs the
+/// equal sets. Only the sets that remain unpaired are matched through a hash table.
 fn find_all<'a>(
     old: &[Labels],
     new: impl Iterator<Item = &'a Labels> + Clone,
@@ -101,6 +106,7 @@ mod tests {
     use super::*;
     use crate::RuleFile;
 
+    /// Parses a recording rule named `r`, with the extra YAML fields in `text`.
     fn rule(text: &str) -> Rule {
         let text = format!("groups: [{{name: g, rules: [{{record: r, expr: up, {text}}}]}}]");
         RuleFile::parse("f.yml", &text).unwrap().groups()[0].rules()[0].clone()
@@ -154,7 +160,7 @@ mod tests {
         };
         let mut previous = Arc::default();
         let mut ended = |nodes: &[&str]| -> Vec<_> {
-            let ended = super::ended(&mut previous, &samples(nodes));
+            let ended = replace_series(&mut previous, &samples(nodes));
             ended.iter().map(|labels| labels.get("node").unwrap().to_owned()).collect()
         };
         assert!(ended(&["1", "2"]).is_empty());

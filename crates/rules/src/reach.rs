@@ -1,4 +1,4 @@
-//! Finds rules that read further back than a history reaches.
+//! Finds rules that read older samples than the history retains.
 
 use crate::evaluate::millis;
 use crate::{Group, Rule, Span};

@@ -21,7 +21,7 @@ const GROUP_KEYS: &str = "name, interval, query_offset, limit, labels and rules"
 const RULE_KEYS: &str = "record or alert, expr, for, keep_firing_for, labels and annotations";
 
 /// See [`RuleFile::parse`].
-pub(crate) fn file(name: &str, text: &str) -> Result<RuleFile, RuleErrors> {
+pub(crate) fn parse_file(name: &str, text: &str) -> Result<RuleFile, RuleErrors> {
     let mut reader = Reader {
         file: name,
         group: None,
@@ -33,8 +33,8 @@ pub(crate) fn file(name: &str, text: &str) -> Result<RuleFile, RuleErrors> {
     };
     let groups = match yaml::read(text) {
         Ok(documents) => reader.groups(&documents),
-        Err((at, reason)) => {
-            reader.fail(at, reason);
+        Err((position, reason)) => {
+            reader.fail(position, reason);
             Vec::new()
         }
     };
@@ -47,11 +47,13 @@ pub(crate) fn file(name: &str, text: &str) -> Result<RuleFile, RuleErrors> {
 }
 
 /// Converts YAML nodes to groups and rules, and collects all errors.
+///
+/// A `what` parameter names the node in error messages, such as `a group` or `interval`.
 struct Reader<'a> {
     file: &'a str,
     /// The name of the current group, for errors.
     group: Option<String>,
-    /// The position (from 1) and name of the current rule, for errors.
+    /// The number (from 1) and name of the current rule, for errors.
     rule: Option<(usize, String)>,
     errors: Vec<RuleError>,
     /// Counts the bytes of text in rules and in errors.
@@ -66,7 +68,7 @@ struct Reader<'a> {
 /// An unparsed label or annotation.
 #[derive(Clone)]
 struct RawEntry {
-    at: Position,
+    position: Position,
     name: String,
     value: String,
 }
@@ -78,21 +80,21 @@ impl Reader<'_> {
         self.texts.is_exceeded() || self.regexes.is_exceeded()
     }
 
-    /// Counts `bytes` of text. Returns `None` if reading has to stop.
-    fn count_text(&mut self, at: Position, bytes: usize) -> Option<()> {
+    /// Counts `bytes` towards the limit on text. Returns `None` if any limit has been exceeded.
+    fn count_text(&mut self, position: Position, bytes: usize) -> Option<()> {
         if !self.has_stopped() && self.texts.take(bytes).is_err() {
-            self.report(at, yaml::too_large());
+            self.report(position, yaml::too_large());
         }
         (!self.has_stopped()).then_some(())
     }
 
-    fn count_regexes(&mut self, at: Position, query: &Query) {
+    fn count_regexes(&mut self, position: Position, query: &Query) {
         if !self.has_stopped() && self.regexes.take(query.regex_bytes()).is_err() {
             let reason = format!(
                 "the file's regular expressions take more than {MAX_RULE_FILE_REGEX_BYTES} bytes; \
                  split the file, or simplify them"
             );
-            self.report(at, reason);
+            self.report(position, reason);
         }
     }
 
@@ -104,25 +106,27 @@ impl Reader<'_> {
     }
 
     /// Reports an error and counts its text, unless a limit has been exceeded.
-    fn fail(&mut self, at: Position, reason: impl AsRef<str>) {
-        if self.count_text(at, self.names_bytes() + reason.as_ref().len()).is_some() {
-            self.report(at, reason);
+    fn fail(&mut self, position: Position, reason: impl AsRef<str>) {
+        if self.count_text(position, self.names_bytes() + reason.as_ref().len()).is_some() {
+            self.report(position, reason);
         }
     }
 
     /// Reports an error regardless of the limits.
-    fn report(&mut self, at: Position, reason: impl AsRef<str>) {
+    fn report(&mut self, position: Position, reason: impl AsRef<str>) {
         self.errors.push(RuleError {
             file: self.file.to_owned(),
-            line: at.line,
+            line: position.line,
             group: self.group.clone(),
             rule: self.rule.clone(),
-            reason: format!("{} (column {})", reason.as_ref(), at.column),
+            reason: format!("{} (column {})", reason.as_ref(), position.column),
         });
     }
 
-    /// Unwraps `parsed`. Returns the default for a null node. If `parsed` is `None`, reports that
-    /// `what` must be `expected`, and also returns the default.
+    /// Returns `parsed`, the content of `node`, or the default value if the node is null.
+    ///
+    /// `parsed` is `None` if the node has the wrong kind. This method then reports an error such as
+    /// "rules is a scalar, but must be a list", and returns the default value.
     fn expect<T: Default>(
         &mut self,
         node: &Node,
@@ -134,7 +138,8 @@ impl Reader<'_> {
             return T::default();
         }
         parsed.unwrap_or_else(|| {
-            self.fail(node.at, format!("{what} is {}, but must be {expected}", node.kind_name()));
+            let reason = format!("{what} is {}, but must be {expected}", node.kind_name());
+            self.fail(node.position, reason);
             T::default()
         })
     }
@@ -161,32 +166,32 @@ impl Reader<'_> {
         match duration::parse(&text) {
             Ok(duration) => return Some(duration),
             Err(_) if node.is_null() => {}
-            Err(reason) => self.fail(node.at, format!("{what}: {reason}")),
+            Err(reason) => self.fail(node.position, format!("{what}: {reason}")),
         }
         None
     }
 
-    fn unknown_key(&mut self, key: &Node, context: &str, valid_keys: &str) {
+    fn fail_unknown_key(&mut self, key: &Node, context: &str, valid_keys: &str) {
         let name = key.text();
         let reason = format!("unknown key {name:?} in {context}: expected one of {valid_keys}");
-        self.fail(key.at, reason);
+        self.fail(key.position, reason);
     }
 
     fn groups(&mut self, documents: &[Node]) -> Vec<Group> {
         let (mut groups, mut names) = (Vec::new(), HashSet::new());
         let mut pairs = Vec::new();
         for root in documents {
-            self.document(root, "the file", &mut pairs);
+            self.collect_entries(root, "the file", &mut pairs);
         }
         for (is_manifest, (key, value)) in pairs {
             if key.text() != "groups" {
-                self.unknown_key(key, if is_manifest { "spec" } else { "the file" }, "groups");
+                self.fail_unknown_key(key, if is_manifest { "spec" } else { "the file" }, "groups");
                 continue;
             }
             for node in self.list(value, "groups") {
                 let group = self.group(node, is_manifest);
                 if !names.insert(group.name.clone()) {
-                    self.fail(node.at, "this file already has a group with this name");
+                    self.fail(node.position, "this file already has a group with this name");
                 }
                 self.group = None;
                 groups.push(group);
@@ -197,7 +202,7 @@ impl Reader<'_> {
 
     /// Collects the top-level entries of a rule file, or those of the `spec` of each Kubernetes
     /// `PrometheusRule` manifest. Each entry is paired with whether it comes from a manifest.
-    fn document<'n>(
+    fn collect_entries<'n>(
         &mut self,
         root: &'n Node,
         what: &str,
@@ -211,18 +216,20 @@ impl Reader<'_> {
             ("PrometheusRule", Some(spec), _) => {
                 entries.extend(self.map(spec, "spec").iter().map(|pair| (true, pair)));
             }
-            ("PrometheusRule", None, _) => self.fail(root.at, "a PrometheusRule needs a spec"),
+            ("PrometheusRule", None, _) => {
+                self.fail(root.position, "a PrometheusRule needs a spec");
+            }
             // The output of `kubectl get prometheusrules -o yaml`.
             ("List" | "PrometheusRuleList", _, Some(items)) => {
                 for item in self.list(items, "items") {
-                    self.document(item, "an item", entries);
+                    self.collect_entries(item, "an item", entries);
                 }
             }
             (other, ..) => {
                 let reason = format!(
                     "the manifest's kind is {other:?}, but must be PrometheusRule or a list of them"
                 );
-                self.fail(kind.at, reason);
+                self.fail(kind.position, reason);
             }
         }
     }
@@ -232,7 +239,7 @@ impl Reader<'_> {
         let pairs = self.map(node, "a group");
         group.name = value(pairs, "name").map_or(String::new(), |node| self.text(node, "name"));
         if group.name.is_empty() {
-            self.fail(node.at, "a group needs a name");
+            self.fail(node.position, "a group needs a name");
         } else {
             self.group = Some(group.name.clone());
         }
@@ -252,7 +259,7 @@ impl Reader<'_> {
                     // As in Prometheus, a negative limit means no limit.
                     Some(limit) => group.limit = u64::try_from(limit).unwrap_or(0),
                     None if value.is_null() => {}
-                    None => self.fail(value.at, "limit: expected a whole number"),
+                    None => self.fail(value.position, "limit: expected a whole number"),
                 },
                 "rules" => {
                     for (index, node) in self.list(value, "rules").iter().enumerate() {
@@ -260,7 +267,7 @@ impl Reader<'_> {
                         self.rule = None;
                     }
                 }
-                _ => self.unknown_key(key, "a group", GROUP_KEYS),
+                _ => self.fail_unknown_key(key, "a group", GROUP_KEYS),
             }
         }
         group.labels = labels.into_iter().map(|label| (label.name, label.value)).collect();
@@ -273,13 +280,15 @@ impl Reader<'_> {
         let pairs = self.map(node, "a rule");
         let value = |name: &str| value(pairs, name);
         let mut text = |name: &str| value(name).map_or(String::new(), |node| self.text(node, name));
-        let (record, alert, expr) = (text("record"), text("alert"), text("expr"));
+        let record = text("record");
+        let alert = text("alert");
+        let expr = text("expr");
         let name = if record.is_empty() { alert.clone() } else { record.clone() };
         self.rule = Some((number, name.clone()));
-        self.count_text(node.at, self.names_bytes() + EXPRESSION_WEIGHT * expr.len())?;
+        self.count_text(node.position, self.names_bytes() + EXPRESSION_WEIGHT * expr.len())?;
         match (record.is_empty(), alert.is_empty()) {
-            (true, true) => self.fail(node.at, "one of record and alert must be set"),
-            (false, false) => self.fail(node.at, "only one of record and alert may be set"),
+            (true, true) => self.fail(node.position, "one of record and alert must be set"),
+            (false, false) => self.fail(node.position, "only one of record and alert may be set"),
             _ => {}
         }
         let is_alert = !alert.is_empty();
@@ -294,23 +303,24 @@ impl Reader<'_> {
                 }
                 "labels" => labels = self.entries(value, "label"),
                 "annotations" => annotations = self.entries(value, "annotation"),
-                _ => self.unknown_key(key, "a rule", RULE_KEYS),
+                _ => self.fail_unknown_key(key, "a rule", RULE_KEYS),
             }
         }
-        let at = |name: &str| value(name).map_or(node.at, |node| node.at);
+        let position_of = |name: &str| value(name).map_or(node.position, |node| node.position);
         let query = Query::parse(&expr);
         match &query {
-            _ if expr.is_empty() => self.fail(at("expr"), "expr must be set"),
-            Ok(query) => self.count_regexes(at("expr"), query),
-            Err(error) => self.fail(at("expr"), format!("expr: {error}")),
+            _ if expr.is_empty() => self.fail(position_of("expr"), "expr must be set"),
+            Ok(query) => self.count_regexes(position_of("expr"), query),
+            Err(error) => self.fail(position_of("expr"), format!("expr: {error}")),
         }
         if !is_alert && !record.is_empty() {
-            // Any string is a valid name, but putting an expression here is a common mistake.
+            // A metric name may be any string, but braces are rejected because they usually mean
+            // that an expression was put here by mistake.
             if record.contains(['{', '}']) {
                 let reason = format!(
                     "record: {record:?} is not a valid metric name; remove the braces, and put selectors in expr"
                 );
-                self.fail(at("record"), reason);
+                self.fail(position_of("record"), reason);
             }
             for (name, is_set) in [
                 ("for", !hold.is_zero()),
@@ -319,13 +329,14 @@ impl Reader<'_> {
             ] {
                 if is_set {
                     let problem = "is only valid in alerting rules, but this is a recording rule";
-                    self.fail(at(name), format!("{name} {problem}"));
+                    self.fail(position_of(name), format!("{name} {problem}"));
                 }
             }
         }
         let texts = labels.iter().chain(&annotations).chain(group_labels);
         let bytes = |text: &RawEntry| size_of::<RawEntry>() + text.name.len() + text.value.len();
-        self.count_text(node.at, texts.map(bytes).sum())?;
+        self.count_text(node.position, texts.map(bytes).sum())?;
+        // Add the group's labels, except those that the rule sets itself.
         let own_names: HashSet<String> = labels.iter().map(|label| label.name.clone()).collect();
         labels
             .extend(group_labels.iter().filter(|label| !own_names.contains(&label.name)).cloned());
@@ -343,11 +354,11 @@ impl Reader<'_> {
             let name = key.text();
             if name.is_empty() || (what == "label" && name == METRIC_NAME) {
                 let reason = format!("{name:?} is not a valid {what} name");
-                self.fail(key.at, reason);
+                self.fail(key.position, reason);
                 continue;
             }
             let text = self.text(value, &format!("{what} {name:?}"));
-            out.push(RawEntry { at: value.at, name: name.to_owned(), value: text });
+            out.push(RawEntry { position: value.position, name: name.to_owned(), value: text });
         }
         out
     }
@@ -360,7 +371,7 @@ impl Reader<'_> {
         is_alert: bool,
     ) -> Vec<(String, Template)> {
         let mut out = Vec::with_capacity(texts.len());
-        for RawEntry { at, name, value } in texts {
+        for RawEntry { position, name, value } in texts {
             let template = if is_alert {
                 self.templates.entry(value).or_insert_with_key(|text| Template::parse(text)).clone()
             } else {
@@ -368,7 +379,7 @@ impl Reader<'_> {
             };
             match template {
                 Ok(template) => out.push((name, template)),
-                Err(reason) => self.fail(at, format!("{what} {name:?}: {reason}")),
+                Err(reason) => self.fail(position, format!("{what} {name:?}: {reason}")),
             }
         }
         out.sort_by(|a, b| a.0.cmp(&b.0));
@@ -376,6 +387,7 @@ impl Reader<'_> {
     }
 }
 
+/// Returns the value of the key `name` in a mapping.
 fn value<'n>(pairs: &'n [(Node, Node)], name: &str) -> Option<&'n Node> {
     pairs.iter().find(|(key, _)| key.text() == name).map(|(_, value)| value)
 }

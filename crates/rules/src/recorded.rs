@@ -31,7 +31,8 @@ struct QuerySeries {
 }
 
 impl QuerySeries {
-    /// Returns the stored series and the end of its part of `from_ms..=to_ms`, if it has a part.
+    /// Returns the stored series and the time up to which to read it: `to_ms`, or just before the
+    /// first recorded sample if that is earlier. Returns `None` if there is nothing to read.
     fn stored_part(&self, from_ms: i64, to_ms: i64) -> Option<(&dyn Series, i64)> {
         let stored = self.stored.as_deref()?;
         let table = self.recorded.read();
@@ -92,8 +93,8 @@ impl Recorded {
 /// A source that combines recorded series with the [`Source`] that the rules were evaluated
 /// against.
 ///
-/// If both have a series with the same labels, because the application stores recorded samples, the
-/// result has the source's samples followed by the recorded samples.
+/// If the application stores recorded samples in that source, the same series exists in both
+/// layers. A query then sees the source's samples followed by the recorded samples.
 pub type Overlay<'a> = Layers<&'a Recorded, &'a dyn Source>;
 
 /// The generic form of [`Overlay`], which can either borrow or own its layers.
@@ -205,15 +206,16 @@ where
     ) -> Result<Vec<String>, QueryError> {
         let mut values = self.base.label_values(name, matchers, from_ms, to_ms)?;
         let table = self.recorded.borrow().read();
-        let recorded = table.select(matchers).filter_map(|at| table.series.labels(at).get(name));
+        let recorded =
+            table.select(matchers).filter_map(|position| table.series.labels(position).get(name));
         values.extend(recorded.map(str::to_owned));
         values.sort_unstable();
         values.dedup();
         Ok(values)
     }
 
-    /// Delegates to the underlying source, unless the query selects a recorded series, which that
-    /// source does not have.
+    /// Lets the underlying source evaluate the query, unless the query selects a recorded series.
+    /// The underlying source cannot read recorded series.
     fn evaluate(
         &self,
         query: &Query,

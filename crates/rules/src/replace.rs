@@ -1,7 +1,7 @@
 //! Replaces the rules when files are reloaded, without interrupting their alerts.
 //!
 //! As in Prometheus, a rule with the same file, group, name and labels keeps its alerts and its
-//! status, whatever else changed; if several rules are equal in these respects, the old and new
+//! status, whatever else changed. If several rules are equal in these respects, the old and new
 //! ones are paired in order. The next evaluation resolves the alerts and ends the series of removed
 //! rules.
 
@@ -34,11 +34,11 @@ impl RemovedRules {
     fn add_rule(&mut self, group: &str, rule: &str, state: RuleState) {
         let alerts = state.alerts.into_values().filter(Alert::is_active);
         self.alerts.extend(alerts.map(|alert| (group.to_owned(), rule.to_owned(), alert)));
-        self.series.extend(state.previous.iter().cloned());
+        self.series.extend(state.last_series.iter().cloned());
     }
 
     /// Reports the firing alerts as resolved, and the pending alerts as inactive.
-    pub(crate) fn report(&mut self, now_ms: i64, silences: &Silences, out: &mut Evaluation) {
+    pub(crate) fn end_alerts(&mut self, now_ms: i64, silences: &Silences, out: &mut Evaluation) {
         for (group, rule, mut alert) in mem::take(&mut self.alerts) {
             let from = alert.state;
             if from == AlertState::Firing {
@@ -47,16 +47,16 @@ impl RemovedRules {
             } else {
                 alert.state = AlertState::Inactive;
             }
-            out.changed(now_ms, (group, rule), from, alert, silences);
+            out.push_transition(now_ms, (group, rule), from, alert, silences);
         }
     }
 
-    /// The series that no rule records any more.
-    pub(crate) fn ended(&mut self, groups: &[GroupState]) -> Vec<Labels> {
+    /// Takes the series of the removed rules, and returns those that no rule in `groups` records.
+    pub(crate) fn take_ended_series(&mut self, groups: &[GroupState]) -> Vec<Labels> {
         let mut series = mem::take(&mut self.series);
         if !series.is_empty() {
             let rules = groups.iter().flat_map(|group| &group.rules);
-            let recorded: HashSet<_> = rules.flat_map(|state| &*state.previous).collect();
+            let recorded: HashSet<_> = rules.flat_map(|state| &*state.last_series).collect();
             series.retain(|labels| !recorded.contains(labels));
         }
         series.into_iter().collect()
@@ -92,7 +92,7 @@ impl Rules {
                 |new: &&mut GroupState| new.file == old.file && new.group.name == old.group.name;
             let mut new = self.groups.iter_mut().find(is_same_group);
             if let Some(new) = &mut new {
-                new.slot = old.slot;
+                new.interval_number = old.interval_number;
                 new.last = old.last;
             }
             let mut indices: HashMap<Identity, VecDeque<usize>> = HashMap::new();

@@ -1,6 +1,6 @@
-//! Determines whether an alert's condition was observed to clear. A firing alert resolves only in
-//! that case. It does not resolve because data is missing, an input could not be recorded, or a
-//! restarted process has too few samples.
+//! Distinguishes an alert whose condition has cleared from an alert whose input is missing. In both
+//! cases the expression returns nothing, but only in the first may the alert resolve. Input is
+//! missing if a recording rule has failed, or if a restarted process still has too few samples.
 
 use super::alert::Alert;
 use super::evaluate::millis;
@@ -10,8 +10,8 @@ use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, Matcher, Query, Series, Source, is_stale};
 use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
 
-/// Whether the query may select one of the `candidates`. Their labels can be incomplete, so a
-/// label that a series lacks is assumed to match.
+/// Whether the query may select one of the `candidates`. Only some labels of each candidate series
+/// are known, so a matcher on any other label is assumed to match.
 pub(crate) fn reads_any(query: &Query, candidates: &HashSet<Labels>) -> bool {
     let selects = |matchers: &[Matcher], series: &Labels| {
         matchers.iter().all(|m| series.get(m.name()).is_none_or(|value| m.matches_value(value)))
@@ -22,8 +22,8 @@ pub(crate) fn reads_any(query: &Query, candidates: &HashSet<Labels>) -> bool {
 }
 
 /// Returns the length of the period after a restart during which a rule's alerts resolve only if
-/// their series are present. The period lasts until the rule's windows are full, but no longer than
-/// [`RULE_OUTAGE_TOLERANCE`].
+/// their series are present. The period lasts until new samples can fill the ranges that the rule
+/// reads, but no longer than [`RULE_OUTAGE_TOLERANCE`].
 pub(crate) fn restart_hold_ms(query: &Query, lookback_ms: i64) -> i64 {
     reach_ms(query).saturating_add(lookback_ms).min(millis(RULE_OUTAGE_TOLERANCE))
 }
@@ -37,6 +37,8 @@ type ByLabelNames = HashMap<Vec<String>, HashSet<Labels>>;
 pub(crate) struct PresentSeries(Vec<ByLabelNames>);
 
 impl PresentSeries {
+    /// Finds the series that `query` selects in `source`, and keeps only those of their labels that
+    /// occur in `alerts`.
     pub(crate) fn of<'a>(
         alerts: impl Iterator<Item = &'a Alert>,
         query: &Query,
@@ -45,7 +47,7 @@ impl PresentSeries {
     ) -> PresentSeries {
         let names: BTreeSet<&str> =
             alerts.flat_map(|alert| alert.labels.iter().map(|(name, _)| name)).collect();
-        let mut all = Vec::new();
+        let mut per_selector = Vec::new();
         for (matchers, back_ms) in query.selectors() {
             let mut by_label_names = ByLabelNames::new();
             let from_ms = now_ms.saturating_sub(back_ms).saturating_sub(lookback_ms);
@@ -63,19 +65,19 @@ impl PresentSeries {
                     by_label_names.entry(label_names).or_default().insert(shared_labels);
                 }
             }
-            all.push(by_label_names);
+            per_selector.push(by_label_names);
         }
-        PresentSeries(all)
+        PresentSeries(per_selector)
     }
 
     /// Whether each selector has a series that could produce an alert with these labels.
-    pub(crate) fn has(&self, alert: &Labels) -> bool {
-        let could_produce = |(label_names, series): (&Vec<String>, &HashSet<Labels>)| {
+    pub(crate) fn could_produce(&self, alert: &Labels) -> bool {
+        let has_matching_series = |(label_names, series): (&Vec<String>, &HashSet<Labels>)| {
             let projected =
                 label_names.iter().map(|name| (name, alert.get(name).unwrap_or_default()));
             series.contains(&Labels::new(projected))
         };
-        self.0.iter().all(|by_label_names| by_label_names.iter().any(could_produce))
+        self.0.iter().all(|by_label_names| by_label_names.iter().any(has_matching_series))
     }
 }
 

@@ -10,10 +10,11 @@ use tachometer_query::syntax::{Inspect, Node, Op, Selector};
 const ASSUMED_INTERVAL: Duration = Duration::from_secs(1);
 /// Longer intervals are clamped to this value, so that adapted durations stay valid.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(86_400);
-/// A range spans this many intervals, so that it has two samples even if one is late or missing.
+/// The minimum length of a range in sampling intervals. Such a range still has two samples if a
+/// sample is late or missing.
 const RANGE_INTERVALS: i64 = 4;
-/// A test such as `time() - x > N` allows an age of at least this many intervals, which tolerates
-/// one missing sample.
+/// The minimum `N` in an age test such as `time() - x > N`, in sampling intervals. A single missing
+/// sample then does not fire the alert.
 const STALE_INTERVALS: i64 = 3;
 
 impl RuleFile {
@@ -50,8 +51,11 @@ impl RuleFile {
     }
 }
 
+/// Applies the changes listed at [`RuleFile::sampled_every`] to one rule.
 fn adapt(rule: &mut Rule, interval_ms: i64) {
-    let (min_range_ms, mut root) = (RANGE_INTERVALS * interval_ms, rule.query.root().clone());
+    let min_range_ms = RANGE_INTERVALS * interval_ms;
+    let mut root = rule.query.root().clone();
+    // `short_ranges` collects the original lengths of the ranges that are extended.
     let (mut short_ranges, mut measures_age) = (Vec::new(), false);
     visit(&mut root, &mut |node| match node {
         Node::Matrix(_, range_ms) if *range_ms < min_range_ms => {
@@ -70,8 +74,8 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
         Node::Call(name, ..) => measures_age |= name == "time" || name == "timestamp",
         _ => {}
     });
-    // `x offset 1m` next to `x[1m]` tests whether the range is full, so it must grow with the
-    // range.
+    // In `rate(x[1m]) and x offset 1m`, the offset tests whether `x` has existed for the whole
+    // range. Such an offset must grow with its range.
     visit(&mut root, &mut |node| {
         if let Node::Selector(Selector { shift, .. }) | Node::Matrix(Selector { shift, .. }, _) =
             node
@@ -95,8 +99,8 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
         }
     };
     extend(&mut rule.keep_firing, min_range_ms);
-    // An event stays in a range for the range's length, so `for` ignores single events only if it
-    // outlasts the range.
+    // A single event keeps a condition true for the length of its range. A `for` duration that was
+    // longer than the range ignored such an event, so it must grow with the range.
     if short_ranges.iter().any(|range_ms| *range_ms < millis(rule.hold)) {
         extend(&mut rule.hold, min_range_ms);
     }

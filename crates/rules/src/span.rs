@@ -43,7 +43,8 @@ impl std::str::FromStr for Span {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let invalid = || format!("{text:?} is invalid; {EXPECTED}");
-        let (mut rest, mut total) = (text.trim(), 0u64);
+        let mut rest = text.trim();
+        let mut total_ns = 0u64;
         loop {
             let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').ok_or_else(invalid)?;
             let (number, after) = rest.split_at(end);
@@ -68,10 +69,10 @@ impl std::str::FromStr for Span {
                     .filter(|part_ns| *part_ns < u64::MAX as f64)
                     .map(|part_ns| part_ns as u64),
             };
-            total = part.and_then(|part| total.checked_add(part)).ok_or_else(invalid)?;
+            total_ns = part.and_then(|part| total_ns.checked_add(part)).ok_or_else(invalid)?;
             rest = after.trim_start();
             if rest.is_empty() {
-                return Ok(Span(Duration::from_nanos(total)));
+                return Ok(Span(Duration::from_nanos(total_ns)));
             }
         }
     }
@@ -79,11 +80,14 @@ impl std::str::FromStr for Span {
 
 impl std::fmt::Display for Span {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let total = self.0.as_nanos();
-        let exact = |unit: &&(&[&str], u64)| total.is_multiple_of(u128::from(unit.1));
-        let largest = UNITS.iter().take_while(|unit| unit.1 <= DAY_NS).filter(exact).last();
+        let total_ns = self.0.as_nanos();
+        let divides_evenly = |unit: &&(&[&str], u64)| total_ns.is_multiple_of(u128::from(unit.1));
+        let largest =
+            UNITS.iter().take_while(|unit| unit.1 <= DAY_NS).filter(divides_evenly).last();
         match largest {
-            Some((names, ns)) if total > 0 => write!(f, "{}{}", total / u128::from(*ns), names[0]),
+            Some((names, ns)) if total_ns > 0 => {
+                write!(f, "{}{}", total_ns / u128::from(*ns), names[0])
+            }
             _ => write!(f, "0s"),
         }
     }

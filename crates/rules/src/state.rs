@@ -18,7 +18,8 @@ pub struct RulesState {
     pub saved_at_ms: i64,
     alerts: Vec<SavedAlert>,
     silences: Vec<SavedSilence>,
-    /// The last silence ID that was assigned. The field's name is part of the stored format.
+    /// The last silence ID that was assigned, despite the name. The field cannot be renamed,
+    /// because its name is part of the stored format.
     next_silence: u64,
 }
 
@@ -33,7 +34,7 @@ struct SavedAlert {
     labels: BTreeMap<String, String>,
     annotations: BTreeMap<String, String>,
     state: AlertState,
-    /// The bits of the value: JSON has no NaN.
+    /// The alert's value as [`f64::to_bits`], because JSON cannot represent NaN.
     value_bits: u64,
     active_at_ms: i64,
     fired_at_ms: Option<i64>,
@@ -69,8 +70,10 @@ fn to_map(labels: &Labels) -> BTreeMap<String, String> {
 }
 
 /// Adjusts an alert for a gap of `elapsed_ms` without evaluations, for example while the process
-/// was stopped or the machine suspended. The gap does not count towards `for`. A negative value is
-/// a clock correction, and shifts all times so that their ages stay the same.
+/// was stopped or the machine suspended. The gap does not count towards `for`.
+///
+/// A negative `elapsed_ms` means that the clock was set back. All of the alert's times then move
+/// back by the same amount, so that their ages stay the same.
 fn shift(alert: &mut Alert, elapsed_ms: i64) {
     if elapsed_ms < 0 || alert.state == AlertState::Pending {
         alert.active_at_ms = alert.active_at_ms.saturating_add(elapsed_ms);
@@ -168,6 +171,7 @@ impl Rules {
                 created_by: saved.created_by,
                 comment: saved.comment,
             };
+            // Assign a new ID if an existing silence already has the saved ID.
             let is_taken = self.silences.all.iter().any(|(number, _)| *number == saved.number);
             self.silences.last_id += u64::from(is_taken);
             let number = if is_taken { self.silences.last_id } else { saved.number };
@@ -191,9 +195,10 @@ impl Rules {
         }
     }
 
-    /// Returns the indices of the group and rule that an alert belongs to. Among the rules with the
-    /// alert's name, prefers one with the same expression. Like a reload, it also accepts a rule
-    /// whose expression has changed.
+    /// Returns the indices of the group and rule that a saved alert belongs to.
+    ///
+    /// Among the rules with the alert's name, a rule with the same expression is preferred. If
+    /// there is none, a rule with a different expression is accepted, as in [`Rules::replace`].
     fn find_rule(&self, saved: &SavedAlert) -> Option<(usize, usize)> {
         let mut groups = self.groups.iter();
         let group =

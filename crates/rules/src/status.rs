@@ -31,7 +31,8 @@ pub fn evaluator(manager: &crate::RuleManager) -> &std::sync::Arc<Evaluator> {
     &manager.evaluator
 }
 
-/// Returns the operator and the number that an alert's values are compared with.
+/// Returns the operator and the number of a rule that compares its values with a threshold, such as
+/// `(">", 5.0)` for `lag > 5`.
 pub fn threshold(rule: &Rule) -> Option<(&'static str, f64)> {
     rule.query().threshold()
 }

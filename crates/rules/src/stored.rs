@@ -22,7 +22,7 @@ pub struct StoredAlert {
     /// Pending or firing.
     pub state: AlertState,
     active_at_ms: i64,
-    /// The point in the history at which the alert was looked up.
+    /// The time for which the history was queried, in milliseconds since the Unix epoch.
     time_ms: i64,
 }
 
@@ -67,9 +67,10 @@ pub fn stored_alerts(source: &dyn Source, time_ms: i64) -> Result<Vec<StoredAler
 /// Each alert is assigned to the first alerting rule with the same name in `definitions`, and is
 /// omitted if there is none.
 pub fn showing(name: &str, alerts: &[StoredAlert], definitions: &[RuleFile]) -> RuleFile {
-    let all = definitions.iter().flat_map(RuleFile::groups).flat_map(Group::rules);
+    let all_rules = definitions.iter().flat_map(RuleFile::groups).flat_map(Group::rules);
+    // The first rule with a name removes it from this set, so later rules of that name are skipped.
     let mut names: BTreeSet<&str> = alerts.iter().map(StoredAlert::name).collect();
-    let rules = all.filter(|rule| rule.is_alert && names.remove(rule.name())).map(|rule| {
+    let rules = all_rules.filter(|rule| rule.is_alert && names.remove(rule.name())).map(|rule| {
         let rule_alerts = alerts.iter().filter(|alert| alert.name() == rule.name);
         Rule { stored: Some(rule_alerts.cloned().collect::<Arc<[_]>>()), ..rule.clone() }
     });
@@ -89,16 +90,17 @@ impl Context<'_> {
         if !active.is_empty() {
             return;
         }
+        // The results of the rule's expression, by query time and then by alert labels.
         let mut results: HashMap<i64, HashMap<Labels, InstantSample>> = HashMap::new();
         for &StoredAlert { ref labels, state, active_at_ms, time_ms } in stored {
-            let context = Context { now_ms: time_ms, at_ms: time_ms, ..*self };
+            let context = Context { now_ms: time_ms, query_time_ms: time_ms, ..*self };
             let results = results.entry(time_ms).or_insert_with(|| {
                 let samples = context.query_at(&rule.query, time_ms).unwrap_or_default();
                 let labelled = |sample| (context.alert_labels(rule, &sample), sample);
                 samples.into_iter().map(labelled).collect()
             });
-            // The expression may differ from the one that the other process used, so the value can
-            // be unknown.
+            // The other process may have used a different expression, so this rule may have no
+            // result for the alert. The value is then NaN, and annotations that use it are omitted.
             let unknown =
                 InstantSample { labels: labels.clone(), time_ms, value: Sample::Float(f64::NAN) };
             let result = results.get(labels);

@@ -57,8 +57,8 @@ pub struct AlertConfig {
     /// The maximum number of liveness timeouts within 5 minutes. For Raft: elections that this node
     /// lost.
     pub liveness_timeouts: Option<u64>,
-    /// The maximum age of the newest sample. When an engine stops taking snapshots, this is the
-    /// only alert that remains accurate.
+    /// The maximum age of the newest sample. If an engine stops taking snapshots, the alert for
+    /// this threshold fires, while all other alerts are based on old data.
     pub stale_data: Option<Span>,
 }
 

@@ -33,7 +33,8 @@ impl<'a> TrackedSource<'a> {
         self.has_read.load(Ordering::Relaxed) && !self.has_found.load(Ordering::Relaxed)
     }
 
-    /// Records that a selector was read, and whether it found data.
+    /// Records that a selector was read, and whether it found data. `has_found` is not called if an
+    /// earlier read has already found data.
     pub(crate) fn record_read(&self, has_found: impl FnOnce() -> bool) {
         self.has_read.store(true, Ordering::Relaxed);
         if !self.has_found.load(Ordering::Relaxed) && has_found() {

@@ -34,7 +34,7 @@ impl RuleFile {
             if group.limit > 0 {
                 write_line(&mut out, "  ", "limit", &group.limit.to_string());
             }
-            write_texts(&mut out, "  ", "labels", group.labels());
+            write_mapping(&mut out, "  ", "labels", group.labels());
             out += if group.rules.is_empty() { "  rules: []\n" } else { "  rules:\n" };
             for rule in &group.rules {
                 write_rule(&mut out, rule, group);
@@ -50,14 +50,15 @@ fn write_rule(out: &mut String, rule: &Rule, group: &Group) {
     for (key, duration) in [("for", rule.hold), ("keep_firing_for", rule.keep_firing)] {
         write_duration(out, "    ", key, Some(duration).filter(|duration| !duration.is_zero()));
     }
+    // A rule's labels include those of its group, which have already been written.
     let is_group_label =
         |label: &(&str, &str)| group.labels().any(|group_label| group_label == *label);
-    write_texts(out, "    ", "labels", rule.labels().filter(|label| !is_group_label(label)));
-    write_texts(out, "    ", "annotations", rule.annotations());
+    write_mapping(out, "    ", "labels", rule.labels().filter(|label| !is_group_label(label)));
+    write_mapping(out, "    ", "annotations", rule.annotations());
 }
 
 /// Writes labels or annotations as a mapping under `key`, unless there are none.
-fn write_texts<'a>(
+fn write_mapping<'a>(
     out: &mut String,
     indent: &str,
     key: &str,
@@ -104,7 +105,7 @@ fn scalar(text: &str) -> String {
             '"' | '\\' => out.extend(['\\', c]),
             '\n' => out += "\\n",
             '\t' => out += "\\t",
-            // Both escapes have a fixed number of digits in every version of YAML.
+            // `\u` takes exactly four digits and `\U` exactly eight, in every version of YAML.
             '\0'..='\u{FFFF}' if must_be_escaped(c) => out += &format!("\\u{:04X}", u32::from(c)),
             c if must_be_escaped(c) => out += &format!("\\U{:08X}", u32::from(c)),
             c => out.push(c),

@@ -1,9 +1,9 @@
 //! Parses YAML documents into trees in which every value has its position, so that errors in rule
-//! files can name it. The trees are built from the events of `saphyr-parser`, and merge keys (`<<`)
-//! work as in Go's `yaml.v3`.
+//! files can give a line and column. The trees are built from the events of `saphyr-parser`, and
+//! merge keys (`<<`) work as in Go's `yaml.v3`.
 //!
-//! An alias shares its anchor's value instead of copying it, but counts towards the limits as if it
-//! were a copy.
+//! An alias (`*name`) shares the value of its anchor (`&name`) instead of copying it, but counts
+//! towards the size limits as if it were a copy.
 
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle};
 use std::collections::HashMap;
@@ -28,10 +28,10 @@ impl From<&Marker> for Position {
 /// A value of a document.
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
-    pub(crate) at: Position,
+    pub(crate) position: Position,
     pub(crate) kind: Kind,
     /// The number of values in this subtree, including the node itself.
-    size: usize,
+    node_count: usize,
     /// The total length of the scalars in this subtree.
     bytes: usize,
 }
@@ -50,7 +50,7 @@ impl Node {
         matches!(&self.kind, Kind::Scalar(text, true) if matches!(&**text, "" | "~" | "null" | "Null" | "NULL"))
     }
 
-    /// The text of a scalar.
+    /// The text of a scalar, or the empty string for a list or mapping.
     pub(crate) fn text(&self) -> &str {
         if let Kind::Scalar(text, _) = &self.kind { text } else { "" }
     }
@@ -72,9 +72,10 @@ impl Node {
     }
 }
 
-/// A list or mapping whose end has not been reached.
+/// A list or mapping whose end has not been reached. In a mapping, keys and values alternate in
+/// `items`.
 struct OpenCollection {
-    at: Position,
+    position: Position,
     /// The parser's ID for the collection's anchor, or 0 if it has none.
     anchor: usize,
     is_map: bool,
@@ -83,7 +84,7 @@ struct OpenCollection {
 
 /// Parses all documents in `text`. An error has its position and reason.
 pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Position, String)> {
-    let fail = |at: Position, reason: String| Err((at, reason));
+    let fail = |position: Position, reason: String| Err((position, reason));
     if text.len() > MAX_RULE_FILE_BYTES {
         let start = Position { line: 1, column: 1 };
         return fail(start, format!("the file is larger than {MAX_RULE_FILE_BYTES} bytes"));
@@ -92,27 +93,31 @@ pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Position, String)> {
     let mut open: Vec<OpenCollection> = Vec::new();
     let mut anchors: HashMap<usize, Node> = HashMap::new();
     let mut documents = Vec::new();
-    let (mut nodes, mut bytes) = (0, 0);
+    let (mut total_nodes, mut bytes) = (0, 0);
     for event in Parser::new_from_str(text) {
         let (event, span) = event
             .map_err(|error| (error.marker().into(), format!("invalid YAML: {}", error.info())))?;
-        let at = Position::from(&span.start);
+        let position = Position::from(&span.start);
         let is_alias = matches!(event, Event::Alias(_));
+        // An anchor ID of 0 means that the node defines no anchor.
         let (node, anchor) = match event {
             Event::Scalar(text, style, anchor, _) => {
                 let kind = Kind::Scalar(Rc::from(&*text), style == ScalarStyle::Plain);
-                (Node { at, kind, size: 1, bytes: text.len() }, anchor)
+                (Node { position, kind, node_count: 1, bytes: text.len() }, anchor)
             }
             Event::Alias(anchor) => match anchors.get(&anchor) {
                 Some(node) => (node.clone(), 0),
-                None => return fail(at, "an alias refers to a node that contains it".to_owned()),
+                None => {
+                    return fail(position, "an alias refers to a node that contains it".to_owned());
+                }
             },
             Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _) => {
                 if open.len() >= MAX_RULE_FILE_DEPTH {
-                    return fail(at, format!("nested deeper than {MAX_RULE_FILE_DEPTH} levels"));
+                    let reason = format!("nested deeper than {MAX_RULE_FILE_DEPTH} levels");
+                    return fail(position, reason);
                 }
                 let is_map = matches!(event, Event::MappingStart(..));
-                open.push(OpenCollection { at, anchor, is_map, items: Vec::new() });
+                open.push(OpenCollection { position, anchor, is_map, items: Vec::new() });
                 continue;
             }
             Event::SequenceEnd | Event::MappingEnd => {
@@ -125,17 +130,17 @@ pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Position, String)> {
         if anchor > 0 {
             anchors.insert(anchor, node.clone());
         }
-        // The items of lists and mappings are already counted, but those that an alias repeats are
-        // not.
-        nodes += if is_alias { node.size } else { 1 };
-        if nodes > MAX_RULE_FILE_NODES {
-            return fail(at, format!("more than {MAX_RULE_FILE_NODES} values"));
+        // A list or mapping counts as one node, because its items were counted as they were parsed.
+        // An alias counts as the whole subtree that it repeats.
+        total_nodes += if is_alias { node.node_count } else { 1 };
+        if total_nodes > MAX_RULE_FILE_NODES {
+            return fail(position, format!("more than {MAX_RULE_FILE_NODES} values"));
         }
         if is_alias || matches!(node.kind, Kind::Scalar(..)) {
             bytes += node.bytes;
         }
         if bytes > MAX_RULE_FILE_EXPANDED_BYTES {
-            return fail(at, too_large());
+            return fail(position, too_large());
         }
         match open.last_mut() {
             Some(open) => open.items.push(node),
@@ -154,11 +159,11 @@ pub(crate) fn too_large() -> String {
 }
 
 fn close_collection(open: OpenCollection) -> Result<Node, (Position, String)> {
-    let size = 1 + open.items.iter().map(|node| node.size).sum::<usize>();
+    let node_count = 1 + open.items.iter().map(|node| node.node_count).sum::<usize>();
     let bytes = open.items.iter().map(|node| node.bytes).sum();
-    let OpenCollection { at, is_map, items, .. } = open;
+    let OpenCollection { position, is_map, items, .. } = open;
     if !is_map {
-        return Ok(Node { at, kind: Kind::List(items.into()), size, bytes });
+        return Ok(Node { position, kind: Kind::List(items.into()), node_count, bytes });
     }
     let mut pairs: Vec<(Node, Node)> = Vec::with_capacity(items.len() / 2);
     let mut first_line_by_key: HashMap<Rc<str>, usize> = HashMap::new();
@@ -166,10 +171,11 @@ fn close_collection(open: OpenCollection) -> Result<Node, (Position, String)> {
     let mut items = items.into_iter();
     while let (Some(key), Some(value)) = (items.next(), items.next()) {
         let Kind::Scalar(text, is_plain) = &key.kind else {
-            return Err((key.at, format!("a key is {}, but must be a scalar", key.kind_name())));
+            let reason = format!("a key is {}, but must be a scalar", key.kind_name());
+            return Err((key.position, reason));
         };
-        if let Some(first) = first_line_by_key.insert(text.clone(), key.at.line) {
-            return Err((key.at, format!("the key {text:?} is already set in line {first}")));
+        if let Some(first) = first_line_by_key.insert(text.clone(), key.position.line) {
+            return Err((key.position, format!("the key {text:?} is already set in line {first}")));
         }
         if *is_plain && &**text == "<<" { merged = Some(value) } else { pairs.push((key, value)) }
     }
@@ -182,13 +188,13 @@ fn close_collection(open: OpenCollection) -> Result<Node, (Position, String)> {
         let found = mapping.kind_name();
         let Kind::Map(merged_pairs) = mapping.kind else {
             let reason = format!("<< is {found}, but must be a mapping or a list of mappings");
-            return Err((mapping.at, reason));
+            return Err((mapping.position, reason));
         };
         for (key, value) in merged_pairs.iter() {
-            if first_line_by_key.insert(key.text().into(), key.at.line).is_none() {
+            if first_line_by_key.insert(key.text().into(), key.position.line).is_none() {
                 pairs.push((key.clone(), value.clone()));
             }
         }
     }
-    Ok(Node { at, kind: Kind::Map(pairs.into()), size, bytes })
+    Ok(Node { position, kind: Kind::Map(pairs.into()), node_count, bytes })
 }

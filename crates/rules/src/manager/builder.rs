@@ -4,7 +4,7 @@ use super::RuleManager;
 use super::conditions::Conditions;
 use super::evaluator::Evaluator;
 use super::mailbox::Mailbox;
-use super::own::Manager;
+use super::own::Manager as ManagerMetrics;
 use super::state_file::{SavedState, StateFile};
 use crate::evaluate::millis;
 use crate::{RuleFile, RuleObserver, RuleSettings, Rules};
@@ -78,11 +78,11 @@ impl RuleManagerBuilder {
     ///   determined after a restart;
     /// - when the manager stops.
     ///
-    /// Only one manager can use a file; `PATH.lock` contains its process ID. If the file is locked,
-    /// or the disk is full, read-only or unavailable, the manager continues in memory and retries.
-    /// It reports the problem on standard error and at `/stats`, and counts it in
-    /// `tachometer_rule_state_failures_total`. Once it acquires the file, it restores the alerts
-    /// and silences stored there.
+    /// Only one manager can use a file, and `PATH.lock` contains that manager's process ID. If the
+    /// file is locked, or the disk is full, read-only or unavailable, the manager continues in
+    /// memory and retries. The problem is reported on standard error and at `/stats`, and counted
+    /// in `tachometer_rule_state_failures_total`. Once the manager acquires the file, it restores
+    /// the alerts and silences stored there.
     pub fn state_file(mut self, path: impl Into<PathBuf>) -> Self {
         self.state_file = Some(path.into());
         self
@@ -104,8 +104,8 @@ impl RuleManagerBuilder {
     /// - one of the manager's own metrics is already registered with a different definition;
     /// - the thread cannot be spawned.
     pub fn start(self, engine: &Engine, history: &History) -> Result<RuleManager, Error> {
-        // The history must belong to this engine. It has then subscribed before the manager, so it
-        // already has each snapshot when the rules are evaluated.
+        // Require a history of this engine. Such a history subscribed to the engine before the
+        // manager, so it has already stored each snapshot when the rules are evaluated.
         if engine.is_running() && !tachometer_history::rules::stores_snapshots_of(history, engine) {
             return Err(Error::InvalidSetting {
                 setting: "history",
@@ -146,7 +146,7 @@ impl RuleManagerBuilder {
             ));
         }
         let handle = engine.handle();
-        let metrics = register_own_metrics(engine.registry(), Manager::register)?;
+        let metrics = register_own_metrics(engine.registry(), ManagerMetrics::register)?;
         let mut rules = Rules::new(self.files, self.settings);
         rules.registry = Some(engine.registry().downgrade());
         let now_ms = millis(handle.now().unix);
@@ -163,7 +163,7 @@ impl RuleManagerBuilder {
                 {
                     metrics.state_failures.inc();
                 }
-                file.found = SavedState { restored, damaged };
+                file.state_at_startup = SavedState { restored, damaged };
                 Some(file)
             }
         };
@@ -190,6 +190,7 @@ impl RuleManagerBuilder {
             evaluator.clone().spawn()?
         };
         let subscriber = Arc::downgrade(&evaluator);
+        // Let the engine use the active alerts to rank label values for `export_worst`.
         handle.rank_by_alerts(subscriber.clone());
         handle.subscribe(subscriber, |_, _| {});
         Ok(RuleManager { evaluator, thread })

@@ -1,9 +1,9 @@
 //! Chooses the time of each evaluation on the rule thread.
 //!
 //! While a snapshot is overdue, rules are evaluated at the current time. When the snapshot arrives,
-//! it carries the earlier time at which it began. Evaluating at that time would look like a clock
-//! that stepped back, which shifts the times of all alerts. Such a snapshot is evaluated one
-//! millisecond after the previous evaluation instead.
+//! it carries the earlier time at which the engine began to take it. An evaluation at that earlier
+//! time would be mistaken for a backward step of the clock, and the times of all alerts would be
+//! shifted. Such a snapshot is evaluated one millisecond after the previous evaluation instead.
 
 use crate::evaluate::millis;
 use tachometer_support::limits::HISTORY_GAP;
@@ -15,7 +15,7 @@ pub(super) struct EvaluationClock {
 }
 
 impl EvaluationClock {
-    /// Returns the time of an evaluation that did not wait for a snapshot.
+    /// Records an evaluation at `now_ms` for which no snapshot arrived, and returns `now_ms`.
     pub(super) fn without_snapshot(&mut self, now_ms: i64) -> i64 {
         *self.ahead_ms.insert(now_ms)
     }

@@ -13,14 +13,19 @@ use tachometer_support::sync::Mutex;
 /// whichever is longer. Shorter delays are ignored, because even a burst of scrapes can cause a few
 /// snapshots to be skipped.
 const MIN_LATENESS: Duration = Duration::from_secs(2);
-/// A dropped manager is reported after this long, so that a program which is exiting logs nothing.
+/// The delay before a dropped manager is reported, so that a program which is exiting logs nothing.
 const DROP_GRACE: Duration = Duration::from_secs(1);
 
+/// One [`Condition`] for each kind of problem that a rule manager reports.
 #[derive(Debug)]
 pub(super) struct Conditions {
+    /// A rule's last evaluation failed.
     failing: Condition,
+    /// A rule reads further back than the history's retention.
     beyond_retention: Condition,
+    /// Evaluations cannot keep up with the snapshots.
     late: Condition,
+    /// An evaluation or an observer panicked.
     panics: Condition,
     /// Recorded samples were lost because of a limit.
     unrecorded: Condition,
@@ -28,14 +33,15 @@ pub(super) struct Conditions {
     dropped: Condition,
     /// How long a snapshot may wait before rules count as late.
     max_wait_ms: i64,
-    last: Mutex<LastReport>,
+    progress: Mutex<Progress>,
 }
 
 #[derive(Debug, Default)]
-struct LastReport {
-    /// The time of the oldest snapshot that has arrived since an evaluation began.
+struct Progress {
+    /// The time of the first snapshot that arrived after the latest evaluation began.
     waiting_since_ms: i64,
-    /// See [`RecordedTable::losses`](crate::recorded::table::RecordedTable::losses).
+    /// The value of [`RecordedTable::losses`](crate::recorded::table::RecordedTable::losses) after
+    /// the previous evaluation, which counts how often a limit caused recorded samples to be lost.
     losses: u64,
 }
 
@@ -50,18 +56,18 @@ impl Conditions {
             unrecorded: condition("rule results fit within their memory limit again"),
             dropped: condition("a new RuleManager evaluates rules"),
             max_wait_ms: millis(engine.interval().saturating_mul(2).max(MIN_LATENESS)),
-            last: Mutex::default(),
+            progress: Mutex::default(),
         }
     }
 
     /// Records that a snapshot is waiting for evaluation. `has_skipped` is set if the snapshot
     /// replaces one that was still waiting.
-    pub(super) fn arrived(&self, now_ms: i64, has_skipped: bool) {
+    pub(super) fn on_snapshot(&self, now_ms: i64, has_skipped: bool) {
         if !has_skipped {
-            self.last.lock().waiting_since_ms = now_ms;
+            self.progress.lock().waiting_since_ms = now_ms;
             return;
         }
-        let waited_ms = now_ms.saturating_sub(self.last.lock().waiting_since_ms);
+        let waited_ms = now_ms.saturating_sub(self.progress.lock().waiting_since_ms);
         if waited_ms >= self.max_wait_ms {
             let message = format!(
                 "rules were not evaluated for {} s, so alerts are late; see the duration of each rule at /api/v1/rules",
@@ -72,30 +78,30 @@ impl Conditions {
     }
 
     /// Reports newly loaded rules that read further back than the history's retention.
-    pub(super) fn loaded(&self, rules: &Rules) {
+    pub(super) fn on_rules_loaded(&self, rules: &Rules) {
         let effect = "cannot see all of its data";
         report(&self.beyond_retention, rules, effect, |state| state.beyond_retention.as_deref());
     }
 
     /// Reports failing rules and lost samples after an evaluation.
-    pub(super) fn evaluated(&self, rules: &Rules) {
+    pub(super) fn on_evaluation(&self, rules: &Rules) {
         let effect = "cannot be evaluated";
         report(&self.failing, rules, effect, |state| state.status.last_error.as_deref());
         let losses = rules.recorded.read().losses;
-        if std::mem::replace(&mut self.last.lock().losses, losses) < losses {
+        if std::mem::replace(&mut self.progress.lock().losses, losses) < losses {
             let message = "the results of rules exceed their limit, so other rules may miss samples; \
                         record fewer series, or raise the memory budget";
             self.unrecorded.occurred(Level::Warn, message);
         }
     }
 
-    pub(super) fn panicked(&self) {
+    pub(super) fn report_panic(&self) {
         let message =
             "a rule evaluation or one of its observers panicked, so alerts may be missing";
         self.panics.occurred(Level::Error, message);
     }
 
-    pub(super) fn dropped(&self) {
+    pub(super) fn report_dropped_manager(&self) {
         let message = "a RuleManager was dropped, so its rules are not evaluated and its alerts cannot fire; \
                     keep it in a variable, or call `stop` to end it deliberately";
         self.dropped.raise_after(DROP_GRACE, message);
@@ -103,7 +109,8 @@ impl Conditions {
     }
 }
 
-/// Raises `condition` with the first rule that has a `problem`, or clears it if there is none.
+/// Raises `condition` with a message about the first rule that has a `problem`, or clears the
+/// condition if no rule has one. `effect` is the part of the message that follows the rule's name.
 fn report(
     condition: &Condition,
     rules: &Rules,

@@ -1,10 +1,9 @@
-//! [`Evaluator`], which runs each evaluation and is shared by a manager's thread, handle and
-//! readers.
+//! [`Evaluator`], which evaluates the rules of a [`RuleManager`](super::RuleManager).
 
 use super::clock::EvaluationClock;
 use super::conditions::Conditions;
 use super::mailbox::{Mailbox, Message};
-use super::own::Manager;
+use super::own::Manager as ManagerMetrics;
 use super::state_file::StateFile;
 use crate::engine::GroupState;
 use crate::evaluate::millis;
@@ -30,7 +29,7 @@ use tachometer_support::worker::Worker;
 /// One evaluation, as a [`Follower`] receives it.
 #[derive(Debug)]
 pub struct Round<'a> {
-    /// The generation of the snapshot that was evaluated, or `None` if no snapshot arrived.
+    /// The generation (sequence number) of the evaluated snapshot, or `None` if none arrived.
     pub generation: Option<u64>,
     /// The time of the evaluation, in milliseconds since the Unix epoch.
     pub now_ms: i64,
@@ -46,17 +45,18 @@ pub trait Follower: Send + Sync {
     fn followed(&self, round: &Round<'_>);
 }
 
-/// Evaluates a manager's rules. It is shared by the manager's thread, its handle and its readers.
+/// Evaluates the rules of a [`RuleManager`](super::RuleManager). It is shared by the manager, the
+/// manager's thread, and readers such as the HTTP API.
 pub struct Evaluator {
     /// The source that rules query.
     pub(super) source: Arc<dyn Source>,
-    /// The same source, if it is the engine's history. It provides the time of each snapshot.
+    /// The engine's history, if `source` is that history. It provides the time of each snapshot.
     pub(super) history: Option<History>,
     pub(super) engine: EngineHandle,
     /// Locked for as long as an evaluation takes.
     pub(super) rules: Mutex<Rules>,
     pub(super) recorded: Recorded,
-    /// The state after the last evaluation, for readers that do not wait.
+    /// A copy of the state after the last evaluation, which can be read without locking `rules`.
     pub(super) view: ArcSwap<Vec<GroupState>>,
     pub(super) observers: Vec<Arc<dyn RuleObserver>>,
     pub(super) followers: Mutex<Vec<Weak<dyn Follower>>>,
@@ -66,7 +66,7 @@ pub struct Evaluator {
     pub(super) last_snapshot: Mutex<Option<(i64, Duration)>>,
     /// The manager's self-monitoring metrics, or `None` if the engine does not record its own
     /// metrics.
-    pub(super) metrics: Option<Manager>,
+    pub(super) metrics: Option<ManagerMetrics>,
     pub(super) state_file: Option<StateFile>,
     pub(super) conditions: Conditions,
     /// While this guard exists, the history prioritizes the series that the rules select.
@@ -81,7 +81,8 @@ impl fmt::Debug for Evaluator {
 
 impl Subscriber for Evaluator {
     fn published(&self, snapshot: &Snapshot) {
-        // The history has already stored this snapshot; see `Subscribers`.
+        // The history subscribed first, so it has already stored this snapshot, and its latest time
+        // is the time of this snapshot.
         let now_ms = match &self.history {
             Some(history) => now_ms(history),
             None => Some(millis(snapshot.unix_time())),
@@ -91,7 +92,7 @@ impl Subscriber for Evaluator {
             return;
         }
         if self.engine.current_status() == EngineStatus::Stopped {
-            self.mailbox.close_soon();
+            self.mailbox.mark_engine_stopping();
         }
         let elapsed = snapshot.elapsed();
         *self.last_snapshot.lock() = Some((now_ms, elapsed));
@@ -103,7 +104,7 @@ impl Subscriber for Evaluator {
         if has_skipped {
             self.count(|metrics| &metrics.skipped);
         }
-        self.conditions.arrived(now_ms, has_skipped);
+        self.conditions.on_snapshot(now_ms, has_skipped);
     }
 
     fn finish(&self, limit: Duration) {
@@ -146,32 +147,36 @@ impl Evaluator {
             .map_err(spawn_error)
     }
 
-    fn count(&self, counter: fn(&Manager) -> &Counter) {
+    fn count(&self, counter: fn(&ManagerMetrics) -> &Counter) {
         if let Some(metrics) = &self.metrics {
             counter(metrics).inc();
         }
     }
 
-    fn panicked(&self) {
+    fn report_panic(&self) {
         self.count(|metrics| &metrics.panics);
-        self.conditions.panicked();
+        self.conditions.report_panic();
     }
 
     /// Takes a snapshot and waits at most `limit` for all groups to be evaluated for it. Call this
     /// just before the engine stops.
     ///
-    /// The history stores the results of rules with the next snapshot, so the results for the final
-    /// snapshot are never stored. This extra snapshot lets the final one store the last results.
+    /// The history stores the results of an evaluation only when the next snapshot arrives, so the
+    /// results for the engine's final snapshot are never stored. This method evaluates the rules
+    /// just before the final snapshot, so that the history still receives up-to-date results.
+    ///
+    /// Does nothing in a forked child process.
     pub fn flush(&self, limit: Duration) {
         if !self.engine.is_foreign() {
-            self.mailbox.close_soon();
+            self.mailbox.mark_engine_stopping();
             self.engine.refresh();
             self.mailbox.wait_until_idle(limit);
         }
     }
 
-    /// Configures the history and the recorded series for the data that `rules` read, and reports
-    /// the rules that read further back than the history reaches.
+    /// Passes the selectors of `rules` to the history, which prioritizes their series, and to the
+    /// table of recorded series, which may then drop samples that no rule reads. Also reports the
+    /// rules that read further back than the history's retention.
     pub(super) fn configure_history(&self, rules: &mut Rules) {
         let Some(history) = &self.history else { return };
         let retention = Duration::from_millis(retention_ms(history).unsigned_abs());
@@ -180,7 +185,7 @@ impl Evaluator {
                 state.beyond_retention = beyond_retention(group, rule, retention).map(Arc::from);
             }
         }
-        self.conditions.loaded(rules);
+        self.conditions.on_rules_loaded(rules);
         let (mut interest, mut selectors) = (Interest::default(), Vec::new());
         for (group, rule, _) in rules.iter() {
             for (matchers, back_ms) in rule.query.selectors() {
@@ -216,51 +221,57 @@ impl Evaluator {
     pub(super) fn clock_ms(&self) -> i64 {
         let now = self.engine.now();
         let last = *self.last_snapshot.lock();
-        let advanced_by_elapsed = |(time, at): (i64, Duration)| {
-            time.saturating_add(millis(now.elapsed.saturating_sub(at)))
+        let advanced_by_elapsed = |(snapshot_ms, arrived_at): (i64, Duration)| {
+            snapshot_ms.saturating_add(millis(now.elapsed.saturating_sub(arrived_at)))
         };
         millis(now.unix).max(last.map_or(i64::MIN, advanced_by_elapsed))
     }
 
-    /// Evaluates what is due, and calls observers and followers.
+    /// Evaluates the groups that are due, and calls observers and followers. `generation` is `None`
+    /// if no snapshot arrived.
     fn evaluate(&self, generation: Option<u64>, now_ms: i64) {
-        let (started, _working) = (Instant::now(), self.mailbox.pace.begin());
+        let started = Instant::now();
+        // Counts this evaluation against the CPU budget until the guard is dropped.
+        let _working = self.mailbox.pace.begin();
         let mut rules = self.rules();
         rules.advance_to(now_ms);
         let evaluations_before = rules.evaluations;
         // If the engine is about to stop, there may be no later evaluation, so every group is due.
-        let tick = if self.mailbox.is_closing() { Duration::MAX } else { self.engine.interval() };
-        let (source, bind) = (&*self.source, self.source.as_bind());
+        let tick =
+            if self.mailbox.is_engine_stopping() { Duration::MAX } else { self.engine.interval() };
+        let source = &*self.source;
+        let bind = self.source.as_bind();
         let evaluate = || rules.evaluate_due(tick, now_ms, source, bind, generation.is_some());
-        // The panic hook has reported the panic. The next snapshot evaluates the remaining rules.
+        // After a panic, the remaining rules wait for the next snapshot. The payload is discarded,
+        // because the panic hook has already printed it.
         let evaluation = catch_unwind(AssertUnwindSafe(evaluate)).unwrap_or_else(|_| {
-            self.panicked();
+            self.report_panic();
             Evaluation::default()
         });
         self.view.store(Arc::new(rules.groups.clone()));
         if let Some(history) = &self.history {
             record(history, &evaluation.recorded);
         }
-        self.conditions.evaluated(&rules);
+        self.conditions.on_evaluation(&rules);
         for observer in &self.observers {
             let notify = || observer.evaluated(now_ms, &evaluation, &rules);
             if catch_unwind(AssertUnwindSafe(notify)).is_err() {
-                self.panicked();
+                self.report_panic();
             }
         }
         self.notify_followers(&Round { generation, now_ms, evaluation: &evaluation });
         if let Some(metrics) = &self.metrics {
             let count = rules.evaluations - evaluations_before;
-            metrics.evaluated(&evaluation, &rules, count, started.elapsed());
+            metrics.record_evaluation(&evaluation, &rules, count, started.elapsed());
         }
         let Some(file) = &self.state_file else { return };
         if !evaluation.transitions.is_empty() {
-            file.changed();
+            file.mark_changed();
         }
         let has_active_alerts =
             rules.alerts().any(|(_, _, alert)| alert.state != AlertState::Resolved);
-        // With a manual clock, a call of `stop` during this evaluation found the rules locked and
-        // left the final write to this function; see `save`.
+        // With a manual clock, `save` does not write while an evaluation holds the lock. If the
+        // manager was stopped during this evaluation, the final write must therefore happen here.
         let is_final = self.engine.is_manual() && self.mailbox.is_stopping();
         if is_final || file.is_due(now_ms, has_active_alerts) {
             self.write(file, rules, now_ms);
@@ -300,9 +311,9 @@ impl Evaluator {
     }
 
     /// Marks the state as changed, so that it will be written.
-    pub(super) fn changed(&self) {
+    pub(super) fn mark_state_changed(&self) {
         if let Some(file) = &self.state_file {
-            file.changed();
+            file.mark_changed();
         }
     }
 

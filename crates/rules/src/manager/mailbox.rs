@@ -1,5 +1,5 @@
-//! A single-slot mailbox that passes the newest snapshot from the aggregator to the rule thread.
-//! Posting never waits for an evaluation.
+//! A single-slot mailbox through which the engine announces its newest snapshot to the thread that
+//! evaluates rules. Posting never waits for an evaluation.
 
 use std::time::{Duration, Instant};
 use tachometer_engine::resources::{Pace, Work};
@@ -18,15 +18,16 @@ pub(super) struct Mailbox {
 
 #[derive(Debug, Default)]
 struct Inner {
-    /// The generation and time of the latest snapshot, until the rule thread receives it.
-    due: Option<(u64, i64)>,
+    /// The generation (sequence number) and time in milliseconds of the latest snapshot, until the
+    /// rule thread receives it.
+    snapshot: Option<(u64, i64)>,
     /// When to evaluate rules if no snapshot arrives. `None` if that time would overflow.
     overdue_at: Option<Instant>,
     /// Whether the engine is about to stop. The next evaluation may then be the last, so the CPU
     /// budget does not delay it.
-    closing: bool,
+    is_engine_stopping: bool,
     /// Whether the rule thread has been asked to exit.
-    stopping: bool,
+    is_stopping: bool,
     /// Whether the thread is evaluating the last message.
     is_busy: bool,
 }
@@ -52,64 +53,65 @@ impl Mailbox {
     pub(super) fn post(&self, generation: u64, time_ms: i64) -> bool {
         self.pace.record_due();
         let mut inner = self.inner.lock();
-        if inner.stopping {
+        if inner.is_stopping {
             // The thread may already have ended.
             return false;
         }
         inner.overdue_at = overdue_deadline(self.interval);
-        let skipped = inner.due.replace((generation, time_ms)).is_some();
+        let skipped = inner.snapshot.replace((generation, time_ms)).is_some();
         // Unlock first, because the woken thread needs the lock.
         drop(inner);
         self.changed.notify_all();
         skipped
     }
 
-    /// Requests that the thread stop. Returns `false` if that was already requested.
+    /// Asks the rule thread to exit. Returns `false` if it had already been asked.
     pub(super) fn stop(&self) -> bool {
-        let was_stopping = std::mem::replace(&mut self.inner.lock().stopping, true);
+        let was_stopping = std::mem::replace(&mut self.inner.lock().is_stopping, true);
         self.changed.notify_all();
         !was_stopping
     }
 
     /// Signals that the engine is about to stop.
-    pub(super) fn close_soon(&self) {
-        self.inner.lock().closing = true;
+    pub(super) fn mark_engine_stopping(&self) {
+        self.inner.lock().is_engine_stopping = true;
         self.changed.notify_all();
     }
 
-    pub(super) fn is_closing(&self) -> bool {
-        self.inner.lock().closing
+    pub(super) fn is_engine_stopping(&self) -> bool {
+        self.inner.lock().is_engine_stopping
     }
 
     /// Waits until the thread has evaluated the latest snapshot, or until `timeout` elapses.
     pub(super) fn wait_until_idle(&self, timeout: Duration) {
-        let has_work = |inner: &mut Inner| inner.is_busy || inner.due.is_some();
+        let has_work = |inner: &mut Inner| inner.is_busy || inner.snapshot.is_some();
         drop(self.changed.wait_timeout_while(self.inner.lock(), timeout, has_work));
     }
 
     pub(super) fn is_stopping(&self) -> bool {
-        self.inner.lock().stopping
+        self.inner.lock().is_stopping
     }
 
     /// Waits until a snapshot arrives or is overdue, or the thread must stop.
     pub(super) fn take(&self) -> Message {
+        // The timeout if there is no deadline. The loop waits again when it expires.
         const MAX_WAIT: Duration = Duration::from_secs(86_400);
         let mut inner = self.inner.lock();
         inner.is_busy = false;
         self.changed.notify_all();
         loop {
             // The final snapshot is evaluated without delay.
-            let is_urgent = inner.closing || inner.stopping;
+            let is_urgent = inner.is_engine_stopping || inner.is_stopping;
             let wait = if is_urgent { Duration::ZERO } else { self.pace.wait() };
-            if let Some((generation, time_ms)) = inner.due.take_if(|_| wait.is_zero()) {
+            if let Some((generation, time_ms)) = inner.snapshot.take_if(|_| wait.is_zero()) {
                 inner.is_busy = true;
                 return Message::Snapshot(generation, time_ms);
             }
-            if inner.stopping {
+            if inner.is_stopping {
                 return Message::Stop;
             }
             let now = Instant::now();
-            let remaining = match inner.due {
+            let remaining = match inner.snapshot {
                 Some(_) => wait,
                 None => inner.overdue_at.map_or(MAX_WAIT, |at| at.saturating_duration_since(now)),
             };

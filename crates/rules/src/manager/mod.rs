@@ -2,8 +2,8 @@
 //! across restarts.
 //!
 //! The engine publishes a snapshot to its subscribers in order: the history, then the manager
-//! ([`evaluator`]). The aggregator only posts the snapshot to a [`mailbox`], which the manager's
-//! thread reads.
+//! ([`evaluator`]). The engine's thread does not evaluate the rules itself. It only announces the
+//! snapshot in a [`mailbox`], which the manager's thread reads.
 
 mod builder;
 mod clock;
@@ -43,17 +43,16 @@ use tachometer_support::worker::Worker;
 ///
 /// # Threads
 ///
-/// Rules are evaluated on one thread, `tachometer-rules`. Recording threads and the aggregator
+/// Rules are evaluated on one thread, `tachometer-rules`. Recording threads and the engine's thread
 /// never wait for it. If several snapshots arrive during an evaluation, the latest is evaluated
 /// next and the others are counted in `tachometer_rule_skipped_generations_total`.
 ///
-/// If no snapshot arrives for
-/// [`RULE_OVERDUE_INTERVALS`](tachometer_support::limits::RULE_OVERDUE_INTERVALS) intervals,
-/// because the engine's thread hangs, has died or was stopped, the rules are evaluated once per
-/// interval at the current time so that stale data alerts can fire. For this reason, stop the
-/// manager before the engine.
+/// Snapshots stop arriving if the engine's thread hangs, dies or is stopped. After
+/// [`RULE_OVERDUE_INTERVALS`](tachometer_support::limits::RULE_OVERDUE_INTERVALS) intervals without
+/// a snapshot, the rules are evaluated once per interval at the current time, so that stale data
+/// alerts can fire. To avoid such alerts at shutdown, stop the manager before the engine.
 ///
-/// If the engine has a manual clock, there is no such thread.
+/// If the engine has a manual clock, the manager has no thread.
 /// [`Engine::refresh`](tachometer_engine::Engine::refresh) evaluates the rules before it returns,
 /// so the same updates and times produce the same alerts in every run. In that mode, observers must
 /// not request a fresh snapshot.
@@ -120,7 +119,7 @@ impl RuleManager {
     pub fn silence(&self, silence: Silence) -> Result<u64, QueryError> {
         let now_ms = self.evaluator.clock_ms();
         let id = self.evaluator.rules().silence(silence, now_ms)?;
-        self.evaluator.changed();
+        self.evaluator.mark_state_changed();
         Ok(id)
     }
 
@@ -128,7 +127,7 @@ impl RuleManager {
     /// [`RuleManager::read`].
     pub fn unsilence(&self, id: u64) -> bool {
         let existed = self.evaluator.rules().unsilence(id);
-        self.evaluator.changed();
+        self.evaluator.mark_state_changed();
         existed
     }
 
@@ -141,7 +140,7 @@ impl RuleManager {
         rules.replace(files);
         self.evaluator.configure_history(&mut rules);
         drop(rules);
-        self.evaluator.changed();
+        self.evaluator.mark_state_changed();
     }
 
     /// Returns a query source that combines the history with the recorded series, including
@@ -163,7 +162,7 @@ impl RuleManager {
     /// Returns what was loaded from the state file at startup, or `None` if no state file is
     /// configured.
     pub fn saved_state(&self) -> Option<&SavedState> {
-        self.evaluator.state_file.as_ref().map(|file| &file.found)
+        self.evaluator.state_file.as_ref().map(|file| &file.state_at_startup)
     }
 
     /// Returns the reason why alerts and silences currently cannot be saved to the state file, or
@@ -189,8 +188,9 @@ impl RuleManager {
 
 impl Drop for RuleManager {
     fn drop(&mut self) {
+        // Report a drop without a call to `stop`, except in a forked child process.
         if !self.evaluator.engine.is_foreign() && !self.evaluator.mailbox.is_stopping() {
-            self.evaluator.conditions.dropped();
+            self.evaluator.conditions.report_dropped_manager();
         }
         self.stop();
     }

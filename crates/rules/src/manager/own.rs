@@ -50,15 +50,15 @@ pub fn declarations() -> Vec<Bundle> {
 }
 
 impl Manager {
-    /// Updates the metrics after `evaluations` rules were evaluated.
-    pub(super) fn evaluated(
+    /// Updates the metrics after an evaluation of `rule_count` rules that took `elapsed`.
+    pub(super) fn record_evaluation(
         &self,
         evaluation: &Evaluation,
         rules: &Rules,
-        evaluations: u64,
+        rule_count: u64,
         elapsed: Duration,
     ) {
-        self.evaluations.add(evaluations);
+        self.evaluations.add(rule_count);
         self.failures.add(evaluation.failures);
         self.duration.record_duration(elapsed);
         self.alerts.at(Active::Pending).set(rules.count(AlertState::Pending) as f64);

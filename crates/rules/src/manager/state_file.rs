@@ -2,8 +2,8 @@
 //! and version. It is written under a temporary name and then renamed, so it is always complete.
 //!
 //! Only one process writes the file. A process that finds the file locked, or whose disk is full,
-//! read-only or unavailable, continues in memory and retries. When it acquires the file, it
-//! restores the contents before writing.
+//! read-only or unavailable, continues in memory and retries. When that process later acquires the
+//! file, it restores the saved alerts and silences before it overwrites them.
 //!
 //! A damaged state file is renamed so that it can be inspected. An unrelated file is an error, and
 //! is left unchanged.
@@ -44,7 +44,8 @@ struct Content<S> {
     state: S,
 }
 
-/// Only the version of a file, to distinguish a later format from damage.
+/// The version field of a file. It is parsed on its own first, so that a file in a later format is
+/// not mistaken for a damaged file.
 #[derive(Deserialize)]
 struct Version {
     version: u32,
@@ -55,7 +56,8 @@ struct Version {
 pub(super) struct StateFile {
     path: PathBuf,
     /// What the file contained at startup.
-    pub(super) found: SavedState,
+    pub(super) state_at_startup: SavedState,
+    /// Holds and reports the current problem with the file, if any.
     pub(super) write_status: Arc<WriteStatus>,
     ownership: Mutex<Ownership>,
     schedule: Mutex<WriteSchedule>,
@@ -71,7 +73,8 @@ struct Ownership {
 
 #[derive(Debug, Default)]
 struct WriteSchedule {
-    changed: bool,
+    /// Whether an alert or a silence has changed since the last successful write.
+    has_changed: bool,
     /// The time of the last write attempt.
     last_attempt_ms: Option<i64>,
 }
@@ -114,12 +117,12 @@ fn too_large_message() -> String {
 impl StateFile {
     pub(super) fn new(path: PathBuf, engine: &EngineHandle) -> StateFile {
         let write_status = WriteStatus::new("the rule state", &path, engine, Part::Rules);
-        let (found, ownership, schedule) = Default::default();
-        StateFile { path, found, write_status, ownership, schedule }
+        let (state_at_startup, ownership, schedule) = Default::default();
+        StateFile { path, state_at_startup, write_status, ownership, schedule }
     }
 
-    /// Locks the file unless this process already holds it, and returns its state or a description
-    /// of its damage.
+    /// Tries to lock the file, and returns its saved state or a description of its damage. Reads
+    /// nothing if the file is already locked, by this process or another, or was read before.
     ///
     /// Fails only if the file is not a supported state file. Other problems are reported through
     /// [`StateFile::write_status`].
@@ -200,25 +203,25 @@ impl StateFile {
     }
 
     /// Marks the file as out of date.
-    pub(super) fn changed(&self) {
-        self.schedule.lock().changed = true;
+    pub(super) fn mark_changed(&self) {
+        self.schedule.lock().has_changed = true;
     }
 
     /// Whether a write is due. While alerts are active, the file is refreshed periodically,
-    /// because its timestamp determines the downtime after a restart.
+    /// because a restarted process computes its downtime from the time saved in the file.
     pub(super) fn is_due(&self, now_ms: i64, has_active_alerts: bool) -> bool {
         let schedule = self.schedule.lock();
         let Some(last_attempt_ms) = schedule.last_attempt_ms else { return true };
         let elapsed_ms = now_ms.saturating_sub(last_attempt_ms);
         // A clock that steps back must not prevent writes.
         let has_elapsed = |period| !(0..millis(period)).contains(&elapsed_ms);
-        (schedule.changed && has_elapsed(RULE_STATE_PERIOD))
+        (schedule.has_changed && has_elapsed(RULE_STATE_PERIOD))
             || (has_active_alerts && has_elapsed(RULE_STATE_REFRESH))
     }
 
     /// Writes the state, and returns `true` on success. A failure leaves the previous file intact.
     pub(super) fn write(&self, state: &RulesState, now_ms: i64) -> bool {
-        *self.schedule.lock() = WriteSchedule { changed: false, last_attempt_ms: Some(now_ms) };
+        *self.schedule.lock() = WriteSchedule { has_changed: false, last_attempt_ms: Some(now_ms) };
         let ownership = self.ownership.lock();
         let is_written = ownership.write_lock.is_some() && {
             let written = self.replace(state);
@@ -226,7 +229,7 @@ impl StateFile {
             written.is_ok()
         };
         if !is_written {
-            self.changed();
+            self.mark_changed();
         }
         is_written
     }
@@ -255,12 +258,15 @@ mod tests {
         let file = StateFile::new(PathBuf::from("/nowhere/at/all"), &EngineHandle::default());
         let state = Rules::new([], RuleSettings::default()).state(0);
         assert!(file.is_due(0, false));
+        // The write at 10 s fails, because the file was not acquired.
         assert!(!file.write(&state, 10_000));
         assert!(
             !file.is_due(10_999, true) && file.is_due(11_000, false),
             "a failed write is retried"
         );
-        file.schedule.lock().changed = false;
+        file.schedule.lock().has_changed = false;
+        // Without changes, a write is due only while alerts are active: 15 s after the last
+        // attempt, or when the clock has stepped back.
         assert!(!file.is_due(60_000, false) && !file.is_due(24_999, true));
         assert!(file.is_due(25_000, true) && file.is_due(9_000, true));
     }

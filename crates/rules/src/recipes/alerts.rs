@@ -1,4 +1,5 @@
-//! Translates the thresholds of an [`AlertConfig`] into expressions over the catalogue's series.
+//! Translates the thresholds of an [`AlertConfig`] into expressions over the standard consensus
+//! metrics of `tachometer::catalogue`.
 
 use super::error::RecipeError;
 use super::{Bound, Recipe, Severity, Span};
@@ -57,7 +58,8 @@ impl AlertConfig {
                 // `check` has ensured that `max` is whole milliseconds and at most a day.
                 let window = duration::format(MINUTE.max(max * 5)).unwrap_or_default();
                 let expression = for_protocol(
-                    // Require a full window, because the rate would otherwise be too low.
+                    // The `offset` operand requires the counter to have existed for the whole
+                    // window. Until then, `rate` underestimates the rate.
                     &format!("1 / rate($blocks_committed_total[{window}]) and $blocks_committed_total offset {window}"),
                     &p99("$commit_latency_seconds", ""),
                 );
@@ -75,7 +77,8 @@ impl AlertConfig {
             }),
             self.view_change_rate.map(|max| {
                 let expression = for_protocol(
-                    // A view change to catch up with other replicas is not a failed view.
+                    // Exclude `sync` view changes, in which a replica merely catches up with the
+                    // other replicas.
                     r#"sum without (reason) (rate($view_changes_total{reason!="sync"}[5m]))"#,
                     "rate($leader_changes_total[5m])",
                 );
@@ -185,8 +188,8 @@ impl AlertConfig {
     }
 }
 
-/// The 99th percentile over a minute. The first operand of `or` matches in-process and native
-/// histograms, and the second matches classic ones.
+/// Returns an expression for a histogram's 99th percentile over a minute. The first operand of `or`
+/// matches in-process and native histograms, and the second matches classic `_bucket` series.
 fn p99(histogram: &str, labels: &str) -> String {
     format!(
         "histogram_quantile(0.99, rate({histogram}{labels}[1m])) \
@@ -194,8 +197,9 @@ fn p99(histogram: &str, labels: &str) -> String {
     )
 }
 
-/// A counter's increase over 5 minutes, or its whole value if the series is newer than that. The
-/// series of a rare event appears with its first occurrence, which `increase` alone would miss.
+/// Returns an expression for a counter's increase over 5 minutes, or for its whole value if the
+/// series is newer than that. The series of a rare event only appears when the event first occurs,
+/// so `increase` alone would miss the first occurrence.
 fn new_events(counter: &str) -> String {
     format!("({counter} unless {counter} offset 5m) or increase({counter}[5m])")
 }

@@ -98,18 +98,19 @@ impl Anomaly {
             let problem = "the number of standard deviations must be greater than 0";
             return Err(("z", format!("{}: {problem}", self.z)));
         }
-        let window_start = self.window.saturating_add(self.offset);
+        let window_start_offset = self.window.saturating_add(self.offset);
         let range = subject.range(self.window, self.offset)?;
-        let value_at_start = subject.at(window_start)?;
-        let now = subject.now();
-        let (mean, deviation) =
-            (format!("avg_over_time({range})"), format!("stddev_over_time({range})"));
+        let value_at_start = subject.value_ago(window_start_offset)?;
+        let now = subject.current_value();
+        let mean = format!("avg_over_time({range})");
+        let deviation = format!("stddev_over_time({range})");
         let (side, distance) = match self.direction {
             Direction::Either => ("from", format!("abs({now} - {mean})")),
             Direction::Above => ("above", format!("({now} - {mean})")),
             Direction::Below => ("below", format!("({mean} - {now})")),
         };
         let deviation = match self.floor {
+            // Filter out a deviation of 0, to avoid dividing by it.
             None => format!("({deviation} > 0)"),
             Some(floor) if floor > 0.0 && floor.is_finite() => {
                 format!("clamp_min({deviation}, {floor})")
@@ -121,7 +122,7 @@ impl Anomaly {
         Ok(Draft::alert(
             Severity::Warning,
             format!("{distance} / {deviation} > {} and {value_at_start}", self.z),
-            format!("{} is unusual", subject.quoted()),
+            format!("{} is unusual", subject.escaped_text()),
             format!(
                 "The value is {{{{ $value | printf \"%.1f\" }}}} standard deviations {side} the \
                  mean of the previous {window}."

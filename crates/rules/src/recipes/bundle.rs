@@ -1,6 +1,7 @@
-//! Rules of metric bundles: their derived series and their alerts.
+//! Builds rules from metric bundles. A [`Bundle`] declares a set of metrics, and may also declare
+//! alerts and derived series, which are computed from an expression.
 
-use super::file::query;
+use super::file::parse_query;
 use super::{Recipe, RecipeError};
 use crate::file::{Group, Rule, RuleFile};
 use std::collections::HashSet;
@@ -57,7 +58,7 @@ impl RuleFile {
             for series in bundle.series() {
                 if let Some(expression) = series.expression() {
                     let to_error = |error| RecipeError::of(series.full_name(), error);
-                    let query = query(expression).map_err(to_error)?;
+                    let query = parse_query(expression).map_err(to_error)?;
                     rules.push(Rule::recording(series.full_name().to_owned(), query));
                 }
             }

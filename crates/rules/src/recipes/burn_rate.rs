@@ -51,12 +51,13 @@ pub struct BurnRate {
     errors: String,
     total: String,
     objective: f64,
+    /// The labels whose values are tracked separately.
     by: Vec<String>,
     pairs: Vec<BurnWindows>,
     /// Whether `pairs` was set with `BurnRate::windows`.
     is_custom: bool,
     /// The retention of the source that the rules read.
-    kept: Duration,
+    retention: Duration,
 }
 
 /// A pair of windows, and the burn rate that triggers an alert when exceeded in both.
@@ -83,9 +84,9 @@ pub const BURN_WINDOWS: [BurnWindows; 4] = [
     windows(1.0, 72 * 60, 6 * 60, Severity::Warning),
 ];
 
-/// Creates a pair of windows from their lengths in minutes.
-const fn windows(factor: f64, long: u64, short: u64, severity: Severity) -> BurnWindows {
-    let (long, short) = (Duration::from_secs(60 * long), Duration::from_secs(60 * short));
+const fn windows(factor: f64, long_mins: u64, short_mins: u64, severity: Severity) -> BurnWindows {
+    let long = Duration::from_secs(60 * long_mins);
+    let short = Duration::from_secs(60 * short_mins);
     BurnWindows { factor, long, short, severity }
 }
 
@@ -103,7 +104,8 @@ impl BurnRate {
             by: Vec::new(),
             pairs: BURN_WINDOWS.to_vec(),
             is_custom: false,
-            kept: DEFAULT_HISTORY_TIERS[DEFAULT_HISTORY_TIERS.len() - 1].1,
+            // The retention of the history's last and longest tier.
+            retention: DEFAULT_HISTORY_TIERS[DEFAULT_HISTORY_TIERS.len() - 1].1,
         }
     }
 
@@ -124,8 +126,8 @@ impl BurnRate {
     ///
     /// Default pairs with a longer window are omitted. A custom pair with a longer window is an
     /// error.
-    pub fn kept(mut self, kept: Duration) -> Self {
-        self.kept = kept;
+    pub fn kept(mut self, retention: Duration) -> Self {
+        self.retention = retention;
         self
     }
 
@@ -150,6 +152,8 @@ impl BurnRate {
         };
         let prefix = to_snake_case(name);
         let mut draft = Draft::default();
+        // Adds a recording rule for the error ratio over `window`, unless there already is one, and
+        // returns the rule's name.
         let mut record = |window: Duration| -> Result<String, SettingError> {
             let text = parts::window("windows", window)?;
             let name = format!("{prefix}:error_ratio:rate{text}");
@@ -161,7 +165,7 @@ impl BurnRate {
             Ok(name)
         };
         let mut alerts = Vec::new();
-        for pair in self.pairs()? {
+        for pair in self.usable_pairs()? {
             let (long, short) = (record(pair.long)?, record(pair.short)?);
             let max_ratio = parts::number("windows", rounded(pair.factor * budget))?;
             let window = parts::window("windows", pair.long)?;
@@ -184,7 +188,7 @@ impl BurnRate {
 
     /// Returns the usable pairs. An unusable default pair is skipped, and an unusable custom pair
     /// is an error.
-    fn pairs(&self) -> Result<Vec<BurnWindows>, SettingError> {
+    fn usable_pairs(&self) -> Result<Vec<BurnWindows>, SettingError> {
         let budget = 1.0 - self.objective;
         let mut usable = Vec::new();
         for pair in &self.pairs {
@@ -198,11 +202,11 @@ impl BurnRate {
                 )
             } else if short >= long {
                 format!("the short window, {short:?}, must be shorter than {long:?}")
-            } else if long > self.kept {
+            } else if long > self.retention {
                 format!(
                     "{long:?} exceeds the retention of {:?}: use a shorter window, or specify the \
                      actual retention",
-                    self.kept
+                    self.retention
                 )
             } else {
                 usable.push(*pair);
@@ -213,9 +217,9 @@ impl BurnRate {
             }
         }
         if usable.is_empty() {
-            let (objective, kept) = (self.objective, self.kept);
+            let (objective, retention) = (self.objective, self.retention);
             let reason = format!(
-                "no window for the objective {objective} fits within the retention of {kept:?}"
+                "no window for the objective {objective} fits within the retention of {retention:?}"
             );
             return Err(("windows", reason));
         }

@@ -16,8 +16,9 @@ pub(super) struct AlertDraft {
     pub(super) expr: String,
     pub(super) severity: Severity,
     pub(super) labels: Vec<(&'static str, String)>,
-    /// This and `description` are templates.
+    /// The template of the `summary` annotation.
     pub(super) summary: String,
+    /// The template of the `description` annotation.
     pub(super) description: String,
 }
 

@@ -31,15 +31,15 @@ impl Recipe {
         let draft = self.draft.clone()?;
         let mut rules = Vec::with_capacity(draft.records.len() + draft.alerts.len());
         for (name, expr) in draft.records {
-            rules.push(Rule::recording(name, query(&expr)?));
+            rules.push(Rule::recording(name, parse_query(&expr)?));
         }
         for alert in draft.alerts {
-            rules.push(self.alert(alert)?);
+            rules.push(self.build_alert(alert)?);
         }
         Ok(rules)
     }
 
-    fn alert(&self, draft: AlertDraft) -> Result<Rule, SettingError> {
+    fn build_alert(&self, draft: AlertDraft) -> Result<Rule, SettingError> {
         let severity = self.severity.unwrap_or(draft.severity).as_str().to_owned();
         let labels = draft.labels.into_iter().chain([("severity", severity)]);
         let annotations = [("summary", draft.summary), ("description", draft.description)];
@@ -55,7 +55,7 @@ impl Recipe {
             is_alert: true,
             hold: self.hold,
             keep_firing: self.keep_firing,
-            ..Rule::recording(self.name.clone(), query(&draft.expr)?)
+            ..Rule::recording(self.name.clone(), parse_query(&draft.expr)?)
         })
     }
 }
@@ -67,9 +67,9 @@ fn invalid_name(name: &str, kind: &str) -> String {
     )
 }
 
-/// Parses a complete expression. Its parts are already validated, but together they may exceed a
-/// limit.
-pub(super) fn query(expr: &str) -> Result<Query, SettingError> {
+/// Parses a complete expression. This can fail even if its parts were validated, because together
+/// they may exceed a limit of the parser.
+pub(super) fn parse_query(expr: &str) -> Result<Query, SettingError> {
     Query::parse(expr).map_err(|error| ("expression", format!("{expr:?}: {error}")))
 }
 

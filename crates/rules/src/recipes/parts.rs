@@ -24,7 +24,7 @@ pub(super) struct Subject<'a> {
 }
 
 impl Subject<'_> {
-    /// Validates an expression.
+    /// Validates an expression. `setting` names the recipe's setting in errors.
     pub(super) fn new<'a>(
         setting: &'static str,
         text: &'a str,
@@ -38,10 +38,13 @@ impl Subject<'_> {
             );
             return Err((setting, reason));
         }
-        // If the text ends with a comment, the rest of the rule would become part of that comment.
+        // Reject a trailing comment, because the rest of the rule would become part of it. Such a
+        // comment swallows the closing parenthesis here, so parsing fails.
         if Query::parse(&format!("({text})")).is_err() {
             return Err((setting, format!("{text:?} ends with a comment: remove it")));
         }
+        // A selector in parentheses cannot be followed by a range or an offset, so it is treated as
+        // a general expression.
         let matchers = query.matchers().filter(|_| !text.starts_with('('));
         let is_selector = matchers.is_some();
         let names_metric = matchers.unwrap_or_default().iter().any(|m| m.metric().is_some());
@@ -63,7 +66,7 @@ impl Subject<'_> {
 
     /// Returns an expression for the subject's current value, in parentheses if it needs them as an
     /// operand.
-    pub(super) fn now(&self) -> String {
+    pub(super) fn current_value(&self) -> String {
         if self.is_operand { self.text.to_owned() } else { format!("({})", self.text) }
     }
 
@@ -80,7 +83,7 @@ impl Subject<'_> {
     }
 
     /// Returns an expression for the subject's value `offset` ago.
-    pub(super) fn at(&self, offset: Duration) -> Result<String, SettingError> {
+    pub(super) fn value_ago(&self, offset: Duration) -> Result<String, SettingError> {
         if self.is_selector {
             return Ok(format!("{}{}", self.text, offset_clause(offset)?));
         }
@@ -90,7 +93,7 @@ impl Subject<'_> {
     }
 
     /// The text, escaped for use in a template.
-    pub(super) fn quoted(&self) -> String {
+    pub(super) fn escaped_text(&self) -> String {
         self.text.replace("{{", "{{ \"{{\" }}")
     }
 }

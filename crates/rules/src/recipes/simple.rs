@@ -8,8 +8,9 @@ use std::time::Duration;
 
 /// A function that validates a recipe's subject.
 type Validator = for<'a> fn(&'static str, &'a str) -> Result<Subject<'a>, SettingError>;
-// Each is a setting's name, for errors, and its validator.
+/// The name and the validator of a setting that accepts any vector expression.
 const EXPRESSION: (&str, Validator) = ("expression", Subject::new);
+/// The name and the validator of a setting that accepts only a selector.
 const SERIES: (&str, Validator) = ("series", Subject::selector);
 
 impl Recipe {
@@ -33,8 +34,8 @@ impl Recipe {
         Recipe::with_subject(name, EXPRESSION, expression, |subject| {
             Ok(Draft::alert(
                 Severity::Warning,
-                format!("{} {}", subject.now(), comparison(bound)?),
-                format!("{} is {}", subject.quoted(), describe(bound)),
+                format!("{} {}", subject.current_value(), comparison(bound)?),
+                format!("{} is {}", subject.escaped_text(), describe(bound)),
                 format!("{{{{ $value | humanize }}}} is {} {}.", describe(bound), bound.value()),
             ))
         })
@@ -47,7 +48,7 @@ impl Recipe {
             Ok(Draft::alert(
                 Severity::Warning,
                 subject.text.to_owned(),
-                format!("{} holds", subject.quoted()),
+                format!("{} holds", subject.escaped_text()),
                 "Its value is {{ $value | humanize }}.".to_owned(),
             ))
         })
@@ -89,8 +90,10 @@ impl Recipe {
         window: Duration,
         bound: Bound,
     ) -> Recipe {
-        // The slope of the first few samples is meaningless.
-        let draft = |subject: Subject<'_>| change_draft("deriv", subject, window, bound, true);
+        // Wait for a full window, because the slope of the first few samples is meaningless.
+        let needs_full_window = true;
+        let draft =
+            |subject: Subject<'_>| change_draft("deriv", subject, window, bound, needs_full_window);
         Recipe::with_subject(name, ("series", Subject::new), series, draft)
     }
 
@@ -104,7 +107,7 @@ impl Recipe {
             Ok(Draft::alert(
                 Severity::Critical,
                 format!("absent_over_time({})", subject.range(window, Duration::ZERO)?),
-                format!("{} is absent", subject.quoted()),
+                format!("{} is absent", subject.escaped_text()),
                 format!("The metric has had no sample for {window_text}."),
             ))
         })
@@ -127,8 +130,8 @@ impl Recipe {
             let range = subject.range(window, Duration::ZERO)?;
             Ok(Draft::alert(
                 Severity::Warning,
-                format!("present_over_time({range}) unless {}", subject.now()),
-                format!("A series of {} has disappeared", subject.quoted()),
+                format!("present_over_time({range}) unless {}", subject.current_value()),
+                format!("A series of {} has disappeared", subject.escaped_text()),
                 format!("The series had samples within the last {window_text}, but has none now."),
             ))
         })
@@ -139,8 +142,8 @@ impl Recipe {
     pub fn dead_mans_switch(name: impl Into<String>) -> Recipe {
         let summary = "Alerts are evaluated and sent".to_owned();
         let description = "This alert always fires. If it stops arriving, other alerts are not being delivered either.";
-        let (none, always) = (Severity::None, "vector(1)".to_owned());
-        Recipe::new(name, Ok(Draft::alert(none, always, summary, description.to_owned())))
+        let expr = "vector(1)".to_owned();
+        Recipe::new(name, Ok(Draft::alert(Severity::None, expr, summary, description.to_owned())))
     }
 
     /// Alerts if the selector `series` has had no sample for longer than `age`. The default
@@ -161,14 +164,16 @@ impl Recipe {
                 "The metrics are stale".to_owned(),
                 format!(
                     "{} has had no new sample for {age_text}, so other alerts are based on old data.",
-                    subject.quoted()
+                    subject.escaped_text()
                 ),
             ))
         })
     }
 }
 
-/// Drafts an alert that compares `function` of the subject over `window` with `bound`.
+/// Drafts an alert that compares `function` of the subject over `window` with `bound`, such as
+/// `rate(x[1m]) > 5`. With `needs_full_window`, the alert ignores series that had no sample at the
+/// start of the window.
 fn change_draft(
     function: &str,
     subject: Subject<'_>,
@@ -180,12 +185,12 @@ fn change_draft(
     let range = subject.range(window, Duration::ZERO)?;
     let mut expr = format!("{function}({range}) {}", comparison(bound)?);
     if needs_full_window {
-        expr += &format!(" and {}", subject.at(window)?);
+        expr += &format!(" and {}", subject.value_ago(window)?);
     }
     Ok(Draft::alert(
         Severity::Warning,
         expr,
-        format!("{} changes too fast or too slowly", subject.quoted()),
+        format!("{} changes too fast or too slowly", subject.escaped_text()),
         format!(
             "The value changed by {{{{ $value | humanize }}}} per second over {window_text}, which is {} {}.",
             describe(bound),

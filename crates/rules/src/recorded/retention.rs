@@ -7,15 +7,16 @@ use tachometer_query::{Sample, SharedLabel, is_stale};
 #[cfg(feature = "history")]
 use {super::table::Reach, tachometer_query::Matcher};
 
-/// Once the table exceeds this size, samples that a history also stores are kept only as far back
-/// as rules read them.
+/// Once the table exceeds this size, it drops the samples that are older than any rule reads,
+/// provided that a history also stores them.
 const UNTRIMMED_TABLE_BYTES: usize = 2 << 20;
 /// The size of a series and its map entry, apart from labels and samples.
 const SERIES_BYTES: usize = 256;
 
 impl RecordedTable {
-    /// Declares that a history stores the float samples too, so the table need only keep those that
-    /// `selectors` read, each of which looks back the given number of milliseconds.
+    /// Records that a history also stores the float samples, so that the table only needs to keep
+    /// the samples that rules read. `selectors` has the matchers of each selector in the rules, and
+    /// how many milliseconds it reads back.
     #[cfg(feature = "history")]
     pub(crate) fn share_with_history(&mut self, selectors: &[(&[Matcher], i64)]) {
         let mut reach = Reach::default();
@@ -54,24 +55,26 @@ impl RecordedTable {
         self.allowance.hold(bytes);
     }
 
-    /// Trims all series; see [`RecordedSeries::trim`]. Returns the remaining bytes and the time of
-    /// the oldest sample.
+    /// Calls [`RecordedSeries::trim`] on each series, and removes the series that become empty.
+    /// Returns the remaining bytes and the time of the oldest sample.
     fn trim(&mut self, now_ms: i64, oldest_ms: i64, from_ms: i64) -> (usize, i64) {
-        let (mut bytes, mut first_ms, mut empty) = (0, now_ms, Vec::new());
+        let (mut bytes, mut first_ms) = (0, now_ms);
+        let mut empty_positions = Vec::new();
         for position in 0..self.series.len() {
             self.prefetch_after(position);
             let label_bytes = self.series.labels(position).len() * size_of::<SharedLabel>();
             let series = &mut self.series[position];
             let oldest_read_ms = now_ms.saturating_sub(series.reach_ms);
-            let floats_ms = if self.trims_floats { oldest_read_ms.max(from_ms) } else { from_ms };
-            let Some((size, first)) = series.trim(oldest_ms, from_ms, floats_ms) else {
-                empty.push(position);
+            let floats_from_ms =
+                if self.trims_floats { oldest_read_ms.max(from_ms) } else { from_ms };
+            let Some((size, first)) = series.trim(oldest_ms, from_ms, floats_from_ms) else {
+                empty_positions.push(position);
                 continue;
             };
             bytes += size + label_bytes + SERIES_BYTES;
             first_ms = first_ms.min(first);
         }
-        for position in empty.into_iter().rev() {
+        for position in empty_positions.into_iter().rev() {
             self.swap_remove(position);
         }
         (bytes, first_ms)
@@ -80,16 +83,19 @@ impl RecordedTable {
 
 impl RecordedSeries {
     /// Drops all samples before `oldest_ms`, and those that a query starting at `from_ms` does not
-    /// need. A float series uses `floats_ms` instead of `from_ms`. Returns the bytes of the
+    /// need. A float series uses `floats_from_ms` instead of `from_ms`. Returns the bytes of the
     /// remaining samples and the time of the first, or `None` if nothing remains.
-    fn trim(&mut self, oldest_ms: i64, from_ms: i64, floats_ms: i64) -> Option<(usize, i64)> {
+    fn trim(&mut self, oldest_ms: i64, from_ms: i64, floats_from_ms: i64) -> Option<(usize, i64)> {
         let samples = &mut self.samples;
+        // Estimate the size of each histogram as the larger of the first and the last. This is
+        // `None` for a float series.
         let histogram =
             [samples.back()?, samples.front()?].map(|(_, sample)| sample.as_histogram());
         let histogram_bytes =
             histogram.into_iter().flatten().map(|histogram| histogram.bytes()).max();
-        let from_ms = if histogram_bytes.is_some() { from_ms } else { floats_ms };
-        // The last sample before `from_ms` is still the series' value, unless it ends the series.
+        let from_ms = if histogram_bytes.is_some() { from_ms } else { floats_from_ms };
+        // Keep the last sample before `from_ms`, because it is still the series' value at that
+        // time. Drop it if it is a staleness marker, which ends the series.
         while let Some((time, sample)) = samples.front() {
             let is_replaced = samples.get(1).is_some_and(|(next, _)| *next < from_ms);
             let is_end = *time < from_ms && sample.as_float().is_some_and(is_stale);
@@ -99,8 +105,8 @@ impl RecordedSeries {
             samples.pop_front();
         }
         let (first_ms, count) = (samples.front()?.0, samples.len());
-        // Release spare capacity above about a quarter, but keep as much as `append` would add, so
-        // that the next sample does not reallocate.
+        // Shrink if the spare capacity exceeds about a quarter of the length. Keep as much spare
+        // capacity as `RecordedTable::append` would add, so that the next sample fits.
         if samples.capacity() > count + count / 4 + 4 {
             samples.shrink_to(count + count / 8 + 2);
         }

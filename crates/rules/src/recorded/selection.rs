@@ -23,15 +23,18 @@ struct OverlaySelection {
     base: Box<dyn Selection>,
     recorded: Recorded,
     matchers: Arc<[Matcher]>,
-    /// The matching series of both layers, or empty if no recorded series matches. Positions in the
-    /// table do not change during a read, because only the evaluating thread writes to the table.
+    /// The matching series of both layers, or empty if no recorded series matches.
+    ///
+    /// The union holds positions in the table of recorded series. They stay valid throughout a read
+    /// of this selection, because the thread that reads it is the only one that writes the table.
     union: Union,
 }
 
 impl OverlaySelection {
-    /// Updates the recorded series of the union, and returns `true` if there are any.
-    fn select(&mut self) -> bool {
-        let (table, matchers) = (self.recorded.read(), &self.matchers);
+    /// Updates the union with the recorded series that match, and returns `true` if there are any.
+    fn update_recorded(&mut self) -> bool {
+        let table = self.recorded.read();
+        let matchers = &self.matchers;
         let selected = |position: u32| {
             let position = position as usize;
             let labels = (position < table.series.len()).then(|| table.series.labels(position))?;
@@ -50,19 +53,21 @@ impl Selection for OverlaySelection {
         to_ms: i64,
         each: &mut dyn FnMut(u32, i64, f64),
     ) -> Option<Found> {
-        if !self.select() {
+        if !self.update_recorded() {
             return self.base.latest(from_ms, to_ms, each);
         }
         let mut base_samples = Vec::with_capacity(self.union.members.len());
         let mut push = |index, time_ms, value| base_samples.push((index, (time_ms, value)));
-        let base = self.base.latest(from_ms, to_ms, &mut push)?.shape;
-        let all = || base.iter().map(|(index, _)| index).collect();
-        self.union.update(Layer::Base, base.changes(), |index| base.get(index), all);
+        let base_shape = self.base.latest(from_ms, to_ms, &mut push)?.shape;
+        let all = || base_shape.iter().map(|(index, _)| index).collect();
+        self.union.update(Layer::Base, base_shape.changes(), |index| base_shape.get(index), all);
         let table = self.recorded.read();
-        let (mut base_samples, mut has_data) = (base_samples.into_iter().peekable(), false);
+        let mut has_data = false;
+        // The base's samples and the members are both sorted by labels, so walk them in step.
+        let mut base_samples = base_samples.into_iter().peekable();
         for member in &self.union.members {
-            let in_base = member.position(Layer::Base);
-            let stored = base_samples.next_if(|(index, _)| Some(*index) == in_base);
+            let base_index = member.position(Layer::Base);
+            let stored = base_samples.next_if(|(index, _)| Some(*index) == base_index);
             // A recorded sample takes precedence over the source's, which is older.
             let recorded = member.position(Layer::Recorded).and_then(|position| {
                 table.prefetch_after(position as usize);
@@ -87,7 +92,7 @@ impl Selection for OverlaySelection {
         to_ms: i64,
         each: &mut dyn FnMut(u32, &Ends),
     ) -> Option<Found> {
-        if self.select() { None } else { self.base.ends(from_ms, to_ms, each) }
+        if self.update_recorded() { None } else { self.base.ends(from_ms, to_ms, each) }
     }
 
     fn increases(
@@ -96,7 +101,7 @@ impl Selection for OverlaySelection {
         to_ms: i64,
         each: &mut dyn FnMut(u32, Gained<'_>),
     ) -> Option<Found> {
-        if self.select() { None } else { self.base.increases(from_ms, to_ms, each) }
+        if self.update_recorded() { None } else { self.base.increases(from_ms, to_ms, each) }
     }
 
     fn bytes(&self) -> usize {

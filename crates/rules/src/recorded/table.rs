@@ -45,22 +45,25 @@ impl Reach {
 #[derive(Debug, Default)]
 pub(crate) struct RecordedTable {
     pub(super) series: LabelMap<RecordedSeries>,
-    /// An index by metric name. Nearly all queries select one name, and usually one that no rule
-    /// records.
+    /// The positions of the series of each metric name. Nearly all queries select a single name,
+    /// and usually no rule records that name, so this index avoids most scans.
     by_name: HashMap<Box<str>, HashSet<usize, RandomState>, RandomState>,
     /// The positions at which a series was added or removed.
     pub(super) changes: ChangeLog,
     /// The number of samples that `append` has dropped.
     pub(crate) dropped: u64,
-    /// How often a limit has refused a series or shortened the retention.
+    /// The number of times that a series was rejected, or the retention shortened, to stay within a
+    /// limit.
     pub(crate) losses: u64,
     pub(super) reach: Reach,
     /// Whether a history stores the float samples too.
     pub(super) is_in_history: bool,
     /// Whether the float samples are retained only as far back as rules read them.
     pub(super) trims_floats: bool,
+    /// The share of the process's memory budget that the table may use.
     pub(super) allowance: Allowance,
-    /// Whether the series exceed the memory limit even without older samples.
+    /// Whether the table still exceeds its memory limit after dropping all the samples that it can.
+    /// No series is added while this is set.
     pub(super) is_full: bool,
 }
 
@@ -70,11 +73,12 @@ impl RecordedTable {
         let name = matchers.iter().find_map(Matcher::metric);
         let named = name.and_then(|name| self.by_name.get(name));
         let named = named.into_iter().flatten().copied();
-        let all = 0..if name.is_none() { self.series.len() } else { 0 };
-        let others =
+        // Without a metric name, the index is of no use, so scan all series.
+        let scanned = 0..if name.is_none() { self.series.len() } else { 0 };
+        let remaining_matchers =
             matchers.iter().filter(move |matcher| name.is_none() || matcher.metric() != name);
-        named.chain(all).filter(move |&position| {
-            others.clone().all(|matcher| matcher.matches(self.series.labels(position)))
+        named.chain(scanned).filter(move |&position| {
+            remaining_matchers.clone().all(|matcher| matcher.matches(self.series.labels(position)))
         })
     }
 

@@ -1,16 +1,17 @@
-//! [`Union`] merges the recorded series that a selector matches with those of the underlying source.
+//! [`Union`] merges the series that a selector matches in two layers: the series that rules have
+//! recorded, and the series of the underlying source (the base).
 
 use tachometer_query::Labels;
 use tachometer_query::bound::{ChangeLog, LogPosition, Shape, insert_all};
 
-/// Replaces a series' position if the layer does not have that series.
+/// The position of a series in a layer that does not have the series.
 const ABSENT: u32 = u32::MAX;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Layer {
-    /// The underlying source. Positions are indices in the shape of its selection.
+    /// The underlying source. A position is an index in the [`Shape`] of the series selected there.
     Base,
-    /// The table of recorded series.
+    /// The recorded series. A position is an index in their table.
     Recorded,
 }
 
@@ -54,6 +55,8 @@ impl Union {
         selected: impl Fn(u32) -> Option<&'a Labels>,
         all: impl FnOnce() -> Vec<u32>,
     ) {
+        // Rebuild the union if most of the shape's indices are unused. Do so only for the layer
+        // that is updated first, so that both layers are added again before the union is read.
         if layer == Layer::Recorded && self.shape.is_sparse() {
             *self = Union::default();
         }
@@ -61,6 +64,8 @@ impl Union {
         if since == log.end() {
             return;
         }
+        // Clear every changed position, then add the series that are at those positions now. If the
+        // log does not reach back far enough, `changed` is `None` and all positions are cleared.
         let changed = log.since(since);
         for member in &mut self.members {
             let position = &mut member.positions[layer as usize];
@@ -83,6 +88,7 @@ impl Union {
             self.members.iter().any(|member| member.position(Layer::Recorded).is_some());
         if !has_recorded && !self.members.is_empty() {
             *self = Union { log_positions: self.log_positions, ..Union::default() };
+            // The base's members were discarded, so its next update must add all of them again.
             self.log_positions[Layer::Base as usize] = LogPosition::default();
         }
     }
@@ -90,19 +96,19 @@ impl Union {
     /// Sets the positions of series in `layer`, and adds members for those that are new.
     fn insert(&mut self, layer: Layer, mut added: Vec<(&Labels, u32)>) {
         added.sort_by_key(|(labels, _)| *labels);
-        let mut new = Vec::new();
+        let mut new_members = Vec::new();
         for (labels, position) in added {
             match self.members.binary_search_by(|member| self.shape[member.index].cmp(labels)) {
                 Ok(found) => self.members[found].positions[layer as usize] = position,
-                Err(before) => {
+                Err(insert_index) => {
                     let mut positions = [ABSENT; 2];
                     positions[layer as usize] = position;
                     let index = self.shape.insert(labels.clone());
-                    new.push((before, Member { index, positions }));
+                    new_members.push((insert_index, Member { index, positions }));
                 }
             }
         }
-        insert_all(&mut self.members, new);
+        insert_all(&mut self.members, new_members);
     }
 
     pub(super) fn bytes(&self) -> usize {

@@ -3,10 +3,10 @@
 use super::value::Value;
 use tachometer_query::number::{general, with_exponent};
 
-/// The largest width or precision. Go's limit is a million.
+/// Larger widths and precisions are clamped to this value. Go allows up to a million.
 const MAX_WIDTH: usize = 1_000;
 
-/// The flags, width and precision of a formatting verb.
+/// The flags, width and precision of a verb, which is Go's term for a placeholder such as `%+8.2f`.
 struct Verb<'a> {
     /// Any of `-+0 #`.
     flags: &'a str,
@@ -42,7 +42,7 @@ pub(crate) fn printf(format: &str, args: &[Value]) -> String {
         };
     }
     out += rest;
-    let extra: Vec<_> = args.map(|arg| format!("{}={}", arg.type_name(), arg.plain())).collect();
+    let extra: Vec<_> = args.map(|arg| format!("{}={}", arg.type_name(), arg.to_text())).collect();
     if !extra.is_empty() {
         out += &format!("%!(EXTRA {})", extra.join(", "));
     }
@@ -73,9 +73,9 @@ fn format_arg(letter: char, verb: &Verb<'_>, arg: &Value) -> String {
             signed(verb, value.to_string())
         }
         ('v' | 's', Value::Text(text)) => truncate(text, verb.precision),
-        ('v', other) => other.plain(),
-        ('s', Value::Map(_) | Value::List(_) | Value::Histogram(_)) => arg.plain(),
-        ('s', Value::Time(_) | Value::Span(..) | Value::Named(..)) => arg.plain(),
+        ('v', other) => other.to_text(),
+        ('s', Value::Map(_) | Value::List(_) | Value::Histogram(_)) => arg.to_text(),
+        ('s', Value::Time(_) | Value::Span(..) | Value::Named(..)) => arg.to_text(),
         ('q', Value::Text(text)) => format!("{:?}", truncate(text, verb.precision)),
         ('t', Value::Bool(value)) => value.to_string(),
         ('T', other) => other.type_name().to_owned(),
@@ -88,7 +88,7 @@ fn format_arg(letter: char, verb: &Verb<'_>, arg: &Value) -> String {
         }
         ('x', Value::Text(text)) => text.bytes().map(|byte| format!("{byte:02x}")).collect(),
         (_, Value::Nil) => format!("%!{letter}(<nil>)"),
-        _ => format!("%!{letter}({}={})", arg.type_name(), arg.plain()),
+        _ => format!("%!{letter}({}={})", arg.type_name(), arg.to_text()),
     };
     padded(text, verb, matches!(arg, Value::Float(_) | Value::Int(_)))
 }

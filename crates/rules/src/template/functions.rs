@@ -9,17 +9,18 @@ use std::cmp::Ordering;
 use tachometer_query::{Labels, Sample, duration};
 use tachometer_support::limits::MAX_TEMPLATE_BYTES;
 
-/// A function's name, and its minimum and maximum number of arguments.
+/// A function that templates can call.
 #[derive(Clone, Debug)]
 pub(crate) struct Function {
     pub(crate) name: String,
-    pub(crate) args: (usize, usize),
+    /// The minimum and maximum number of arguments.
+    pub(crate) arity: (usize, usize),
 }
 
 /// Looks up a function by name.
 pub(crate) fn find(name: &str) -> Result<Function, String> {
     const UNLIMITED: usize = usize::MAX;
-    let args = match name {
+    let arity = match name {
         "externalURL" | "now" | "pathPrefix" => (0, 0),
         "args" | "html" | "js" | "print" | "println" | "urlquery" => (0, UNLIMITED),
         "first" | "graphLink" | "humanize" | "humanize1024" | "humanizeDuration"
@@ -34,7 +35,7 @@ pub(crate) fn find(name: &str) -> Result<Function, String> {
         "reReplaceAll" => (3, 3),
         _ => return Err(format!("function {name:?} not defined")),
     };
-    Ok(Function { name: name.to_owned(), args })
+    Ok(Function { name: name.to_owned(), arity })
 }
 
 /// Calls a function. The caller has checked the number of arguments.
@@ -42,13 +43,13 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
     let text = |index: usize| -> Result<&str, String> {
         match &args[index] {
             Value::Text(text) => Ok(text),
-            other => Err(expected("string", other)),
+            other => Err(wrong_type("string", other)),
         }
     };
     let with_context = |reason: String| format!("error calling {name}: {reason}");
     let result = match name {
-        // The caller returns early if an argument decides the result. None did, so the result is
-        // the last argument.
+        // The caller implements short-circuiting, and only calls this function if no earlier
+        // argument has decided the result. The result is then the last argument.
         "and" | "or" => Ok(args[args.len() - 1].clone()),
         "print" => Ok(Value::Text(print(args))),
         "println" => Ok(Value::Text(joined(args) + "\n")),
@@ -84,15 +85,16 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
         "strvalue" => Ok(label(sample(&args[0])?.0, "__value__")),
         "value" => Ok(sample(&args[0])?.1.into()),
         "sortByLabel" => {
-            let (by, mut items) = (text(0)?, list(&args[1])?.to_vec());
+            let label_name = text(0)?;
+            let mut items = list(&args[1])?.to_vec();
             items.sort_by_cached_key(|item| match item {
-                Value::Sample(labels, _) => labels.get(by).unwrap_or_default().to_owned(),
+                Value::Sample(labels, _) => labels.get(label_name).unwrap_or_default().to_owned(),
                 _ => String::new(),
             });
             Ok(Value::List(items))
         }
         "args" => {
-            let named = args.iter().enumerate().map(|(at, arg)| (format!("arg{at}"), arg.clone()));
+            let named = args.iter().enumerate().map(|(i, arg)| (format!("arg{i}"), arg.clone()));
             Ok(Value::Args(named.collect()))
         }
         "now" => Ok(Value::Float(data.now_ms as f64 / 1e3)),
@@ -129,27 +131,28 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
             let tab = if name == "graphLink" { 0 } else { 1 };
             Ok(Value::Text(format!("/graph?g0.expr={}&g0.tab={tab}", escape_url_query(text(0)?))))
         }
+        // The remaining functions are `humanize` and its variants.
         _ => number(&args[0]).and_then(|value| humanize(name, value)).map(Value::Text),
     };
     result.map_err(with_context)
 }
 
 /// Returns the error message for the argument `found`, which should have had the Go type `kind`.
-pub(super) fn expected(kind: &str, found: &Value) -> String {
+pub(super) fn wrong_type(kind: &str, found: &Value) -> String {
     format!("wrong type for value; expected {kind}; got {}", found.type_name())
 }
 
 fn list(value: &Value) -> Result<&[Value], String> {
     match value {
         Value::List(items) => Ok(items),
-        other => Err(expected("template.queryResult", other)),
+        other => Err(wrong_type("template.queryResult", other)),
     }
 }
 
 fn sample(value: &Value) -> Result<(&Labels, &Sample), String> {
     match value {
         Value::Sample(labels, value) => Ok((labels, value)),
-        other => Err(expected("*template.sample", other)),
+        other => Err(wrong_type("*template.sample", other)),
     }
 }
 
@@ -161,18 +164,20 @@ pub(super) fn label(labels: &Labels, name: &str) -> Value {
 /// Go's `fmt.Sprint`, which adds a space between two arguments if neither is a string.
 fn print(args: &[Value]) -> String {
     let mut out = String::new();
-    let mut after_text = true;
+    let mut follows_text = true;
     for arg in args {
         let is_text = matches!(arg, Value::Text(_));
-        if !is_text && !after_text {
+        if !is_text && !follows_text {
             out.push(' ');
         }
-        out += &arg.plain();
-        after_text = is_text;
+        out += &arg.to_text();
+        follows_text = is_text;
     }
     out
 }
 
+/// Implements `eq`, `ne`, `lt`, `le`, `gt` and `ge`. `eq` is true if the first argument equals any
+/// later argument.
 fn compare(name: &str, args: &[Value]) -> Result<bool, String> {
     let is_equality = matches!(name, "eq" | "ne");
     let order = |a: &Value, b: &Value| match (a, b) {
@@ -201,7 +206,7 @@ fn compare(name: &str, args: &[Value]) -> Result<bool, String> {
         "ne" => first != Some(Ordering::Equal),
         "lt" => first == Some(Ordering::Less),
         "le" => first.is_some_and(Ordering::is_le),
-        // Go defines these as the negations of `le` and `lt`, so they are true for NaN.
+        // Go defines `gt` and `ge` as the negations of `le` and `lt`, so both are true for NaN.
         "gt" => !first.is_some_and(Ordering::is_le),
         _ => first != Some(Ordering::Less),
     })
@@ -222,7 +227,7 @@ fn index(value: &Value, key: &Value) -> Result<Value, String> {
         }
         (other, _) => return Err(format!("can't index item of type {}", other.type_name())),
     };
-    found.ok_or_else(|| format!("index out of range: {}", key.plain()))
+    found.ok_or_else(|| format!("index out of range: {}", key.to_text()))
 }
 
 fn slice(args: &[Value]) -> Result<Value, String> {
@@ -250,7 +255,7 @@ fn slice(args: &[Value]) -> Result<Value, String> {
     Ok(match &args[0] {
         Value::List(items) => Value::List(items[from..to].to_vec()),
         text => {
-            let text = text.plain();
+            let text = text.to_text();
             Value::Text(String::from_utf8_lossy(&text.as_bytes()[from..to]).into_owned())
         }
     })
@@ -294,6 +299,7 @@ fn split_host_port(text: &str) -> (&str, &str) {
     }
 }
 
+/// Converts `a.example.com:80` to `a:80`. IP addresses are returned unchanged.
 fn strip_domain(text: &str) -> String {
     let (host, port) = split_host_port(text);
     if host.parse::<std::net::IpAddr>().is_ok() {

@@ -4,7 +4,10 @@ use super::time;
 use super::value::Value;
 use tachometer_query::number::general;
 
-/// Converts a number, a duration or a numeric string to a float.
+/// The number of significant digits in humanized values, as in Go's `%.4g`.
+const PRECISION: Option<usize> = Some(4);
+
+/// Converts a number, a duration or a numeric string to a float. A duration becomes seconds.
 pub(super) fn number(value: &Value) -> Result<f64, String> {
     match value {
         Value::Float(value) => Ok(*value),
@@ -20,9 +23,9 @@ pub(super) fn number(value: &Value) -> Result<f64, String> {
 
 /// Calls the function `name` of the `humanize` family.
 pub(super) fn humanize(name: &str, value: f64) -> Result<String, String> {
-    let unscaled = || general(value, Some(4));
+    let unscaled = || general(value, PRECISION);
     Ok(match name {
-        "humanizePercentage" => format!("{}%", general(value * 100.0, Some(4))),
+        "humanizePercentage" => format!("{}%", general(value * 100.0, PRECISION)),
         _ if !value.is_finite() => unscaled(),
         "humanize" if value == 0.0 => unscaled(),
         "humanize" => with_si_prefix(value),
@@ -34,9 +37,11 @@ pub(super) fn humanize(name: &str, value: f64) -> Result<String, String> {
         "humanizeDuration" if value.abs() < 1.0 => with_si_prefix(value) + "s",
         "humanizeDuration" => {
             let sign = if value < 0.0 { "-" } else { "" };
-            let whole = value.abs() as i64;
-            let (seconds, minutes, hours, days) =
-                (whole % 60, whole / 60 % 60, whole / 3_600 % 24, whole / 86_400);
+            let total_seconds = value.abs() as i64;
+            let seconds = total_seconds % 60;
+            let minutes = total_seconds / 60 % 60;
+            let hours = total_seconds / 3_600 % 24;
+            let days = total_seconds / 86_400;
             match (days, hours, minutes) {
                 (0, 0, 0) => unscaled() + "s",
                 (0, 0, _) => format!("{sign}{minutes}m {seconds}s"),
@@ -44,7 +49,7 @@ pub(super) fn humanize(name: &str, value: f64) -> Result<String, String> {
                 _ => format!("{sign}{days}d {hours}h {minutes}m {seconds}s"),
             }
         }
-        // `humanizeTimestamp`
+        // The only remaining function is `humanizeTimestamp`.
         _ => time::format_default(time::from_seconds(value)?),
     })
 }
@@ -62,9 +67,10 @@ fn with_si_prefix(mut value: f64) -> String {
         prefix = next;
         value *= 1000.0;
     }
-    general(value, Some(4)) + prefix
+    general(value, PRECISION) + prefix
 }
 
+/// Divides `value` by `base` until it is less than `base`, and appends the matching prefix.
 fn scale_down(mut value: f64, base: f64, prefixes: [&str; 8]) -> String {
     let mut prefix = "";
     for next in prefixes {
@@ -74,5 +80,5 @@ fn scale_down(mut value: f64, base: f64, prefixes: [&str; 8]) -> String {
         prefix = next;
         value /= base;
     }
-    general(value, Some(4)) + prefix
+    general(value, PRECISION) + prefix
 }

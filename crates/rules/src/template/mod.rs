@@ -2,8 +2,8 @@
 //! 3.14.
 //!
 //! `parse` builds a syntax tree, and `run` evaluates it. `functions` has Go's built-in functions
-//! and Prometheus's additions; the larger ones are in `humanize` and `time`. `format`
-//! implements `printf`.
+//! and Prometheus's additions. The larger functions have their own modules: `humanize`, `time`, and
+//! `format` for `printf`.
 
 mod format;
 mod functions;
@@ -63,7 +63,7 @@ impl Template {
         &self.text
     }
 
-    /// Expands the template. As in Prometheus, an error becomes the expanded text.
+    /// Expands the template. As in Prometheus, if that fails, the result is the error message.
     pub(crate) fn expand(&self, data: &Data<'_>) -> String {
         run::run(self, data).unwrap_or_else(|error| format!("<error expanding template: {error}>"))
     }

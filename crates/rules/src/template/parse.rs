@@ -1,4 +1,4 @@
-//! Parses templates: text with actions in double braces.
+//! Parses Go templates: text with actions in double braces, such as `{{ $value | humanize }}`.
 
 use super::functions;
 use super::tree::{Arg, ArgKind, Command, Item, Pipe};
@@ -10,7 +10,7 @@ use tachometer_support::limits::MAX_TEMPLATE_DEPTH;
 
 const SPACES: [char; 4] = [' ', '\t', '\r', '\n'];
 
-/// What ends a list of items. The braces after `else` and `end` have yet to be consumed.
+/// The token that ends a list of items. After `else` or `end`, the caller must still consume `}}`.
 #[derive(PartialEq)]
 enum Terminator {
     Else,
@@ -18,15 +18,16 @@ enum Terminator {
     EndOfText,
 }
 
-/// Templates by name.
+/// The templates declared with `define` and `block`, by name.
 type Defined = BTreeMap<String, Vec<Item>>;
 
 pub(crate) fn parse(text: &str) -> Result<(Vec<Item>, Defined), String> {
     // Variable names omit the `$`, so the empty name is `$` itself.
     let variables = ["", "labels", "externalLabels", "externalURL", "value"].map(str::to_owned);
-    let (variables, defined) = (variables.to_vec(), Defined::new());
-    let mut parser = Parser { text, at: 0, variables, open: Vec::new(), defined };
-    match parser.items(false)? {
+    let variables = variables.to_vec();
+    let defined = Defined::new();
+    let mut parser = Parser { text, offset: 0, variables, open_actions: Vec::new(), defined };
+    match parser.items(/* trims_start */ false)? {
         (items, Terminator::EndOfText) => Ok((items, parser.defined)),
         (_, Terminator::Else) => parser.fail("unexpected {{else}}"),
         (_, Terminator::End) => parser.fail("unexpected {{end}}"),
@@ -36,51 +37,51 @@ pub(crate) fn parse(text: &str) -> Result<(Vec<Item>, Defined), String> {
 struct Parser<'a> {
     text: &'a str,
     /// The byte offset of the next character.
-    at: usize,
+    offset: usize,
     /// The names of the variables in scope.
     variables: Vec<String>,
     /// The keywords of the enclosing actions, such as `range`, with the innermost last.
-    open: Vec<&'a str>,
+    open_actions: Vec<&'a str>,
     defined: Defined,
 }
 
 impl<'a> Parser<'a> {
     fn fail<T>(&self, reason: impl Into<String>) -> Result<T, String> {
-        let before = self.text.get(..self.at).unwrap_or(self.text);
+        let before = self.text.get(..self.offset).unwrap_or(self.text);
         let line = before.matches('\n').count() + 1;
         Err(format!("template, line {line}: {}", reason.into()))
     }
 
     fn rest(&self) -> &'a str {
-        self.text.get(self.at..).unwrap_or_default()
+        self.text.get(self.offset..).unwrap_or_default()
     }
 
     /// Consumes `text` if it is next, and returns `true` in that case.
     fn eat(&mut self, text: &str) -> bool {
         let is_next = self.rest().starts_with(text);
-        self.at += if is_next { text.len() } else { 0 };
+        self.offset += if is_next { text.len() } else { 0 };
         is_next
     }
 
     fn skip_spaces(&mut self) {
-        self.at = self.text.len() - self.rest().trim_start_matches(SPACES).len();
+        self.offset = self.text.len() - self.rest().trim_start_matches(SPACES).len();
     }
 
     /// Consumes and returns the next word, which may be empty.
     fn word(&mut self) -> &'a str {
         let rest = self.rest();
         let end = rest.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(rest.len());
-        self.at += end;
+        self.offset += end;
         &rest[..end]
     }
 
     /// Consumes the next word if it is `word`, and returns `true` in that case.
     fn eat_word(&mut self, word: &str) -> bool {
-        let start = self.at;
+        let start = self.offset;
         if self.word() != word {
-            self.at = start;
+            self.offset = start;
         }
-        self.at > start
+        self.offset > start
     }
 
     /// Parses text and actions up to `else`, `end` or the end of the template. `trims_start` is set
@@ -91,7 +92,7 @@ impl<'a> Parser<'a> {
             let rest = self.rest();
             let (text, after) = rest.split_once("{{").unwrap_or((rest, ""));
             let trims_end = after.strip_prefix('-').is_some_and(|after| after.starts_with(SPACES));
-            self.at += text.len();
+            self.offset += text.len();
             let text = if trims_start { text.trim_start_matches(SPACES) } else { text };
             let text = if trims_end { text.trim_end_matches(SPACES) } else { text };
             if !text.is_empty() {
@@ -100,13 +101,13 @@ impl<'a> Parser<'a> {
             if !self.eat("{{") {
                 return Ok((items, Terminator::EndOfText));
             }
-            self.at += usize::from(trims_end);
+            self.offset += usize::from(trims_end);
             self.skip_spaces();
             if self.rest().starts_with("/*") {
                 let Some(end) = self.rest().find("*/") else {
                     return self.fail("unclosed comment");
                 };
-                self.at += end + 2;
+                self.offset += end + 2;
             } else if self.eat_word("else") {
                 return Ok((items, Terminator::Else));
             } else if self.eat_word("end") {
@@ -118,7 +119,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Closes the current action, and parses the items up to `end` or, if it is allowed, `else`.
+    /// Consumes the `}}` of the current action, and parses the items up to `end`. With
+    /// `allows_else`, the items may also end at `else`.
     fn body(&mut self, allows_else: bool) -> Result<(Vec<Item>, Terminator), String> {
         let trims_start = self.close()?;
         match self.items(trims_start)? {
@@ -134,7 +136,7 @@ impl<'a> Parser<'a> {
     /// whitespace.
     fn close(&mut self) -> Result<bool, String> {
         self.skip_spaces();
-        if self.text[..self.at].ends_with(SPACES) && self.eat("-}}") {
+        if self.text[..self.offset].ends_with(SPACES) && self.eat("-}}") {
             return Ok(true);
         }
         if self.eat("}}") {
@@ -146,15 +148,15 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn at_close(&self) -> bool {
+    fn is_at_close(&self) -> bool {
         let rest = self.rest();
         rest.starts_with("}}") || rest.starts_with("-}}") || rest.is_empty()
     }
 
-    /// Parses an action, and its body if it has one, up to the last closing braces. A `define`
-    /// produces no item.
+    /// Parses an action, and its body if it has one, but leaves the final `}}` to the caller.
+    /// Returns `None` for a `define`, which produces no item.
     fn action(&mut self) -> Result<Option<Item>, String> {
-        let start = self.at;
+        let start = self.offset;
         Ok(Some(match self.word() {
             word @ ("if" | "with" | "range") => self.control(word)?,
             word @ ("define" | "block") => return self.define(word),
@@ -168,44 +170,45 @@ impl<'a> Parser<'a> {
                 Item::Call(name, pipe)
             }
             _ => {
-                self.at = start;
+                self.offset = start;
                 Item::Print(self.pipe(0)?)
             }
         }))
     }
 
-    /// Returns `true` if a `range` of the current template is open.
+    /// Returns `true` within a `range`, unless a `define` or `block` has begun since that `range`.
     fn is_in_range(&self) -> bool {
-        self.open.iter().rfind(|word| !matches!(**word, "if" | "with")) == Some(&"range")
+        self.open_actions.iter().rfind(|word| !matches!(**word, "if" | "with")) == Some(&"range")
     }
 
-    /// Opens the action `word`. This limits the depth of the parser's recursion.
+    /// Pushes `word` onto the open actions. Fails if there are too many, which limits the depth of
+    /// the parser's recursion.
     fn enter(&mut self, word: &'a str) -> Result<(), String> {
-        if self.open.len() >= MAX_TEMPLATE_DEPTH {
+        if self.open_actions.len() >= MAX_TEMPLATE_DEPTH {
             return self.fail(format!("actions nest deeper than {MAX_TEMPLATE_DEPTH} levels"));
         }
-        self.open.push(word);
+        self.open_actions.push(word);
         Ok(())
     }
 
     /// Parses a quoted template name and an optional pipeline.
     fn name_and_pipe(&mut self) -> Result<(String, Pipe), String> {
         self.skip_spaces();
-        let at = self.at;
+        let start = self.offset;
         let (name, length) = match quoted(self.rest()) {
             Ok(found) if self.rest().starts_with(['"', '`']) => found,
             _ => return self.fail("expected a quoted template name"),
         };
-        self.at += length;
+        self.offset += length;
         self.skip_spaces();
-        let pipe = if self.at_close() { Pipe::default() } else { self.pipe(0)? };
-        Ok((name, Pipe { at, ..pipe }))
+        let pipe = if self.is_at_close() { Pipe::default() } else { self.pipe(0)? };
+        Ok((name, Pipe { start, ..pipe }))
     }
 
     /// Parses `define` or `block`. A `block` also calls the template that it defines.
     fn define(&mut self, word: &'a str) -> Result<Option<Item>, String> {
         self.enter(word)?;
-        if word == "define" && self.open.len() > 1 {
+        if word == "define" && self.open_actions.len() > 1 {
             return self.fail("define is not allowed within another action");
         }
         let (name, pipe) = self.name_and_pipe()?;
@@ -214,9 +217,9 @@ impl<'a> Parser<'a> {
         }
         // Only `$` is in scope within a defined template.
         let outer_variables = mem::replace(&mut self.variables, vec![String::new()]);
-        let (items, _) = self.body(false)?;
+        let (items, _) = self.body(/* allows_else */ false)?;
         self.variables = outer_variables;
-        self.open.pop();
+        self.open_actions.pop();
         let existing = self.defined.entry(name.clone()).or_default();
         if existing.is_empty() {
             *existing = items;
@@ -229,27 +232,31 @@ impl<'a> Parser<'a> {
     /// Parses `if`, `with` or `range`.
     fn control(&mut self, word: &'a str) -> Result<Item, String> {
         self.enter(word)?;
-        let outer_variables = self.variables.len();
+        let outer_variable_count = self.variables.len();
         self.skip_spaces();
-        if self.at_close() {
+        if self.is_at_close() {
             return self.fail(format!("missing value for {word}"));
         }
         let pipe = self.pipe(0)?;
         if pipe.variables.len() > 1 && word != "range" {
             return self.fail(format!("too many declarations in {word}"));
         }
-        let body_variables = self.variables.len();
-        let (then, terminator) = self.body(true)?;
+        let branch_variable_count = self.variables.len();
+        let (then, terminator) = self.body(/* allows_else */ true)?;
         let mut otherwise = Vec::new();
         if terminator == Terminator::Else {
-            self.variables.truncate(body_variables);
+            self.variables.truncate(branch_variable_count);
             self.skip_spaces();
             // `else if` and `else with` share the `end` of this action.
             let is_chained = word != "range" && self.eat_word(word);
-            otherwise = if is_chained { vec![self.control(word)?] } else { self.body(false)?.0 };
+            otherwise = if is_chained {
+                vec![self.control(word)?]
+            } else {
+                self.body(/* allows_else */ false)?.0
+            };
         }
-        self.variables.truncate(outer_variables);
-        self.open.pop();
+        self.variables.truncate(outer_variable_count);
+        self.open_actions.pop();
         Ok(match word {
             "if" => Item::If(pipe, then, otherwise),
             "with" => Item::With(pipe, then, otherwise),
@@ -260,7 +267,7 @@ impl<'a> Parser<'a> {
     /// Parses a pipeline that is enclosed in `depth` pairs of parentheses.
     fn pipe(&mut self, depth: usize) -> Result<Pipe, String> {
         self.skip_spaces();
-        let at = self.at;
+        let start = self.offset;
         let (variables, declares) = self.declarations()?;
         let mut commands = Vec::new();
         loop {
@@ -278,13 +285,13 @@ impl<'a> Parser<'a> {
         if declares {
             self.variables.extend(variables.iter().cloned());
         }
-        Ok(Pipe { variables, declares, commands, at })
+        Ok(Pipe { variables, declares, commands, start })
     }
 
     /// Parses `$x :=`, `$i, $x :=` or `$x =`. Returns the names, and whether they are newly
     /// declared.
     fn declarations(&mut self) -> Result<(Vec<String>, bool), String> {
-        let start = self.at;
+        let start = self.offset;
         let mut names = Vec::new();
         while names.len() < 2 && self.eat("$") {
             names.push(self.word().to_owned());
@@ -301,7 +308,7 @@ impl<'a> Parser<'a> {
             }
             self.skip_spaces();
         }
-        self.at = start;
+        self.offset = start;
         Ok((Vec::new(), false))
     }
 
@@ -315,35 +322,35 @@ impl<'a> Parser<'a> {
 
     /// Parses a command, which has at least one argument.
     fn command(&mut self, depth: usize) -> Result<Command, String> {
-        let (at, mut end, mut args) = (self.at, self.at, Vec::new());
+        let (start, mut end, mut args) = (self.offset, self.offset, Vec::new());
         loop {
-            let before = self.at;
+            let before_spaces = self.offset;
             self.skip_spaces();
             let rest = self.rest();
-            if self.at_close() || rest.starts_with(['|', ')']) {
+            if self.is_at_close() || rest.starts_with(['|', ')']) {
                 break;
             }
-            if !args.is_empty() && before == self.at {
+            if !args.is_empty() && before_spaces == self.offset {
                 return self.fail(format!("unexpected {rest:.10?}: a space was expected"));
             }
             args.push(self.arg(depth)?);
-            end = self.at;
+            end = self.offset;
         }
         if args.is_empty() {
             self.fail("a value was expected")
         } else {
-            Ok(Command { args, at, end })
+            Ok(Command { args, start, end })
         }
     }
 
     fn arg(&mut self, depth: usize) -> Result<Arg, String> {
-        let at = self.at;
+        let start = self.offset;
         let rest = self.rest();
         let kind = match rest.chars().next().unwrap_or(' ') {
             '.' if !rest[1..].starts_with(|c: char| c.is_ascii_digit()) => {
                 // Consume a lone `.` here. A `.` that starts a field is consumed below.
                 if !rest[1..].starts_with(is_name_start) {
-                    self.at += 1;
+                    self.offset += 1;
                     if self.rest().starts_with('.') {
                         return self.fail("unexpected \".\"");
                     }
@@ -351,14 +358,14 @@ impl<'a> Parser<'a> {
                 ArgKind::Dot
             }
             '$' => {
-                self.at += 1;
+                self.offset += 1;
                 let name = self.word();
                 self.check_declared(name)?;
                 ArgKind::Variable(name.to_owned())
             }
             '"' | '`' => {
                 let (text, length) = quoted(rest).or_else(|reason| self.fail(reason))?;
-                self.at += length;
+                self.offset += length;
                 ArgKind::Constant(Value::Text(text))
             }
             '(' => {
@@ -366,10 +373,10 @@ impl<'a> Parser<'a> {
                     return self
                         .fail(format!("parentheses nest deeper than {MAX_TEMPLATE_DEPTH} levels"));
                 }
-                self.at += 1;
-                let variables = self.variables.len();
+                self.offset += 1;
+                let outer_variable_count = self.variables.len();
                 let pipe = self.pipe(depth + 1)?;
-                self.variables.truncate(variables);
+                self.variables.truncate(outer_variable_count);
                 if !self.eat(")") {
                     return self.fail("unclosed left parenthesis");
                 }
@@ -385,18 +392,19 @@ impl<'a> Parser<'a> {
             c => return self.fail(format!("unexpected {c:?} in an action")),
         };
         let mut fields = Vec::new();
-        let mut report_at = at;
+        // Go reports errors at the second part of an argument, such as `.y` in `$x.y` or `.x.y`.
+        let mut report_at = start;
         while self.rest().strip_prefix('.').is_some_and(|after| after.starts_with(is_name_start)) {
-            if self.at > at && report_at == at {
-                report_at = self.at;
+            if self.offset > start && report_at == start {
+                report_at = self.offset;
             }
-            self.at += 1;
+            self.offset += 1;
             fields.push(self.word().to_owned());
         }
         if matches!(kind, ArgKind::Constant(_)) && !fields.is_empty() {
             return self.fail("a constant has no fields");
         }
-        Ok(Arg { kind, fields, at, end: self.at, report_at })
+        Ok(Arg { kind, fields, start, end: self.offset, report_at })
     }
 
     /// Parses a Go number literal.
@@ -404,14 +412,15 @@ impl<'a> Parser<'a> {
         let rest = self.rest();
         let (sign, digits) = rest.split_at(usize::from(rest.starts_with(['+', '-'])));
         let is_hex = digits.starts_with("0x") || digits.starts_with("0X");
-        let mut last = ' ';
+        let mut previous = ' ';
         let end = digits.find(|c: char| {
-            let is_sign = matches!(c, '+' | '-') && matches!(last, 'e' | 'E') && !is_hex;
-            last = c;
-            !(is_sign || c.is_ascii_alphanumeric() || matches!(c, '.' | '_'))
+            let is_exponent_sign =
+                matches!(c, '+' | '-') && matches!(previous, 'e' | 'E') && !is_hex;
+            previous = c;
+            !(is_exponent_sign || c.is_ascii_alphanumeric() || matches!(c, '.' | '_'))
         });
         let digits = &digits[..end.unwrap_or(digits.len())];
-        self.at += sign.len() + digits.len();
+        self.offset += sign.len() + digits.len();
         let number = format!("{sign}{}", digits.replace('_', ""));
         let value = if is_hex {
             i64::from_str_radix(&number.replacen(['x', 'X'], "", 1), 16).ok().map(Value::Int)

@@ -7,7 +7,8 @@ use std::mem;
 use tachometer_query::literal::quoted;
 use tachometer_support::limits::{MAX_TEMPLATE_BYTES, MAX_TEMPLATE_LEVELS, MAX_TEMPLATE_STEPS};
 
-/// Prometheus puts this before each template, and counts columns in errors from its start.
+/// Prometheus puts this text before each template. To report the same columns in errors, its length
+/// is added to columns in the first line.
 const PREFIX: &str = "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}{{$externalURL := .ExternalURL}}{{$value := .Value}}";
 
 /// The control flow after a list of items.
@@ -21,12 +22,12 @@ enum Flow {
 pub(crate) struct Failure {
     /// The byte offset for the reported line and column.
     report_at: usize,
-    /// The start of the text that the error quotes.
-    at: usize,
+    /// `start..end` is the byte range of the template text that the error quotes.
+    start: usize,
     end: usize,
     reason: String,
     /// The name of the defined template in which the error occurred, if any.
-    within: Option<String>,
+    defined_template: Option<String>,
     /// Whether the error concerns a call of another template. The position is then that of the
     /// called template's name.
     is_call: bool,
@@ -34,8 +35,8 @@ pub(crate) struct Failure {
 
 impl Failure {
     /// Creates an error that is reported at the start of its span.
-    fn new(at: usize, end: usize, reason: String) -> Failure {
-        Failure { report_at: at, at, end, reason, within: None, is_call: false }
+    fn new(start: usize, end: usize, reason: String) -> Failure {
+        Failure { report_at: start, start, end, reason, defined_template: None, is_call: false }
     }
 
     /// Creates an error at an argument or, for a parenthesized pipeline, at its last argument.
@@ -45,17 +46,21 @@ impl Failure {
         {
             return Failure::at_arg(last, reason);
         }
-        Failure { report_at: arg.report_at, ..Failure::new(arg.at, arg.end, reason) }
+        Failure { report_at: arg.report_at, ..Failure::new(arg.start, arg.end, reason) }
     }
 }
 
+/// The state of one expansion of a template. The `dot` parameter of its methods is the current
+/// value of `.`.
 struct Run<'a> {
     template: &'a Template,
     data: &'a Data<'a>,
     /// The current nesting depth of actions.
     depth: usize,
+    /// The variables in scope, innermost last. Names omit the `$`, so the empty name is `$` itself.
     variables: Vec<(String, Value)>,
     out: String,
+    /// The work done so far, which is limited to [`MAX_TEMPLATE_STEPS`].
     steps: usize,
 }
 
@@ -72,16 +77,17 @@ pub(crate) fn run(template: &Template, data: &Data<'_>) -> Result<String, String
     let mut run = Run { template, data, depth: 0, variables, out: String::new(), steps: 0 };
     match run.run_nested(&template.items, &Value::Root) {
         Ok(_) => Ok(run.out),
-        Err(Failure { report_at, at, end, reason, within, is_call }) => {
+        Err(Failure { report_at, start, end, reason, defined_template, is_call }) => {
             let before = template.text.get(..report_at).unwrap_or_default();
             let line = before.matches('\n').count() + 1;
             let column = match before.rfind('\n') {
                 Some(newline) => report_at - newline - 1,
                 None => report_at + PREFIX.len(),
             };
-            let (name, node) = (data.name, template.text.get(at..end).unwrap_or_default());
+            let name = data.name;
+            let node = template.text.get(start..end).unwrap_or_default();
             let node = if is_call { format!("{{{{template {node}}}}}") } else { node.to_owned() };
-            let within = within.as_deref().unwrap_or(name);
+            let within = defined_template.as_deref().unwrap_or(name);
             Err(format!(
                 "error executing template {name}: template: {name}:{line}:{column}: executing {within:?} at <{node}>: {reason}"
             ))
@@ -90,20 +96,22 @@ pub(crate) fn run(template: &Template, data: &Data<'_>) -> Result<String, String
 }
 
 impl Run<'_> {
-    /// Counts one step of work for the text from `at` to `end`, and fails if there are too many.
-    fn step(&mut self, at: usize, end: usize) -> Result<(), Failure> {
+    /// Counts one step of work for the text in `start..end`, and fails if there are too many.
+    fn count_step(&mut self, start: usize, end: usize) -> Result<(), Failure> {
         self.steps += 1;
         if self.steps > MAX_TEMPLATE_STEPS {
             let reason = format!("the template takes more than {MAX_TEMPLATE_STEPS} steps");
-            return Err(Failure::new(at, end, reason));
+            return Err(Failure::new(start, end, reason));
         }
         Ok(())
     }
 
-    fn print(&mut self, text: &str, at: usize) -> Result<Flow, Failure> {
+    /// Appends `text` to the output. If the output becomes too long, the error is reported at the
+    /// byte offset `start` of the template.
+    fn print(&mut self, text: &str, start: usize) -> Result<Flow, Failure> {
         if self.out.len() + text.len() > MAX_TEMPLATE_BYTES {
             let reason = format!("the output is longer than {MAX_TEMPLATE_BYTES} bytes");
-            return Err(Failure::new(at, at, reason));
+            return Err(Failure::new(start, start, reason));
         }
         self.out.push_str(text);
         Ok(Flow::Next)
@@ -126,7 +134,7 @@ impl Run<'_> {
                     let value = self.pipe(pipe, dot)?;
                     if pipe.variables.is_empty() {
                         let placeholder = (value == Value::Nil).then(|| "<no value>".to_owned());
-                        self.print(&placeholder.unwrap_or_else(|| value.plain()), pipe.at)?;
+                        self.print(&placeholder.unwrap_or_else(|| value.to_text()), pipe.start)?;
                     }
                     // Variables that the pipeline declares stay in scope.
                     continue;
@@ -161,11 +169,11 @@ impl Run<'_> {
     fn call(&mut self, name: &str, pipe: &Pipe, dot: &Value) -> Result<(), Failure> {
         let template = self.template;
         let name_end = || {
-            let written = template.text.get(pipe.at..).unwrap_or_default();
-            pipe.at + quoted(written).map_or(0, |(_, length)| length)
+            let written = template.text.get(pipe.start..).unwrap_or_default();
+            pipe.start + quoted(written).map_or(0, |(_, length)| length)
         };
         let end = pipe.commands.last().map_or_else(name_end, |command| command.end);
-        let fail = |reason| Err(Failure { is_call: true, ..Failure::new(pipe.at, end, reason) });
+        let fail = |reason| Err(Failure { is_call: true, ..Failure::new(pipe.start, end, reason) });
         let Some(items) = template.defined.get(name) else {
             return fail(format!("template {name:?} not defined"));
         };
@@ -176,11 +184,12 @@ impl Run<'_> {
         let outer = mem::replace(&mut self.variables, vec![(String::new(), dot.clone())]);
         let result = self.run_nested(items, &dot);
         self.variables = outer;
-        let within = |failure: Failure| {
-            let within = failure.within.or_else(|| Some(name.to_owned()));
-            Failure { within, ..failure }
+        // An error names the innermost template, so keep any name that a nested call has set.
+        let add_template_name = |failure: Failure| {
+            let defined_template = failure.defined_template.or_else(|| Some(name.to_owned()));
+            Failure { defined_template, ..failure }
         };
-        result.map(drop).map_err(within)
+        result.map(drop).map_err(add_template_name)
     }
 
     fn range(
@@ -190,8 +199,8 @@ impl Run<'_> {
         otherwise: &[Item],
         dot: &Value,
     ) -> Result<Flow, Failure> {
-        let end = pipe.commands.last().map_or(pipe.at, |command| command.end);
-        let fail = |reason| Err(Failure::new(pipe.at, end, reason));
+        let end = pipe.commands.last().map_or(pipe.start, |command| command.end);
+        let fail = |reason| Err(Failure::new(pipe.start, end, reason));
         let pairs: Vec<(Value, Value)> = match self.commands(pipe, dot)? {
             Value::List(items) => (0..).map(Value::Int).zip(items).collect(),
             Value::Map(labels) => {
@@ -210,17 +219,17 @@ impl Run<'_> {
             Value::Int(count) => {
                 return fail(format!("can't use {count} to iterate over more than one variable"));
             }
-            other => return fail(format!("range can't iterate over {}", other.plain())),
+            other => return fail(format!("range can't iterate over {}", other.to_text())),
         };
         if pairs.is_empty() {
             return self.run_nested(otherwise, dot);
         }
         let outer_variable_count = self.variables.len();
         for (key, item) in pairs {
-            self.step(pipe.at, pipe.at)?;
+            self.count_step(pipe.start, pipe.start)?;
             // The last variable gets the item, and a preceding one gets the key.
             for (name, value) in pipe.variables.iter().rev().zip([item.clone(), key]) {
-                self.set(name, value, pipe.declares);
+                self.set_variable(name, value, pipe.declares);
             }
             let flow = self.run_nested(body, &item)?;
             self.variables.truncate(outer_variable_count);
@@ -231,43 +240,47 @@ impl Run<'_> {
         Ok(Flow::Next)
     }
 
-    fn set(&mut self, name: &str, value: Value, declares: bool) {
+    /// Declares a new variable if `declares` is set, and otherwise assigns to the innermost
+    /// variable named `name`.
+    fn set_variable(&mut self, name: &str, value: Value, declares: bool) {
         match self.variables.iter_mut().rev().find(|(existing, _)| existing == name) {
             Some((_, existing)) if !declares => *existing = value,
             _ => self.variables.push((name.to_owned(), value)),
         }
     }
 
+    /// Evaluates a pipeline, and assigns its value to the pipeline's variables.
     fn pipe(&mut self, pipe: &Pipe, dot: &Value) -> Result<Value, Failure> {
         let value = self.commands(pipe, dot)?;
         for name in &pipe.variables {
-            self.set(name, value.clone(), pipe.declares);
+            self.set_variable(name, value.clone(), pipe.declares);
         }
         Ok(value)
     }
 
+    /// Evaluates a pipeline without assigning to its variables.
     fn commands(&mut self, pipe: &Pipe, dot: &Value) -> Result<Value, Failure> {
-        let mut last = None;
+        let mut piped = None;
         for command in &pipe.commands {
-            last = Some(self.command(command, last, dot)?);
+            piped = Some(self.command(command, piped, dot)?);
         }
-        Ok(last.unwrap_or(Value::Nil))
+        Ok(piped.unwrap_or(Value::Nil))
     }
 
-    /// Evaluates one command of a pipeline. `last` is the result of the previous command, which
+    /// Evaluates one command of a pipeline. `piped` is the result of the previous command, which
     /// becomes the final argument.
     fn command(
         &mut self,
         command: &Command,
-        last: Option<Value>,
+        piped: Option<Value>,
         dot: &Value,
     ) -> Result<Value, Failure> {
-        self.step(command.at, command.end)?;
+        self.count_step(command.start, command.end)?;
         let Some((first, rest)) = command.args.split_first() else { return Ok(Value::Nil) };
         let fail = |reason| Err(Failure::at_arg(first, reason));
         let function = match &first.kind {
             ArgKind::Function(function) => function,
-            _ if !rest.is_empty() || last.is_some() => return self.method(first, rest, last, dot),
+            _ if !rest.is_empty() || piped.is_some() => return self.method(first, rest, piped, dot),
             ArgKind::Constant(Value::Nil) => return fail("nil is not a command".to_owned()),
             _ => return self.arg(first, dot),
         };
@@ -285,8 +298,8 @@ impl Run<'_> {
             }
             args.push(value);
         }
-        args.extend(last);
-        let (min_args, max_args) = function.args;
+        args.extend(piped);
+        let (min_args, max_args) = function.arity;
         if args.len() < min_args || args.len() > max_args {
             let at_least = if min_args == max_args { "" } else { "at least " };
             let (name, got) = (&function.name, args.len());
@@ -298,15 +311,15 @@ impl Run<'_> {
         let value = value.and_then(|value| {
             first.fields.iter().try_fold(value, |value, name| self.field(&value, name))
         });
-        value.map_err(|reason| Failure::new(command.at, command.end, reason))
+        value.map_err(|reason| Failure::new(command.start, command.end, reason))
     }
 
-    /// Calls the last field of `first` as a method, with the arguments `rest` and `last`.
+    /// Calls the last field of `first` as a method, with the arguments `rest` followed by `piped`.
     fn method(
         &mut self,
         first: &Arg,
         rest: &[Arg],
-        last: Option<Value>,
+        piped: Option<Value>,
         dot: &Value,
     ) -> Result<Value, Failure> {
         let fail = |reason| Err(Failure::at_arg(first, reason));
@@ -315,8 +328,8 @@ impl Run<'_> {
         };
         let receiver = self.arg(&Arg { fields: fields.to_vec(), ..first.clone() }, dot)?;
         let mut args = rest.iter().map(|arg| self.arg(arg, dot)).collect::<Result<Vec<_>, _>>()?;
-        args.extend(last);
-        match time::call(&receiver, name, &args) {
+        args.extend(piped);
+        match time::call_method(&receiver, name, &args) {
             Some(Ok(value)) => Ok(value),
             Some(Err(reason)) if reason.starts_with("wrong number") => fail(reason),
             Some(Err(reason)) => Err(Failure::at_arg(rest.last().unwrap_or(first), reason)),
@@ -325,7 +338,7 @@ impl Run<'_> {
     }
 
     fn arg(&mut self, arg: &Arg, dot: &Value) -> Result<Value, Failure> {
-        self.step(arg.at, arg.end)?;
+        self.count_step(arg.start, arg.end)?;
         let value = match &arg.kind {
             ArgKind::Dot => dot.clone(),
             ArgKind::Constant(value) => value.clone(),
@@ -335,7 +348,7 @@ impl Run<'_> {
             }
             ArgKind::Function(_) => {
                 let args = vec![Arg { fields: Vec::new(), ..arg.clone() }];
-                self.command(&Command { args, at: arg.at, end: arg.end }, None, dot)?
+                self.command(&Command { args, start: arg.start, end: arg.end }, None, dot)?
             }
             ArgKind::Pipe(pipe) => {
                 let outer_variable_count = self.variables.len();
@@ -368,7 +381,7 @@ impl Run<'_> {
                      ExternalLabels map[string]string; ExternalURL string; Value interface {{}} }}"
                 ));
             }
-            (other, name) => time::call(other, name, &[]).ok_or_else(|| {
+            (other, name) => time::call_method(other, name, &[]).ok_or_else(|| {
                 format!("can't evaluate field {name} in type {}", other.type_name())
             })??,
         })

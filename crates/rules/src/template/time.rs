@@ -1,6 +1,6 @@
 //! Times and durations in templates, formatted as by Go's `time` package. All times are UTC.
 
-use super::functions::expected;
+use super::functions::wrong_type;
 use super::value::Value;
 use jiff::SignedDuration;
 use jiff::civil::{DateTime, date, datetime};
@@ -12,10 +12,11 @@ const EPOCH: DateTime = datetime(1970, 1, 1, 0, 0, 0, 0);
 /// The default layout for times.
 const DEFAULT_LAYOUT: &str = "2006-01-02 15:04:05.999999999 -0700 MST";
 
-/// The elements of a Go time layout, which are the fields of Go's reference time, 2006-01-02
-/// 15:04:05 -0700. An element such as `January` is listed before its prefix `Jan`, so that the
-/// longest one matches.
-const CHUNKS: [&str; 32] = [
+/// The elements of a Go time layout. A layout shows how Go's reference time, 2006-01-02 15:04:05
+/// -0700, would be written, so `2006` stands for the year, `01` for the month, and so on.
+///
+/// An element such as `January` is listed before its prefix `Jan`, so that the longer one matches.
+const ELEMENTS: [&str; 32] = [
     "January", "Jan", "Monday", "Mon", "MST", "2006", "_2006", "__2", "_2", "002", "01", "02",
     "03", "04", "05", "06", "15", "PM", "pm", "-07:00", "-0700", "-07", "Z07:00", "Z0700", "Z07",
     "1", "2", "3", "4", "5", ".", ",",
@@ -26,9 +27,9 @@ fn civil(ns: i64) -> DateTime {
     EPOCH + SignedDuration::from_nanos(ns)
 }
 
-/// Formats the field of a time that one of the [`CHUNKS`] stands for.
-fn field(time: DateTime, chunk: &str) -> String {
-    let directive = match chunk {
+/// Formats the field of a time that one of the layout [`ELEMENTS`] stands for.
+fn format_field(time: DateTime, element: &str) -> String {
+    let directive = match element {
         "January" => "%B",
         "Jan" => "%b",
         "Monday" => "%A",
@@ -60,10 +61,11 @@ fn field(time: DateTime, chunk: &str) -> String {
     time.strftime(directive).to_string()
 }
 
-/// `Time.AddDate`: days beyond the end of a month carry over into the next one. The result
-/// saturates.
+/// Go's `Time.AddDate`, where `amounts` is years, months and days. Days beyond the end of a month
+/// carry over into the next month. The result saturates.
 fn add_date(ns: i64, amounts: [i64; 3]) -> i64 {
-    // Both clamps apply only far outside the range of the result.
+    // Clamp the amounts, and then the year, so that the date arithmetic cannot overflow. Both
+    // limits are far beyond the years 1677 to 2262 that the result can represent.
     let [years, months, days] = amounts.map(|amount| amount.clamp(-200_000, 200_000));
     let time = civil(ns);
     let months = i64::from(time.month()) - 1 + months;
@@ -73,18 +75,21 @@ fn add_date(ns: i64, amounts: [i64; 3]) -> i64 {
     (first.duration_since(EPOCH) + days).as_nanos().clamp(i64::MIN.into(), i64::MAX.into()) as i64
 }
 
-/// `Time.Format`.
+/// Go's `Time.Format`.
 fn format(ns: i64, layout: &str) -> String {
-    let (time, mut out, mut rest) = (civil(ns), String::new(), layout);
+    let time = civil(ns);
+    let mut out = String::new();
+    let mut rest = layout;
     while let Some(first) = rest.chars().next() {
-        let chunk = CHUNKS.iter().find(|chunk| rest.starts_with(**chunk)).copied();
-        let after = &rest[chunk.map_or(first.len_utf8(), str::len)..];
-        // Fractional seconds: zeros give a fixed number of digits, and nines a maximum.
+        let element = ELEMENTS.iter().find(|element| rest.starts_with(**element)).copied();
+        let after = &rest[element.map_or(first.len_utf8(), str::len)..];
+        // Look for fractional seconds. `.000` always prints three digits, while `.999` prints up to
+        // three and omits trailing zeros.
         let digit = after.chars().next().filter(|digit| matches!(digit, '0' | '9'));
         let count = after.chars().take_while(|c| Some(*c) == digit).count();
         let is_fraction = count > 0 && !after[count..].starts_with(|c: char| c.is_ascii_digit());
         rest = after;
-        match chunk {
+        match element {
             Some("." | ",") if is_fraction => {
                 let decimals = format!("{:09}", time.subsec_nanosecond());
                 let digits = &decimals[..count.min(9)];
@@ -98,10 +103,10 @@ fn format(ns: i64, layout: &str) -> String {
             // Words that merely start with a layout element, such as `Month` and `Janet`, are
             // literal text.
             Some("Jan" | "Mon") if after.starts_with(|c: char| c.is_ascii_lowercase()) => {
-                out += chunk.unwrap_or_default();
+                out += element.unwrap_or_default();
             }
             None | Some("." | ",") => out.push(first),
-            Some(chunk) => out += &field(time, chunk),
+            Some(element) => out += &format_field(time, element),
         }
     }
     out
@@ -114,9 +119,11 @@ pub(crate) fn format_default(ns: i64) -> String {
 
 /// Go's `Duration.String`, such as `1h0m3.5s` or `1.5ms`.
 pub(crate) fn format_duration(ns: i64) -> String {
-    let (sign, ns) = (if ns < 0 { "-" } else { "" }, ns.unsigned_abs());
+    let sign = if ns < 0 { "-" } else { "" };
+    let ns = ns.unsigned_abs();
     let in_unit = |unit: u64| ns as f64 / unit as f64;
-    let (minutes, seconds) = (ns / 60_000_000_000, (ns % 60_000_000_000) as f64 / 1e9);
+    let minutes = ns / 60_000_000_000;
+    let seconds = (ns % 60_000_000_000) as f64 / 1e9;
     let text = match ns {
         0 => "0s".to_owned(),
         1..1_000 => format!("{ns}ns"),
@@ -144,12 +151,16 @@ pub(crate) fn from_seconds(seconds: f64) -> Result<i64, String> {
 }
 
 /// Calls a method of a time or a duration. Returns `None` if there is no such method.
-pub(crate) fn call(value: &Value, name: &str, args: &[Value]) -> Option<Result<Value, String>> {
+pub(crate) fn call_method(
+    value: &Value,
+    name: &str,
+    args: &[Value],
+) -> Option<Result<Value, String>> {
     let result = match (value, name) {
         (Value::Time(ns), "AddDate") => check_arity(name, args, 3).and_then(|()| {
             let amount = |arg: &Value| match arg {
                 Value::Int(amount) => Ok(*amount),
-                other => Err(expected("int", other)),
+                other => Err(wrong_type("int", other)),
             };
             let amounts = [amount(&args[0])?, amount(&args[1])?, amount(&args[2])?];
             Ok(Value::Time(add_date(*ns, amounts)))
@@ -158,7 +169,7 @@ pub(crate) fn call(value: &Value, name: &str, args: &[Value]) -> Option<Result<V
             check_arity(name, args, 1).and_then(|()| unary_method(*ns, name, &args[0]))
         }
         _ => {
-            let result = method(value, name)?;
+            let result = nullary_method(value, name)?;
             check_arity(name, args, 0).map(|()| result)
         }
     };
@@ -176,32 +187,33 @@ fn check_arity(name: &str, args: &[Value], want: usize) -> Result<(), String> {
 fn unary_method(ns: i64, name: &str, arg: &Value) -> Result<Value, String> {
     match (name, arg) {
         ("Format", Value::Text(layout)) => Ok(Value::Text(format(ns, layout))),
-        ("Format", other) => Err(format!("expected string; found {}", other.plain())),
+        ("Format", other) => Err(format!("expected string; found {}", other.to_text())),
         ("Add", Value::Span(span, _) | Value::Int(span)) => match ns.checked_add(*span) {
             Some(sum) => Ok(Value::Time(sum)),
             None => Err("error calling Add: the result is not between 1677 and 2262".to_owned()),
         },
-        ("Add", other) => Err(expected("time.Duration", other)),
+        ("Add", other) => Err(wrong_type("time.Duration", other)),
         ("Sub", Value::Time(other)) => Ok(Value::Span(ns.saturating_sub(*other), false)),
         ("After", Value::Time(other)) => Ok(Value::Bool(ns > *other)),
         ("Before", Value::Time(other)) => Ok(Value::Bool(ns < *other)),
         ("Equal", Value::Time(other)) => Ok(Value::Bool(ns == *other)),
-        (_, other) => Err(expected("time.Time", other)),
+        (_, other) => Err(wrong_type("time.Time", other)),
     }
 }
 
 /// Calls a method that takes no arguments.
-fn method(value: &Value, name: &str) -> Option<Value> {
+fn nullary_method(value: &Value, name: &str) -> Option<Value> {
     Some(match value {
         Value::Time(ns) => {
             let time = civil(*ns);
-            let (month, weekday) = (time.month(), time.weekday().to_sunday_zero_offset());
+            let month = time.month();
+            let weekday = time.weekday().to_sunday_zero_offset();
             match name {
                 "Year" => Value::Int(time.year().into()),
-                "Month" => Value::Named(month.into(), field(time, "January")),
+                "Month" => Value::Named(month.into(), format_field(time, "January")),
                 "Day" => Value::Int(time.day().into()),
                 "YearDay" => Value::Int(time.day_of_year().into()),
-                "Weekday" => Value::Named(weekday.into(), field(time, "Monday")),
+                "Weekday" => Value::Named(weekday.into(), format_field(time, "Monday")),
                 "Hour" => Value::Int(time.hour().into()),
                 "Minute" => Value::Int(time.minute().into()),
                 "Second" => Value::Int(time.second().into()),
@@ -237,6 +249,7 @@ mod tests {
     #[test]
     fn every_field_of_a_layout_is_formatted() {
         let layout = "January Jan Monday Mon MST 2006 _2006 06 002 __2 01 1 02 _2 2 15 03 3 04 4 05 5 PM pm -07:00 Z07 .000";
+        // The time is 2001-02-03 04:05:06.007 UTC.
         assert_eq!(
             format(981_173_106_007_000_000, layout),
             "February Feb Saturday Sat UTC 2001 _2001 01 034  34 02 2 03  3 3 04 04 4 05 5 06 6 AM am +00:00 Z .007"

@@ -7,13 +7,14 @@ use super::value::Value;
 #[derive(Clone, Debug)]
 pub(crate) enum Item {
     Text(String),
-    /// A pipeline's value, printed unless it is assigned.
+    /// `{{ pipeline }}`, which prints the pipeline's value unless it is assigned to a variable.
     Print(Pipe),
     /// The condition, the body and the `else` branch. `With` and `Range` have the same fields.
     If(Pipe, Vec<Item>, Vec<Item>),
     With(Pipe, Vec<Item>, Vec<Item>),
     Range(Pipe, Vec<Item>, Vec<Item>),
-    /// A call of a named template, with an optional pipeline for its `.`.
+    /// `{{ template "name" pipeline }}`. The pipeline may be empty. Its value becomes `.` in the
+    /// called template.
     Call(String, Pipe),
     Break,
     Continue,
@@ -23,33 +24,35 @@ pub(crate) enum Item {
 /// result is assigned to `variables`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pipe {
-    /// Names without `$`.
+    /// The names of the variables, without `$`.
     pub(crate) variables: Vec<String>,
-    /// Whether the variables are declared rather than assigned.
+    /// Whether the variables are declared (`:=`) rather than assigned (`=`).
     pub(crate) declares: bool,
     pub(crate) commands: Vec<Command>,
-    /// The byte offset in the template, for errors.
-    pub(crate) at: usize,
+    /// The byte offset in the template at which the pipeline starts, for errors.
+    pub(crate) start: usize,
 }
 
 /// One stage of a pipeline: a value, or a function or method followed by its arguments.
 #[derive(Clone, Debug)]
 pub(crate) struct Command {
     pub(crate) args: Vec<Arg>,
-    /// The byte offset in the template, for errors.
-    pub(crate) at: usize,
+    /// `start..end` is the command's byte range in the template, for errors.
+    pub(crate) start: usize,
     pub(crate) end: usize,
 }
 
+/// An operand of a command, or the function that the command calls.
 #[derive(Clone, Debug)]
 pub(crate) struct Arg {
     pub(crate) kind: ArgKind,
     /// Field accesses, as in `.x.y`.
     pub(crate) fields: Vec<String>,
-    pub(crate) at: usize,
+    /// `start..end` is the argument's byte range in the template, for errors.
+    pub(crate) start: usize,
     pub(crate) end: usize,
-    /// The byte offset that Go reports in errors: that of `.y` in `$x.y` or `.x.y`, or `at` if the
-    /// argument has only one part.
+    /// The byte offset that Go reports in errors. This is the offset of the argument's second part,
+    /// such as `.y` in `$x.y` or `.x.y`, or `start` if there is only one part.
     pub(crate) report_at: usize,
 }
 

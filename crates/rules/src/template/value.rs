@@ -29,7 +29,7 @@ pub(crate) enum Value {
     /// A duration in nanoseconds. The flag is `true` for a result of `toDuration`, which in Go is a
     /// pointer to a duration and so behaves differently in comparisons and conditions.
     Span(i64, bool),
-    /// The number of a month or a weekday, and its name.
+    /// A month or a weekday: its number and its name, such as 1 and `January`.
     Named(i64, String),
     /// The initial `.`, with `.Labels`, `.Value` and so on.
     Root,
@@ -82,20 +82,22 @@ impl Value {
         }
     }
 
-    /// Formats the value like `%v`.
-    pub(crate) fn plain(&self) -> String {
+    /// Formats the value like Go's `%v`.
+    pub(crate) fn to_text(&self) -> String {
         match self {
             Value::Nil => "<nil>".to_owned(),
             Value::Bool(value) => value.to_string(),
             Value::Int(value) => value.to_string(),
             Value::Float(value) => general(*value, None),
             Value::Text(value) => value.clone(),
-            Value::Map(labels) => map(labels.iter()),
-            Value::Args(args) => map(args.iter().map(|(name, value)| (name, value.plain()))),
+            Value::Map(labels) => format_map(labels.iter()),
+            Value::Args(args) => {
+                format_map(args.iter().map(|(name, value)| (name, value.to_text())))
+            }
             Value::List(items) => format!("[{}]", joined(items)),
             Value::Histogram(histogram) => histogram.to_string(),
             Value::Sample(labels, value) => {
-                format!("&{{{} {}}}", map(labels.iter()), Value::from(value).plain())
+                format!("&{{{} {}}}", format_map(labels.iter()), Value::from(value).to_text())
             }
             Value::Time(ns) => time::format_default(*ns),
             Value::Span(ns, _) => time::format_duration(*ns),
@@ -107,10 +109,10 @@ impl Value {
 
 /// Formats values, separated by spaces.
 pub(crate) fn joined(values: &[Value]) -> String {
-    values.iter().map(Value::plain).collect::<Vec<_>>().join(" ")
+    values.iter().map(Value::to_text).collect::<Vec<_>>().join(" ")
 }
 
-fn map(pairs: impl Iterator<Item = (impl Display, impl Display)>) -> String {
+fn format_map(pairs: impl Iterator<Item = (impl Display, impl Display)>) -> String {
     let pairs: Vec<_> = pairs.map(|(name, value)| format!("{name}:{value}")).collect();
     format!("map[{}]", pairs.join(" "))
 }

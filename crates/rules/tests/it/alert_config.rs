@@ -1,5 +1,5 @@
-//! The alerts of an `AlertConfig`: they read the catalogue's series, fire on their faults, and
-//! match their documentation.
+//! The alerts of an `AlertConfig` read the standard series of `tachometer::catalogue`, fire when
+//! the matching fault is injected, and agree with `docs/alerts.md`.
 
 use crate::lab::Lab;
 use crate::oracle;
@@ -15,10 +15,12 @@ fn document() -> String {
     std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/alerts.md")).unwrap()
 }
 
+/// A HotStuff-2 configuration in which all 13 thresholds are set.
 fn hotstuff2() -> AlertConfig {
     AlertConfig { min_throughput: Some(100.0), ..AlertConfig::hotstuff2() }
 }
 
+/// A Raft configuration in which all 11 thresholds that apply to Raft are set.
 fn raft() -> AlertConfig {
     AlertConfig { min_throughput: Some(100.0), ..AlertConfig::raft() }
 }
@@ -107,6 +109,7 @@ struct Node {
     disconnections: Counter,
     delivery: Gauge,
     latency: Histogram,
+    /// CPU, memory and disk usage.
     host: [Gauge; 3],
     byzantine: Family<Counter, 2>,
     violations: Family<Counter, 1>,
@@ -187,8 +190,10 @@ fn each_alert_fires_on_its_fault_and_resolves() {
     for _ in 0..30 {
         lab.step_without_snapshot();
     }
-    // A second's updates become visible at its end.
+    // The updates of second `n` first appear in the snapshot of second `n + 1`.
     let (begin, end) = (FAULT.start + 1, FAULT.end + 1);
+    // Each entry has the rule, the labels, and the seconds in which the alert fires and resolves.
+    // `i64::MAX` means that it does not resolve.
     let expected = [
         // At 2 blocks per second, the mean over a minute exceeds 2 s once only 15 s of blocks
         // remain in the window. `for` adds 10 s.
@@ -202,12 +207,12 @@ fn each_alert_fires_on_its_fault_and_resolves() {
         ("NodeCpuHigh", "", begin + 60..=begin + 60, end..=end),
         ("NodeMemoryHigh", "", begin + 60..=begin + 60, end..=end),
         ("NodeDiskFull", "", begin + 60..=begin + 60, end..=end),
-        // These fire on the first event. It leaves the window after 5 minutes, and they keep firing
-        // for another 5 and 15 minutes.
+        // The next two alerts fire on the first event, which leaves their window after 5 minutes.
+        // `keep_firing_for` then adds 5 minutes to the first alert and 15 minutes to the second.
         ("ConsensusByzantineBehavior", "validator=v3", begin..=begin, begin + 600..=begin + 602),
         ("ConsensusSafetyViolation", "kind=conflicting_commit", begin..=begin, i64::MAX..=i64::MAX),
         ("ConsensusLivenessTimeouts", "", begin + 10..=begin + 10, end + 285..=end + 300),
-        // After the last snapshot.
+        // Fires 10 s after the last snapshot.
         ("MetricsStale", "", 1_010..=1_010, i64::MAX..=i64::MAX),
     ];
     lab.check(&expected);
@@ -226,10 +231,10 @@ fn raft_alerts_fire_on_their_faults() {
             assert_eq!(lab.incidents, [], "nothing is wrong before the fault");
         }
         let is_faulty = FAULT.contains(&second);
-        let new = if is_faulty { 10 } else { 1_000 };
-        committed += new as f64;
+        let new_entries = if is_faulty { 10 } else { 1_000 };
+        committed += new_entries as f64;
         raft.commit_index.set(committed);
-        raft.entries_committed.add(new);
+        raft.entries_committed.add(new_entries);
         let slowdown = if is_faulty { 100 } else { 1 };
         raft.commit_latency.record_n(5_000_000 * slowdown, 100);
         raft.rpc_duration.at(Rpc::AppendEntries).record_n(10_000_000 * slowdown, 100);
@@ -279,7 +284,8 @@ fn the_config_round_trips_through_serde() {
 #[test]
 fn an_invalid_threshold_is_named_in_the_error() {
     type Change = fn(&mut AlertConfig);
-    let wrong: [(Change, &str, &str); 9] = [
+    // Each case has a change, the key that the error names, and a part of the error's message.
+    let cases: [(Change, &str, &str); 9] = [
         (|config| config.cpu = Some(90.0), "cpu", "as 0.9 for 90 %"),
         (|config| config.disk = Some(f64::NAN), "disk", "NaN is no threshold"),
         (|config| config.byzantine_rate = Some(-1.0), "byzantine_rate", "-1"),
@@ -290,7 +296,7 @@ fn an_invalid_threshold_is_named_in_the_error() {
         (|config| config.prefix = Some("1_".to_owned()), "prefix", "do not start with a digit"),
         (|config| config.consensus = ConsensusKind::Raft, "byzantine_rate", "never fire"),
     ];
-    for (change, key, reason) in wrong {
+    for (change, key, reason) in cases {
         let mut config = AlertConfig::hotstuff2();
         assert_eq!(config.check(), Ok(()));
         change(&mut config);

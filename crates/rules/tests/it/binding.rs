@@ -1,5 +1,8 @@
 //! Checks that bound queries and rules match the general evaluator while series start, end and
 //! reset.
+//!
+//! A bound query keeps `Bindings`, which cache the series that it selects from one evaluation to
+//! the next. The general evaluator has no such cache, and provides the expected results.
 
 mod churn;
 
@@ -108,6 +111,7 @@ fn expression(random: &mut Random, depth: u32) -> String {
     const FLOATS: &[&str] = &["jobs_total", "jobs_total", "level", "level", "limit", "missing"];
     let range = pick(random, &["[2s]", "[10s]", "[10s]", "[45s]", "[5m]"]);
     let inner = |random: &mut Random| expression(random, depth - 1);
+    // Cases 0 to 4 have no subexpression. The higher cases recurse.
     match if depth == 0 { random.below(5) } else { 4 + random.below(9) } {
         0 => selector(random, FLOATS, ""),
         1 | 2 => {
@@ -116,15 +120,20 @@ fn expression(random: &mut Random, depth: u32) -> String {
         }
         3 => {
             let names = ["wait_seconds", "wait_seconds", "wait_seconds", "large", "explicit"];
-            let (q, function) =
-                (pick(random, &["0", "0.5", "0.99", "1"]), pick(random, &["rate", "increase"]));
+            let q = pick(random, &["0", "0.5", "0.99", "1"]);
+            let function = pick(random, &["rate", "increase"]);
             format!("histogram_quantile({q}, {function}({}))", selector(random, &names, range))
         }
         4 => {
-            let all = ["timestamp(level)", "{__name__=~'level|jobs_total'}", "wait_seconds_count"];
-            let other_queries =
-                ["rate(wait_seconds[10s])", "topk(2, jobs_total)", "vector(time())"];
-            pick(random, &[all, other_queries].concat()).to_owned()
+            let fixed_queries = [
+                "timestamp(level)",
+                "{__name__=~'level|jobs_total'}",
+                "wait_seconds_count",
+                "rate(wait_seconds[10s])",
+                "topk(2, jobs_total)",
+                "vector(time())",
+            ];
+            pick(random, &fixed_queries).to_owned()
         }
         5 => format!("{}({})", pick(random, &["abs", "round", "absent", "sort"]), inner(random)),
         6 | 7 => {
@@ -149,7 +158,8 @@ fn expression(random: &mut Random, depth: u32) -> String {
     }
 }
 
-/// Wraps a history to disable its fast paths and count its reads.
+/// Wraps a history and counts its reads. It implements only `select`, which disables the history's
+/// fast paths, such as `latest` and `ends`.
 struct CountingSource<'a>(&'a History, AtomicUsize);
 
 impl Source for CountingSource<'_> {
@@ -164,7 +174,7 @@ impl Source for CountingSource<'_> {
     }
 }
 
-/// Wraps a history so that rules cannot be bound to it.
+/// Wraps a history without supporting bindings, so that rules use the general evaluator.
 struct GeneralSource(History);
 
 impl Source for GeneralSource {
@@ -262,6 +272,7 @@ fn random_expressions_match_the_general_evaluator() {
     assert!(bound > evaluations / 5, "{bound} of {evaluations} results were bound and not empty");
 }
 
+/// The history stores its samples in blocks, and the run is long enough to fill more than one.
 #[test]
 fn windows_stay_bound_while_they_slide_across_blocks() {
     let mut fixture = Fixture::new(7);
@@ -305,7 +316,7 @@ struct LastEvaluation(Mutex<String>);
 
 impl RuleObserver for LastEvaluation {
     fn evaluated(&self, _: i64, evaluation: &Evaluation, rules: &Rules) {
-        // Series that end are in no particular order.
+        // Sort the samples, because the staleness markers of ended series come in no fixed order.
         let mut recorded: Vec<_> =
             evaluation.recorded.iter().map(|sample| format!("{sample:?}")).collect();
         recorded.sort();
@@ -329,7 +340,10 @@ fn the_shipped_rules_match_the_general_evaluator() {
     let _general = builder(&general).start_over(&fixture.engine, source).unwrap();
     let manager = builder(&bound).start(&fixture.engine, &fixture.history).unwrap();
     let mut groups = [const { None }; 3];
-    let (mut faults, mut fired) = ([0; 3], std::collections::BTreeSet::new());
+    // The current fault of each Raft group: 0 is no leader, 1 leader changes, 2 slow commits, 3
+    // follower lag, 4 RPC errors, and 5 stalled commits and heartbeats. 6 and 7 are healthy.
+    let mut faults = [0; 3];
+    let mut fired = std::collections::BTreeSet::new();
     for second in 1..=400 {
         let random = &mut fixture.random;
         for (index, (group, fault)) in groups.iter_mut().zip(&mut faults).enumerate() {
@@ -385,8 +399,9 @@ fn a_replaced_expression_is_bound_again() {
     }
 }
 
-/// Covers two ways in which a binding can become outdated: recorded series move when others expire,
-/// and the history ends and restarts them while its set of stored series stays the same.
+/// Covers two ways in which a binding can become outdated. First, a recorded series moves to a new
+/// position when another one expires. Second, a recorded series ends and restarts in the history
+/// without any change to the history's set of stored series.
 #[test]
 fn rules_that_read_recorded_series_match_the_general_evaluator() {
     let mut fixture = Fixture::new(5);
@@ -414,8 +429,8 @@ fn rules_that_read_recorded_series_match_the_general_evaluator() {
         fixture.work();
         fixture.snapshot();
         assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap(), "at {second}");
-        // `compare` cannot be used here. It disables the history's fast paths, and only those
-        // return values that were recorded since the last snapshot.
+        // `compare` cannot be used here. It disables the history's fast paths, but values that
+        // were recorded since the last snapshot are only visible through those paths.
         let inputs = Inputs { source: &fixture.history, bind: &fixture.history, on_read: &|_| {} };
         for ((query, bindings), samples) in stored.iter_mut().zip(&mut samples) {
             let bound = bindings.instant(query, inputs, fixture.now_ms, &settings.query);
@@ -429,6 +444,7 @@ fn rules_that_read_recorded_series_match_the_general_evaluator() {
     assert!(samples.iter().all(|samples| *samples > 100), "{samples:?}");
 }
 
+/// The history reads series in batches of up to 64, so this test selects 70.
 #[test]
 fn selections_of_several_batches_match_the_general_evaluator() {
     let mut fixture = Fixture::new(2);

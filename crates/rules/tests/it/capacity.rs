@@ -33,9 +33,10 @@ fn reports(engine: &Engine, text: &str) -> bool {
 }
 
 impl Fixture {
+    /// Starts an engine with a manual clock, and a history that is limited to `max_bytes`.
     fn new(max_bytes: usize) -> Fixture {
-        let (registry, clock) =
-            (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
+        let registry = Registry::new();
+        let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
         let engine = manual_engine_with_clock(&registry, &clock);
         let history = History::builder().max_bytes(max_bytes).start(&engine).unwrap();
         Fixture { registry, clock, engine, history }
@@ -80,7 +81,7 @@ fn series_that_rules_read_replace_others_in_a_full_history() {
     let refused = 3_021 - fixture.history.series();
     assert!(reports(&fixture.engine, &format!("cannot fit {refused} series")));
 
-    // Rules that are loaded after the history is full.
+    // A rule gets its series even if it is loaded after the history is full.
     let manager = fixture.rules("{alert: Down, expr: z_down == 1}");
     fixture.run(1);
     assert_eq!(
@@ -88,7 +89,7 @@ fn series_that_rules_read_replace_others_in_a_full_history() {
         (1, Some(20.0))
     );
 
-    // Replaced rules, and a series that appears later.
+    // So does a rule that replaces it, including a series that only appears later.
     manager
         .replace([file("{alert: Rising, expr: 'increase({__name__=~\"z_.*_total\"}[1m]) > 0'}")]);
     fixture.run(3);
@@ -135,10 +136,12 @@ fn refused_rule_inputs_are_reported() {
 fn a_full_history_keeps_the_range_that_rules_read() {
     let max_bytes = 256 << 10;
     let fixture = Fixture::new(max_bytes);
-    let (noise, level) = (fixture.gauges("a_noise", 200), fixture.gauges("z_level", 1));
+    let noise = fixture.gauges("a_noise", 200);
+    let level = fixture.gauges("z_level", 1);
     let _manager = fixture.rules("{alert: High, expr: 'avg_over_time(z_level[5m]) > 1e9'}");
     let mut random = Random::new(1);
     for second in 1..=800 {
+        // Random values compress poorly, so they fill the history.
         noise.iter().for_each(|gauge| gauge.set(f64::from_bits(random.next() >> 2)));
         level[0].set(f64::from(second));
         fixture.run(1);
@@ -204,7 +207,8 @@ fn recorded_samples_stay_within_the_budget() {
             assert!(history_budget_bytes() <= budget / 2);
             peak = peak.max(history_budget_bytes().saturating_sub(fixture.history.bytes()));
         }
-        // Without a limit there would be 300 * 400 samples of 24 bytes by now.
+        // The recorded samples exceed 1 MiB at first, and are then trimmed to less than that.
+        // Without trimming there would be 300 * 400 samples of 24 bytes by now.
         assert!(peak > 1 << 20, "recorded samples count towards the budget: {peak}");
         assert!(history_budget_bytes() < fixture.history.bytes() + (1 << 20));
         let source = manager.source();

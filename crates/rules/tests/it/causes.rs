@@ -1,4 +1,7 @@
 //! Grouping alerts by cause and naming the faulty node, with alerts taken from real clusters.
+//!
+//! An alert accuses the node in its `peer` or `follower` label. A consensus or network alert that
+//! accuses no node is a complaint.
 
 use tachometer_query::Labels;
 use tachometer_rules::{AlertState, Cause, causes, causes_by_state};
@@ -94,7 +97,7 @@ fn all_alerts_of_a_dead_process_have_one_cause() {
 
 #[test]
 fn stale_alerts_of_a_dead_leader_accuse_no_node() {
-    // A fleet keeps its last scrape, in which the followers no longer respond.
+    // A fleet monitor keeps its last scrape of the dead leader, which shows silent followers.
     let alerts = [
         "RaftFollowerSilent instance=n2 replica=2 follower=1 component=consensus severity=critical",
         "RaftFollowerSilent instance=n2 replica=2 follower=3 component=consensus severity=critical",
@@ -102,7 +105,7 @@ fn stale_alerts_of_a_dead_leader_accuse_no_node() {
     ];
     let all = ["FleetTargetDown", "RaftFollowerSilent", "RaftFollowerSilent"];
     assert_eq!(causes_of(&alerts), [cause_of("n2", &all)]);
-    // The leader's accusations still count if the fleet only reports it as slow.
+    // The leader's accusations still count if the monitor only reports it as slow.
     let slow =
         [alerts[0], alerts[1], "FleetTargetProblem source=n2 component=fleet severity=warning"];
     let silent = |node| cause_of(node, &["RaftFollowerSilent"]);
@@ -130,8 +133,8 @@ fn a_pending_alert_does_not_assign_blame_for_a_firing_one() {
         "RaftLeaderFlapping replica=3 component=consensus severity=warning",
         "RaftRpcErrors replica=3 peer=1 component=network severity=warning alertstate=pending",
     ];
-    let fires = (None, vec!["RaftLeaderFlapping".to_owned()]);
-    assert_eq!(causes_of(&alerts), [fires, cause_of("replica 1", &["RaftRpcErrors"])]);
+    let unattributed = (None, vec!["RaftLeaderFlapping".to_owned()]);
+    assert_eq!(causes_of(&alerts), [unattributed, cause_of("replica 1", &["RaftRpcErrors"])]);
     // A pending alert joins a firing one, and is listed after it.
     let alerts = [
         "RaftFollowerLag replica=1 follower=2 component=consensus severity=critical alertstate=pending",
@@ -152,8 +155,8 @@ fn a_complaint_from_all_nodes_names_no_node() {
     assert_eq!(causes_of(&[]), []);
 }
 
-/// The node and the number of groups of each cause, for alerts that are repeated in `groups`
-/// groups.
+/// Raises `alerts(group)` in each of `groups` consensus groups. Returns the node of each cause, or
+/// the empty string if it has none, and the number of groups that the cause affects.
 fn causes_across_groups(
     groups: usize,
     alerts: impl Fn(usize) -> Vec<&'static str>,
@@ -173,6 +176,7 @@ fn a_dead_node_is_one_cause_in_any_number_of_groups() {
         1 => vec!["Silent node=2 follower=3", "Flapping node=1 component=consensus"],
         _ => vec![],
     });
+    // Two thirds of the groups have alerts.
     assert_eq!(found, [("node 3".to_owned(), 400)]);
 }
 

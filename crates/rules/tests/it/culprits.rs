@@ -1,5 +1,5 @@
-//! Runs the shipped rules second by second on clusters with one dead node, and checks that they
-//! blame that node quickly and never blame another.
+//! Runs the built-in rules second by second on clusters with one dead node. Checks that the alerts
+//! are quickly attributed to that node, and never to another node.
 
 use crate::lab::Lab;
 use std::ops::Range;
@@ -17,6 +17,7 @@ struct Replica {
     peers: Vec<(usize, PeerMetrics)>,
 }
 
+/// A simulated HotStuff cluster, whose replicas are numbered from 1.
 struct HotStuff {
     replicas: Vec<Replica>,
     lab: Lab,
@@ -60,8 +61,8 @@ impl HotStuff {
         self.lab.step();
     }
 
-    /// Runs for `seconds`, and returns the nodes that were blamed in each second.
-    fn blamed_nodes(
+    /// Runs for `seconds`, and returns each second in which a node was blamed, with that node.
+    fn run(
         &mut self,
         seconds: i64,
         messages: impl Fn(i64, usize) -> Option<u64>,
@@ -87,8 +88,8 @@ fn only_the_stopped_replica_is_named_and_within_seconds() {
         let stop: Range<i64> = stop;
         let begin = stop.start;
         let mut cluster = HotStuff::new(4);
-        let blamed_nodes = cluster.blamed_nodes(130, |second, id| {
-            // The low message rate of a heavily overloaded machine.
+        let blamed_nodes = cluster.run(130, |second, id| {
+            // Live replicas send only 12 messages per second, as on a heavily overloaded machine.
             (id != 4 || !stop.contains(&second)).then_some(12)
         });
         assert!(blamed_nodes.iter().all(|(_, node)| node == "replica 4"), "{blamed_nodes:?}");
@@ -107,33 +108,32 @@ fn only_the_stopped_replica_is_named_and_within_seconds() {
 
 #[test]
 fn slow_late_or_resuming_peers_are_not_reported_as_silent() {
-    let silent =
+    let has_silent_peer =
         |lab: &Lab| lab.incidents.iter().any(|incident| incident.rule == "HotStuffPeerSilent");
     // One of four replicas sends a message only every three seconds.
     let mut slow = HotStuff::new(4);
-    slow.blamed_nodes(60, |second, id| {
-        Some(if id == 4 { u64::from(second % 3 == 0) } else { 100 })
-    });
-    assert!(!silent(&slow.lab));
-    // In a large cluster, each replica sends one every twelve seconds.
+    slow.run(60, |second, id| Some(if id == 4 { u64::from(second % 3 == 0) } else { 100 }));
+    assert!(!has_silent_peer(&slow.lab));
+    // In a large cluster, each replica sends a message only every twelve seconds.
     let mut many = HotStuff::new(12);
-    many.blamed_nodes(60, |second, id| Some(u64::from(second % 12 == id as i64 - 1)));
-    assert!(!silent(&many.lab));
-    // One starts twenty seconds after the others.
+    many.run(60, |second, id| Some(u64::from(second % 12 == id as i64 - 1)));
+    assert!(!has_silent_peer(&many.lab));
+    // One replica starts twenty seconds after the others.
     let mut late = HotStuff::new(4);
-    late.blamed_nodes(60, |second, id| (id != 4 || second >= 20).then_some(100));
-    assert!(!silent(&late.lab));
+    late.run(60, |second, id| (id != 4 || second >= 20).then_some(100));
+    assert!(!has_silent_peer(&late.lab));
     // The machine is suspended for a minute, and one replica resumes three seconds after the
     // others.
     let mut asleep = HotStuff::new(4);
-    asleep.blamed_nodes(40, |_, _| Some(100));
+    asleep.run(40, |_, _| Some(100));
     asleep.lab.sleep(60);
-    asleep.blamed_nodes(40, |second, id| (id != 4 || second >= 103).then_some(100));
-    assert!(!silent(&asleep.lab));
+    asleep.run(40, |second, id| (id != 4 || second >= 103).then_some(100));
+    assert!(!has_silent_peer(&asleep.lab));
 }
 
-/// Three Raft nodes, each with its metrics for the other two.
+/// A simulated cluster of three Raft nodes, numbered from 1.
 struct Raft {
+    /// The metrics of each node, and the ID and metrics of each of its two peers.
     nodes: Vec<(RaftMetrics, Vec<(usize, RaftPeer)>)>,
     lab: Lab,
 }
@@ -187,8 +187,8 @@ fn a_dead_follower_is_named_within_ten_seconds() {
     for _ in 0..60 {
         assert_eq!(raft.run_one_second(1, None), [""; 0]);
     }
-    let silence = (1..=30).find(|_| raft.run_one_second(1, Some(2)) == ["replica 2"]);
-    assert!(silence.is_some_and(|seconds| seconds <= 9), "{silence:?}");
+    let delay = (1..=30).find(|_| raft.run_one_second(1, Some(2)) == ["replica 2"]);
+    assert!(delay.is_some_and(|seconds| seconds <= 9), "{delay:?}");
     assert_eq!(raft.run_one_second(1, Some(2)), ["replica 2"]);
     for _ in 0..4 {
         raft.run_one_second(1, None);
@@ -199,7 +199,8 @@ fn a_dead_follower_is_named_within_ten_seconds() {
 }
 
 /// Returns the nodes that are blamed when the `silent` followers stop responding to an idle leader
-/// for a minute. The leader is the only replica in its process.
+/// for a minute. The leader is the only replica in its process, and its metrics have the labels
+/// `replica_scope`. `voters` is the size of the cluster, including the leader.
 fn blamed_by_idle_leader(
     replica_scope: &[(&str, &str)],
     voters: u32,
@@ -256,7 +257,7 @@ fn an_idle_leader_that_is_not_isolated_names_its_dead_followers() {
 fn leaders_that_die_one_after_the_other_are_not_blamed_once_they_are_back() {
     let mut raft = Raft::new();
     for second in 0..300 {
-        // Every 15 s, alternating nodes die for two seconds.
+        // Every 15 s, node 1 or node 2 dies for two seconds, in turn. The other node leads.
         let dying = 1 + usize::from(second / 15 % 2 == 0);
         let dead = (second >= 15 && second % 15 < 2).then_some(dying);
         let blamed_nodes = raft.run_one_second(3 - dying, dead);
@@ -272,7 +273,8 @@ fn a_dead_target_is_named_after_three_seconds() {
     let mut lab = Lab::new(&registry, rules);
     let up = ["n1", "n2"].map(|name| fleet.target_up.member([name]));
     for second in 0..30 {
-        // A few failed polls do not mean that a target is dead.
+        // `n1` fails three polls out of every ten, which is too few to count as dead. `n2` dies at
+        // second 20.
         up[0].set(f64::from(second % 10 > 2));
         up[1].set(f64::from(second < 20));
         lab.step();

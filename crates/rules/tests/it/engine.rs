@@ -43,11 +43,13 @@ fn a_failing_rule_does_not_stop_the_others() {
         "groups:\n- name: g\n  rules:\n  - {record: r, expr: 'up * on() up'}\n  - {record: text, expr: '\"x\"'}\n  - {alert: A, expr: 'vector(1)'}\n",
     );
     let evaluation = rules.evaluate(5_000, &history());
+    // Both recording rules fail. The alert becomes pending and then fires.
     assert_eq!((evaluation.failures, evaluation.transitions.len()), (2, 2));
     let (file, group, status) = rules.status().next().unwrap();
     assert_eq!((file, group.name()), ("rules.yml", "g"));
     assert!(status[0].last_error.as_ref().unwrap().contains("many-to-many"), "{:?}", status[0]);
     assert_eq!(status[1].last_error.as_deref(), Some("rule result is not a vector or scalar"));
+    // The alert's two series are `ALERTS` and `ALERTS_FOR_STATE`.
     assert_eq!((status[2].failures, status[2].evaluations, status[2].series), (0, 1, 2));
 }
 
@@ -112,7 +114,7 @@ fn a_group_with_an_offset_evaluates_and_records_at_the_earlier_time() {
         transitions
             .extend(evaluation.transitions.into_iter().map(|change| (change.time_ms, change.to)));
     }
-    // The instance is down from second 10 to 40.
+    // The instance is down from second 10 to 40, and the group sees this 30 seconds later.
     let expected = [
         (40_000, AlertState::Pending),
         (45_000, AlertState::Firing),
@@ -168,6 +170,7 @@ fn recorded_samples_are_kept_for_the_retention_period() {
         &Settings::default(),
     );
     let Answer::Vector(samples) = answer.unwrap() else { panic!("no vector") };
+    // The samples of seconds 69 to 99 remain.
     assert_eq!(samples[0].value, Sample::Float(31.0));
 }
 
@@ -208,17 +211,18 @@ fn silences_cover_alerts_for_a_time() {
 #[test]
 fn a_restart_changes_no_transition() {
     let uninterrupted = run(&mut rules(DOWN), 0..60);
-    for at in [5, 12, 15, 20, 25, 39, 40, 45] {
+    for restart_second in [5, 12, 15, 20, 25, 39, 40, 45] {
+        let restart_ms = restart_second * 1_000;
         let mut before = rules(DOWN);
-        let mut transitions = run(&mut before, 0..at);
+        let mut transitions = run(&mut before, 0..restart_second);
         let _ = before.silence(silence("i", MatchOp::NotEqual, "1", 0, 90_000), 0);
         // Round-trip through JSON, as an application would.
-        let text = serde_json::to_string(&before.state(at * 1_000)).unwrap();
+        let text = serde_json::to_string(&before.state(restart_ms)).unwrap();
         let mut after = rules(DOWN);
-        let restored = after.restore(serde_json::from_str(&text).unwrap(), at * 1_000);
+        let restored = after.restore(serde_json::from_str(&text).unwrap(), restart_ms);
         assert_eq!(restored.forgotten, 0);
-        transitions.extend(run(&mut after, at..60));
-        assert_eq!(transitions, uninterrupted, "restarted at {at}");
+        transitions.extend(run(&mut after, restart_second..60));
+        assert_eq!(transitions, uninterrupted, "restarted at {restart_second}");
     }
 }
 
@@ -227,6 +231,7 @@ fn only_recent_alerts_of_existing_rules_are_restored() {
     let mut before = rules(DOWN);
     run(&mut before, 0..15);
     let state = before.state(15_000);
+    // Returns the numbers of restored and forgotten alerts, and the alert's `active_at_ms`.
     let restored = |text: &str, now: i64| {
         let mut after = rules(text);
         let restored = after.restore(state.clone(), now);
@@ -248,6 +253,7 @@ fn a_resolved_alert_is_retained_for_fifteen_minutes() {
     let mut rules = rules(DOWN);
     run(&mut rules, 0..60);
     assert_eq!(rules.count(AlertState::Resolved), 1);
+    // The alert resolved at second 40, and 15 minutes are 900 seconds.
     let nothing = Memory::default();
     rules.evaluate(40_000 + 900_000, &nothing);
     assert_eq!(rules.count(AlertState::Resolved), 1);
@@ -269,6 +275,7 @@ fn templates_are_bounded() {
     let mut rules = rules(text);
     let evaluation = rules.evaluate(5_000, &many);
     let annotations = &evaluation.transitions[0].alert.annotations;
+    // `long` prints 900 bytes for each of the two `up` series.
     assert_eq!(annotations.get("long").unwrap().len(), 1_800);
     assert!(annotations.get("longer").unwrap().contains("the output is longer than 65536 bytes"));
     assert!(annotations.get("calls").unwrap().contains("exceeded maximum template depth (128)"));

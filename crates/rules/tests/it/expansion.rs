@@ -1,4 +1,4 @@
-//! Limits on short rule files that expand to a large size.
+//! Limits on short rule files that expand to a large size, for example through YAML aliases.
 
 use tachometer::limits::{MAX_RULE_FILE_EXPANDED_BYTES, MAX_RULE_FILE_REGEX_BYTES};
 use tachometer::rules::RuleFile;
@@ -41,6 +41,7 @@ fn every_way_to_repeat_text_is_bounded() {
 
 #[test]
 fn regular_expressions_are_bounded_for_the_whole_file() {
+    // 200 rules have 100 regular expressions each. At 16 KiB or more apiece, they exceed 256 MiB.
     let rule = format!("  - {{record: a, expr: 'up{{{}}}'}}\n", "a=~\"b\",".repeat(100));
     let error = last_error(&format!("{HEAD}{}", rule.repeat(200)));
     let expected = format!("regular expressions take more than {MAX_RULE_FILE_REGEX_BYTES} bytes");

@@ -1,5 +1,6 @@
-//! Runs recipes each second over a real engine and history. Injected faults must fire and resolve
-//! on time, and half an hour of noise must fire nothing.
+//! Evaluates the rules of each kind of `Recipe` once per second over a real engine and history. The
+//! alerts for injected faults must fire and resolve on time, and half an hour of noise must fire no
+//! alert other than the dead man's switch.
 
 use crate::lab::{Incident, Lab};
 use std::time::Duration;
@@ -47,6 +48,7 @@ struct Program {
     messages: Counter,
     heartbeat: Family<Gauge, 1>,
     peers: Family<Gauge, 1>,
+    /// Successful and failed calls.
     calls: [Counter; 2],
     random: Random,
 }
@@ -80,8 +82,8 @@ impl Program {
             self.latency.record((1_000_000 + self.random.below(9_000_000)) * slowdown);
         }
         let random_near = |random: &mut Random, middle: u64| middle - 10 + random.below(21);
-        let (requests, messages) =
-            (random_near(&mut self.random, 100), random_near(&mut self.random, 100));
+        let requests = random_near(&mut self.random, 100);
+        let messages = random_near(&mut self.random, 100);
         if !is_faulty {
             self.requests.add(requests);
         }
@@ -119,7 +121,7 @@ fn run(has_faults: bool) -> Lab {
 
 #[test]
 fn noise_alone_fires_nothing() {
-    let lab = run(false);
+    let lab = run(/* has_faults */ false);
     let always = Incident {
         rule: "AlertsArrive".to_owned(),
         labels: String::new(),
@@ -131,23 +133,25 @@ fn noise_alone_fires_nothing() {
 
 #[test]
 fn faults_fire_and_resolve() {
-    let lab = run(true);
-    // A second's updates become visible at its end.
+    let lab = run(/* has_faults */ true);
+    // The updates of second `n` first appear in the snapshot of second `n + 1`.
     let (begin, end) = (FAULT.start + 1, FAULT.end + 1);
+    // Each entry has the rule, the labels, and the seconds in which the alert fires and resolves.
     let expected = [
-        // Slow requests quickly exceed 1% of the window, and `for` adds 30 s. It resolves when the
-        // last ones are a minute old.
+        // Slow requests quickly exceed 1% of the window, and `for` adds 30 s. Resolves when the
+        // last slow requests are a minute old.
         ("LatencyHigh", "", begin + 30..=begin + 33, end + 57..=end + 61),
-        // The one-minute window must empty, and `for` adds 10 s. The first new requests resolve it.
+        // Fires once the one-minute window is empty, plus 10 s of `for`. Resolves with the first
+        // new requests.
         ("RequestsStopped", "", begin + 67..=begin + 71, end..=end + 1),
-        // It fires once the leak covers a third of the window.
+        // Fires once the leak covers a third of the window.
         ("MemoryLeak", "", begin + 190..=begin + 205, end..=end + 120),
-        // It fires immediately, and resolves two minutes after the fault has become part of the
+        // Fires immediately, and resolves two minutes after the fault has become part of the
         // baseline.
         ("QueueUnusual", "", begin..=begin, begin + 150..=begin + 330),
         ("TrafficUnusual", "", begin + 3..=begin + 20, begin + 60..=begin + 240),
         ("NoHeartbeat", "", begin + 30..=begin + 40, end..=end),
-        // It resolves when the series returns, or 3 minutes after it ended.
+        // Resolves 3 minutes after the series ended, because its last sample leaves the window.
         ("PeerGone", "peer=2", begin + 3..=begin + 8, begin + 183..=begin + 188),
         (
             "CallErrors",
@@ -157,11 +161,12 @@ fn faults_fire_and_resolve() {
         ),
     ];
     lab.check(&expected);
-    // The slower pairs also fire, and their windows outlast the run.
+    // The burn-rate alerts with longer windows also fire, but do not resolve before the run ends.
     for pair in ["burn_rate=6,shard=1,window=6h", "burn_rate=3,shard=1,window=1d"] {
         let (fired, resolved) = lab.incident("CallErrors", pair);
         assert!(FAULT.contains(&fired) && resolved.is_none(), "{pair}: {fired}, {resolved:?}");
     }
+    // The entries of `expected`, the two alerts with longer windows, and the dead man's switch.
     assert_eq!(lab.incidents.len(), 8 + 2 + 1, "{:#?}", lab.incidents);
 }
 
@@ -177,7 +182,8 @@ fn an_engine_that_stops_taking_snapshots_is_detected() {
         lab.step();
     }
     assert_eq!(lab.incidents, []);
-    // The alert keeps firing beyond the lookback period.
+    // The alert fires 10 s after the last snapshot. It keeps firing even after five minutes, when
+    // instant queries no longer see the last sample.
     for _ in 0..600 {
         lab.step_without_snapshot();
     }

@@ -1,10 +1,10 @@
-//! Valid and invalid rule files. `promtool check rules` agrees, except on files that only
-//! Prometheus 3 accepts.
+//! Valid and invalid rule files. The tests compare with `promtool check rules` from Prometheus 2,
+//! which gives the same verdicts except for files that only Prometheus 3 accepts.
 
 use crate::oracle;
 use tachometer::rules::{Rule, RuleFile};
 
-const GOOD: &[&str] = &[
+const VALID: &[&str] = &[
     "",
     "groups: [{name: g, rules: [{alert: A, expr: up, keep_firing_for: 5m}]}]",
     "groups:",
@@ -29,7 +29,7 @@ const GOOD: &[&str] = &[
     "%YAML 1.1\n---\ngroups: [{name: g, rules: [{record: a, expr: up}]}]\n...\n",
     "groups:\n- name: g\n  rules:\n  - {record: \"a:b\", expr: up}\n---\n",
     "groups: []\n---\ngroups: [{name: g, rules: [{alert: A, expr: up}]}]",
-    // Tabs between values, but not where the indentation counts.
+    // Tabs are valid anywhere except in indentation.
     "groups:\n- name: g\n  rules:\n  - record:\t\"a:b\"\n    expr: up\t# x\n",
     "{\n\t\"groups\": [\n\t\t{\n\t\t\t\"name\": \"g\"\n\t\t}\n\t]\n}\n",
     "groups:\n- name: g\n  rules:\n  - record: \"a:b\"\n    expr: \"up\n     \t+ 1\"\n",
@@ -41,7 +41,7 @@ const GOOD: &[&str] = &[
 ];
 
 /// Accepted by Prometheus 3, but rejected by earlier versions.
-const NEWER: &[&str] = &[
+const VALID_IN_PROMETHEUS_3: &[&str] = &[
     "groups: [{name: g, labels: {team: storage}, query_offset: 30s, rules: [{record: a, expr: up}]}]",
     "groups: [{name: g, labels: {service.name: '{{ $labels.job }}'}, query_offset: 0, rules: [{alert: A, expr: up}]}]",
     "groups: [{name: g, rules: [{record: a-b, expr: up}, {record: 1a, expr: up}, {record: größe, expr: up}]}]",
@@ -49,7 +49,7 @@ const NEWER: &[&str] = &[
 ];
 
 /// Invalid files, each with a substring of the expected error.
-const BAD: &[(&str, &str)] = &[
+const INVALID: &[(&str, &str)] = &[
     (
         "groups: [{name: g, rules: [{record: a, expr: up, keep_firing_for: 5m}]}]",
         "keep_firing_for is only valid in alerting rules",
@@ -175,10 +175,10 @@ const BAD: &[(&str, &str)] = &[
 
 #[test]
 fn good_files_are_accepted_and_bad_ones_refused() {
-    for text in GOOD.iter().chain(NEWER.iter()) {
+    for text in VALID.iter().chain(VALID_IN_PROMETHEUS_3.iter()) {
         RuleFile::parse("rules.yml", text).unwrap_or_else(|error| panic!("{text}: {error}"));
     }
-    for (text, expected) in BAD {
+    for (text, expected) in INVALID {
         let error = RuleFile::parse("rules.yml", text).expect_err(text).to_string();
         assert!(error.contains(expected), "{text}: {error}");
         assert!(error.starts_with("rules.yml:"), "{error}");
@@ -188,12 +188,12 @@ fn good_files_are_accepted_and_bad_ones_refused() {
 #[test]
 #[ignore = "needs promtool"]
 fn promtool_accepts_and_refuses_the_same_files() {
-    for text in GOOD {
+    for text in VALID {
         assert_eq!(oracle::check(text), Ok(()), "{text}");
     }
     // promtool reads only the first YAML document of a file.
-    let bad = BAD.iter().map(|(text, _)| text).filter(|text| !text.contains("---"));
-    for text in NEWER.iter().chain(bad) {
+    let bad = INVALID.iter().map(|(text, _)| text).filter(|text| !text.contains("---"));
+    for text in VALID_IN_PROMETHEUS_3.iter().chain(bad) {
         assert!(oracle::check(text).is_err(), "promtool accepts {text}");
     }
 }

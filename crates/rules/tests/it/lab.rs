@@ -9,16 +9,19 @@ use test_support::manual_engine_with_clock;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 
-/// An alert that fired: its rule, its distinguishing labels, and the seconds at which it fired and
-/// resolved.
+/// An alert that fired.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Incident {
     pub rule: String,
+    /// The labels other than `alertname`, `severity` and `component`, such as `group=a,peer=2`.
     pub labels: String,
+    /// When the alert fired, in seconds since the start.
     pub fired: i64,
+    /// When the alert resolved, in seconds since the start.
     pub resolved: Option<i64>,
 }
 
+/// Evaluates a rule file second by second, and collects the alerts that fire.
 pub struct Lab {
     clock: ManualClock,
     engine: Engine,
@@ -65,7 +68,7 @@ impl Lab {
         START.as_secs_f64() + self.second as f64
     }
 
-    /// The nodes that the firing alerts blame.
+    /// The nodes that `causes_by_state` names as the causes of the firing alerts.
     pub fn blamed_nodes(&self) -> Vec<String> {
         let alerts = self.rules.alerts().map(|(_, _, alert)| (&alert.labels, alert.state));
         let firing: Vec<_> = alerts.filter(|(_, state)| *state == AlertState::Firing).collect();
@@ -104,19 +107,22 @@ impl Lab {
         }
     }
 
-    /// Asserts that each rule and label set had one incident, which fired and resolved within the
-    /// given seconds. `i64::MAX` means unresolved.
+    /// Asserts that exactly one incident matches each entry of `expected`.
+    ///
+    /// An entry has the rule, the labels, the range of seconds in which the alert must fire, and
+    /// the range in which it must resolve. An unresolved alert counts as resolving at `i64::MAX`.
     #[track_caller]
     pub fn check(&self, expected: &[(&str, &str, RangeInclusive<i64>, RangeInclusive<i64>)]) {
-        let mut wrong = Vec::new();
+        let mut mismatches = Vec::new();
         for (rule, labels, fires, resolves) in expected {
             let (fired, resolved) = self.incident(rule, labels);
             let resolved = resolved.unwrap_or(i64::MAX);
             if !fires.contains(&fired) || !resolves.contains(&resolved) {
-                wrong.push(format!("{rule}: {fired} to {resolved}, not {fires:?} to {resolves:?}"));
+                let text = format!("{rule}: {fired} to {resolved}, not {fires:?} to {resolves:?}");
+                mismatches.push(text);
             }
         }
-        assert!(wrong.is_empty(), "{wrong:#?}");
+        assert!(mismatches.is_empty(), "{mismatches:#?}");
     }
 
     /// The seconds at which the only incident of a rule with these labels fired and resolved.
@@ -124,7 +130,7 @@ impl Lab {
     pub fn incident(&self, rule: &str, labels: &str) -> (i64, Option<i64>) {
         let found = self.incidents.iter().filter(|i| i.rule == rule && i.labels == labels);
         let found: Vec<_> = found.collect();
-        let [one] = found[..] else { panic!("{rule}: {:#?}", self.incidents) };
-        (one.fired, one.resolved)
+        let [incident] = found[..] else { panic!("{rule}: {:#?}", self.incidents) };
+        (incident.fired, incident.resolved)
     }
 }

@@ -56,7 +56,7 @@ fn fixed_rules_have_the_transitions_of_prometheus() {
     let inputs = [
         // Down three times: twice for longer than `for`, and once for less.
         up("a:1", "1 1 0 0 0 0 0 0 1 1 0 0 1 0 0 0 0 1 1 1 1 1 1 1 1 1 1 1 1 1"),
-        // Disappears without a staleness marker, so the lookback keeps it for five minutes.
+        // Disappears without a staleness marker, so queries see its last value for five minutes.
         up("b:1", "1 1 1 0 0 0 _ _ _ _ _ _ _ _ _ _ _ 0 0 0 0 0 1 1 1 1 1 1 1 1"),
         // Disappears with a staleness marker.
         up("c:1", "1 0 0 0 0 stale _ _ _ _ _ _ _ _ 1 0 0 0 0 0 0 stale 0 0 0 0 0 0"),
@@ -77,6 +77,7 @@ fn fixed_rules_have_the_transitions_of_prometheus() {
         all.map(|change| (change.time_ms / STEP_MS, change.to)).collect()
     };
     use AlertState::{Firing, Inactive, Pending, Resolved};
+    // Each transition is a minute and the new state.
     let expected = [
         (2, Pending),
         (5, Firing),
@@ -88,7 +89,8 @@ fn fixed_rules_have_the_transitions_of_prometheus() {
         (17, Resolved),
     ];
     assert_eq!(transitions_of("Down", "a:1"), expected);
-    // The condition returns each time before `keep_firing_for` has elapsed.
+    // `Kept` fires throughout, because each recovery but the last is shorter than its
+    // `keep_firing_for`.
     let kept = [(2, Pending), (3, Firing), (20, Resolved)];
     assert_eq!(transitions_of("Kept", "a:1"), kept);
     assert_eq!(transitions_of("Late", ""), [(12, Pending), (17, Firing)]);
@@ -99,12 +101,13 @@ fn random_inputs(random: &mut Random, minutes: usize) -> Vec<Input> {
     let mut inputs = Vec::new();
     for metric in ["a", "b"] {
         for instance in ["1", "2", "3"] {
-            let (mut values, mut now) = (Vec::new(), "0".to_owned());
+            let mut values = Vec::new();
+            let mut value = "0".to_owned();
             for _ in 0..minutes {
                 if random.below(4) == 0 {
-                    now = ["0", "1", "2", "5", "_", "stale"][random.below(6) as usize].to_owned();
+                    value = ["0", "1", "2", "5", "_", "stale"][random.below(6) as usize].to_owned();
                 }
-                values.push(now.clone());
+                values.push(value.clone());
             }
             inputs.push(input(&[("__name__", metric), ("x", instance)], &values.join(" ")));
         }

@@ -1,6 +1,6 @@
-//! Runs a real Prometheus that scrapes an endpoint and evaluates a rule file. The same file is then
-//! evaluated here, over its samples and at its evaluation times, and must produce the same alert
-//! states.
+//! Runs a real Prometheus that scrapes an endpoint and evaluates a rule file. This crate then
+//! evaluates the same file, with Prometheus's samples and evaluation times, and must produce the
+//! same alert states.
 //!
 //! Expressions have an offset of two seconds, so that Prometheus has stored the samples by the time
 //! it evaluates, even on a loaded machine.
@@ -47,10 +47,12 @@ groups:
 "#;
 
 /// The values of peers `a` and `b` in successive scrapes. `_` omits the series.
-const A: &str = "1 1 1 6 6 6 6 6 6 6 6 1 6 1 1 6 9 6 9 9 9 9 9 9 6 6 6 6 6 6 1 1 1 1 1 1 1 1 7 7";
-const B: &str = "1 1 1 1 _ 1 _ _ _ _ _ _ 8 8 8 8 8 8 8 _ _ 8 8 8 8 8 8 8 8 _ _ _ _ _ _ _ 1 1 1 1";
+const PEER_A_VALUES: &str =
+    "1 1 1 6 6 6 6 6 6 6 6 1 6 1 1 6 9 6 9 9 9 9 9 9 6 6 6 6 6 6 1 1 1 1 1 1 1 1 7 7";
+const PEER_B_VALUES: &str =
+    "1 1 1 1 _ 1 _ _ _ _ _ _ 8 8 8 8 8 8 8 _ _ 8 8 8 8 8 8 8 8 _ _ _ _ _ _ _ 1 1 1 1";
 
-/// An encoder that returns the next scripted values on each scrape.
+/// An encoder that returns the next scripted values on each scrape. The field counts the scrapes.
 #[derive(Debug)]
 struct Script(usize);
 
@@ -60,7 +62,7 @@ impl Encoder for Script {
     }
 
     fn encode_into(&mut self, _: &Snapshot, sink: &mut Sink<'_>) -> std::io::Result<()> {
-        for (peer, values) in [("a", A), ("b", B)] {
+        for (peer, values) in [("a", PEER_A_VALUES), ("b", PEER_B_VALUES)] {
             let values: Vec<_> = values.split(' ').collect();
             let value = values[self.0.min(values.len() - 1)];
             if value != "_" {
@@ -92,8 +94,8 @@ fn samples(prometheus: &Prometheus, selector: &str) -> BTreeMap<Labels, Vec<(i64
     series.collect()
 }
 
-/// The scraped series with their staleness markers. The API omits those, so they are reconstructed
-/// from the times of `up`.
+/// The scraped series with their staleness markers. The API omits the markers, so this function
+/// adds one at the first scrape that lacks a series. `up` provides the times of all scrapes.
 fn scraped(prometheus: &Prometheus) -> Memory {
     let up = samples(prometheus, "up");
     let scrapes: Vec<i64> = up.values().flatten().map(|(time, _)| *time).collect();
@@ -123,13 +125,14 @@ fn a_running_prometheus_sees_the_same_transitions_at_the_same_times() {
     let engine = manual_engine(&Registry::new());
     let scrape_target = ScrapeTarget::start(Script(0), move || engine.refresh());
     let prometheus = Prometheus::with_rules(scrape_target.address, "", RULES);
-    // Wait until the script has ended and the last alerts have had time to fire.
-    let last = "count_over_time(level{peer=\"a\"}[5m] offset 2s)";
-    wait(|| match prometheus.query(last) {
+    // Wait for the 40 scripted scrapes, and for 10 more so that the last alerts have time to fire.
+    let scrape_count = "count_over_time(level{peer=\"a\"}[5m] offset 2s)";
+    wait(|| match prometheus.query(scrape_count) {
         Some(count) if count >= 50.0 => Ok(()),
-        seen => Err(format!("{last} is {seen:?}")),
+        seen => Err(format!("{scrape_count} is {seen:?}")),
     });
-    // Fetch the evaluation times first, so that the later requests include all of their inputs.
+    // Fetch the evaluation times first, so that the samples fetched afterwards cover all of these
+    // evaluations.
     let names = ["ALERTS", "ALERTS_FOR_STATE", "level:max"];
     let evaluations = samples(&prometheus, "evaluation");
     let mut times: Vec<i64> = evaluations.into_values().flatten().map(|(time, _)| time).collect();

@@ -15,6 +15,7 @@ use tachometer::{Engine, Error, Gauge, History, ManualClock, Registry};
 use test_support::loopback::wait_until;
 use test_support::{manual_engine_with_clock, manual_engine_with_own_metrics};
 
+/// The initial time of the manual clock, in seconds since the Unix epoch.
 const START: u64 = 1_700_000_000;
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -22,7 +23,8 @@ fn file(text: &str) -> RuleFile {
     RuleFile::parse("rules.yml", text).unwrap()
 }
 
-/// A transition: its second, rule and new state.
+/// A transition: its time, rule and new state. `TransitionLog` gives the time in seconds since
+/// [`START`], and `Gate` in milliseconds since the Unix epoch.
 type Change = (i64, String, AlertState);
 
 /// An observer that collects all transitions.
@@ -74,6 +76,7 @@ impl Fixture {
         builder.observer(self.observed.clone()).start(&self.engine, &self.history).unwrap()
     }
 
+    /// Advances the clock by a second, sets the gauge, and takes a snapshot.
     fn step(&self, level: f64) {
         self.clock.advance(SECOND);
         self.gauge.set(level);
@@ -128,6 +131,7 @@ fn suspension_and_clock_corrections_do_not_count_towards_for() {
     const DAY: Duration = Duration::from_secs(86_400);
     let fixture = Fixture::at(START + 10 * DAY.as_secs());
     let manager = fixture.start(RuleManager::builder().file(file(HIGH)));
+    // Returns the state of the alert `Held`, and the time at which it became active.
     let held = || {
         manager.read(|rules| {
             let held = rules.alerts().find(|(_, rule, _)| *rule == "Held");
@@ -137,14 +141,17 @@ fn suspension_and_clock_corrections_do_not_count_towards_for() {
     fixture.step(6.0);
     fixture.clock.advance(DAY);
     fixture.step(6.0);
+    // Returns the time of the history's latest snapshot, in milliseconds.
     let now = |fixture: &Fixture| fixture.history.kept().unwrap().1.as_millis() as i64;
     assert_eq!(held(), Some((Pending, now(&fixture))), "suspension does not count towards `for`");
-    // The clock was days ahead. The engine follows the correction once it persists.
+    // Set the wall clock back by days. The engine adopts the new time only after it has persisted
+    // for `CLOCK_PATIENCE`.
     fixture.clock.set_wall(Duration::from_secs(START));
     fixture.step(6.0);
     assert_eq!(held(), Some((Pending, now(&fixture) - 1_000)));
     fixture.clock.advance(tachometer::limits::CLOCK_PATIENCE - SECOND);
     fixture.step(6.0);
+    // 400 s is `CLOCK_PATIENCE` plus a margin.
     assert!(now(&fixture) < (START as i64 + 400) * 1_000);
     fixture.step(6.0);
     fixture.step(6.0);
@@ -223,7 +230,8 @@ fn an_observer_panic_is_counted_and_the_other_observers_are_called() {
     assert_eq!(observed.take().len(), 2);
     let now = engine.refresh();
     let counter = |name: &str| now.counter(name).unwrap();
-    // Updates made during a snapshot appear in the next one.
+    // The metrics of an evaluation appear in the next snapshot, so this fourth snapshot shows three
+    // evaluations. Each has one panic and three rules, of which `bad` fails.
     assert_eq!(counter("tachometer_rule_panics_total"), 3);
     assert_eq!(counter("tachometer_rule_evaluations_total"), 9);
     assert_eq!(counter("tachometer_rule_evaluation_failures_total"), 3);
@@ -261,11 +269,12 @@ fn reloading_keeps_the_alerts_of_retained_rules_and_ends_the_others() {
         changes(&[(4, "Gone", Resolved), (4, "Waits", Inactive), (4, "New", Pending)])
     );
     assert_eq!(manager.read(|rules| rules.count(Firing)), 1, "the retained alert keeps firing");
-    let statuses = manager.read(|rules| {
+    let evaluation_counts = manager.read(|rules| {
         let status = rules.status().next().unwrap().2;
-        status.iter().map(|group| group.evaluations).collect::<Vec<_>>()
+        status.iter().map(|rule| rule.evaluations).collect::<Vec<_>>()
     });
-    assert_eq!(statuses, [4, 1, 4]);
+    // The retained rules keep their counts, and `New` has been evaluated once.
+    assert_eq!(evaluation_counts, [4, 1, 4]);
     let now = (START as i64 + 4) * 1_000;
     let has_series = |text: &str| {
         let answer =
@@ -311,7 +320,8 @@ fn a_slow_evaluation_does_not_block_snapshots_and_skips_are_counted() {
     let engine = Engine::builder().registry(&registry).interval(Duration::from_secs(3_600));
     let engine = engine.start().unwrap();
     let history = History::builder().start(&engine).unwrap();
-    let ((observed, changes), (unblock, release)) = (channel(), channel());
+    let (observed, changes) = channel();
+    let (unblock, release) = channel();
     let gate = Gate { observed: Mutex::new(observed), release: Some(Mutex::new(release)) };
     let rules = "groups: [{name: g, rules: [{alert: A, expr: vector(1)}]}]";
     let manager = RuleManager::builder().file(file(rules)).observer(Arc::new(gate));
@@ -324,8 +334,8 @@ fn a_slow_evaluation_does_not_block_snapshots_and_skips_are_counted() {
     }
     let skipped =
         |now: &tachometer::Snapshot| now.counter("tachometer_rule_skipped_generations_total");
-    // The first of the ten snapshots waited in the mailbox, and each of the other nine replaced its
-    // predecessor.
+    // The first of the ten snapshots waited to be evaluated. Each of the other nine replaced its
+    // predecessor, which counts as a skip.
     assert_eq!(skipped(&engine.refresh()).unwrap(), 9);
     drop(unblock);
     assert!(changes.recv_timeout(Duration::from_secs(60)).unwrap().is_empty());
@@ -354,8 +364,8 @@ fn a_stale_data_alert_fires_after_the_engine_stops() {
         received.extend(changes.try_iter().flatten());
         received.iter().any(|(_, rule, state)| rule == "Stale" && *state == Firing)
     });
-    let at = |state| received.iter().find(|(_, _, to)| *to == state).unwrap().0;
-    assert!(at(Firing) - at(Pending) >= 100);
+    let time_ms_of = |state| received.iter().find(|(_, _, to)| *to == state).unwrap().0;
+    assert!(time_ms_of(Firing) - time_ms_of(Pending) >= 100);
     drop(manager);
 }
 

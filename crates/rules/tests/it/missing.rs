@@ -41,15 +41,15 @@ fn a_misspelt_metric_is_reported_with_the_closest_name() {
             ),
             ("Late", "late_total > 5"),
             ("There", "commits_total > 5"),
-            // None of these is reported.
+            // The next six rules are not reported, because they need no missing metric.
             ("Absent", "absent(nope) and absent_over_time(nope[5m]) and commits_total > 5"),
             ("Or", "(nope or commits_total) > 5"),
             ("OrNot", "(commits_total or nope) > 5"),
             ("Unless", "commits_total > 5 unless nope"),
             ("Alerts", "ALERTS{alertname=\"X\"} > 5"),
             ("Any", "{job=\"x\"} > 5"),
-            // Alerts on a recording rule whose input is missing, and on one that may still record
-            // something.
+            // The input of `a:b` is missing, so both `a:b` and the alert that reads it are
+            // reported. `c:d` has recorded nothing yet either, but its input exists.
             ("a:b", "rate(nope[1m])"),
             ("c:d", "commits_total > 5"),
             ("OfNothing", "a:b > 1"),
@@ -57,10 +57,10 @@ fn a_misspelt_metric_is_reported_with_the_closest_name() {
         ])],
         RuleSettings::default(),
     );
-    let before = memory(&["commits_total", "requests_total"]);
-    let memory = memory(&["commits_total", "requests_total", "late_total"]);
+    let without_late = memory(&["commits_total", "requests_total"]);
+    let with_late = memory(&["commits_total", "requests_total", "late_total"]);
     for second in 0..10 {
-        rules.evaluate(second * 1_000, &before);
+        rules.evaluate(second * 1_000, &without_late);
     }
     let misspelt = "there is no metric comits_total so far, the nearest is commits_total";
     let two = format!("there is no metric nowhere_at_all so far; {misspelt}");
@@ -74,18 +74,19 @@ fn a_misspelt_metric_is_reported_with_the_closest_name() {
     // A note is not a failure, and is cleared when the metric appears.
     assert!(rules.status().all(|(_, _, all)| all.iter().all(|status| status.failures == 0)));
     for second in 10..26 {
-        rules.evaluate(second * 1_000, &memory);
+        rules.evaluate(second * 1_000, &with_late);
     }
     assert!(!notes(&rules).iter().any(|(rule, _)| *rule == "Late"));
     // A rule is checked again if its expression changes.
     rules.replace([file(&[("There", "comits_total > 5"), ("Misspelt", "commits_total > 5")])]);
-    rules.evaluate(200_000, &memory);
+    rules.evaluate(200_000, &with_late);
     assert_eq!(notes(&rules), [("There", misspelt)]);
 }
 
 #[test]
 fn a_registered_metric_without_series_is_not_reported() {
-    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
+    let registry = Registry::new();
+    let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
     let errors = registry.metric("errors_total", "Errors.").family::<Counter, 1>(["kind"]).unwrap();
     registry.histogram("wait_seconds", "Waiting.").unwrap();
     let engine = manual_engine_with_clock(&registry, &clock);

@@ -1,5 +1,5 @@
-//! Uses `promtool` as an oracle: it runs a unit test of a rule file in which the expected values at
-//! each step are this evaluator's results.
+//! Uses `promtool` as a reference implementation. A rule file is first evaluated with this crate.
+//! The results become the expected values of a `promtool test rules` test, which must then pass.
 
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -44,7 +44,7 @@ fn promtool(arguments: &[&str], files: &[(&str, &str)]) -> (bool, String) {
     (run.status.success(), output.concat())
 }
 
-/// Runs `promtool check rules` on a file. The error is its output.
+/// Runs `promtool check rules` on a file. The error is the output of `promtool`.
 pub fn check(text: &str) -> Result<(), String> {
     let (succeeded, output) = promtool(&["check", "rules", "rules.yml"], &[("rules.yml", text)]);
     if succeeded { Ok(()) } else { Err(output) }
@@ -57,7 +57,7 @@ pub struct Input {
     pub values: Vec<String>,
 }
 
-/// Creates a series from values in `promtool`'s notation, without its abbreviations.
+/// Creates a series from values in `promtool`'s notation, without abbreviations such as `1+2x3`.
 pub fn input(labels: &[(&str, &str)], values: &str) -> Input {
     let values = values.split_whitespace().map(str::to_owned).collect();
     Input { labels: Labels::new(labels.iter().copied()), values }
@@ -70,8 +70,8 @@ fn memory(inputs: &[Input]) -> Memory {
             let value = if value == "stale" { STALE } else { value.parse().unwrap() };
             (step as i64 * STEP_MS, value)
         });
-        let (labels, floats) = (input.labels.clone(), floats.collect());
-        Arc::new(Stored { labels, floats, histograms: Vec::new() })
+        let labels = input.labels.clone();
+        Arc::new(Stored { labels, floats: floats.collect(), histograms: Vec::new() })
     });
     Memory(stored.collect())
 }
@@ -83,6 +83,7 @@ fn selector(labels: &Labels) -> String {
     format!("{}{{{}}}", labels.metric().unwrap_or_default(), pairs.join(","))
 }
 
+/// Converts labels to a JSON object, omitting the label named `without`.
 fn labels_json(labels: &Labels, without: &str) -> Value {
     let pairs = labels.iter().filter(|(name, _)| *name != without);
     pairs
@@ -110,7 +111,7 @@ pub fn evaluate_and_verify(
     let groups: Vec<_> = file.groups().iter().map(|group| group.name().to_owned()).collect();
     let settings = RuleSettings {
         interval: Duration::from_millis(STEP_MS as u64),
-        // This is promtool 2, whose ranges include their start.
+        // The tests use `promtool` from Prometheus 2, in which a range includes its start.
         query: Settings { left_open: false, ..Settings::default() },
         ..RuleSettings::default()
     };
@@ -162,7 +163,7 @@ pub fn evaluate_and_verify(
     let test = json!({
         "rule_files": ["rules.yml"],
         "evaluation_interval": "1m",
-        // Without this, the order varies between runs.
+        // Without this key, `promtool` evaluates the groups in a different order in each run.
         "group_eval_order": groups,
         "tests": [{
             "interval": "1m",
@@ -171,7 +172,7 @@ pub fn evaluate_and_verify(
             "promql_expr_test": expression_tests,
         }],
     });
-    // JSON is YAML, too.
+    // `promtool` expects YAML, of which JSON is a subset.
     let files = [("rules.yml", rules_text), ("test.yml", &test.to_string())];
     let (succeeded, output) = promtool(&["test", "rules", "test.yml"], &files);
     assert!(succeeded, "promtool disagrees:\n{output:.6000}");

@@ -1,4 +1,4 @@
-//! The shipped Raft rules, on synthetic series with faults.
+//! Tests `RAFT_RULES` on synthetic series with injected faults.
 
 use crate::oracle;
 use tachometer::Registry;
@@ -77,7 +77,7 @@ fn incidents(node: &Node) -> Vec<(String, i64, AlertState)> {
     let mut rules =
         Rules::new([RuleFile::parse("raft.yml", RAFT_RULES).unwrap()], RuleSettings::default());
     let mut transitions = Vec::new();
-    // The first seconds have no rates yet.
+    // Start at second 2, because a rate needs at least two samples.
     for second in 2..SECONDS {
         let evaluation = rules.evaluate(second * 1_000, &memory);
         assert_eq!(evaluation.failures, 0, "{:?}", rules.status().collect::<Vec<_>>());
@@ -110,8 +110,8 @@ fn faults_fire_and_resolve() {
         (
             "RaftLeaderFlapping",
             Node { leader_changes: |t| (t.clamp(FAULT.start, FAULT.end) / 10) as f64, ..HEALTHY },
-            // With a change every ten seconds, it fires on the fourth and resolves as the last ones
-            // leave the five-minute window.
+            // The leader changes every ten seconds. The alert fires on the fourth change, and
+            // resolves as the last changes leave the five-minute window.
             0,
             0,
         ),
@@ -141,6 +141,7 @@ fn faults_fire_and_resolve() {
                 },
                 ..HEALTHY
             },
+            // The index does not change for a 15 s range, and `for` adds 10 s.
             224,
             300,
         ),

@@ -1,6 +1,5 @@
-//! Tests the shipped Raft rules against injected faults, using the catalogue's handles, an engine
-//! and its history. The process has one replica for each fault and one healthy replica, each in its
-//! own group.
+//! Tests `RAFT_RULES` against injected faults, using real `RaftMetrics`, an engine and its history.
+//! The process has one replica for each fault and one healthy replica, each in its own Raft group.
 
 use crate::lab::Lab;
 use tachometer::Registry;
@@ -33,12 +32,12 @@ impl Replica {
         }
         peer.lag_seconds.set(if has_fault("lag_seconds") { 4.0 } else { 0.01 });
         peer.lag_entries.set(if has_fault("lag_entries") { 20_000.0 } else { 20.0 });
-        let log = 1_000.0 * second as f64;
-        raft.last_log_index.set(log + 10.0);
+        let log_index = 1_000.0 * second as f64;
+        raft.last_log_index.set(log_index + 10.0);
         raft.commit_index.set(if has_fault("stalled") {
             1_000.0 * FAULT.start as f64
         } else {
-            log
+            log_index
         });
         raft.commit_latency
             .record_n(if has_fault("latency") { 500_000_000 } else { 4_000_000 }, 100);
@@ -71,7 +70,9 @@ fn each_fault_fires_its_alert_and_no_other() {
         replicas.iter().for_each(|replica| replica.work(second));
         lab.step();
     }
+    // The updates of second `n` first appear in the snapshot of second `n + 1`.
     let (begin, end) = (FAULT.start + 1, FAULT.end + 1);
+    // Each entry has the rule, the labels, and the seconds in which the alert fires and resolves.
     let expected = [
         ("RaftNoLeader", "group=leader", begin + 5..=begin + 5, end..=end),
         // Fires after the first election and three leader changes, ten seconds apart. Resolves when
@@ -108,7 +109,8 @@ fn an_engine_that_is_stuck_is_noticed() {
     };
     work(&mut lab, 60);
     assert_eq!(lab.incidents, []);
-    // After the five-minute lookback, no sample is left whose age could be measured.
+    // The last sample is from second 60. `RaftDataStale` fires once it is over 10 s old, and
+    // resolves when queries stop seeing it after five minutes. `RaftDataAbsent` fires 10 s later.
     (0..400).for_each(|_| lab.step_without_snapshot());
     assert_eq!(lab.incident("RaftDataStale", "group=none"), (71, Some(360)));
     assert_eq!(lab.incident("RaftDataAbsent", ""), (370, None));
@@ -134,6 +136,8 @@ fn occasional_errors_neither_prolong_nor_revive_an_outage() {
         }
         lab.step();
     }
+    // The short outage ends before the `for` duration of 15 s. The long outage fires the alert,
+    // which resolves a few seconds after the outage although single errors continue.
     lab.check(&[("RaftRpcErrors", "group=long,peer=2", 86..=87, 103..=105)]);
     assert_eq!(lab.incidents.len(), 1, "{:#?}", lab.incidents);
 }

@@ -16,7 +16,7 @@ fn budget(objective: f64) -> BurnRate {
 }
 
 /// Returns recipes of all kinds.
-fn all() -> Vec<Recipe> {
+fn all_recipes() -> Vec<Recipe> {
     vec![
         Recipe::threshold(
             "QueueLong",
@@ -53,7 +53,7 @@ fn all() -> Vec<Recipe> {
 
 #[test]
 fn generated_yaml_round_trips() {
-    let file = RuleFile::of_recipes("all.yml", "it's a group", &all()).unwrap();
+    let file = RuleFile::of_recipes("all.yml", "it's a group", &all_recipes()).unwrap();
     let yaml = file.to_yaml();
     let read = RuleFile::parse("all.yml", &yaml).unwrap_or_else(|error| panic!("{error}\n{yaml}"));
     assert_eq!(format!("{:?}", read.groups()), format!("{:?}", file.groups()));
@@ -63,7 +63,7 @@ fn generated_yaml_round_trips() {
 #[test]
 #[ignore = "needs promtool"]
 fn promtool_accepts_the_generated_yaml() {
-    let yaml = RuleFile::of_recipes("all.yml", "it's a group", &all()).unwrap().to_yaml();
+    let yaml = RuleFile::of_recipes("all.yml", "it's a group", &all_recipes()).unwrap().to_yaml();
     assert_eq!(oracle::check(&yaml), Ok(()), "{yaml}");
 }
 
@@ -114,7 +114,7 @@ fn inputs() -> Vec<Input> {
 #[test]
 #[ignore = "needs promtool"]
 fn promtool_sees_the_same_alerts_minute_by_minute() {
-    let file = RuleFile::of_recipes("all.yml", "all", &all()).unwrap();
+    let file = RuleFile::of_recipes("all.yml", "all", &all_recipes()).unwrap();
     let transitions = oracle::evaluate_and_verify(&file.to_yaml(), &inputs(), 150, &["ALERTS"]);
     // The alerts that `promtool` confirmed must also be the intended ones.
     let fired = |rule: &str| {
@@ -123,6 +123,8 @@ fn promtool_sees_the_same_alerts_minute_by_minute() {
             .filter(|change| change.rule == rule && change.to == AlertState::Firing);
         firing.map(|change| change.time_ms / 60_000).collect::<Vec<_>>()
     };
+    // The faults begin at minute 60. `QueueLong` has a `for` of 2 minutes, and `NoLevel` a window
+    // of 5 minutes. `Stale` has a window of 3 minutes, and `level` has a gap from minute 100.
     assert_eq!(fired("AlertsArrive"), [0]);
     assert_eq!(fired("QueueLong"), [62]);
     assert_eq!(fired("Unusual"), [60]);

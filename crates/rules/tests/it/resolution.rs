@@ -44,7 +44,7 @@ fn exceeding_the_alert_limit_resolves_no_existing_alert() {
     let status = |rules: &Rules| rules.status().next().unwrap().2[0].clone();
     let error = status(&rules).last_error.unwrap();
     assert!(error.contains("limit of 10000 with 10002 alerts"), "{error}");
-    // A resolved alert frees a slot.
+    // When an alert resolves, an omitted alert takes its place.
     let freed = rules.evaluate(2_000, &members(max_alerts + 2, 1));
     assert_eq!((transition_counts(&freed), freed.failures), ([1, 1, 1], 1));
     assert_eq!(transition_counts(&rules.evaluate(3_000, &members(max_alerts + 2, 2))), [1, 1, 1]);
@@ -53,13 +53,15 @@ fn exceeding_the_alert_limit_resolves_no_existing_alert() {
 
 #[test]
 fn the_number_of_retained_resolved_alerts_is_bounded() {
+    // The label `at` holds the current time, so each evaluation replaces all alerts.
     let churn = "groups: [{name: g, rules: [{alert: A, expr: down, labels: {at: '{{ query \"time()\" | first | value }}'}}]}]";
-    let (mut rules, members) = (rules(churn), members(4_000, 0));
+    let mut rules = rules(churn);
+    let members = members(4_000, 0);
     for second in 0..5 {
         rules.evaluate(second * 1_000, &members);
     }
     assert_eq!(rules.count(Firing), 4_000);
-    // Each evaluation resolves 4,000 alerts. Only those of the last two fit within the limit.
+    // Each evaluation resolves 4,000 alerts. Only two such batches fit in the limit of 10,000.
     assert_eq!(rules.count(Resolved), 8_000);
 }
 
@@ -116,16 +118,17 @@ groups:
         firing(&rules)
     };
     assert_eq!(run(0..20, &source(6.0, false)), ["High", "Other"]);
-    // The recording rule fails for longer than the lookback period.
+    // The recording rule fails for over five minutes, after which `twice` has no current sample.
+    // `High` still fires, while `Other` does not depend on the failing rule and resolves.
     assert_eq!(run(20..400, &source(1.0, true)), ["High"]);
     assert_eq!(run(400..411, &source(6.0, false)), ["High", "Other"]);
     assert!(run(411..421, &source(1.0, false)).is_empty());
 }
 
-/// Two series of `errors_total` that start at second `from` and increase at `by` per second.
-fn errors(from: i64, by: f64) -> Memory {
+/// Two series of `errors_total` that start at second `start` and increase by `rate` per second.
+fn errors(start: i64, rate: f64) -> Memory {
     ["a", "b"].into_iter().fold(Memory::default(), |memory, i| {
-        let samples = (from..2_000).map(|s| (s * 1_000, (s - from) as f64 * by));
+        let samples = (start..2_000).map(|s| (s * 1_000, (s - start) as f64 * rate));
         memory.with(&[("__name__", "errors_total"), ("i", i)], &samples.collect::<Vec<_>>())
     })
 }
@@ -139,6 +142,7 @@ fn after_a_restart_alerts_keep_firing_until_there_is_enough_data() {
     }
     assert_eq!(before.count(Firing), 4);
     let state = before.state(300_000);
+    // Restarts at second 300, and returns the rule and the second of each alert that resolves.
     let resolved = |source: &Memory| {
         let mut after = rules(text);
         assert_eq!(after.restore(state.clone(), 300_000).alerts, 4);
@@ -151,15 +155,18 @@ fn after_a_restart_alerts_keep_firing_until_there_is_enough_data() {
         }
         ends
     };
+    // Builds the expected result from the seconds at which the alerts of each rule resolve.
     let ends = |errors, some| {
         [("Errors", errors), ("Errors", errors), ("Some", some), ("Some", some)]
             .map(|(rule, second)| (rule.to_owned(), second))
     };
     let mut after_recovery = resolved(&errors(300, 0.0));
     after_recovery.sort();
-    // An instant selector resolves immediately, and a two-minute rate after one minute.
+    // An alert can resolve once new samples cover half of its range: immediately for an instant
+    // selector, and after one minute for a two-minute rate.
     assert_eq!(after_recovery, ends(360, 300));
-    // If a series never returns, its alert resolves after the rule's full lookback.
+    // If a series never returns, its alert resolves after the rule's range (120 s or none) plus the
+    // lookback period of 300 s.
     let mut after_removal = resolved(&Memory::default());
     after_removal.sort();
     assert_eq!(after_removal, ends(300 + 120 + 300, 300 + 300));

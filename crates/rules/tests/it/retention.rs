@@ -54,10 +54,12 @@ impl Process {
     }
 }
 
-/// The intervals in which each alert fired during the last day, in seconds since [`START`].
+/// The intervals in which alerts fired during the last day. Each has the alert's name, and its
+/// first and last time in seconds since [`START`].
 fn fired(source: &dyn Source, now: i64) -> Vec<(String, i64, i64)> {
     let query = Query::parse("max by (alertname) (ALERTS{alertstate='firing'})").unwrap();
-    let (step, end) = (15, (START + now) / 15 * 15);
+    let step = 15;
+    let end = (START + now) / step * step;
     let day = ((end - 24 * HOUR) * 1_000, end * 1_000);
     let answer = query.range(source, day, step * 1_000, &Settings::default()).unwrap();
     let Answer::Matrix(all) = answer else { panic!("{answer:?}") };
@@ -76,13 +78,14 @@ fn fired(source: &dyn Source, now: i64) -> Vec<(String, i64, i64)> {
     out
 }
 
-/// Asserts that alerts fired at these times, within one step of the history plus one snapshot.
+/// Asserts that the alert names match, and that the start and end times differ by at most 20 s: one
+/// 15-second step plus the 5 seconds between snapshots.
 fn assert_fired(found: &[(String, i64, i64)], expected: &[(&str, i64, i64)]) {
     let is_near = |(one, other): (&(String, i64, i64), &(&str, i64, i64))| {
         one.0 == other.0 && (one.1 - other.1).abs() <= 20 && (one.2 - other.2).abs() <= 20
     };
-    let all = found.len() == expected.len() && found.iter().zip(expected).all(is_near);
-    assert!(all, "{found:?}\n{expected:?}");
+    let all_match = found.len() == expected.len() && found.iter().zip(expected).all(is_near);
+    assert!(all_match, "{found:?}\n{expected:?}");
 }
 
 #[test]
@@ -92,7 +95,7 @@ fn past_alerts_are_retained_for_hours_and_across_a_restart() {
     night.run_until(1.0, HOUR);
     night.run_until(9.0, HOUR + 20 * MINUTE);
     night.run_until(1.0, 3 * HOUR);
-    // This is shorter than a step of the coarse tier.
+    // This alert lasts 5 s, less than the resolution at which the history keeps older samples.
     night.run_until(6.0, 3 * HOUR + 5);
     night.run_until(1.0, 6 * HOUR);
     night.run_until(6.0, 6 * HOUR + 10 * MINUTE);
@@ -109,7 +112,8 @@ fn past_alerts_are_retained_for_hours_and_across_a_restart() {
     let restarted = night.now + 2 * MINUTE;
     drop((opened, night));
 
-    // The alert is firing when the process ends, and fires again later.
+    // `High` was firing when the process ended, so that interval now lasts until the restart. The
+    // alert then fires once more.
     let mut morning = Process::start(&dir, restarted);
     morning.run_until(1.0, 8 * HOUR);
     morning.run_until(7.0, 8 * HOUR + 30);
@@ -136,6 +140,7 @@ fn inactive_alerting_rules_add_nothing_to_the_history() {
     process.run_until(1.0, HOUR);
     assert_eq!(process.history.series(), 1, "only `level` is stored");
     process.run_until(6.0, HOUR + 10);
+    // Each of the 100 alerts adds `ALERTS` and `ALERTS_FOR_STATE`.
     assert_eq!(process.history.series(), 201);
 }
 

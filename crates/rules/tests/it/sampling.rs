@@ -30,6 +30,8 @@ fn ranges_ages_and_delays_grow_with_the_interval() {
         assert_eq!(adapted(&format!("expr: '{before}'"), 30), (after.to_owned(), 0, 0));
         assert_eq!(adapted(&format!("expr: '{before}'"), 1).0, before);
     }
+    // At an interval of 30 s, `for` becomes at least 45 s and `keep_firing_for` at least 120 s. A
+    // `for` that was longer than an extended range also becomes 120 s.
     let delays = "for: 5s, keep_firing_for: 5s";
     assert_eq!(adapted(&format!("expr: a, {delays}"), 30), ("a".to_owned(), 45, 120));
     assert_eq!(adapted(&format!("expr: timestamp(a) - a > 8, {delays}"), 30).1, 5);
@@ -83,12 +85,14 @@ fn a_healthy_node_fires_nothing_at_any_interval_and_a_silent_one_is_stale() {
 
 /// Returns the alerts that fire if commits are slow and RPCs fail during the seconds `fault`.
 fn fired_by_fault(interval: i64, fault: Range<i64>) -> BTreeSet<String> {
+    // The number of faulty seconds up to `second`.
     let bad = |second: i64| (second.clamp(fault.start, fault.end) - fault.start) as f64;
     let series = |value: &dyn Fn(i64) -> f64| -> Vec<_> {
         let seconds = (0..=900).step_by(interval as usize);
         seconds.map(|second| (second * 1_000, 100.0 * value(second))).collect()
     };
-    let (all, good) = (series(&|at| at as f64), series(&|at| at as f64 - bad(at)));
+    let all = series(&|second| second as f64);
+    let good = series(&|second| second as f64 - bad(second));
     let bucket = |le| [("__name__", "raft_commit_latency_seconds_bucket"), ("le", le)];
     let requests =
         |result| [("__name__", "raft_rpc_requests_total"), ("peer", "2"), ("result", result)];

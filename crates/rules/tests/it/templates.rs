@@ -81,8 +81,9 @@ const TEMPLATES: &[&str] = &[
     "{{ 1.5 | toTime | humanize }}",
 ];
 
-/// The expected output of Prometheus 3 over the same series, derived from its source code.
-const NEWER: &[(&str, &str)] = &[
+/// Templates that need Prometheus 3, each with its expected output for `one_series`. The output is
+/// derived from the source code of Prometheus, because the `promtool` in these tests is older.
+const PROMETHEUS_3_CASES: &[(&str, &str)] = &[
     (
         r#"{{ title "don't host.name a:b foo-bar a_b 1st x1y é-ö 3.5a a.5b a..b CC" }}"#,
         "Don't Host.name A:b Foo-Bar A_b 1St X1y É-Ö 3.5A A.5b A..B CC",
@@ -116,7 +117,7 @@ fn one_series() -> Memory {
 
 #[test]
 fn templates_expand_as_in_prometheus_3() {
-    for (text, expected) in NEWER {
+    for (text, expected) in PROMETHEUS_3_CASES {
         assert_eq!(expand(&one_series(), text), *expected, "{text}");
     }
 }
@@ -147,7 +148,8 @@ fn a_histogram_shows_which_bounds_its_buckets_include() {
     assert_eq!(expand(&memory, "{{ $value }}"), expected);
 }
 
-/// These templates fail with errors from other parsers, whose wording differs.
+/// The comparison with `promtool` skips templates that contain any of these strings, because their
+/// error messages are worded differently in Prometheus.
 const DIFFERENT_ERRORS: &[&str] =
     &["{{ query $labels.i }}", r#"{{ label "i" 5 }}"#, r#"parseDuration "1x""#, "{{ .Nope }}"];
 
@@ -159,7 +161,7 @@ fn templates_expand_as_in_promtool() {
         input(&[("__name__", "w"), ("n", "2")], "0.00125 0.00125"),
         input(&[("__name__", "w"), ("n", "1")], "-4000 -4000"),
     ];
-    // Use one rule per template, so that a failure identifies it.
+    // Use one rule per template, so that a failure identifies the template.
     let templates =
         TEMPLATES.iter().filter(|text| !DIFFERENT_ERRORS.iter().any(|other| text.contains(other)));
     let rules: Vec<_> = templates
@@ -176,5 +178,6 @@ fn templates_expand_as_in_promtool() {
     assert!(rules.len() > 35);
     let file = serde_json::json!({"groups": [{"name": "g", "rules": rules}]});
     let transitions = evaluate_and_verify(&file.to_string(), &inputs, 1, &[]);
+    // Each alert becomes pending and then fires.
     assert_eq!(transitions.len(), 2 * rules.len());
 }

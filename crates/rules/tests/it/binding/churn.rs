@@ -1,4 +1,6 @@
-//! Checks bindings while series appear, end, are evicted, are refused and are admitted again.
+//! Checks bindings, which cache the series that a query selects, while the set of series changes.
+//! Series appear and end, and a full history refuses them, evicts them and admits them again. The
+//! results must match those of the general evaluator, which has no such cache.
 
 use super::{
     Fixture, GeneralSource, LastEvaluation, START_MS, compare, expression, is_identical,
@@ -64,7 +66,8 @@ fn small_history(seed: u64) -> Fixture {
     Fixture::with_history(seed, History::builder().max_bytes(192 << 10))
 }
 
-/// The number of groups at each second. A `small_history` cannot hold 95 groups.
+/// The number of groups at each second, with six series per group. A `small_history` cannot hold
+/// 95 groups.
 fn group_count(second: u64) -> usize {
     if (70..90).contains(&second) { 95 } else { 6 }
 }
@@ -79,7 +82,8 @@ fn random_expressions_match_the_general_evaluator() {
     let [by_name, by_pattern] =
         ["level", "{__name__=~'level'}"].map(|text| Query::parse(text).unwrap());
     for seed in 0..2 {
-        let (mut fixture, mut groups) = (small_history(seed), Groups::default());
+        let mut fixture = small_history(seed);
+        let mut groups = Groups::default();
         let mut queries: Vec<_> = (0..60)
             .map(|index| with_bindings(&expression(&mut fixture.random, index % 4)))
             .collect();
@@ -90,19 +94,21 @@ fn random_expressions_match_the_general_evaluator() {
             fixture.snapshot();
             has_refused |= fixture.history.series() < 6 * group_count(second);
             has_evicted |= fixture.history.series() < stored_before;
-            let (history, now_ms, settings) =
-                (&fixture.history, fixture.now_ms, Settings::default());
+            let history = &fixture.history;
+            let now_ms = fixture.now_ms;
+            let settings = Settings::default();
             let general = |query: &Query| query.instant(history, now_ms, &settings);
             // The history caches the series of a name, but searches for those of a pattern.
             let (cached, searched) = (general(&by_name), general(&by_pattern));
             assert!(is_identical(&cached, &searched), "at {second}: {cached:?}, {searched:?}");
             for ((query, bindings), index) in queries.iter_mut().zip(0..) {
-                // Some queries fall behind by more changes than the history remembers.
+                // Every fifth query runs rarely, so that it misses more changes than the history's
+                // change log holds.
                 if fixture.random.below(if index % 5 == 0 { 40 } else { 4 }) > 0 {
                     continue;
                 }
-                // `compare` cannot be used here. It reads only stored samples, and a full history
-                // drops those of its finest tier.
+                // `compare` cannot be used here. It reads only stored samples, but a full history
+                // drops the samples that it stores at the finest resolution.
                 let has_read = Cell::new(false);
                 let on_read = |has_data| has_read.set(has_read.get() || has_data);
                 let inputs = Inputs { source: history, bind: history, on_read: &on_read };
@@ -199,6 +205,7 @@ fn evicted_and_readmitted_series_are_bound_again() {
             );
         }
     }
+    // The 20 series of `z_level` are stored only while the rule reads them.
     let mut levels: Vec<_> = counts.iter().map(|counts| counts[0]).collect();
     levels.dedup();
     assert_eq!(levels, [0, 20, 0, 20].map(Some), "{counts:?}");
@@ -218,9 +225,12 @@ fn a_replaced_group_changes_only_its_own_series_in_a_selection() {
         shape.iter().map(|(index, labels)| (labels.clone(), index)).collect()
     };
     let first = read(&mut groups);
-    let (position, before) = (first.changes().end(), indices(&first));
+    let position = first.changes().end();
+    let before = indices(&first);
     let last = (0..20).map(|_| read(&mut groups)).last().unwrap();
-    let (added, after) = (2 * (groups.created as usize - 40), indices(&last));
+    // Each group beyond the first 40 has added two series of `level`.
+    let added = 2 * (groups.created as usize - 40);
+    let after = indices(&last);
     assert!(added > 0);
     assert_eq!(last.changes().since(position).unwrap().iter().count(), added);
     assert!(before.iter().all(|(labels, index)| after[labels] == *index));

@@ -13,11 +13,11 @@ pub fn temp_path(name: &str) -> PathBuf {
     path
 }
 
-fn silence(value: &str, until: u64) -> Silence {
+fn silence(alert_name: &str, ends_unix_secs: u64) -> Silence {
     Silence {
-        matchers: vec![Matcher::new("alertname", MatchOp::Equal, value).unwrap()],
+        matchers: vec![Matcher::new("alertname", MatchOp::Equal, alert_name).unwrap()],
         starts_ms: 0,
-        ends_ms: until as i64 * 1_000,
+        ends_ms: ends_unix_secs as i64 * 1_000,
         created_by: "a test".to_owned(),
         comment: "none".to_owned(),
     }
@@ -51,7 +51,7 @@ fn alerts_and_silences_survive_a_restart() {
         })
         .collect();
     // `AtOnce` keeps firing without a transition. `Held` had just become pending when the file was
-    // last written.
+    // last written. The downtime does not count, so `Held` fires 3 s after the restart at 60 s.
     assert_eq!(observed, changes(&[(63, "Held", Firing)]));
     assert!(manager.read(|rules| {
         let mut held = rules.alerts().filter(|(_, rule, _)| *rule == "Held");
@@ -85,20 +85,20 @@ fn a_damaged_state_file_is_renamed_and_an_unrelated_one_is_rejected() {
         assert!(fixture.start(builder(&path)).saved_state().unwrap().damaged.is_none());
         fixture.observed.take();
     }
-    let refused = |builder: RuleManagerBuilder, reason: &str| {
+    let assert_refused = |builder: RuleManagerBuilder, reason: &str| {
         let error = builder.start(&fixture.engine, &fixture.history).unwrap_err().to_string();
         assert!(error.contains(reason), "{error}");
     };
     for unrelated in ["root:x:0:0:root:/root:/bin/sh\n", "{\"format\":\"other\"}"] {
         std::fs::write(&path, unrelated).unwrap();
-        refused(builder(&path), "is not a rule state file");
+        assert_refused(builder(&path), "is not a rule state file");
         assert_eq!(std::fs::read_to_string(&path).unwrap(), unrelated);
     }
     let later = "{\"format\":\"tachometer-rules\",\"version\":2,\"state\":[]}";
     std::fs::write(&path, later).unwrap();
-    refused(builder(&path), "unsupported format version");
+    assert_refused(builder(&path), "unsupported format version");
     assert_eq!(std::fs::read_to_string(&path).unwrap(), later);
-    refused(builder(&PathBuf::from("/")), "is not a regular file");
+    assert_refused(builder(&PathBuf::from("/")), "is not a regular file");
 }
 
 /// Covers a file in place of the directory, a missing directory, and a full disk.
@@ -128,6 +128,7 @@ fn the_state_stays_in_memory_until_the_disk_is_usable() {
     // Simulate a full disk for the temporary file.
     let new = dir.join("state.new");
     std::os::unix::fs::symlink("/dev/full", &new).unwrap();
+    // No silence has this ID, but the call marks the state as changed, which causes a write.
     manager.unsilence(7);
     fixture.step(6.0);
     let error_text = manager.state_trouble().unwrap();
@@ -177,7 +178,7 @@ fn a_second_process_leaves_the_state_to_its_owner_and_takes_it_over_later() {
     assert_eq!(second.state_trouble(), None);
     let silenced = second.read(|rules| {
         let all =
-            rules.silences().map(|(number, one)| (number, one.matchers[0].value().to_owned()));
+            rules.silences().map(|(id, silence)| (id, silence.matchers[0].value().to_owned()));
         all.collect::<Vec<_>>()
     });
     assert_eq!(silenced, [(1, "AtOnce".to_owned()), (2, "Held".to_owned())]);
