@@ -1,4 +1,8 @@
 //! Aggregations over the series of an instant vector.
+//!
+//! Each aggregation is evaluated for all steps (the evaluation times of the query) at once. The
+//! working memory of a group is charged to the request's memory limit, and released again when the
+//! group is finished.
 
 use super::distribution::{Fit, HistogramSum};
 use super::error::{QueryError, Result};
@@ -13,6 +17,7 @@ use super::value::{Members, Point, Sample, StepSeries, grouped};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+/// Evaluates an aggregation, such as `sum by (job) (up)`.
 pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<Vec<StepSeries>> {
     let param = expr.param.as_ref().map(Node::bare);
     if let (AggregateOp::CountValues, Some(Node::Text(label))) = (expr.op, param) {
@@ -78,7 +83,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
         });
         let series = StepSeries { labels, points: points.collect() };
         evaluation.request.release_since(bytes_before, 0)?;
-        evaluation.keep(&mut out, series)?;
+        evaluation.push_series(&mut out, series)?;
     }
     Ok(out)
 }
@@ -112,10 +117,10 @@ pub(crate) enum Accumulator {
         mean: Mean,
         histograms: Option<HistogramSum>,
     },
-    /// Used by `min` and `max`.
+    /// Used by `min`, for which `is_min` is set, and by `max`.
     Extreme {
         value: Option<f64>,
-        smallest: bool,
+        is_min: bool,
     },
     Count(f64),
     /// Used by `stddev` and `stdvar`.
@@ -133,12 +138,13 @@ impl Accumulator {
         match op {
             AggregateOp::Sum => Accumulator::Sum { floats: None, histograms: None },
             AggregateOp::Avg => Accumulator::Avg { mean: Mean::default(), histograms: None },
-            AggregateOp::Min => Accumulator::Extreme { value: None, smallest: true },
-            AggregateOp::Max => Accumulator::Extreme { value: None, smallest: false },
+            AggregateOp::Min => Accumulator::Extreme { value: None, is_min: true },
+            AggregateOp::Max => Accumulator::Extreme { value: None, is_min: false },
             AggregateOp::Stddev | AggregateOp::Stdvar => {
                 Accumulator::Variance { count: 0.0, mean: 0.0, squares: 0.0 }
             }
             AggregateOp::Quantile => Accumulator::Quantile(Vec::new()),
+            // `count` and `group`. The remaining aggregations do not use an accumulator.
             _ => Accumulator::Count(0.0),
         }
     }
@@ -156,9 +162,9 @@ impl Accumulator {
         let is_mean = matches!(self, Accumulator::Avg { .. });
         match (&mut *self, sample) {
             (Accumulator::Quantile(values), Sample::Float(value)) => {
-                let previous = values.capacity();
+                let old_capacity = values.capacity();
                 values.push(*value);
-                return Added::Allocated((values.capacity() - previous) * size_of::<f64>());
+                return Added::Allocated((values.capacity() - old_capacity) * size_of::<f64>());
             }
             (Accumulator::Incompatible, _) => {}
             (Accumulator::Count(count), _) => *count += 1.0,
@@ -180,9 +186,9 @@ impl Accumulator {
                 }
                 return Added::Merged(fit);
             }
-            (Accumulator::Extreme { value, smallest }, Sample::Float(next)) => {
+            (Accumulator::Extreme { value, is_min }, Sample::Float(next)) => {
                 let replaces = |value: f64| {
-                    value.is_nan() || if *smallest { value > *next } else { value < *next }
+                    value.is_nan() || if *is_min { value > *next } else { value < *next }
                 };
                 if value.is_none_or(replaces) {
                     *value = Some(*next);
@@ -228,7 +234,8 @@ impl Accumulator {
     }
 }
 
-/// Evaluates `topk` and `bottomk`. The series are ranked independently at each step.
+/// Evaluates `topk` and `bottomk`. The series are ranked independently at each step, and `k_at`
+/// returns the number of series to keep at a step.
 fn top_k(
     evaluation: &mut Evaluation<'_>,
     expr: &Aggregate,
@@ -281,13 +288,14 @@ fn limit_k(
     k_at: impl Fn(usize) -> usize,
 ) -> Result<Vec<StepSeries>> {
     for members in groups {
-        let mut taken = vec![0; evaluation.steps.count];
+        // For each step, the number of the group's series so far that have a sample at that step.
+        let mut series_counts = vec![0; evaluation.steps.count];
         for member in members {
             evaluation.count_work(vector[member].points.len())?;
             vector[member].points.retain(|point| {
                 let step = point.step as usize;
-                taken[step] += 1;
-                taken[step] <= k_at(step)
+                series_counts[step] += 1;
+                series_counts[step] <= k_at(step)
             });
         }
     }
@@ -325,7 +333,8 @@ fn limit_ratio(
 
 /// Hashes labels to a number from 0 to 1. The result is the same in every process.
 fn hash_fraction(labels: &Labels) -> f64 {
-    // FNV-1a alone maps similar labels to nearby values, so the SplitMix64 finalizer follows it.
+    // The hash is FNV-1a followed by the SplitMix64 finalizer, because FNV-1a alone maps similar
+    // labels to nearby values. The byte 0xff, which never occurs in UTF-8, ends each string.
     let texts = labels.iter().flat_map(|(name, value)| [name, value]);
     let bytes = texts.flat_map(|text| text.bytes().chain([0xff]));
     let mut hash = bytes.fold(0xcbf2_9ce4_8422_2325u64, |hash, byte| {
@@ -358,7 +367,7 @@ fn count_values(
         return Err(QueryError::execution(format!("invalid label name {label:?}")));
     }
     let vector = evaluation.vector(&expr.inner)?;
-    // The value label is added before grouping, so `without` can remove it again.
+    // `label` is added before grouping, so `without (label)` removes it again.
     let drops_label =
         matches!(expr.grouping, Grouping::Without(_)) && !expr.grouping.includes(label);
     // The count at each step for each group, in order of first appearance.
@@ -381,15 +390,15 @@ fn count_values(
             let index = match counts.find(&labels) {
                 Some(index) => index,
                 None => {
-                    // The 384 bytes cover the entry in `counts` and the first node of its map.
+                    // The 384 bytes cover the entry in `counts` and the first node of its B-tree.
                     evaluation.request.charge(labels.bytes() + 384)?;
                     counts.push(labels, BTreeMap::new())
                 }
             };
             let by_step = &mut counts[index];
-            let previous = by_step.len();
+            let old_len = by_step.len();
             *by_step.entry(point.step).or_default() += 1.0;
-            evaluation.request.charge((by_step.len() - previous) * size_of::<Point>())?;
+            evaluation.request.charge((by_step.len() - old_len) * size_of::<Point>())?;
         }
     }
     let vector = counts.iter_mut().map(|(labels, by_step)| {

@@ -131,8 +131,8 @@ impl Query {
         if !self.uses_step_or_range {
             return Ok(Cow::Borrowed(&self.root));
         }
-        let times = (step_ms as f64 / 1000.0, range_ms as f64 / 1000.0);
-        let (root, _) = parse::parse(&self.text, self.language, Some(times))?;
+        let seconds = (step_ms as f64 / 1000.0, range_ms as f64 / 1000.0);
+        let (root, _) = parse::parse(&self.text, self.language, Some(seconds))?;
         Ok(Cow::Owned(root))
     }
 
@@ -170,6 +170,7 @@ impl Query {
         if let Node::Text(value) = self.root.bare() {
             return Ok(Answer::Text { time_ms, value: value.clone() });
         }
+        // In an instant query, `step()` and `range()` are both zero.
         let root = self.resolve(0, 0)?;
         let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
         let mut evaluation = Evaluation::new(source, context, &self.text, steps, None);
@@ -182,7 +183,7 @@ impl Query {
             }
             Value::Vector(vector) => {
                 if vector.is_empty() {
-                    explain::empty_result(&mut evaluation, &root);
+                    explain::annotate_empty_result(&mut evaluation, &root);
                 }
                 let sample = |mut series: StepSeries| {
                     let value = series.points.pop()?.value;
@@ -221,10 +222,10 @@ impl Query {
         if step_ms <= 0 {
             return Err(QueryError::invalid("the step must be positive"));
         }
-        let Some(span @ 0..) = end_ms.checked_sub(start_ms) else {
+        let Some(range_ms @ 0..) = end_ms.checked_sub(start_ms) else {
             return Err(QueryError::invalid("the end must not be before the start"));
         };
-        let count = (span / step_ms) as u64 + 1;
+        let count = (range_ms / step_ms) as u64 + 1;
         if count > MAX_QUERY_STEPS {
             return Err(QueryError::TooMany {
                 what: "steps in a range query",
@@ -244,7 +245,7 @@ impl Query {
         if let Some(answer) = source.evaluate(self, times, &context.settings) {
             return answer;
         }
-        let root = self.resolve(step_ms, span)?;
+        let root = self.resolve(step_ms, range_ms)?;
         let steps = Steps { start_ms, step_ms, count: count as usize };
         let mut evaluation = Evaluation::new(source, context, &self.text, steps, Some(end_ms));
         let response_limit = context.request.response_limit();
@@ -255,7 +256,7 @@ impl Query {
             }
             Value::Vector(vector) => {
                 if vector.is_empty() {
-                    explain::empty_result(&mut evaluation, &root);
+                    explain::annotate_empty_result(&mut evaluation, &root);
                 }
                 vector.into_iter().map(|series| series.into_range(&steps)).collect()
             }
@@ -268,13 +269,14 @@ impl Query {
 /// Returns the raw samples of a range selector or subquery.
 fn raw_samples(evaluation: &mut Evaluation<'_>, node: &Node) -> Result<Vec<SampleRange>> {
     let windows = evaluation.windows(node)?;
+    // Only `anchored` and `smoothed` read a margin of samples outside the range.
     if windows.margin != (0, 0) {
         return Err(QueryError::invalid(
             "a range selector with anchored or smoothed must be the argument of a function such as rate()",
         ));
     }
     let (from, to) = windows.extent(&evaluation.steps);
-    let mut ranges = evaluation.collect(&windows.series, |evaluation, series| {
+    let mut ranges = evaluation.map_series(&windows.series, |evaluation, series| {
         let bytes_before = evaluation.request.bytes();
         let (mut floats, mut histograms) = (Vec::new(), Vec::new());
         series.floats(from, to, &mut floats);

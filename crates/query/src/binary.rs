@@ -1,7 +1,7 @@
 //! Binary operators on scalars and vectors.
 //!
-//! As in Prometheus, vectors are matched separately at each step. Work that depends only on labels
-//! is done once.
+//! As in Prometheus, vectors are matched separately at each step (evaluation time). Work that
+//! depends only on labels is done once for all steps.
 
 use super::distribution::{Distribution, Fit};
 use super::error::{QueryError, Result};
@@ -15,8 +15,8 @@ use std::sync::Arc;
 
 pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Binary) -> Result<Value> {
     let lhs = evaluation.eval(&expr.lhs)?;
-    // Skip the right side if it cannot change the result, unless its annotations are being
-    // collected.
+    // Skip the right side if it cannot change the result. It must still be evaluated while
+    // annotations (warnings and infos) are being collected, because it may add some.
     if matches!(&lhs, Value::Vector(vector) if vector.is_empty())
         && !evaluation.notes.is_collecting()
         && expr.skips_rhs_if_empty()
@@ -25,6 +25,8 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Binary) -> Result<Val
     }
     let rhs = evaluation.eval(&expr.rhs)?;
     let grouping = &expr.matching.labels;
+    // The last argument of `with_scalar` is `is_scalar_left`, and the last argument of
+    // `filter_by_presence` is `keeps_matched`.
     let vector = match (lhs, rhs) {
         (Value::Scalar(lhs), Value::Scalar(rhs)) => {
             let values = lhs.into_iter().zip(rhs).map(|(lhs, rhs)| expr.op.apply(lhs, rhs));
@@ -64,11 +66,11 @@ pub(crate) fn apply_to_floats(expr: &Binary, lhs: f64, rhs: f64) -> Option<f64> 
     if expr.is_filter() { (result == 1.0).then_some(lhs) } else { Some(result) }
 }
 
-/// The result of an operation on two samples. `Err` means that it is undefined for their types or
-/// bucket layouts.
+/// The result of an operation on two samples. `Err` means that the operation is undefined for the
+/// samples' types or bucket layouts.
 type OpResult = std::result::Result<Option<Sample>, ()>;
 
-/// Applies the operator to two samples. Returns `Ok(None)` if a comparison filters them out.
+/// Applies the operator to two samples. Returns `Ok(None)` if a comparison without `bool` is false.
 fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample) -> OpResult {
     use Sample::{Float, Histogram};
     let (op, notes) = (expr.op, evaluation.annotate(Some(expr.at)));
@@ -90,7 +92,7 @@ fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample)
             let mut result = Distribution::clone(a);
             match result.merge(b, sign) {
                 Fit::Compatible => {}
-                Fit::Reconciled => notes.reconciled(operation),
+                Fit::Reconciled => notes.inform_reconciled(operation),
                 Fit::Incompatible => {
                     let message = "incompatible bucket layout encountered for binary operator";
                     notes.warn(format_args!("{message} {}", op.name()));
@@ -141,19 +143,19 @@ fn with_scalar(
         apply(evaluation, expr, lhs, rhs).unwrap_or(None)
     };
     for StepSeries { labels, points } in &mut vector {
-        let mut kept = 0;
-        // The points can be updated in place because their number never grows.
+        // Update the points in place, and move the points that are kept to the front.
+        let mut kept_count = 0;
         for index in 0..points.len() {
             let Some(value) = apply_to_point(&points[index]) else { continue };
             if !is_filter {
                 evaluation.request.charge(value.bytes())?;
                 points[index].value = value;
             }
-            points.swap(kept, index);
-            kept += 1;
+            points.swap(kept_count, index);
+            kept_count += 1;
         }
-        points.truncate(kept);
-        if kept > 0 && !is_filter && !expr.op.is_trim() {
+        points.truncate(kept_count);
+        if kept_count > 0 && !is_filter && !expr.op.is_trim() {
             labels.drop_name();
         }
     }
@@ -178,6 +180,7 @@ struct StepCursor<'a> {
     vector: &'a [StepSeries],
     /// For each series, the index of its first point that has not been visited.
     next: Vec<usize>,
+    /// The buffer that [`StepCursor::points_at`] fills and returns.
     points: Vec<(usize, &'a Sample)>,
 }
 
@@ -202,8 +205,9 @@ impl<'a> StepCursor<'a> {
     }
 }
 
-/// Evaluates `and` or `unless`: keeps the points of `lhs` for which the existence of a matching
-/// point in `rhs` equals `keeps_matched`.
+/// Filters `lhs` by whether `rhs` has a matching point at the same step. If `keeps_matched` is set,
+/// keeps the points that have a match, as `and` does. Otherwise keeps the points that have none, as
+/// `unless` does.
 fn filter_by_presence(
     evaluation: &mut Evaluation<'_>,
     grouping: &Grouping,
@@ -215,16 +219,17 @@ fn filter_by_presence(
     let mut out: Vec<_> =
         lhs.iter().map(|series| StepSeries::empty(series.labels.clone())).collect();
     let (mut left, mut right) = (StepCursor::new(lhs), StepCursor::new(rhs));
-    // For each signature, the last step (plus one) at which `rhs` had it.
-    let mut seen = vec![0usize; count];
+    // For each signature, one plus the last step at which `rhs` had a point with that signature.
+    // Zero means that there has been no such point.
+    let mut last_in_rhs = vec![0usize; count];
     for step in 0..evaluation.steps.count {
         evaluation.count_work(lhs.len() + rhs.len())?;
         for &(index, _) in right.points_at(step) {
-            seen[right_signatures[index]] = step + 1;
+            last_in_rhs[right_signatures[index]] = step + 1;
         }
         for &(index, value) in left.points_at(step) {
-            if (seen[left_signatures[index]] == step + 1) == keeps_matched {
-                evaluation.push(&mut out[index].points, step, value.clone())?;
+            if (last_in_rhs[left_signatures[index]] == step + 1) == keeps_matched {
+                evaluation.push_point(&mut out[index].points, step, value.clone())?;
             }
         }
     }
@@ -240,7 +245,8 @@ fn result_labels(many: &Labels, one: &Labels, expr: &Binary) -> Labels {
         result.drop_name();
     }
     if expr.matching.narrows_labels() {
-        // Unlike the matching labels, the result labels can include the metric name.
+        // Use `includes` rather than `keeps`: `ignoring` never matches by the metric name, but the
+        // result of a comparison still has that name.
         result = result.filtered(|name| labels.includes(name));
     }
     for name in include {
@@ -261,12 +267,12 @@ fn match_vectors(
     lhs: Vec<StepSeries>,
     rhs: Vec<StepSeries>,
 ) -> Result<Vec<StepSeries>> {
-    let swapped = expr.matching.side == ManySide::Right;
-    let (many, one) = if swapped { (rhs, lhs) } else { (lhs, rhs) };
+    let is_swapped = expr.matching.side == ManySide::Right;
+    let (many, one) = if is_swapped { (rhs, lhs) } else { (lhs, rhs) };
     let ([many_signatures, one_signatures], count) =
         signatures(&evaluation.request, [&many, &one], &expr.matching.labels)?;
-    // As in Prometheus, the left fill value applies to the "many" side, even if that is on the
-    // right.
+    // A fill value, from the `fill` modifiers, stands in for a series that has no match. As in
+    // Prometheus, the left fill value applies to the "many" side, even if that is on the right.
     let [many_fill, one_fill] = expr.matching.fill.map(|value| value.map(Sample::Float));
     let mut results = Matches {
         expr,
@@ -274,31 +280,31 @@ fn match_vectors(
         one: &one,
         by_pair: HashMap::default(),
         vector: Vec::new(),
-        matched: vec![0; count],
-        inserted: HashSet::new(),
+        last_matched: vec![0; count],
+        step_results: HashSet::new(),
     };
     let (mut many_cursor, mut one_cursor) = (StepCursor::new(&many), StepCursor::new(&one));
-    // For each signature: the last step (plus one) at which the "one" side had a series, and that
-    // series' index and value.
-    let mut seen: Vec<(usize, usize, &Sample)> = vec![(0, 0, &Sample::Float(0.0)); count];
+    // For each signature, the latest point of the "one" side: one plus its step, the index of its
+    // series, and its value. The first part is zero if there has been no such point.
+    let mut latest_one: Vec<(usize, usize, &Sample)> = vec![(0, 0, &Sample::Float(0.0)); count];
     for step in 0..evaluation.steps.count {
         let (many_points, one_points) = (many_cursor.points_at(step), one_cursor.points_at(step));
         evaluation.count_work(many.len() + one.len())?;
-        if (many_points.is_empty() || one_points.is_empty()) && !expr.matching.fills() {
+        if (many_points.is_empty() || one_points.is_empty()) && !expr.matching.has_fill() {
             continue;
         }
         for &(index, value) in one_points {
             let signature = one_signatures[index];
-            if seen[signature].0 == step + 1 {
-                let pair = [&one[seen[signature].1].labels, &one[index].labels];
-                return Err(duplicate_series_error(expr, pair, swapped));
+            if latest_one[signature].0 == step + 1 {
+                let pair = [&one[latest_one[signature].1].labels, &one[index].labels];
+                return Err(duplicate_series_error(expr, pair, is_swapped));
             }
-            seen[signature] = (step + 1, index, value);
+            latest_one[signature] = (step + 1, index, value);
         }
-        results.inserted.clear();
+        results.step_results.clear();
         for &(index, value) in many_points {
             let signature = many_signatures[index];
-            let other = match (seen[signature], &one_fill) {
+            let other = match (latest_one[signature], &one_fill) {
                 ((last_seen, index, value), _) if last_seen == step + 1 => {
                     Operand { index: Some(index), value }
                 }
@@ -310,7 +316,7 @@ fn match_vectors(
         }
         let Some(fill) = &many_fill else { continue };
         for &(index, value) in one_points {
-            if results.matched[one_signatures[index]] != step + 1 {
+            if results.last_matched[one_signatures[index]] != step + 1 {
                 let filled = Operand { index: None, value: fill };
                 let unmatched = Operand { index: Some(index), value };
                 results.add_match(evaluation, step, one_signatures[index], filled, unmatched)?;
@@ -320,9 +326,11 @@ fn match_vectors(
     Ok(results.vector)
 }
 
-fn duplicate_series_error(expr: &Binary, [a, b]: [&Labels; 2], swapped: bool) -> QueryError {
+/// Returns the error for two series on the "one" side that have the same matching labels.
+/// `is_swapped` is set if the "one" side is the left operand.
+fn duplicate_series_error(expr: &Binary, [a, b]: [&Labels; 2], is_swapped: bool) -> QueryError {
     let group = expr.matching.labels.key(a);
-    let side = if swapped { "left" } else { "right" };
+    let side = if is_swapped { "left" } else { "right" };
     QueryError::execution(format!(
         "found duplicate series for the match group {group} on the {side} hand-side of the operation: [{b}, {a}];\
          many-to-many matching not allowed: matching labels must be unique on one side"
@@ -334,14 +342,15 @@ struct Matches<'a> {
     expr: &'a Binary,
     many: &'a [StepSeries],
     one: &'a [StepSeries],
-    /// Maps the indices of a pair in `many` and `one` to the index of its result in `vector`.
+    /// Maps the indices of a pair in `many` and `one` to the index of its result in `vector`. An
+    /// index of `None` stands for a fill value.
     by_pair: HashMap<(Option<usize>, Option<usize>), usize, foldhash::fast::RandomState>,
     vector: Vec<StepSeries>,
-    /// For each signature, the last step (plus one) at which it matched.
-    matched: Vec<usize>,
+    /// For each signature, one plus the last step at which it matched, or zero if it never has.
+    last_matched: Vec<usize>,
     /// The signatures and labels of this step's results, to detect duplicates in a many-to-one
     /// match.
-    inserted: HashSet<(usize, Labels)>,
+    step_results: HashSet<(usize, Labels)>,
 }
 
 /// One side of a matched pair.
@@ -352,6 +361,8 @@ struct Operand<'a> {
 }
 
 impl Matches<'_> {
+    /// Applies the operator to a matched pair, and appends the result to the pair's output series.
+    /// Fails if the match is not unique at this step.
     fn add_match(
         &mut self,
         evaluation: &Evaluation<'_>,
@@ -364,28 +375,27 @@ impl Matches<'_> {
         let (lhs, rhs) =
             if side == ManySide::Right { (one.value, many.value) } else { (many.value, one.value) };
         // A pair whose operation is undefined does not count as a match. A pair that a comparison
-        // filters out does count, except in Prometheus 2, whose behavior applies when `left_open`
-        // is off.
+        // filters out does count, except in the Prometheus 2 dialect (`left_open` is off).
         let Ok(result) = apply(evaluation, self.expr, lhs, rhs) else { return Ok(()) };
         if result.is_none() && !evaluation.settings.left_open {
             return Ok(());
         }
         let output = self.output_index(evaluation, many.index, one.index)?;
         if side == ManySide::None {
-            if self.matched[signature] == step + 1 {
+            if self.last_matched[signature] == step + 1 {
                 return Err(QueryError::execution(
                     "multiple matches for labels: many-to-one matching must be explicit (group_left/group_right)",
                 ));
             }
-        } else if !self.inserted.insert((signature, self.vector[output].labels.clone())) {
+        } else if !self.step_results.insert((signature, self.vector[output].labels.clone())) {
             return Err(QueryError::execution(
                 "multiple matches for labels: grouping labels must ensure unique matches",
             ));
         }
-        self.matched[signature] = step + 1;
+        self.last_matched[signature] = step + 1;
         let Some(value) = result else { return Ok(()) };
         evaluation.request.charge(value.bytes())?;
-        evaluation.push(&mut self.vector[output].points, step, value)
+        evaluation.push_point(&mut self.vector[output].points, step, value)
     }
 
     /// Returns the index of a pair's result series, and creates the series if necessary.

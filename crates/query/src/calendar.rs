@@ -4,14 +4,15 @@ use jiff::SignedDuration;
 use jiff::civil::{DateTime, Time, datetime};
 
 const EPOCH: DateTime = datetime(1970, 1, 1, 0, 0, 0, 0);
-/// The length of 400 years, after which the Gregorian calendar repeats, including the days of the
-/// week.
+/// The length of 400 years, which have 146,097 days. After that time the Gregorian calendar
+/// repeats, including the days of the week.
 const CYCLE_MS: i64 = 146_097 * 86_400_000;
 
-/// Returns the year of a time, and its date and time shifted by a multiple of 400 years into jiff's
-/// range.
+/// Converts a time to its year and its calendar date and time.
 ///
-/// The year is separate because PromQL accepts times beyond jiff's range of ±9999 years.
+/// PromQL accepts times beyond the ±9999 years that jiff supports. The `DateTime` is therefore
+/// shifted by a multiple of 400 years, which changes only its year. The true year is returned
+/// separately.
 pub(crate) fn civil(time_ms: i64) -> (i64, DateTime) {
     let within_cycle = EPOCH + SignedDuration::from_millis(time_ms.rem_euclid(CYCLE_MS));
     (i64::from(within_cycle.year()) + 400 * time_ms.div_euclid(CYCLE_MS), within_cycle)
@@ -31,8 +32,8 @@ pub fn rfc3339(time_ms: i64) -> String {
 
 /// Parses a time with any offset and any number of decimals, truncated to milliseconds.
 pub fn parse_rfc3339(text: &str) -> Option<i64> {
-    // jiff also accepts other forms of ISO 8601 and leap seconds, which Prometheus rejects.
-    // The date and the time, up to the whole seconds, take 19 bytes.
+    // Check the format here, because jiff also accepts leap seconds and other forms of ISO 8601,
+    // which Prometheus rejects. The date and the time, up to the whole seconds, take 19 bytes.
     let (local, rest) = text.split_at_checked(19)?;
     let (decimals, zone) = rest.split_at(rest.find(['Z', '+', '-'])?);
     let decimals = if decimals.is_empty() { "0" } else { decimals.strip_prefix('.')? };

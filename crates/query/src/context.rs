@@ -1,4 +1,4 @@
-//! [`Context`]: the settings, limits and annotations of a request.
+//! [`Context`]: the settings, limits and annotations (warnings and infos) of a request.
 
 use super::current::Scope;
 use super::language::Language;
@@ -47,8 +47,10 @@ impl Context {
         Request::new(settings, Bounds::now().bytes, None).context()
     }
 
-    /// The context of a query that is given only `settings`. It uses this thread's current request
-    /// and the annotations of an enclosing [`noted`](crate::noted) call, if there are any.
+    /// Returns the context for a query that was called with `settings` and no context.
+    ///
+    /// If this thread is already running a request, the query becomes part of that request. The
+    /// query's annotations go to the enclosing query or [`noted`](crate::noted) call, if any.
     pub(crate) fn implicit(settings: &Settings) -> Context {
         let Scope { request, notes, .. } = Scope::current();
         let context = match request {
@@ -65,7 +67,8 @@ impl Context {
         self
     }
 
-    /// Sets the dialect. This also sets [`Settings::left_open`].
+    /// Sets the PromQL dialect. This also sets [`Settings::left_open`] to match the dialect's
+    /// Prometheus version.
     #[must_use]
     pub fn language(mut self, language: Language) -> Context {
         self.settings.left_open = !language.prometheus_2;
@@ -79,8 +82,8 @@ impl Context {
         Context { notes: Annotations::collecting(), ..self }
     }
 
-    /// Returns a context for the same request whose queries use `settings`. They still count
-    /// towards the request's timeout and sample limit.
+    /// Returns a context for the same request whose queries use `settings`. Those queries still
+    /// count towards the request's timeout and sample limit.
     #[must_use]
     pub fn with_settings(&self, settings: Settings) -> Context {
         let (request, notes) = (self.request.clone(), self.notes.clone());

@@ -1,9 +1,9 @@
 //! Gives a source access to the query that is reading it.
 //!
 //! The methods of [`Source`](crate::Source) and [`Series`](crate::Series) have no context argument,
-//! and applications wrap sources in their own types. While a query runs, its [`Context`] is
-//! therefore also available through these functions. Outside a query they do nothing, or return
-//! `false` or zero.
+//! and applications wrap sources in their own types, so a [`Context`] cannot be passed down to a
+//! source. A running query therefore stores its context in a thread-local variable, which these
+//! functions read. Outside a query they do nothing, or return `None`, `false` or zero.
 
 use super::context::Context;
 use super::error::QueryError;
@@ -22,7 +22,7 @@ thread_local! {
 pub(crate) struct Scope {
     pub(crate) request: Option<Rc<Request>>,
     pub(crate) notes: Annotations,
-    /// See [`selects`].
+    /// The metric names in the query's selectors; see [`selects`].
     pub(crate) names: Option<Arc<[Box<str>]>>,
     /// See [`counts_from_zero`].
     pub(crate) from_zero: bool,
@@ -41,7 +41,7 @@ impl Scope {
         Scope { request, notes, ..Scope::default() }
     }
 
-    /// Makes this the thread's scope until the returned guard is dropped.
+    /// Installs `self` as the thread's scope until the returned guard is dropped.
     pub(crate) fn enter(self) -> Entered {
         Entered(SCOPE.try_with(|scope| scope.replace(self)).unwrap_or_default())
     }
@@ -97,8 +97,8 @@ pub fn selects(name: &str) -> bool {
     read(|scope| scope.names.iter().flat_map(|names| &**names).any(|selected| **selected == *name))
 }
 
-/// Returns `true` if the selector is read by `rate`, `increase` or `irate`. A source that knows
-/// when a counter started can then add a sample of zero before its first one.
+/// Returns `true` if the selector being read is the argument of `rate`, `increase` or `irate`. A
+/// source that has a counter's start time can then add a zero before the counter's first sample.
 pub fn counts_from_zero() -> bool {
     read(|scope| scope.from_zero)
 }
@@ -106,7 +106,8 @@ pub fn counts_from_zero() -> bool {
 /// Returns the milliseconds from the start of the query to the first step being evaluated.
 ///
 /// This is nonzero only while a slice of the steps is evaluated to estimate the query's size. A
-/// source with several resolutions must choose the same one for a slice as for the whole query.
+/// source that stores several resolutions needs it to choose the same resolution for the slice as
+/// for the whole query.
 pub fn skipped_ms() -> i64 {
     read(|scope| scope.skipped_ms)
 }

@@ -16,7 +16,7 @@ const UNITS: [(&str, u64); 7] = [
 /// The longest duration that Go, and so Prometheus, can represent (292 years), in milliseconds.
 const MAX_MS: u64 = i64::MAX as u64 / 1_000_000;
 
-/// Parses a duration.
+/// Parses a duration such as `1h30m`. The error is a message for the user.
 pub fn parse(text: &str) -> Result<Duration, String> {
     match text {
         "" => Err("the duration is empty: use a value such as 30s, 5m or 1h30m".to_owned()),
@@ -45,14 +45,15 @@ pub(crate) fn milliseconds(text: &str) -> Option<u64> {
             _ => Err(()),
         });
         total = total.saturating_add(number.ok()?.saturating_mul(units[unit].1));
+        // Only shorter units may follow.
         units = &units[unit + 1..];
         rest = &after[letters..];
     }
     Some(total)
 }
 
-/// Formats a duration as Prometheus does in an expression: in years or weeks only if they divide it
-/// exactly.
+/// Formats a duration as Prometheus does in an expression. Years or weeks are only used if the
+/// duration is a whole number of them: 14 days is `2w`, but 15 days is `15d`.
 pub(crate) fn canonical(millis: u64) -> String {
     let exact = UNITS[..2].iter().find(|(_, length)| millis > 0 && millis.is_multiple_of(*length));
     match exact {

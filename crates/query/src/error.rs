@@ -14,13 +14,14 @@ pub enum QueryError {
         /// A description of the problem.
         reason: String,
     },
-    /// The query uses an unsupported PromQL feature. There are currently no such features.
+    /// The query uses an unsupported PromQL feature. The parser and the evaluator currently never
+    /// return this error.
     Unsupported {
         /// The function, operator or modifier.
         what: String,
     },
-    /// The query cannot be evaluated against these series, for example because a vector match is
-    /// not unique.
+    /// The query cannot be evaluated against the series that it selects, for example because a
+    /// vector match is not unique.
     Execution {
         /// A description of the problem and how to resolve it.
         reason: String,

@@ -1,8 +1,8 @@
 //! Estimates the size of a range query, to reject an oversized one before allocating its memory.
 //!
 //! The expression is first evaluated under a small memory limit, which is enough for most queries.
-//! If it exceeds that limit, it is evaluated in slices of a few steps, and their sizes are added
-//! up.
+//! If the evaluation exceeds that limit, the expression is evaluated in *slices* of a few steps
+//! each. Each slice is measured and discarded, and the sizes of the slices are added up.
 
 use super::current::Scope;
 use super::error::{QueryError, Result};
@@ -37,9 +37,12 @@ pub(crate) enum Sizing {
     Fits,
 }
 
-/// The size of an evaluation, as `[bytes, points, length]`: the memory of results and their
-/// operands, the number of points in the largest result, and the length of the response in bytes.
-/// The memory excludes the samples of the series being read, which would mask the growth per step.
+/// The size of an evaluation, as `[bytes, points, length]`:
+///
+/// - `bytes` is the memory of results and their operands. It excludes the raw samples of the series
+///   being read, because their size would hide how much the results grow with each step.
+/// - `points` is the number of points in the largest result.
+/// - `length` is the length of the response in bytes.
 type Size = [usize; 3];
 
 impl Evaluation<'_> {
@@ -69,9 +72,11 @@ impl Evaluation<'_> {
         value
     }
 
-    /// Evaluates `steps` within `max_bytes`. Returns the value, and the maximum bytes and points of
-    /// any node. Returns `None` if the evaluation exceeds `max_bytes` and the request's own limit
-    /// is higher.
+    /// Evaluates `node` at `steps`, using at most `max_bytes` of additional memory. Returns the
+    /// value, and the peak size as `[bytes, points]`.
+    ///
+    /// Returns `None` if the evaluation exceeds `max_bytes` while the request's own limit is
+    /// higher. Exceeding the request's own limit is an error.
     fn trial(
         &self,
         node: &Node,
@@ -98,6 +103,7 @@ impl Evaluation<'_> {
         request.set_max_bytes(limit);
         match result {
             Err(QueryError::TooMany { .. }) if is_capped && request.is_exhausted() => {
+                // Clear the failure, and do not count the memory and samples of this attempt.
                 request.recover(bytes, 0);
                 request.rewind(bytes, samples);
                 Ok(None)
@@ -106,8 +112,9 @@ impl Evaluation<'_> {
         }
     }
 
-    /// Returns the size and the peak memory of the `count` steps before step `end`. Returns `None`
-    /// in the same case as [`Evaluation::trial`].
+    /// Evaluates the `count` steps before step `end`, and discards the result. Returns its size,
+    /// and the peak memory in bytes including raw samples. Returns `None` if the evaluation exceeds
+    /// `max_bytes`, as [`Evaluation::trial`] does.
     fn measure(
         &self,
         node: &Node,
@@ -136,9 +143,9 @@ impl Evaluation<'_> {
         Ok(Some(([peak_bytes.saturating_sub(bytes), points, length], peak.saturating_sub(bytes))))
     }
 
-    /// Adds up the sizes of the slices, and fails if the total exceeds a limit. Starts with the
-    /// latest steps, which usually have the most series. Stops early and returns `Sizing::Unknown`
-    /// if the projected total is below half of every limit.
+    /// Adds up the sizes of the slices, starting with the latest steps, which usually have the most
+    /// series. Fails if the total exceeds a limit, and otherwise returns `Sizing::Fits`. Stops
+    /// early and returns `Sizing::Unknown` if the projected total is below half of every limit.
     fn estimate(&self, node: &Node, response: Option<&ResponseLimit>) -> Result<Sizing> {
         let max_points = usize::try_from(self.settings.max_points).unwrap_or(usize::MAX);
         let max_length = response.map_or(usize::MAX, |response| response.max_bytes);
@@ -152,6 +159,7 @@ impl Evaluation<'_> {
             // amortize it, the slice's other steps should use at least that much memory too.
             let target = SLICE_BYTES.max(peak);
             let cap = UNESTIMATED_BYTES.max(peak + target);
+            // Shorten the slice until it fits in `cap`. The shortest possible slice has no cap.
             let slice = loop {
                 count = count.clamp(OVERLAP + 1, end);
                 let cap = if count > OVERLAP + 1 { cap } else { usize::MAX };
@@ -178,6 +186,7 @@ impl Evaluation<'_> {
             let is_far_below = |index: usize| {
                 total[index] as f64 + added[index] as f64 * slices_left < limits[index] as f64 / 2.0
             };
+            // Index 0 of a `Size` is its memory in bytes.
             if slice[0] >= REPRESENTATIVE_BYTES && (0..limits.len()).all(is_far_below) {
                 return Ok(Sizing::Unknown);
             }

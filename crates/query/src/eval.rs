@@ -1,4 +1,4 @@
-//! The evaluator. Each expression is evaluated once, for all steps together.
+//! The evaluator. Each expression is evaluated once, for all steps (evaluation times) together.
 
 use super::aggregate;
 use super::binary;
@@ -33,20 +33,22 @@ pub(crate) struct Evaluation<'a> {
     /// The times of `@ start()` and `@ end()`.
     pub(crate) start_ms: i64,
     pub(crate) end_ms: i64,
-    /// The step of the query, or 0 for an instant query.
+    /// The interval between the steps of the query, or 0 for an instant query.
     pub(crate) step_ms: i64,
     /// How much of each histogram the current selector must load.
     pub(crate) needs: Needs,
     /// Whether the current selector skipped a histogram series.
     pub(crate) skipped_histograms: bool,
-    /// The quantile that `histogram_quantile` needs at each step. The next range function uses it
-    /// to shrink the histograms that it returns.
+    /// The quantile at each step, set by `histogram_quantile` if its argument is a range function
+    /// such as `rate`. That function then reduces each histogram to one bucket, to save memory.
     pub(crate) quantiles: Option<Vec<f64>>,
     /// Accounts for the memory and samples that the evaluation uses.
     pub(crate) request: Rc<Request>,
+    /// Whether the size of the result has been estimated, or is being estimated.
     pub(crate) sizing: Sizing,
-    /// The peak memory and the peak result size, each measured after evaluating a node.
+    /// The most memory in use after evaluating any node.
     pub(crate) peak_bytes: usize,
+    /// The number of points in the largest result of any node.
     pub(crate) peak_points: usize,
     /// The elapsed time of `settings.clock` at which the evaluation times out.
     pub(crate) deadline: Duration,
@@ -56,7 +58,7 @@ pub(crate) struct Evaluation<'a> {
 
 impl<'a> Evaluation<'a> {
     /// Starts an evaluation and its timeout. `end_ms` is the end of a range query, which need not
-    /// fall on a step.
+    /// fall on a step. It is `None` for an instant query.
     pub(crate) fn new(
         source: &'a dyn Source,
         context: &'a Context,
@@ -86,18 +88,23 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    /// Returns the annotator for the byte offset `at` in the query.
+    /// Returns an annotator, which adds warnings and infos about the byte offset `at` in the query.
     pub(crate) fn annotate(&self, at: Option<u32>) -> Annotator<'a> {
-        Annotator { all: self.notes, query: self.text, at }
+        Annotator { annotations: self.notes, query: self.text, at }
     }
 
+    /// Counts samples that were read towards the request's sample limit, and as work.
     pub(crate) fn count_samples(&mut self, samples: usize) -> Result<()> {
         self.request.count_samples(samples)?;
         self.count_work(samples)
     }
 
-    /// Appends a series to a result and counts its memory, unless it has no points.
-    pub(crate) fn keep(&self, vector: &mut Vec<StepSeries>, mut series: StepSeries) -> Result<()> {
+    /// Appends a series to a result and counts its memory. Skips a series that has no points.
+    pub(crate) fn push_series(
+        &self,
+        vector: &mut Vec<StepSeries>,
+        mut series: StepSeries,
+    ) -> Result<()> {
         if !series.points.is_empty() {
             series.points.shrink_to_fit();
             self.request.charge(series.bytes())?;
@@ -108,7 +115,7 @@ impl<'a> Evaluation<'a> {
 
     /// Appends a point to a series. The caller must already have counted the memory of a new
     /// histogram.
-    pub(crate) fn push(&self, points: &mut Points, step: usize, value: Sample) -> Result<()> {
+    pub(crate) fn push_point(&self, points: &mut Points, step: usize, value: Sample) -> Result<()> {
         let old_capacity = points.capacity();
         if points.len() == old_capacity {
             // Double the capacity, but add no more than the remaining steps can fill. Unused
@@ -132,6 +139,7 @@ impl<'a> Evaluation<'a> {
     /// of work is roughly one sample or series processed.
     pub(crate) fn count_work(&mut self, units: usize) -> Result<()> {
         let before = self.work;
+        // Add one, so that calls with zero units also lead to a check eventually.
         self.work += units as u64 + 1;
         if before / WORK_PER_TIMEOUT_CHECK == self.work / WORK_PER_TIMEOUT_CHECK {
             return Ok(());
@@ -143,8 +151,8 @@ impl<'a> Evaluation<'a> {
         self.request.check_until(self.deadline, self.settings.time_limit)
     }
 
-    /// Fails if `value` has too many points. Releases the memory of intermediate results, so that
-    /// the request is charged `bytes_before` plus the size of `value`.
+    /// Releases the memory of a node's intermediate results, so that the request is charged only
+    /// `bytes_before` plus the size of `value`. Fails if `value` has too many points.
     fn account_for(&mut self, bytes_before: usize, value: Value) -> Result<Value> {
         let (points, bytes) = match &value {
             Value::Scalar(values) => (values.len(), values.capacity() * size_of::<f64>()),
@@ -177,6 +185,7 @@ impl<'a> Evaluation<'a> {
         let bytes_before = self.request.bytes();
         let value = match node.bare() {
             Node::Number(number) => Value::Scalar(vec![*number; self.steps.count]),
+            // `false` selects the samples' values rather than their timestamps.
             Node::Selector(selector) => Value::Vector(self.instant(selector, false)?),
             Node::Negate(inner) => self.negate(inner)?,
             Node::Binary(expr) => binary::eval(self, expr)?,
@@ -205,6 +214,7 @@ impl<'a> Evaluation<'a> {
         node: &Node,
         needs: Needs,
     ) -> Result<(Vec<StepSeries>, bool)> {
+        // `needs` only applies to a direct selector. Any other expression may use the histograms.
         let is_selector = matches!(node.bare(), Node::Selector(_));
         self.needs = if is_selector { needs } else { Needs::All };
         let vector = self.vector(node);
@@ -254,7 +264,7 @@ impl<'a> Evaluation<'a> {
     }
 
     /// Evaluates the inner expression of a subquery, for windows that end between `first_ms` and
-    /// `last_ms`.
+    /// `last_ms`. Returns the subquery's steps and the series at those steps.
     pub(crate) fn subquery(
         &mut self,
         subquery: &Subquery,
@@ -263,8 +273,8 @@ impl<'a> Evaluation<'a> {
     ) -> Result<(Steps, Vec<StepSeries>)> {
         let step_ms = subquery.step_ms.unwrap_or(self.settings.default_step_ms()).max(1);
         let from = first_ms.saturating_sub(subquery.range_ms);
-        // Steps are aligned to multiples of the step length. Start at the first one inside the
-        // window.
+        // Steps are aligned to multiples of the step length. Start at the first such multiple in
+        // the first window.
         let start_ms = from.div_euclid(step_ms).saturating_mul(step_ms);
         let start_ms = if start_ms < from { start_ms.saturating_add(step_ms) } else { start_ms };
         let count = match last_ms.checked_sub(start_ms) {
@@ -283,12 +293,12 @@ impl<'a> Evaluation<'a> {
         if count == 0 {
             return Ok((steps, Vec::new()));
         }
-        let outer = std::mem::replace(&mut self.steps, steps);
+        let outer_steps = std::mem::replace(&mut self.steps, steps);
         let Value::Vector(vector) = self.eval_estimated(&subquery.inner, None)? else {
             let reason = "a subquery requires an instant vector; convert the scalar with vector()";
             return Err(QueryError::invalid(reason));
         };
-        self.steps = outer;
+        self.steps = outer_steps;
         self.check_time()?;
         Ok((steps, vector))
     }

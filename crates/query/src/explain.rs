@@ -11,9 +11,9 @@ use super::spelling::suggestion;
 /// The maximum number of selectors to examine.
 const MAX_SELECTORS: usize = 8;
 
-/// Adds annotations that explain an empty result. Errors from the source are ignored, because the
-/// result itself is already complete.
-pub(crate) fn empty_result(evaluation: &mut Evaluation<'_>, root: &Node) {
+/// Adds info annotations that explain an empty result. Errors from the source are ignored, because
+/// the result itself is already complete.
+pub(crate) fn annotate_empty_result(evaluation: &mut Evaluation<'_>, root: &Node) {
     if !evaluation.notes.is_collecting() {
         return;
     }
@@ -66,11 +66,13 @@ fn explain_selector(
     if names.iter().any(|name| name == metric) {
         return Ok(Some(format!("{metric} has no samples in this time range")));
     }
-    // The metric may still be registered: it has no series until its first update.
+    // The message refers to series rather than to the metric, because a registered metric has no
+    // series until its first update.
     let hint = suggestion(metric, names.iter().map(String::as_str));
     Ok(Some(format!("no series named {metric} exists in this time range{hint}")))
 }
 
+/// Returns `true` if `series` has a float or a histogram in `from_ms..=to_ms`.
 fn has_samples(series: &dyn Series, from_ms: i64, to_ms: i64) -> bool {
     let mut samples = Vec::new();
     if series.content() != Content::Histograms {

@@ -39,6 +39,7 @@ impl Display for Node {
 
 impl Display for Selector {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
+        // If `is_named` is set, the first matcher is the metric name, which precedes the braces.
         let name = self.matchers.first().filter(|_| self.is_named);
         f.write_str(name.map_or("", Matcher::value))?;
         if self.matchers.len() == usize::from(self.is_named) && self.others.is_empty() {
@@ -48,13 +49,13 @@ impl Display for Selector {
             let (name, value) = (format_label(matcher.name()), quoted(matcher.value()));
             format!("{name}{}{value}", matcher.op().as_str())
         };
-        let all = self.all().map(|matchers| {
+        let alternatives = self.alternatives().map(|matchers| {
             let mut matchers: Vec<_> =
                 matchers[usize::from(self.is_named)..].iter().map(text).collect();
             matchers.sort();
             matchers.join(",")
         });
-        write!(f, "{{{}}}", all.collect::<Vec<_>>().join(" or "))
+        write!(f, "{{{}}}", alternatives.collect::<Vec<_>>().join(" or "))
     }
 }
 
@@ -130,6 +131,7 @@ impl Node {
         self.pretty_at(0)
     }
 
+    /// Like [`Node::pretty`], but indented by `level` levels of two spaces.
     fn pretty_at(&self, level: usize) -> String {
         let (text, indent) = (self.to_string(), "  ".repeat(level));
         if text.chars().count() <= MAX_LINE_WIDTH {
@@ -151,6 +153,7 @@ impl Node {
                 format!("{lhs}\n{indent}{}\n{rhs}", expr.operator())
             }
             Node::Subquery(expr) => {
+                // Format the inner expression, and copy what follows it, such as `[1h:1m]`.
                 let inner_len = expr.inner.to_string().len();
                 expr.inner.pretty_at(level) + text.get(inner_len..).unwrap_or_default()
             }
@@ -171,6 +174,7 @@ fn format_label(name: &str) -> String {
     if is_label_name(name) { name.to_owned() } else { quoted(name) }
 }
 
+/// Formats `text` as a PromQL string literal in double quotes.
 fn quoted(text: &str) -> String {
     let mut out = text.replace('\\', "\\\\").replace('"', "\\\"");
     for (character, escape) in [('\n', "\\n"), ('\r', "\\r"), ('\t', "\\t")] {

@@ -3,32 +3,38 @@
 use crate::labels::Labels;
 use hashbrown::HashTable;
 
-/// Maps label sets to their positions in a list that the caller owns. In each method, `at` returns
-/// the set at a position.
+/// Maps label sets to their positions in a list that the caller owns. Each method takes a function
+/// `set_at`, which returns the set at a position in that list.
 #[derive(Debug, Default)]
 pub(crate) struct LabelIndex(HashTable<u32>);
 
 impl LabelIndex {
-    /// The memory per entry, rounded up, when frequent removals have made the table grow early.
+    /// A generous estimate of the memory per entry. It allows for frequent removals, which make a
+    /// hash table grow before it is full.
     pub(crate) const ENTRY_BYTES: usize = 24;
 
     /// Returns the position of `labels`.
-    pub(crate) fn find<'a>(&self, labels: &Labels, at: impl Fn(u32) -> &'a Labels) -> Option<u32> {
-        self.0.find(labels.cached_hash(), |position| at(*position) == labels).copied()
+    pub(crate) fn find<'a>(
+        &self,
+        labels: &Labels,
+        set_at: impl Fn(u32) -> &'a Labels,
+    ) -> Option<u32> {
+        self.0.find(labels.cached_hash(), |position| set_at(*position) == labels).copied()
     }
 
-    /// Adds the set at `position`, which the index must not contain.
-    pub(crate) fn insert<'a>(&mut self, position: u32, at: impl Fn(u32) -> &'a Labels) {
-        let hash = |position: &u32| at(*position).cached_hash();
+    /// Adds the set at `position`. The index must not contain that set yet.
+    pub(crate) fn insert<'a>(&mut self, position: u32, set_at: impl Fn(u32) -> &'a Labels) {
+        let hash = |position: &u32| set_at(*position).cached_hash();
         self.0.insert_unique(hash(&position), position, hash);
     }
 
-    /// Removes the set at `position`, which must still be in the list.
-    pub(crate) fn remove<'a>(&mut self, position: u32, at: impl Fn(u32) -> &'a Labels) {
-        let hash = |position: &u32| at(*position).cached_hash();
+    /// Removes the set at `position` from the index. The set must still be in the caller's list.
+    pub(crate) fn remove<'a>(&mut self, position: u32, set_at: impl Fn(u32) -> &'a Labels) {
+        let hash = |position: &u32| set_at(*position).cached_hash();
         if let Ok(entry) = self.0.find_entry(hash(&position), |other| *other == position) {
             entry.remove();
         }
+        // Shrink a mostly empty table, but leave room so that it need not grow again at once.
         if self.0.capacity() > 8 * self.0.len() {
             self.0.shrink_to(2 * self.0.len(), hash);
         }

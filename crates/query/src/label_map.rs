@@ -6,9 +6,9 @@ use std::ops::{Index, IndexMut};
 
 /// A map from label sets to values, which are stored contiguously and can be indexed by position.
 ///
-/// Rules record the same series in the same order at each evaluation, and probing a hash table for
-/// each of them would miss the CPU's cache. Each entry therefore remembers which entry was looked
-/// up after it last time, and [`LabelMap::find`] tries that position first.
+/// Recording rules produce the same series in the same order at each evaluation, and probing a hash
+/// table for each series would miss the CPU's cache. Each entry therefore stores the position of
+/// the entry that was last looked up after it, and [`LabelMap::find`] tries that position first.
 #[derive(Debug)]
 pub struct LabelMap<V> {
     entries: Vec<Entry<V>>,
@@ -21,7 +21,7 @@ pub struct LabelMap<V> {
 struct Entry<V> {
     labels: Labels,
     value: V,
-    /// The position that was found after this one.
+    /// The position of the entry that was most recently looked up right after this entry.
     next: u32,
 }
 
@@ -32,7 +32,7 @@ impl<V> Default for LabelMap<V> {
 }
 
 impl<V> LabelMap<V> {
-    /// The average memory per entry, including spare capacity.
+    /// The average memory per entry, including the spare capacity of up to one eighth.
     pub const ENTRY_BYTES: usize = size_of::<Entry<V>>() * 9 / 8 + LabelIndex::ENTRY_BYTES;
 
     /// Returns the number of entries. Their positions are below this number.
@@ -50,11 +50,12 @@ impl<V> LabelMap<V> {
         Some(&self[self.search(labels)? as usize])
     }
 
+    /// Finds the position of `labels` in the hash table, without using the hints.
     fn search(&self, labels: &Labels) -> Option<u32> {
         self.positions.find(labels, |position| self.labels(position as usize))
     }
 
-    /// Returns the position of `labels`.
+    /// Returns the position of `labels`, and records the order of lookups to speed up later calls.
     #[inline]
     pub fn find(&mut self, labels: &Labels) -> Option<usize> {
         let expected = self.entries.get(self.last).map_or(0, |entry| entry.next as usize);
@@ -66,10 +67,11 @@ impl<V> LabelMap<V> {
         Some(self.last)
     }
 
-    /// Adds an entry for `labels`, which must not have one yet, and returns its position.
+    /// Adds an entry for `labels`, which must not be in the map yet, and returns its position.
     pub fn push(&mut self, labels: Labels, value: V) -> usize {
         let position = self.entries.len();
         if position == self.entries.capacity() {
+            // Grow by an eighth instead of doubling, to limit unused capacity.
             self.entries.reserve_exact(position / 8 + 1);
         }
         debug_assert!(self.search(&labels).is_none());
@@ -143,6 +145,7 @@ mod tests {
                 let position = map.find(&labels);
                 prop_assert_eq!(position.map(|position| &map[position]), model.get(&key));
                 match position {
+                    // One of the four actions removes the key. The other three only look it up.
                     Some(position) if action == 0 => {
                         prop_assert_eq!(Some(map.swap_remove(position)), model.remove(&key));
                     }

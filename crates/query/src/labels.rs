@@ -1,8 +1,8 @@
 //! The labels of a series.
 //!
 //! Queries group and match thousands of label sets at every evaluation. To make that cheap, label
-//! sets share their labels, and each label stores its hash. The hash of a set is the sum of those
-//! hashes, so the hash of a subset needs neither the strings nor a copy.
+//! sets share their labels, and each label stores its hash. The hash of a set is the sum of its
+//! labels' hashes, so a subset can be hashed without reading the strings or copying the labels.
 
 use foldhash::quality::RandomState;
 use std::cmp::Ordering;
@@ -17,7 +17,7 @@ pub const METRIC_NAME: &str = "__name__";
 pub(crate) const BUCKET_BOUND: &str = "le";
 
 /// Returns `true` for the labels that hold a metric's name, type and unit. Most operations drop
-/// them.
+/// these labels.
 pub(crate) fn is_metadata(name: &str) -> bool {
     matches!(name, METRIC_NAME | "__type__" | "__unit__")
 }
@@ -35,8 +35,8 @@ const ARC_OVERHEAD: usize = 32;
 /// A label name and value.
 pub type Label = (Arc<str>, Arc<str>);
 
-/// A label that many label sets can share. Comparing a label with its clone is fast, because they
-/// have the same address.
+/// A label that many label sets can share. Comparing a label with its clone is fast, because both
+/// point to the same allocation.
 #[derive(Clone, Debug)]
 pub struct SharedLabel(Arc<Pair>);
 
@@ -45,7 +45,7 @@ struct Pair {
     name: Arc<str>,
     value: Arc<str>,
     hash: u64,
-    /// See [`is_metadata`].
+    /// The cached result of [`is_metadata`] for `name`.
     is_metadata: bool,
 }
 
@@ -77,7 +77,8 @@ impl SharedLabel {
     /// value are omitted.
     pub fn into_set(mut labels: Vec<SharedLabel>) -> Labels {
         labels.sort_by(|a, b| a.name().cmp(b.name()));
-        // The sort is stable, so the last label of a name comes last.
+        // `dedup_by` keeps the first of the labels with the same name, so swap each later label
+        // into that place. The sort is stable, so the label that was given last wins.
         labels.dedup_by(|later, kept| {
             let same = later.name() == kept.name();
             if same {
@@ -89,7 +90,7 @@ impl SharedLabel {
         Labels::from_sorted(labels.into())
     }
 
-    /// Returns `labels` extended by `added`, which replaces labels of the same name.
+    /// Returns `labels` extended by `added`. An added label replaces a label of the same name.
     pub fn add_to(labels: &Labels, added: &[SharedLabel]) -> Labels {
         SharedLabel::into_set([labels.pairs(), added].concat())
     }
@@ -144,8 +145,11 @@ pub struct Labels {
 /// their position is cached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum MetadataPosition {
+    /// The set has no metadata label.
     None,
+    /// The first label is the only metadata label.
     OnlyFirst,
+    /// There is a metadata label after the first label.
     Other,
 }
 
@@ -265,13 +269,13 @@ impl Labels {
     /// Returns the labels whose names `keep` accepts.
     pub(crate) fn filtered(&self, keep: impl Fn(&str) -> bool) -> Self {
         let pairs = self.pairs();
-        let first = pairs.iter().take_while(|label| !keep(label.name())).count();
-        let (dropped, rest) = pairs.split_at(first);
+        let dropped_count = pairs.iter().take_while(|label| !keep(label.name())).count();
+        let (dropped, rest) = pairs.split_at(dropped_count);
         let kept = rest.iter().filter(|label| keep(label.name()));
-        let count = kept.clone().count();
-        match u16::try_from(self.skipped as usize + first) {
+        let kept_count = kept.clone().count();
+        match u16::try_from(self.skipped as usize + dropped_count) {
             // Only leading labels are dropped, so the result can share `pairs`.
-            Ok(skipped) if count == rest.len() => {
+            Ok(skipped) if kept_count == rest.len() => {
                 let (hash, bytes) = hash_and_length(dropped);
                 Labels {
                     pairs: self.pairs.clone(),
@@ -298,7 +302,7 @@ impl Labels {
         hash_and_length(self.pairs().iter().filter(|label| keep(label.name()))).0
     }
 
-    /// Returns `true` if both sets have the same labels among those whose names `keep` accepts.
+    /// Returns `true` if both sets are equal after dropping the labels whose names `keep` rejects.
     pub(crate) fn agrees_with(&self, other: &Labels, keep: impl Fn(&str) -> bool) -> bool {
         let (mut mine, mut theirs) = (self.pairs(), other.pairs());
         loop {
@@ -333,8 +337,8 @@ impl Labels {
         }
     }
 
-    /// Returns `true` if dropping the name is known to remove the same labels from both sets. In
-    /// that case, dropping the name does not change how the sets compare.
+    /// Returns `true` if [`Labels::drop_name`] is known to remove the same labels from both sets.
+    /// In that case, dropping the name does not change how the sets compare.
     pub(crate) fn has_same_metadata(&self, other: &Labels) -> bool {
         match (self.metadata, other.metadata) {
             (MetadataPosition::None, MetadataPosition::None) => true,
@@ -356,7 +360,8 @@ impl Labels {
 
 /// Clones many label sets.
 ///
-/// Incrementing a reference count stalls on a cache miss, so the counts are prefetched.
+/// A clone increments a reference count, which stalls the CPU if that count is not in the cache.
+/// The counts of upcoming sets are therefore prefetched.
 pub fn clone_labels<'a>(
     all: impl Iterator<Item = &'a Labels> + Clone,
 ) -> impl Iterator<Item = Labels> {
@@ -402,6 +407,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
+    /// In sorted order. `A` sorts before the metadata labels, so those are not always first.
     const NAMES: [&str; 5] = ["A", METRIC_NAME, "__type__", "b", "c"];
 
     /// Builds a set in which `values[i]` is the length of the value of `NAMES[i]`. A length of zero

@@ -2,9 +2,9 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The process-wide PromQL dialect: which features queries can use, and which Prometheus version
-/// they follow where versions differ. [`Context::language`](crate::Context::language) sets it for
-/// a single request.
+/// A PromQL dialect: which features queries can use, and which Prometheus version they follow where
+/// versions differ. [`Language::apply`] sets the dialect for the whole process, and
+/// [`Context::language`](crate::Context::language) sets it for a single request.
 ///
 /// ```
 /// use tachometer::query::{Language, Query};
@@ -27,8 +27,8 @@ static PROMETHEUS_2: AtomicBool = AtomicBool::new(false);
 static EXPERIMENTAL: AtomicBool = AtomicBool::new(false);
 
 impl Language {
-    /// Makes this the process-wide dialect. It applies to queries that are parsed and settings that
-    /// are created afterwards.
+    /// Makes this the process-wide dialect. Queries that are already parsed and settings that
+    /// already exist are not affected.
     pub fn apply(self) {
         PROMETHEUS_2.store(self.prometheus_2, Ordering::Relaxed);
         EXPERIMENTAL.store(self.experimental, Ordering::Relaxed);

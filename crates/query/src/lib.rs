@@ -1,7 +1,8 @@
 //! PromQL evaluation over in-process series.
 //!
-//! Applications use `tachometer::query`, which has the overview. That module does not re-export
-//! the following items, which are for the other crates of tachometer:
+//! Applications use this crate through `tachometer::query`, whose documentation gives an overview.
+//! That module does not re-export the following items, which are for the other crates of
+//! tachometer:
 //!
 //! - [`current`], [`Request`], [`ResponseLimit`] and [`SharedLabel`] are for sources and for the
 //!   HTTP API.

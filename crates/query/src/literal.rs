@@ -1,7 +1,8 @@
 //! Parses Go string literals, which are used in PromQL and in templates.
 
-/// Parses the string literal at the start of `rest`. Returns its value and its length in the
-/// source, in bytes. Escape sequences are not interpreted between backticks.
+/// Parses the string literal at the start of `rest`. Returns its value, and the number of bytes
+/// that it occupies in `rest`, including the quotes. Escape sequences are not interpreted between
+/// backticks.
 pub fn quoted(rest: &str) -> Result<(String, usize), String> {
     let unterminated = || "unterminated quoted string".to_owned();
     let quote = rest.chars().next().ok_or_else(unterminated)?;
@@ -16,8 +17,8 @@ pub fn quoted(rest: &str) -> Result<(String, usize), String> {
             '\n' => break,
             '\\' => {
                 let Some((_, escaped)) = chars.next() else { break };
-                // Parses a character code that consists of `first` and the next `digit_count`
-                // characters.
+                // Parses the number in an escape sequence. Its digits are `first`, which was
+                // already consumed, followed by the next `digit_count` characters.
                 let mut code = |first: &str, digit_count: usize, radix: u32| {
                     let digits = chars.by_ref().take(digit_count).map(|(_, c)| c);
                     let digits: String = first.chars().chain(digits).collect();
@@ -35,7 +36,8 @@ pub fn quoted(rest: &str) -> Result<(String, usize), String> {
                     'f' => out.push(b'\x0c'),
                     'r' => out.push(b'\r'),
                     '\\' => out.push(b'\\'),
-                    // These escapes are single bytes, which may be part of a multi-byte character.
+                    // A hexadecimal (`\xc3`) or octal (`\303`) escape is a single byte, which may
+                    // be part of a multi-byte character.
                     'x' => out.push(code("", 2, 16)? as u8),
                     '0'..='3' => out.push(code(&escaped.to_string(), 2, 8)? as u8),
                     'u' | 'U' => {

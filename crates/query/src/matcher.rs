@@ -7,8 +7,8 @@ use regex::{Regex, RegexBuilder};
 use std::fmt;
 use tachometer_support::limits::MAX_QUERY_REGEX_BYTES;
 
-/// The number of automata and caches in a compiled regular expression. Each can reach the size
-/// limit.
+/// The number of automata and caches in a compiled regular expression. The `regex` crate limits the
+/// size of each part separately, so the total can be this many times the limit.
 const REGEX_PARTS: usize = 4;
 
 /// The comparison operator of a label matcher.
@@ -66,7 +66,7 @@ impl Matcher {
         let (regex, regex_bytes) = match op {
             MatchOp::Equal | MatchOp::NotEqual => (None, 0),
             MatchOp::Regex | MatchOp::NotRegex => {
-                let (regex, bytes) = anchored(value)?;
+                let (regex, bytes) = anchored_regex(value)?;
                 (Some(regex), bytes / REGEX_PARTS)
             }
         };
@@ -120,8 +120,8 @@ impl fmt::Debug for Matcher {
 }
 
 /// Compiles a regular expression that must match the whole text. Also returns its approximate size
-/// in bytes.
-pub(crate) fn anchored(pattern: &str) -> Result<(Regex, usize), QueryError> {
+/// in bytes, which is charged to the current request's memory limit.
+pub(crate) fn anchored_regex(pattern: &str) -> Result<(Regex, usize), QueryError> {
     // Compile the bare pattern first: `a)(b` is invalid, but would be valid inside the group that
     // anchoring adds.
     let compile_anchored =
@@ -137,7 +137,8 @@ pub(crate) fn anchored(pattern: &str) -> Result<(Regex, usize), QueryError> {
     Ok((regex, bytes))
 }
 
-/// Escapes each brace that does not start a repetition, because in Go `a{b}` matches literally.
+/// Escapes each opening brace that does not start a repetition such as `{2,3}`. Go, and so
+/// Prometheus, matches the braces in `a{b}` literally, whereas the `regex` crate rejects them.
 fn escape_literal_braces(pattern: &str) -> String {
     let is_repetition = |rest: &str| {
         let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
@@ -157,7 +158,8 @@ fn escape_literal_braces(pattern: &str) -> String {
 }
 
 /// Compiles a pattern and estimates its size in bytes. The `regex` crate does not report the size,
-/// so this tries size limits of 1/64, 1/16 and 1/4 of the maximum, and then the maximum.
+/// so the estimate is based on the smallest size limit within which the pattern compiles. The
+/// limits tried are 1/64, 1/16 and 1/4 of the maximum, and then the maximum.
 fn compile(pattern: &str) -> Result<(Regex, usize), regex::Error> {
     let mut limit = MAX_QUERY_REGEX_BYTES >> 6;
     loop {

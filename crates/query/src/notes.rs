@@ -1,4 +1,4 @@
-//! The annotations of query results.
+//! The annotations of query results: warnings, and informational messages called infos.
 
 use super::current::Scope;
 use super::distribution::Fit;
@@ -9,13 +9,13 @@ use std::cell::RefCell;
 use std::fmt::Display;
 use std::rc::Rc;
 
-/// The maximum number of warnings, and separately of info annotations.
+/// The maximum number of warnings. The same limit applies separately to infos.
 const MAX_ANNOTATIONS: usize = 10;
 
 /// Annotations on query results, without duplicates.
 ///
-/// Annotations that Prometheus also produces use its wording and include their position in the
-/// query.
+/// An annotation that Prometheus also produces has the same wording as in Prometheus, and ends with
+/// the position in the query to which it refers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Notes {
     /// Warnings that the result is probably not what was intended.
@@ -72,6 +72,7 @@ impl Annotations {
         self.add(|notes| &mut notes.infos, text);
     }
 
+    /// Appends `text` to the list that `list` selects, unless that list is full or already has it.
     fn add(&self, list: fn(&mut Notes) -> &mut Vec<String>, text: impl FnOnce() -> String) {
         let Some(notes) = &self.0 else { return };
         if list(&mut notes.borrow_mut()).len() >= MAX_ANNOTATIONS {
@@ -91,14 +92,14 @@ pub(crate) const MIXED_SAMPLES: &str = "encountered a mix of histograms and floa
 #[derive(Clone, Copy)]
 pub(crate) struct Annotator<'a> {
     /// The annotations of the whole request.
-    pub(crate) all: &'a Annotations,
+    pub(crate) annotations: &'a Annotations,
     pub(crate) query: &'a str,
     /// The byte offset in `query`, if it is known.
     pub(crate) at: Option<u32>,
 }
 
 impl Annotator<'_> {
-    /// Formats the position as ` (line:column)`.
+    /// Formats the position as ` (line:column)`, or returns an empty string if it is unknown.
     pub(crate) fn position(&self) -> String {
         let Some(at) = self.at else { return String::new() };
         let (line, column) = position(self.query, at as usize);
@@ -106,11 +107,11 @@ impl Annotator<'_> {
     }
 
     pub(crate) fn warn(&self, message: impl Display) {
-        self.all.warn(|| format!("PromQL warning: {message}{}", self.position()));
+        self.annotations.warn(|| format!("PromQL warning: {message}{}", self.position()));
     }
 
     pub(crate) fn inform(&self, message: impl Display) {
-        self.all.inform(|| format!("PromQL info: {message}{}", self.position()));
+        self.annotations.inform(|| format!("PromQL info: {message}{}", self.position()));
     }
 
     /// Adds a warning that names the metric of `labels`.
@@ -133,24 +134,24 @@ impl Annotator<'_> {
         }
     }
 
-    /// Adds an annotation if `operation` merged histograms with different layouts. Returns `None`
-    /// if they were incompatible.
+    /// Adds an annotation if `operation` merged histograms with different bucket layouts, as
+    /// reported by `fit`. Returns `None` if the layouts were incompatible.
     pub(crate) fn check_fit(&self, fit: Fit, operation: &str, labels: &Labels) -> Option<()> {
         match fit {
             Fit::Compatible => {}
-            Fit::Reconciled => self.reconciled(operation),
-            Fit::Incompatible => self.incompatible(labels),
+            Fit::Reconciled => self.inform_reconciled(operation),
+            Fit::Incompatible => self.warn_incompatible(labels),
         }
         (fit != Fit::Incompatible).then_some(())
     }
 
     /// Reports that `operation` kept only the bounds that two histograms share.
-    pub(crate) fn reconciled(&self, operation: &str) {
+    pub(crate) fn inform_reconciled(&self, operation: &str) {
         self.inform(format_args!("mismatched custom buckets were reconciled during {operation}"));
     }
 
     /// Warns that the histograms of a series cannot be merged.
-    pub(crate) fn incompatible(&self, labels: &Labels) {
+    pub(crate) fn warn_incompatible(&self, labels: &Labels) {
         let message =
             "vector contains a mix of histograms with exponential and custom buckets schemas";
         self.warn_about(labels, message);

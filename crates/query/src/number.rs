@@ -20,7 +20,7 @@ pub fn points(out: &mut String, samples: &[(i64, f64)], target_len: usize) -> us
     samples.len()
 }
 
-/// Appends milliseconds as seconds, with three decimals unless the result is a whole number.
+/// Appends milliseconds as seconds: 1500 becomes `1.500`, and 2000 becomes `2`.
 pub fn seconds(out: &mut String, ms: i64) {
     let (whole, rest) = (ms.unsigned_abs() / 1000, ms.unsigned_abs() % 1000);
     out.push_str(if ms < 0 { "-" } else { "" });
@@ -31,8 +31,8 @@ pub fn seconds(out: &mut String, ms: i64) {
     }
 }
 
-/// Appends the shortest representation of a number. It has an exponent if the magnitude is below
-/// 1e-6 (except for zero) or at least 1e21.
+/// Appends the shortest representation of a number. An exponent is used if the magnitude is nonzero
+/// and below 1e-6, or is at least 1e21.
 pub fn number(out: &mut String, value: f64) {
     let magnitude = value.abs();
     if !value.is_finite() || magnitude == 0.0 || (1e-6..1e21).contains(&magnitude) {
@@ -41,8 +41,8 @@ pub fn number(out: &mut String, value: f64) {
     scientific(out, value);
 }
 
-/// Formats a number as Go does without an exponent: `+Inf`, `-Inf`, `NaN`, or the shortest decimal
-/// that parses back to the same value.
+/// Formats a number like Go's `'f'` format, which has no exponent. The result is `+Inf`, `-Inf`,
+/// `NaN`, or the shortest decimal that parses back to the same value.
 pub fn number_text(value: f64) -> String {
     let mut text = String::new();
     write_number(&mut text, value);
@@ -72,16 +72,18 @@ pub fn scientific(out: &mut String, value: f64) {
     out.push_str(&with_exponent(value, None));
 }
 
-/// Formats a finite number like Go's `%e`, with `decimals` digits after the point or as many as it
-/// needs.
+/// Formats a finite number like Go's `%e`, with `decimals` digits after the point. If `decimals` is
+/// `None`, uses the fewest digits that identify the value.
 pub fn with_exponent(value: f64, decimals: Option<usize>) -> String {
     let (mantissa, exponent) = split_exponent(value, decimals);
     format!("{mantissa}e{exponent:+03}")
 }
 
-/// Formats a number like Go's `%g`, which has an exponent if that is below -4 or at least the
-/// precision. Without a precision, it has the fewest digits that identify the value, and an
-/// exponent from 1e6 on.
+/// Formats a number like Go's `%g`, with at most `precision` significant digits. Scientific
+/// notation is used if the exponent is below -4, or is at least the precision.
+///
+/// If `precision` is `None`, uses the fewest digits that identify the value. Scientific notation is
+/// then used if the exponent is below -4, or is at least 6.
 pub fn general(value: f64, precision: Option<usize>) -> String {
     let digits = precision.map(|precision| precision.max(1));
     let (mantissa, exponent) = split_exponent(value, digits.map(|digits| digits - 1));
@@ -97,7 +99,8 @@ pub fn general(value: f64, precision: Option<usize>) -> String {
     }
 }
 
-/// Returns the mantissa and the exponent, which is 0 if the value is not finite.
+/// Returns the mantissa and the exponent of `value` in scientific notation. The exponent is 0 if
+/// the value is not finite.
 fn split_exponent(value: f64, decimals: Option<usize>) -> (String, i32) {
     let text = match decimals {
         Some(decimals) => format!("{value:.decimals$e}"),

@@ -96,8 +96,9 @@ impl Node {
 
     /// Returns `true` if evaluation cannot fail on any data, except by exceeding a limit.
     ///
-    /// That holds if no operator matches two vectors, and each selector names a single metric, so
-    /// that dropping the metric name cannot create duplicate series. The check is conservative.
+    /// Evaluation can fail when an operator matches two vectors, or when dropping the metric name
+    /// creates duplicate series. This therefore requires that no operator has two vector operands,
+    /// and that each selector names a single metric. The check is conservative.
     pub(crate) fn is_infallible(&self) -> bool {
         match self.bare() {
             Node::Number(_) => true,
@@ -131,17 +132,20 @@ impl Node {
         }
     }
 
-    /// Appends the matchers of each selector to `out`, with how far back the selector reads in
-    /// milliseconds. `outer_ms` is the distance that enclosing subqueries add.
+    /// Appends the matchers of each selector to `out`, together with the selector's offset plus its
+    /// range in milliseconds. `outer_ms` is added to that distance, and holds the offsets and
+    /// ranges of the enclosing subqueries.
     pub(crate) fn selectors<'a>(&'a self, outer_ms: i64, out: &mut Vec<(&'a [Matcher], i64)>) {
         let back_ms = |shift: Shift, range_ms| {
             outer_ms.saturating_add(shift.offset_ms).saturating_add(range_ms)
         };
         match self {
             Node::Number(_) | Node::Text(_) => {}
-            Node::Selector(expr) => out.extend(expr.all().map(|all| (all, back_ms(expr.shift, 0)))),
+            Node::Selector(expr) => {
+                out.extend(expr.alternatives().map(|list| (list, back_ms(expr.shift, 0))));
+            }
             Node::Matrix(expr, range_ms) => {
-                out.extend(expr.all().map(|all| (all, back_ms(expr.shift, *range_ms))));
+                out.extend(expr.alternatives().map(|list| (list, back_ms(expr.shift, *range_ms))));
             }
             Node::Subquery(expr) => expr.inner.selectors(back_ms(expr.shift, expr.range_ms), out),
             Node::Paren(inner) | Node::Negate(inner) => inner.selectors(outer_ms, out),
@@ -162,7 +166,8 @@ impl Node {
         }
     }
 
-    /// Returns the operator and the number that the expression's values are compared with.
+    /// Returns the operator and the number that the expression's values are compared with. For
+    /// `a > 5`, `5 < a` and `a > 5 and b`, this is `(">", 5.0)`.
     pub(crate) fn threshold(&self) -> Option<(&'static str, f64)> {
         let Node::Binary(binary) = self.bare() else { return None };
         match (binary.op, binary.lhs.number(), binary.rhs.number()) {
@@ -173,6 +178,7 @@ impl Node {
         }
     }
 
+    /// Returns the value of a number literal, which may be negated or in parentheses.
     fn number(&self) -> Option<f64> {
         match self.bare() {
             Node::Number(number) => Some(*number),
@@ -187,8 +193,8 @@ impl Node {
 pub struct Selector {
     /// The matchers that a series must satisfy.
     pub matchers: Arc<[Matcher]>,
-    /// The alternative matcher lists that follow each `or` in the braces. Each includes the metric
-    /// name.
+    /// The alternative matcher lists that follow each `or` in the braces, as in
+    /// `up{a="1" or b="2"}`. A metric name before the braces is repeated in each list.
     pub others: Vec<Arc<[Matcher]>>,
     /// Whether the first matcher is a metric name that was written before the braces.
     pub is_named: bool,
@@ -201,8 +207,9 @@ pub struct Selector {
 }
 
 impl Selector {
-    /// Returns the alternative matcher lists. A series is selected if it satisfies any one of them.
-    pub(crate) fn all(&self) -> impl Iterator<Item = &[Matcher]> {
+    /// Returns `matchers` and each list in `others`. A series is selected if it satisfies any one
+    /// of these lists.
+    pub(crate) fn alternatives(&self) -> impl Iterator<Item = &[Matcher]> {
         std::iter::once(&self.matchers).chain(&self.others).map(|matchers| &**matchers)
     }
 }
@@ -213,7 +220,7 @@ pub enum Ends {
     /// The first and last samples within the range are used.
     #[default]
     Samples,
-    /// `anchored`: the last sample before the boundary is used.
+    /// `anchored`: the last sample at or before the boundary is used.
     Anchored,
     /// `smoothed`: the value is interpolated linearly between the samples on either side of the
     /// boundary.
@@ -291,8 +298,8 @@ impl Binary {
         self.op.is_comparison() && !self.return_bool
     }
 
-    /// Returns `true` if the right operand need not be evaluated when the left one is empty: the
-    /// result is then empty, and skipping the right operand cannot hide an error.
+    /// Returns `true` if the right operand can be skipped when the left operand is empty. This
+    /// requires that the result is then always empty, and that the right operand cannot fail.
     pub(crate) fn skips_rhs_if_empty(&self) -> bool {
         matches!(self.op, Op::And | Op::Unless) && self.rhs.is_infallible()
     }
@@ -301,11 +308,14 @@ impl Binary {
 /// How the series of two vectors are matched.
 #[derive(Clone, Debug)]
 pub struct Matching {
+    /// The labels that must be equal, from `on` or `ignoring`.
     pub labels: Grouping,
     pub side: ManySide,
-    /// Labels that results copy from the "one" side.
+    /// The labels listed in `group_left` or `group_right`. Results copy them from the "one" side of
+    /// the many-to-one match.
     pub include: Vec<String>,
-    /// The values that replace a missing series on the left and on the right.
+    /// The values from the `fill` modifiers, which replace a missing series on the left and on the
+    /// right.
     pub fill: [Option<f64>; 2],
 }
 
@@ -317,7 +327,7 @@ impl Matching {
     }
 
     /// Returns `true` if there is a fill value for either side.
-    pub(crate) fn fills(&self) -> bool {
+    pub(crate) fn has_fill(&self) -> bool {
         self.fill != [None; 2]
     }
 }
@@ -352,8 +362,8 @@ impl Grouping {
         }
     }
 
-    /// Returns `true` if this label is part of the grouping key. The metric name is only part of it
-    /// if `by` or `on` lists it.
+    /// Returns `true` if this label is part of the grouping key. The metric's name, type and unit
+    /// are only part of the key if `by` or `on` lists them.
     pub(crate) fn keeps(&self, name: &str) -> bool {
         self.includes(name) && !(matches!(self, Grouping::Without(_)) && is_metadata(name))
     }
@@ -414,9 +424,10 @@ const AGGREGATE_OPS: [(&str, AggregateOp); 14] = [
 /// How much of each selected histogram the enclosing expression needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Needs {
+    /// Histograms are loaded in full.
     #[default]
     All,
-    /// Only the existence of histograms matters. Each histogram is replaced by its count.
+    /// Only the existence of histograms matters, so each histogram may be replaced by its count.
     Presence,
     /// Histograms are skipped.
     FloatsOnly,

@@ -26,25 +26,28 @@ pub struct ResponseLimit {
     pub error: QueryError,
 }
 
-/// Accounts for the memory, samples and time that a request uses: for its selectors, subqueries,
-/// intermediate results and response.
+/// Accounts for the memory, samples and time that a request uses. This covers the request's
+/// selectors, subqueries, intermediate results and response.
 #[derive(Debug)]
 pub struct Request {
     settings: Settings,
     max_bytes: Cell<usize>,
     /// The elapsed time of `settings.clock` at which the request times out.
     deadline: Duration,
-    /// Has no strong references once the client has disconnected.
+    /// A token that has no strong references once the client has disconnected. It is `None` if the
+    /// request has no client, as for a rule or a query by the application.
     client: Option<Weak<()>>,
+    /// The number of samples read so far.
     samples: Cell<u64>,
+    /// The memory currently in use.
     bytes: Cell<usize>,
-    /// See [`Request::measure_peak`].
-    peak: Cell<usize>,
+    /// The highest value of `bytes`; see [`Request::measure_peak`].
+    peak_bytes: Cell<usize>,
     response: RefCell<Option<ResponseLimit>>,
     /// The request's share of the memory budget for all requests.
     room: RefCell<Room>,
     /// The most bytes reserved in `room` so far. The reservation never shrinks.
-    reserved: Cell<usize>,
+    reserved_bytes: Cell<usize>,
     /// Whether a memory limit was exceeded, so that the data read may be incomplete.
     is_exhausted: Cell<bool>,
     /// Whether a source has left data out, or `None` outside [`Request::without_waiting`].
@@ -62,10 +65,10 @@ impl Request {
             client,
             samples: Cell::new(0),
             bytes: Cell::new(0),
-            peak: Cell::new(0),
+            peak_bytes: Cell::new(0),
             response: RefCell::default(),
             room: RefCell::default(),
-            reserved: Cell::new(0),
+            reserved_bytes: Cell::new(0),
             is_exhausted: Cell::new(false),
             is_incomplete: Cell::new(None),
         })
@@ -88,9 +91,9 @@ impl Request {
 
     /// Calls `work`, and returns its result and the largest number of bytes in use meanwhile.
     pub(crate) fn measure_peak<R>(&self, work: impl FnOnce() -> R) -> (R, usize) {
-        let outer_peak = self.peak.replace(self.bytes());
+        let outer_peak = self.peak_bytes.replace(self.bytes());
         let result = work();
-        (result, self.peak.replace(outer_peak))
+        (result, self.peak_bytes.replace(outer_peak))
     }
 
     pub(crate) fn is_exhausted(&self) -> bool {
@@ -148,25 +151,25 @@ impl Request {
     }
 
     /// Releases the memory charged since [`Request::bytes`] returned `before`, except for `kept`
-    /// bytes.
+    /// bytes. The memory in use becomes `before + kept`, and the call fails if that is too much.
     #[inline]
     pub fn release_since(&self, before: usize, kept: usize) -> Result<()> {
         let bytes = before.saturating_add(kept);
         self.bytes.set(bytes);
-        self.peak.set(self.peak.get().max(bytes));
-        if !self.is_exhausted.get() && bytes <= self.reserved.get().min(self.max_bytes.get()) {
+        self.peak_bytes.set(self.peak_bytes.get().max(bytes));
+        if !self.is_exhausted.get() && bytes <= self.reserved_bytes.get().min(self.max_bytes()) {
             return Ok(());
         }
         self.reserve()
     }
 
-    /// Grows the reservation in the shared memory budget to the bytes in use. Fails if they exceed
-    /// that budget or the request's own limit.
+    /// Grows the reservation in the shared memory budget to cover the memory in use. Fails if that
+    /// memory exceeds the shared budget or the request's own limit.
     fn reserve(&self) -> Result<()> {
         if !self.is_exhausted.get() && self.bytes() <= self.max_bytes.get() {
             let result = self.reserve_in(&mut self.room.borrow_mut(), self.bytes());
             result.inspect_err(|_| self.is_exhausted.set(true))?;
-            self.reserved.set(self.bytes());
+            self.reserved_bytes.set(self.bytes());
             return Ok(());
         }
         self.is_exhausted.set(true);
@@ -200,8 +203,8 @@ impl Request {
         })
     }
 
-    /// Like [`Request::release_since`], but lets the request continue after one of its parts
-    /// exceeded the limit.
+    /// Like [`Request::release_since`], but also clears an earlier failure. The request can then
+    /// continue after one of its parts exceeded the memory limit.
     pub fn recover(&self, before: usize, kept: usize) {
         self.is_exhausted.set(false);
         self.bytes.set(before.saturating_add(kept));
@@ -241,11 +244,11 @@ impl Request {
     /// Like [`Request::check`], but also times out at `deadline`. `limit` is the timeout that the
     /// error reports.
     pub(crate) fn check_until(&self, deadline: Duration, limit: Duration) -> Result<()> {
-        let mut waited = false;
+        let mut has_waited = false;
         loop {
             self.check_client()?;
             if self.settings.clock.elapsed() > deadline.min(self.deadline) {
-                return Err(if waited {
+                return Err(if has_waited {
                     let reason = "queries have exhausted their CPU budget; retry later, query less data, or raise \
                                   the budget's processor limit";
                     QueryError::Unavailable { reason: reason.to_owned() }
@@ -254,7 +257,7 @@ impl Request {
                 });
             }
             let Some(wait) = query_wait() else { return Ok(()) };
-            waited = true;
+            has_waited = true;
             std::thread::sleep(wait.min(BUDGET_POLL_INTERVAL));
         }
     }

@@ -1,5 +1,5 @@
-//! Builds one result series for each selected series, and rejects a result that is too large before
-//! allocating its memory.
+//! Builds one result series for each selected series. A result that would be too large is rejected
+//! before its memory is allocated.
 
 use super::answer::SampleRange;
 use super::error::{QueryError, Result};
@@ -10,8 +10,8 @@ use super::value::StepSeries;
 /// The size that a partial result must reach before its final size is projected.
 const MIN_BYTES_TO_PROJECT: usize = 2 << 20;
 
-/// A result that is projected to reach this size, or the limit on points, is measured before it
-/// grows further.
+/// If a result is projected to reach this size, or to exceed the limit on points, its exact size is
+/// measured before it grows further.
 const LARGE_RESULT_BYTES: usize = 32 << 20;
 
 /// The part of a result that comes from one series.
@@ -23,14 +23,15 @@ pub(crate) trait Part {
 impl Evaluation<'_> {
     /// Calls `make` for each of `series` and returns the parts that have points.
     ///
-    /// If the result is likely to be large, the remaining parts are first made and discarded one at
-    /// a time, to find out whether they fit. This slows down large queries, but it lets a query
-    /// that is too large fail without first allocating all the memory that the request allows.
-    pub(crate) fn collect<S, P: Part>(
+    /// If the result is likely to be large, its size is measured first: each remaining part is
+    /// made, counted and discarded. Making those parts twice slows down large queries, but a query
+    /// that is too large then fails without first allocating all the memory that it is allowed.
+    pub(crate) fn map_series<S, P: Part>(
         &mut self,
         series: &[S],
         mut make: impl FnMut(&mut Self, &S) -> Result<P>,
     ) -> Result<Vec<P>> {
+        // Makes one part, adds its points to `points`, and charges its memory to the request.
         let mut make_counted = |evaluation: &mut Self, input: &S, points: &mut usize| {
             let bytes_before = evaluation.request.bytes();
             let mut part = make(evaluation, input)?;
@@ -45,8 +46,8 @@ impl Evaluation<'_> {
         for (done, input) in series.iter().enumerate() {
             let (bytes, samples) = (self.request.bytes(), self.request.samples());
             let result_bytes = bytes - start_bytes;
-            // `points > done` excludes results with at most one point per series, which are no
-            // larger than the list of selected series.
+            // Project the final size from the `done` series so far. `points > done` excludes
+            // results with at most one point per series, which are no larger than `series` itself.
             if !is_measured
                 && points > done
                 && result_bytes >= MIN_BYTES_TO_PROJECT
@@ -57,6 +58,7 @@ impl Evaluation<'_> {
                 for remaining in &series[done..] {
                     make_counted(self, remaining, &mut total_points)?;
                 }
+                // The parts fit. They are made again below, so do not count them twice.
                 self.request.rewind(bytes, samples);
                 is_measured = true;
             }

@@ -1,5 +1,5 @@
 //! Evaluates instant selectors, and the windows of range selectors and subqueries. Each selector
-//! reads the source once for all steps.
+//! reads the source once for all steps (evaluation times).
 
 use super::answer::{InstantSample, SampleRange};
 use super::distribution::Distribution;
@@ -15,6 +15,8 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 impl Evaluation<'_> {
+    /// Returns the series that match the selector or any of its `or` alternatives, sorted by labels
+    /// and without duplicates.
     fn select(
         &mut self,
         selector: &Selector,
@@ -42,26 +44,27 @@ impl Evaluation<'_> {
         timestamps: bool,
     ) -> Result<Vec<StepSeries>> {
         let fixed_time = self.fixed_time(&selector.shift);
+        // The times at which to look up a sample. With `@`, all steps share a single lookup.
         let lookups = match fixed_time {
             Some(time) => Steps { start_ms: time, step_ms: 1, count: 1 },
             None => self.steps,
         };
         let offset_ms = selector.shift.offset_ms;
-        let first = lookups.start_ms.saturating_sub(offset_ms);
-        let last = lookups.end_ms().saturating_sub(offset_ms);
-        let from = self.settings.oldest(first, self.settings.lookback_ms());
+        let first_ms = lookups.start_ms.saturating_sub(offset_ms);
+        let last_ms = lookups.end_ms().saturating_sub(offset_ms);
+        let from_ms = self.settings.oldest_ms(first_ms, self.settings.lookback_ms());
         let (_, margin_after) = self.margin(selector.ends);
         if lookups.count == 1
             && margin_after == 0
             && selector.others.is_empty()
-            && let Some(latest) = self.source.latest(&selector.matchers, from, last)?
+            && let Some(latest) = self.source.latest(&selector.matchers, from_ms, last_ms)?
         {
             return self.latest_to_vector(latest, timestamps);
         }
-        let last = last.saturating_add(margin_after);
+        let last_ms = last_ms.saturating_add(margin_after);
         let (mut floats, mut histograms) = (Vec::new(), Vec::new());
-        let selected = self.select(selector, from, last)?;
-        self.collect(&selected, |evaluation, series| {
+        let selected = self.select(selector, from_ms, last_ms)?;
+        self.map_series(&selected, |evaluation, series| {
             let labels = series.labels().clone();
             if evaluation.needs == Needs::FloatsOnly && series.content() == Content::Histograms {
                 evaluation.skipped_histograms = true;
@@ -70,17 +73,18 @@ impl Evaluation<'_> {
             let bytes_before = evaluation.request.bytes();
             floats.clear();
             histograms.clear();
-            series.floats(from, last, &mut floats);
+            series.floats(from_ms, last_ms, &mut floats);
             if series.content() != Content::Floats {
                 match lookups.count {
                     1 if margin_after == 0 => {
-                        histograms.extend(series.latest_histogram(from, last))
+                        histograms.extend(series.latest_histogram(from_ms, last_ms))
                     }
                     _ if timestamps || evaluation.needs == Needs::Presence => {
-                        series.counts(from, last, &mut floats);
+                        // Only the times matter, so read each histogram's count as a float.
+                        series.counts(from_ms, last_ms, &mut floats);
                         floats.sort_by_key(|(time, _)| *time);
                     }
-                    _ => series.histograms(from, last, &mut histograms),
+                    _ => series.histograms(from_ms, last_ms, &mut histograms),
                 }
             }
             evaluation.count_loaded(bytes_before, &floats, &histograms)?;
@@ -88,8 +92,8 @@ impl Evaluation<'_> {
                 evaluation.last_samples(&lookups, offset_ms, &floats, &histograms, timestamps);
             if selector.ends == Ends::Smoothed && !timestamps {
                 floats.retain(|(_, value)| !is_stale(*value));
-                points =
-                    evaluation.smoothed(selector, &labels, &lookups, &floats, &histograms, points);
+                points = evaluation
+                    .smooth_points(selector, &labels, &lookups, &floats, &histograms, points);
             }
             evaluation.count_work(lookups.count)?;
             if fixed_time.is_some() {
@@ -110,8 +114,8 @@ impl Evaluation<'_> {
         let bytes: usize = histograms.iter().map(|(_, histogram)| histogram.bytes()).sum();
         self.request
             .release_since(bytes_before, floats.capacity() * size_of::<(i64, f64)>() + bytes)?;
-        let weight = histograms.iter().map(|(_, histogram)| histogram.buckets().len() + 1);
         // A histogram counts as one sample per bucket, plus one.
+        let weight = histograms.iter().map(|(_, histogram)| histogram.buckets().len() + 1);
         self.count_samples(floats.len() + weight.sum::<usize>())
     }
 
@@ -130,12 +134,13 @@ impl Evaluation<'_> {
             }
             let value = if timestamps { Sample::Float(time_ms as f64 / 1000.0) } else { value };
             let points = repeated(&[Point { step: 0, value }], self.steps.count);
-            self.keep(&mut vector, StepSeries { labels, points })?;
+            self.push_series(&mut vector, StepSeries { labels, points })?;
         }
         Ok(vector)
     }
 
-    /// Returns, for each step, the last sample within the lookback period unless it is stale.
+    /// Returns, for each step, the last sample within the lookback period. A step has no point if
+    /// that sample is a staleness marker.
     fn last_samples(
         &self,
         steps: &Steps,
@@ -148,7 +153,7 @@ impl Evaluation<'_> {
         let (mut float_end, mut histogram_end) = (0, 0);
         for (step, time) in steps.times().enumerate() {
             let to = time.saturating_sub(offset_ms);
-            let from = self.settings.oldest(to, self.settings.lookback_ms());
+            let from = self.settings.oldest_ms(to, self.settings.lookback_ms());
             float_end += floats[float_end..].iter().take_while(|(time, _)| *time <= to).count();
             let remaining = histograms[histogram_end..].iter();
             histogram_end += remaining.take_while(|(time, _)| *time <= to).count();
@@ -197,9 +202,9 @@ impl Evaluation<'_> {
         Ok(windows)
     }
 
-    /// Returns the window of `length_ms` that a selector reads at the first step. Returns `None` if
-    /// the selector has alternatives, `anchored` or `smoothed`, which the fast paths of sources do
-    /// not support.
+    /// Returns the window of `length_ms` that a selector reads at the first step, for use with
+    /// shortcuts such as `Source::ends`. Returns `None` if the selector has `or` alternatives,
+    /// `anchored` or `smoothed`, because those shortcuts do not support them.
     pub(crate) fn simple_span(&self, selector: &Selector, length_ms: i64) -> Option<Span> {
         if selector.ends != Ends::Samples || !selector.others.is_empty() {
             return None;
@@ -232,12 +237,14 @@ fn repeated(points: &[Point], count: usize) -> Points {
     (0..count).map(|step| Point { step: step as u32, value: point.value.clone() }).collect()
 }
 
-/// A range vector: series, and for each step the window over them.
+/// A range vector: its series, and the parameters that determine the window at each step.
 pub(crate) struct Windows {
     pub(crate) series: Vec<Arc<dyn Series>>,
     pub(crate) range_ms: i64,
     offset_ms: i64,
+    /// The time of the `@` modifier, in milliseconds.
     fixed_time: Option<i64>,
+    /// The `anchored` or `smoothed` modifier, if any.
     pub(crate) ends: Ends,
     /// How far before and after each window samples are also read, in milliseconds.
     pub(crate) margin: (i64, i64),
@@ -267,6 +274,7 @@ impl Windows {
 /// A series produced by a subquery.
 struct SubquerySeries(SampleRange);
 
+/// Returns the samples whose times are in `from..=to`.
 fn within<T: Clone>(all: &[(i64, T)], from: i64, to: i64) -> &[(i64, T)] {
     let first = all.partition_point(|(time, _)| *time < from);
     let end = all.partition_point(|(time, _)| *time <= to);

@@ -18,8 +18,8 @@ pub const DEFAULT_LOOKBACK: Duration = Duration::from_secs(300);
 /// The defaults come from Prometheus and from the process-wide [`Bounds`] and [`Language`].
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The lookback period: the maximum age of a series' last sample at the evaluation time.
-    /// Defaults to 5 minutes.
+    /// The lookback period. A selector returns a series only if its last sample is no older than
+    /// this at the evaluation time. Defaults to 5 minutes.
     pub lookback: Duration,
     /// The step of subqueries that do not specify one. Defaults to one minute, like the Prometheus
     /// evaluation interval.
@@ -34,7 +34,8 @@ pub struct Settings {
     /// - A series that began within a range is not extrapolated past its beginning, even if it is a
     ///   histogram.
     /// - Values within an exponential bucket are interpolated logarithmically.
-    /// - A vector match counts even if a comparison filters it out.
+    /// - A pair of series that a comparison filters out still counts as a match, so it can cause a
+    ///   "multiple matches" error.
     pub left_open: bool,
     /// The timeout for an evaluation; see [`DEFAULT_QUERY_TIME_LIMIT`].
     pub time_limit: Duration,
@@ -47,7 +48,7 @@ pub struct Settings {
     pub clock: Arc<dyn Clock>,
 }
 
-/// Process-wide limits for each query request. A listener or a request's
+/// Process-wide limits for each query request. An HTTP listener or a request's
 /// [`Context`](crate::Context) can override them.
 ///
 /// ```
@@ -108,7 +109,7 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Returns the deadline of an evaluation that starts now.
+    /// Returns the deadline of an evaluation that starts now, as an elapsed time of `clock`.
     pub(crate) fn deadline(&self) -> Duration {
         self.clock.elapsed().saturating_add(self.time_limit)
     }
@@ -122,7 +123,7 @@ impl Settings {
     }
 
     /// Returns the oldest time in a window of `length_ms` that ends at `to_ms`.
-    pub(crate) fn oldest(&self, to_ms: i64, length_ms: i64) -> i64 {
+    pub(crate) fn oldest_ms(&self, to_ms: i64, length_ms: i64) -> i64 {
         to_ms.saturating_sub(length_ms).saturating_add(i64::from(self.left_open))
     }
 }

@@ -70,9 +70,11 @@ pub trait Source: Send + Sync {
     /// `from_ms..=to_ms`, for each series that satisfies all `matchers` and has samples there. The
     /// order is unspecified.
     ///
-    /// This is all that `rate` needs in an instant query, so it is an optimization for sources that
-    /// know these values without reading every sample. It must agree with the samples of the
-    /// series, and must return `None` if the selection includes histograms. Returning `None` makes
+    /// These values are all that `rate` needs in an instant query, so this method is an
+    /// optimization for sources that can provide them without reading every sample. The values must
+    /// agree with the samples of the series.
+    ///
+    /// The method must return `None` if the selection includes histograms. Returning `None` makes
     /// the evaluator call [`Source::select`] and read each series instead.
     ///
     /// # Errors
@@ -157,14 +159,16 @@ pub trait Source: Send + Sync {
         None
     }
 
-    /// Returns `true` if [`Source::evaluate`] may return a result. In that case, a source layered
-    /// on top of this one must first check whether a query selects any of its own series.
+    /// Returns `true` if [`Source::evaluate`] may return a result.
+    ///
+    /// A wrapper that adds series to such a source must not forward a query that selects any of the
+    /// added series, because the wrapped source does not have them.
     fn evaluates(&self) -> bool {
         false
     }
 
-    /// Returns this source as a [`Bind`], if rules can be bound to its series. This is not part of
-    /// the public API.
+    /// Returns this source as a [`Bind`] if it supports that trait, which lets rules keep their
+    /// selected series between evaluations. This method is not part of the public API.
     #[doc(hidden)]
     fn as_bind(&self) -> Option<&dyn Bind> {
         None
@@ -343,8 +347,8 @@ pub trait Series: Send + Sync {
     /// Returns the observation count of the histogram at `time_ms`.
     ///
     /// `rate` calls this for the first histogram in a window, so that a recently started series is
-    /// not extrapolated below zero. A source that can cheaply determine that the count is at least
-    /// `enough` may return any number that is at least `enough`.
+    /// not extrapolated below zero. The exact count only matters if it is below `enough`.
+    /// Otherwise, a source may save work by returning any number that is at least `enough`.
     fn values_at(&self, time_ms: i64, enough: f64) -> f64 {
         let _ = enough;
         self.latest_histogram(time_ms, time_ms)
@@ -380,7 +384,7 @@ impl Ends {
 /// The increase of a cumulative histogram within a window.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Increase {
-    /// The time of the first histogram in the window, which is the baseline for `delta`.
+    /// The time of the first histogram in the window, from which the increase is measured.
     pub first_ms: i64,
     /// The time of the last histogram in the window.
     pub last_ms: i64,
@@ -401,8 +405,9 @@ impl Increase {
         }
         let mut delta = Distribution::clone(last);
         let was_reset = |pair: &&[(i64, Arc<Distribution>)]| pair[1].1.is_reset_of(&pair[0].1);
-        // If the second histogram is a reset, the first is ignored: it does not contribute to the
-        // increase, and it may have a different layout.
+        // The increase is the last histogram minus the first, plus the histogram before each reset.
+        // If the second histogram is a reset, the first would be both subtracted and added. It is
+        // skipped instead, because it may have a different layout.
         if !was_reset(&&all[..2]) {
             delta.sub(first);
         }

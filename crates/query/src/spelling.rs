@@ -9,7 +9,8 @@ pub fn nearest<'a>(name: &str, names: impl IntoIterator<Item = &'a str>) -> Opti
     let (mut nearest, mut best) = (None, 0.5);
     for candidate in names {
         let other = candidate.to_lowercase();
-        // The edit distance is slow to compute, and is at least the difference in length.
+        // The edit distance is slow to compute, but it is at least the difference in length. Skip a
+        // candidate whose length alone makes it less similar than the best one so far.
         let (a, b) = (name.chars().count(), other.chars().count());
         if 1.0 - a.abs_diff(b) as f64 / (a.max(b) as f64) < best {
             continue;

@@ -14,8 +14,8 @@ pub type TimedValue = (i64, f64);
 /// Computes the simple moving average: for each sample, the mean over a window of `window_ms` that
 /// ends at that sample.
 ///
-/// This takes time linear in the number of samples, unless some are infinite or NaN. Near the start
-/// of the series, a window covers only the samples that exist so far.
+/// The running time is linear in the number of samples, unless some values are infinite or NaN.
+/// Near the start of the series, a window covers only the samples that exist so far.
 ///
 /// ```
 /// use tachometer::query::statistics::simple_moving_average;
@@ -25,32 +25,33 @@ pub type TimedValue = (i64, f64);
 pub fn simple_moving_average(samples: &[TimedValue], window_ms: i64) -> Vec<TimedValue> {
     let mut first = 0;
     let mut out = Vec::with_capacity(samples.len());
-    let mut window = Sum::default();
-    let mut non_finite = 0usize;
-    // Infinities and NaN cannot be subtracted from a sum again, so they are only counted.
+    // The window's finite values are summed. Infinities and NaN are only counted, because they
+    // could not be subtracted from the sum when they leave the window.
+    let mut window_sum = Sum::default();
+    let mut non_finite_count = 0usize;
     for (index, &(time, value)) in samples.iter().enumerate() {
         if value.is_finite() {
-            window.add(value)
+            window_sum.add(value)
         } else {
-            non_finite += 1
+            non_finite_count += 1
         }
         while samples[first].0 <= time.saturating_sub(window_ms) && first < index {
             let expired = samples[first].1;
             if expired.is_finite() {
-                window.add(-expired)
+                window_sum.add(-expired)
             } else {
-                non_finite -= 1
+                non_finite_count -= 1
             }
             first += 1;
         }
-        if non_finite == 0 && window.total().is_finite() {
-            out.push((time, window.total() / (index - first + 1) as f64));
+        if non_finite_count == 0 && window_sum.total().is_finite() {
+            out.push((time, window_sum.total() / (index - first + 1) as f64));
             continue;
         }
         // The window has a non-finite value or its sum overflowed. Average it directly and rebuild
         // the sum.
         let values = samples[first..=index].iter().map(|(_, value)| *value);
-        window = Sum::of(values.clone().filter(|value| value.is_finite()));
+        window_sum = Sum::of(values.clone().filter(|value| value.is_finite()));
         out.push((time, Mean::of(values).mean()));
     }
     out
@@ -91,10 +92,10 @@ pub fn exponential_moving_average(samples: &[TimedValue], half_life_ms: i64) -> 
 /// ```
 pub fn correlation(a: &[TimedValue], b: &[TimedValue]) -> Option<f64> {
     let mut pairs = Vec::new();
-    let mut others = b.iter().peekable();
+    let mut b_samples = b.iter().peekable();
     for (time, value) in a {
-        while others.next_if(|(other, _)| other < time).is_some() {}
-        if let Some((_, other)) = others.next_if(|(other, _)| other == time) {
+        while b_samples.next_if(|(other, _)| other < time).is_some() {}
+        if let Some((_, other)) = b_samples.next_if(|(other, _)| other == time) {
             pairs.push((*value, *other));
         }
     }

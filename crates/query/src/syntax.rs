@@ -6,7 +6,8 @@ use crate::{Matcher, Query};
 
 /// Reads the structure of a parsed [`Query`].
 pub trait Inspect {
-    /// Returns the root of the syntax tree. Its `Display` form is that of the Prometheus API.
+    /// Returns the root of the syntax tree. Its `Display` implementation formats the query as the
+    /// Prometheus API does.
     fn root(&self) -> &Node;
 
     /// Estimates the size of the compiled regular expressions in the selectors.
@@ -19,7 +20,9 @@ pub trait Inspect {
         self.root().returns() == Type::Vector
     }
 
-    /// Returns `true` if the query can be an operand without parentheses.
+    /// Returns `true` if the query's text can be embedded in a larger expression without
+    /// parentheses. That holds for a call, an aggregation, and an instant selector that has no
+    /// `offset` or `@`.
     fn is_operand(&self) -> bool {
         match self.root().bare() {
             Node::Selector(selector) => selector.shift.is_none(),
@@ -28,8 +31,9 @@ pub trait Inspect {
         }
     }
 
-    /// Returns the matchers if the query is a single selector. If the selector has alternatives, as
-    /// in `{a="1" or b="2"}`, these are only the matchers of the first one.
+    /// Returns the matchers if the query is a single instant selector without `offset` or `@`. If
+    /// the selector has alternatives, as in `{a="1" or b="2"}`, returns only the matchers of the
+    /// first alternative.
     fn matchers(&self) -> Option<&[Matcher]> {
         match self.root().bare() {
             Node::Selector(selector) if self.is_operand() => Some(&selector.matchers),
@@ -37,8 +41,9 @@ pub trait Inspect {
         }
     }
 
-    /// Returns the matchers of each selector, and how far back it reads in milliseconds. Each
-    /// alternative of `{a="1" or b="2"}` is a selector.
+    /// Returns the matchers of each selector, and how far back it reads in milliseconds: its offset
+    /// and range, plus those of enclosing subqueries. Each alternative of `{a="1" or b="2"}` counts
+    /// as a separate selector.
     fn selectors(&self) -> Vec<(&[Matcher], i64)> {
         let mut selectors = Vec::new();
         self.root().selectors(0, &mut selectors);

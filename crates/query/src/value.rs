@@ -1,4 +1,4 @@
-//! The values of expressions, which cover all steps at once.
+//! The values of expressions. A value covers all steps (evaluation times) of a query at once.
 
 use super::answer::SampleRange;
 use super::distribution::Distribution;
@@ -40,9 +40,9 @@ impl Sample {
     }
 }
 
-/// Float samples in time order.
+/// Float samples in time order, with times in milliseconds.
 pub(crate) type Floats = [(i64, f64)];
-/// Histogram samples in time order.
+/// Histogram samples in time order, with times in milliseconds.
 pub(crate) type Histograms = [(i64, Arc<Distribution>)];
 
 /// The evaluation times: `count` steps that are `step_ms` apart, beginning at `start_ms`.
@@ -62,10 +62,12 @@ impl Steps {
         self.time(self.count.saturating_sub(1))
     }
 
+    /// Returns the time of each step in seconds.
     pub(crate) fn seconds(&self) -> impl ExactSizeIterator<Item = f64> + '_ {
         self.times().map(|ms| ms as f64 / 1000.0)
     }
 
+    /// Returns the time of each step in milliseconds.
     pub(crate) fn times(&self) -> impl ExactSizeIterator<Item = i64> + '_ {
         (0..self.count).map(|step| self.time(step))
     }
@@ -97,9 +99,9 @@ impl StepSeries {
     /// Estimates the memory of the series, including its entries in lookup tables. A histogram that
     /// consecutive points share is counted once.
     pub(crate) fn bytes(&self) -> usize {
-        const LOOKUP_OVERHEAD: usize = 128;
+        const LOOKUP_BYTES: usize = 128;
         let base_bytes =
-            LOOKUP_OVERHEAD + self.labels.bytes() + self.points.capacity() * size_of::<Point>();
+            LOOKUP_BYTES + self.labels.bytes() + self.points.capacity() * size_of::<Point>();
         if let [point] = &self.points[..] {
             return base_bytes + point.value.bytes();
         }
@@ -133,7 +135,7 @@ pub(crate) struct LabelSetIds<'a, F> {
     keep: F,
     /// The first set that received each ID.
     representatives: Vec<&'a Labels>,
-    /// Each ID, after the hash of its kept labels.
+    /// Pairs of the hash of a set's kept labels and the set's ID.
     by_hash: HashTable<(u64, usize)>,
     /// The ID that was returned last.
     last: usize,
@@ -147,16 +149,18 @@ impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
         Ok(LabelSetIds::uncounted(sets, keep))
     }
 
+    /// Like [`LabelSetIds::new`], but does not count the table's memory.
     fn uncounted(sets: usize, keep: F) -> Self {
         let by_hash = HashTable::with_capacity(sets / 2);
         LabelSetIds { keep, representatives: Vec::new(), by_hash, last: 0 }
     }
 
+    /// Returns the ID of `labels`, and assigns the next unused ID if no earlier set agrees with it.
     pub(crate) fn id(&mut self, labels: &'a Labels) -> usize {
         // Series are sorted, so the members of a group are often adjacent, and the two sides of an
         // operator are often in the same order. Try the last ID and its successor first.
-        let agrees = |at: &usize| {
-            self.representatives.get(*at).is_some_and(|first| first.agrees_with(labels, &self.keep))
+        let agrees = |id: &usize| {
+            self.representatives.get(*id).is_some_and(|first| first.agrees_with(labels, &self.keep))
         };
         if let Some(adjacent) = [self.last + 1, self.last].into_iter().find(agrees) {
             self.last = adjacent;
@@ -180,8 +184,8 @@ impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
 /// The indices of the series in a group.
 pub(crate) type Members = smallvec::SmallVec<[usize; 6]>;
 
-/// Groups the series that `include` accepts by the labels that `keep` accepts. Groups are in order
-/// of first appearance.
+/// Groups series by the labels whose names `keep` accepts, and skips the series that `include`
+/// rejects. Returns the labels and members of each group, in order of first appearance.
 pub(crate) fn grouped(
     request: &Request,
     vector: &[StepSeries],
@@ -230,11 +234,12 @@ pub(crate) fn duplicate_labels_error() -> QueryError {
     )
 }
 
-/// Merges series that have the same labels, which is valid if they exist at different steps. Fails
-/// if two have a point at the same step.
+/// Merges series that have the same labels, and removes series without points. Fails if two series
+/// with the same labels have a point at the same step.
 pub(crate) fn merge_duplicates(mut vector: Vec<StepSeries>) -> Result<Vec<StepSeries>> {
     vector.retain(|series| !series.points.is_empty());
-    // The series of one metric stay sorted when its name is dropped.
+    // Strictly ascending labels cannot contain duplicates. This case is common, because the series
+    // of one metric stay sorted when its name is dropped.
     if vector.is_sorted_by(|a, b| a.labels < b.labels) {
         return Ok(vector);
     }

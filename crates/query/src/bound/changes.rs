@@ -12,10 +12,12 @@ const MIN_CAPACITY: usize = 256;
 /// the changes that it missed.
 #[derive(Clone, Debug)]
 pub struct ChangeLog {
-    /// Distinguishes this log's positions from those of other logs. It is never zero.
+    /// Distinguishes this log's positions from those of other logs. It is never zero, because zero
+    /// is the ID in the default [`LogPosition`].
     id: usize,
     /// The number of older changes that have been removed from `recent`.
     dropped: u64,
+    /// The index of each changed entry, oldest first. An index can occur more than once.
     recent: Vec<u32>,
 }
 
@@ -38,6 +40,8 @@ impl Default for ChangeLog {
 impl ChangeLog {
     /// Records that the entry at `index` changed, in a table of `table_len` entries.
     pub fn push(&mut self, index: u32, table_len: usize) {
+        // The log is full at a quarter of the table's length. Dropping the older half then leaves
+        // the eighth that the log guarantees.
         if self.recent.len() >= MIN_CAPACITY.max(table_len / 4) {
             let half = self.recent.len() / 2;
             self.recent.drain(..half);
@@ -98,9 +102,12 @@ pub fn insert_all<T: Clone>(list: &mut Vec<T>, items: Vec<(usize, T)>) {
     let Some((_, placeholder)) = items.first() else { return };
     let mut end = list.len();
     if list.capacity() < end + items.len() {
+        // Grow by an extra eighth instead of doubling, to limit unused capacity.
         list.reserve_exact(items.len() + end / 8);
     }
     list.resize(end + items.len(), placeholder.clone());
+    // Work from the back. The elements in `position..end` move up by one place for this item, and
+    // by one place for each earlier item.
     for (earlier_items, (position, item)) in items.into_iter().enumerate().rev() {
         for from in (position..end).rev() {
             list.swap(from, from + earlier_items + 1);
@@ -119,18 +126,19 @@ mod tests {
     #[test]
     fn a_reader_gets_every_change_unless_it_falls_too_far_behind() {
         let (mut log, table_len) = (ChangeLog::default(), 2_000);
-        let all: Vec<u32> = (0..1_500).map(|step| step * step % 1_999).collect();
+        // Squares modulo a prime give scattered indices, some of which repeat.
+        let indices: Vec<u32> = (0..1_500).map(|step| step * step % 1_999).collect();
         let mut positions = vec![log.end()];
-        for &index in &all {
+        for &index in &indices {
             log.push(index, table_len);
             positions.push(log.end());
         }
         for (start, &position) in positions.iter().enumerate() {
             let Some(changed) = log.since(position) else {
-                assert!(all.len() - start > table_len / 8);
+                assert!(indices.len() - start > table_len / 8);
                 continue;
             };
-            let expected = BTreeSet::from_iter(all[start..].iter().copied());
+            let expected = BTreeSet::from_iter(indices[start..].iter().copied());
             assert!(changed.iter().eq(expected.iter().copied()));
             assert!((0..2_100).filter(|index| changed.contains(*index)).eq(expected));
         }

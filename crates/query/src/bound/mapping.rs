@@ -1,4 +1,7 @@
-//! [`Mapping`] groups series by a subset of their labels.
+//! [`Mapping`] groups series by a subset of their labels, and keeps the groups up to date from one
+//! evaluation of a query to the next.
+//!
+//! A series is identified by its index in a [`Shape`], which is a table of label sets.
 
 use super::{LogPosition, Outcome, Shape, Vector};
 use crate::error::Result;
@@ -16,15 +19,16 @@ const BYTES_PER_LOOKUP: usize = 48;
 /// long as any series has it.
 #[derive(Default)]
 pub(super) struct Mapping {
-    /// For each input, the position in its shape's log at the last update.
+    /// For each input, the position that its shape's change log had at the last update.
     positions: [LogPosition; 2],
     /// For each input, the ID of each of its series.
     ids: [Vec<u32>; 2],
     /// The kept labels of each ID. An ID is an index in this shape.
     shape: Shape,
+    /// Finds the ID of a label set in `shape`.
     index: LabelIndex,
     /// The number of series that have each ID.
-    members: Vec<u32>,
+    id_uses: Vec<u32>,
     /// The memory of the label sets in `shape`.
     label_bytes: usize,
 }
@@ -38,6 +42,7 @@ impl Mapping {
         inputs: &[&Vector],
         keep: impl Fn(&str) -> bool,
     ) -> Result<()> {
+        // Start again if most IDs are unused, to free their memory.
         if self.shape.is_sparse() {
             *self = Mapping::default();
         }
@@ -49,46 +54,47 @@ impl Mapping {
             let limit = input.shape.index_limit();
             let changed: Vec<u32> = match log.since(self.positions[side]) {
                 Some(changed) => changed.iter().collect(),
+                // The log does not reach back far enough, so treat every index as changed.
                 None => (0..limit.max(self.ids[side].len()) as u32).collect(),
             };
             request.charge(changed.len() * BYTES_PER_LOOKUP)?;
             self.positions[side] = log.end();
             grow(&mut self.ids[side], limit, UNUSED);
             let keep = |name: &str| keep(name) && !(input.drops_name && is_metadata(name));
-            let mut replaced = Vec::new();
+            let mut old_ids = Vec::new();
             for index in changed {
                 let labels = input.shape.get(index);
-                let id = labels.map_or(UNUSED, |labels| self.join(labels.filtered(keep)));
+                let id = labels.map_or(UNUSED, |labels| self.acquire(labels.filtered(keep)));
                 let old = std::mem::replace(&mut self.ids[side][index as usize], id);
-                replaced.extend((old != UNUSED).then_some(old));
+                old_ids.extend((old != UNUSED).then_some(old));
             }
             self.ids[side].truncate(limit);
             // The old IDs are released last, so that a series that only moved to another index
             // keeps its ID.
-            for id in replaced {
-                self.leave(id);
+            for id in old_ids {
+                self.release(id);
             }
         }
         Ok(())
     }
 
-    /// Adds a member to the ID of `labels`, and returns that ID.
-    fn join(&mut self, labels: Labels) -> u32 {
+    /// Returns the ID of `labels`, creating it if necessary, and counts one more series with it.
+    fn acquire(&mut self, labels: Labels) -> u32 {
         let id = self.index.find(&labels, |id| &self.shape[id]).unwrap_or_else(|| {
             self.label_bytes += label_bytes(&labels);
             let id = self.shape.insert(labels);
             self.index.insert(id, |id| &self.shape[id]);
-            grow(&mut self.members, self.shape.index_limit(), 0);
+            grow(&mut self.id_uses, self.shape.index_limit(), 0);
             id
         });
-        self.members[id as usize] += 1;
+        self.id_uses[id as usize] += 1;
         id
     }
 
-    /// Removes a member from `id`, and frees the ID if that was the last.
-    fn leave(&mut self, id: u32) {
-        self.members[id as usize] -= 1;
-        if self.members[id as usize] == 0 {
+    /// Counts one series fewer with `id`, and frees the ID if no series has it any more.
+    fn release(&mut self, id: u32) {
+        self.id_uses[id as usize] -= 1;
+        if self.id_uses[id as usize] == 0 {
             self.label_bytes -= label_bytes(&self.shape[id]);
             self.index.remove(id, |id| &self.shape[id]);
             self.shape.remove(id);
@@ -103,7 +109,7 @@ impl Mapping {
 
     /// Returns a number that is greater than all IDs.
     pub(super) fn id_limit(&self) -> usize {
-        self.members.len()
+        self.id_uses.len()
     }
 
     /// Returns the vector of `samples`, whose indices are IDs.
@@ -119,6 +125,7 @@ impl Mapping {
         new: impl Fn() -> A,
         add: impl Fn(&mut A, f64),
     ) -> Vec<(u32, A)> {
+        // For each ID, its position in `accumulators`, or `u32::MAX` if it has no accumulator yet.
         let mut positions = vec![u32::MAX; self.id_limit()];
         let mut accumulators = Vec::with_capacity(self.id_limit().min(samples.len()));
         for &(index, value) in samples {
@@ -157,6 +164,7 @@ impl Mapping {
 
     /// Drops the metric name. Returns `None` if two samples would then have the same labels.
     pub(super) fn drop_name(&mut self, request: &Request, vector: Vector) -> Outcome {
+        // If no duplicates can arise, set the flag instead of building new label sets.
         if vector.drops_name || vector.shape.has_one_name() {
             return Ok(Some(Vector { drops_name: true, ..vector }));
         }
@@ -164,7 +172,7 @@ impl Mapping {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        let u32_count = self.ids[0].capacity() + self.ids[1].capacity() + self.members.capacity();
+        let u32_count = self.ids[0].capacity() + self.ids[1].capacity() + self.id_uses.capacity();
         u32_count * size_of::<u32>() + self.shape.bytes() + self.index.bytes() + self.label_bytes
     }
 }
@@ -173,7 +181,8 @@ fn label_bytes(labels: &Labels) -> usize {
     labels.len() * size_of::<SharedLabel>()
 }
 
-/// Extends `list` to at least `len` elements, with little spare capacity.
+/// Extends `list` with `value` to at least `len` elements. Reserves an extra eighth instead of
+/// doubling the capacity, to limit unused memory.
 fn grow(list: &mut Vec<u32>, len: usize, value: u32) {
     if list.capacity() < len {
         list.reserve_exact(len - list.len() + list.len() / 8);

@@ -4,10 +4,12 @@
 //! expression, [`Bindings`] stores which series the node selects and how they are grouped and
 //! matched. An intermediate result is then a list of floats with indices into a [`Shape`], the
 //! table of label sets that the node can return. Each shape has a [`ChangeLog`], so when series are
-//! added or removed, each node processes only those series. A node is passed to the general
-//! evaluator (the one in `eval.rs`, which keeps no state) if its operation is not supported here,
-//! if it has histograms, or if its evaluation would return an error. Results, their order and
-//! errors are the same either way.
+//! added or removed, each node processes only those series. This is called *bound evaluation*.
+//!
+//! The *general evaluator*, in `eval.rs`, keeps no state between evaluations. A node falls back to
+//! it if the node's operation is not supported here, if the node has histograms, or if evaluating
+//! the node would return an error. Both evaluators give the same results in the same order, and the
+//! same errors.
 
 mod changes;
 mod mapping;
@@ -56,7 +58,7 @@ impl fmt::Debug for Inputs<'_> {
 
 /// The state that one query keeps between evaluations.
 ///
-/// It must always be used with the same query and the same series.
+/// A `Bindings` value must always be used with the same query and the same source of series.
 #[derive(Default)]
 pub struct Bindings(State);
 
@@ -72,6 +74,8 @@ impl Bindings {
         settings: &Settings,
     ) -> Result<Answer, QueryError> {
         let context = Context::implicit(settings);
+        // Bound evaluation returns only instant vectors, does not resolve `step()` or `range()`,
+        // and omits most annotations. It would also bypass a source that evaluates queries itself.
         if query.root.returns() == Type::Vector
             && !query.uses_step_or_range
             && !inputs.source.evaluates()
@@ -92,7 +96,7 @@ impl Bindings {
         self.0.bytes()
     }
 
-    /// Frees the bindings. The next several evaluations use the general evaluator.
+    /// Frees the bindings. The next `MAX_BACKOFF` evaluations use the general evaluator.
     pub fn release(&mut self) {
         self.0 = State { backoff_left: MAX_BACKOFF, ..State::default() };
     }
@@ -129,14 +133,16 @@ impl Vector {
 /// The state that one node of the expression keeps between evaluations.
 #[derive(Default)]
 struct State {
+    /// The states of the node's operands, created on first use.
     operands: Option<Box<[State; 2]>>,
+    /// The selected series, if the node reads a selector directly.
     selection: Option<Box<dyn Selection>>,
     /// Maps the series of both operands to the labels by which they are matched.
     signatures: Mapping,
     /// Maps the series of the operands to the series of the result.
     results: Mapping,
     /// The series of the last result from the general evaluator.
-    general: Shape,
+    fallback: Shape,
     /// The number of evaluations left until bound evaluation is retried.
     backoff_left: u32,
     /// The value of `backoff_left` after the next fallback to the general evaluator.
@@ -154,7 +160,7 @@ impl State {
             + self.selection.as_ref().map_or(0, |selection| selection.bytes())
             + self.signatures.bytes()
             + self.results.bytes()
-            + self.general.get(0).map_or(0, Labels::bytes) * self.general.index_limit()
+            + self.fallback.get(0).map_or(0, Labels::bytes) * self.fallback.index_limit()
     }
 }
 
@@ -163,6 +169,7 @@ type Outcome = Result<Option<Vector>>;
 
 /// One evaluation of a bound query.
 struct Run<'a> {
+    /// The general evaluator, which also enforces the limits of the request.
     general: Evaluation<'a>,
     inputs: Inputs<'a>,
 }
@@ -180,13 +187,16 @@ impl Run<'_> {
         let samples = floats.zip(0..).map(|(value, index)| Some((index, value?)));
         let Some(samples) = samples.collect() else { return Ok(None) };
         let labels = present.map(|series| &series.labels);
-        if !labels.clone().eq(state.general.iter().map(|(_, labels)| labels)) {
-            state.general = labels.cloned().collect();
+        // Keep the previous shape if the series are the same, so that the parent node does not have
+        // to process their labels again.
+        if !labels.clone().eq(state.fallback.iter().map(|(_, labels)| labels)) {
+            state.fallback = labels.cloned().collect();
         }
-        Ok(Some(Vector::new(state.general.clone(), samples)))
+        Ok(Some(Vector::new(state.fallback.clone(), samples)))
     }
 
-    /// Evaluates a node from its bindings, and applies the limits to the result.
+    /// Evaluates a node from its bindings, and applies the limits to the result. Returns `None` if
+    /// the node needs the general evaluator, or needed it recently and is still backing off.
     fn try_bound(&mut self, state: &mut State, node: &Node) -> Outcome {
         if state.backoff_left > 0 {
             state.backoff_left -= 1;
@@ -196,7 +206,7 @@ impl Run<'_> {
         let (bytes, samples) = (request.bytes(), request.samples());
         let Some(vector) = self.dispatch(state, node.bare())? else {
             request.rewind(bytes, samples);
-            // A failed attempt wastes work, so back off exponentially.
+            // A failed attempt wastes work, so wait for exponentially more evaluations each time.
             state.backoff_left = state.next_backoff;
             state.next_backoff = (2 * state.next_backoff + 1).min(MAX_BACKOFF);
             return Ok(None);
@@ -208,8 +218,10 @@ impl Run<'_> {
         Ok(Some(vector))
     }
 
+    /// Calls the bound implementation of the node's operation. Returns `None` if there is none.
     fn dispatch(&mut self, state: &mut State, node: &Node) -> Outcome {
         match node {
+            // The last argument of `latest` selects the samples' times instead of their values.
             Node::Selector(selector) => self.latest(state, selector, false),
             Node::Binary(expr) => self.binary(state, expr),
             Node::Aggregate(expr) => self.aggregate(state, expr),

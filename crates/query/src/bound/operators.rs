@@ -1,5 +1,8 @@
-//! Bound evaluation of functions, aggregations and binary operators. The arithmetic is shared with
-//! the general evaluator.
+//! Functions, aggregations and binary operators for [bound evaluation](super), which reuses the
+//! work on labels from one evaluation to the next.
+//!
+//! The arithmetic is shared with the general evaluator, which keeps no such state. A method returns
+//! `Ok(None)` if the general evaluator must evaluate the node instead.
 
 use super::{Outcome, Run, Shape, State, Vector};
 use crate::aggregate::Accumulator;
@@ -30,6 +33,7 @@ impl Run<'_> {
         state.results.drop_name(&self.general.request, vector)
     }
 
+    /// Evaluates `absent`: one sample with the value 1 if `inner` is empty, and otherwise nothing.
     pub(super) fn absent(&mut self, state: &mut State, inner: &Node) -> Outcome {
         Ok(self.operand(state.operand(0), inner, Needs::All)?.map(|vector| {
             if !vector.samples.is_empty() {
@@ -39,6 +43,7 @@ impl Run<'_> {
         }))
     }
 
+    /// Evaluates an aggregation. Of those that take a parameter, only `quantile` is supported.
     pub(super) fn aggregate(&mut self, state: &mut State, expr: &Aggregate) -> Outcome {
         let param = match &expr.param {
             None => None,
@@ -53,7 +58,8 @@ impl Run<'_> {
         let (groups, request) = (&mut state.results, &self.general.request);
         groups.update(request, &[&vector], |name| expr.grouping.keeps(name))?;
         request.charge(groups.id_limit() * size_of::<(u32, Accumulator)>())?;
-        // `sum` is the most common aggregation, and a `Sum` is far smaller than an `Accumulator`.
+        // `sum` has its own path because it is the most common aggregation, and a `Sum` is far
+        // smaller than an `Accumulator`.
         let samples = if expr.op == AggregateOp::Sum {
             let sums = groups.accumulate(&vector.samples, Sum::default, Sum::add);
             sums.into_iter().map(|(group, sum)| (group, sum.total())).collect()
@@ -70,8 +76,10 @@ impl Run<'_> {
         Ok(Some(groups.vector(samples)))
     }
 
+    /// Evaluates a binary operator. The trim operators (`</` and `>/`), the `fill` modifiers, and
+    /// labels listed in `group_left` or `group_right` are not supported.
     pub(super) fn binary(&mut self, state: &mut State, expr: &Binary) -> Outcome {
-        if expr.op.is_trim() || expr.matching.fills() || !expr.matching.include.is_empty() {
+        if expr.op.is_trim() || expr.matching.has_fill() || !expr.matching.include.is_empty() {
             return Ok(None);
         }
         if expr.lhs.returns() == Type::Scalar {
@@ -97,6 +105,7 @@ impl Run<'_> {
             (_, true, _) | (_, _, true) => return Ok(Some(Vector::default())),
             _ => {}
         }
+        // Put the "many" side of a many-to-one match first, as `match_vectors` expects.
         let (lhs, rhs) =
             if expr.matching.side == ManySide::Right { (rhs, lhs) } else { (lhs, rhs) };
         let keep = |name: &str| expr.matching.labels.keeps(name);
@@ -132,6 +141,8 @@ impl Run<'_> {
     /// Applies `and`, `or` or `unless`. `state.signatures` must be up to date for both vectors.
     fn set_operation(&self, state: &mut State, op: Op, mut lhs: Vector, rhs: Vector) -> Outcome {
         let State { signatures, results, .. } = state;
+        // Two series match if they have the same signature, which is the ID of their matching
+        // labels. `side` is 0 for `lhs` and 1 for `rhs`.
         let signature = |side: usize, index: u32| signatures.id(side, index) as usize;
         let mut is_present = vec![false; signatures.id_limit()];
         if op != Op::Or {
@@ -141,6 +152,7 @@ impl Run<'_> {
             lhs.samples.retain(|(index, _)| is_present[signature(0, *index)] == (op == Op::And));
             return Ok(Some(lhs));
         }
+        // `or` returns series of both operands, so `results` gives them indices in one table.
         results.update(&self.general.request, &[&lhs, &rhs], |_| true)?;
         for (index, _) in &mut lhs.samples {
             is_present[signature(0, *index)] = true;
@@ -163,6 +175,7 @@ impl Run<'_> {
         one: &Vector,
     ) -> Outcome {
         let (State { signatures, results, .. }, side) = (state, expr.matching.side);
+        // For each signature (the ID of a set of matching labels), the value on the "one" side.
         let mut one_values = vec![None; signatures.id_limit()];
         for &(index, value) in &one.samples {
             if one_values[signatures.id(1, index) as usize].replace(value).is_some() {

@@ -1,4 +1,7 @@
 //! [`Bind`] and [`Selection`], which a source implements so that selectors can be bound to it.
+//!
+//! A bound selector keeps its list of matching series between evaluations, instead of searching the
+//! source each time.
 
 use super::Shape;
 use crate::matcher::Matcher;
@@ -23,7 +26,8 @@ pub trait Bind {
 /// `None`, the evaluator discards the values passed to `each` and reads the
 /// [`Source`](crate::Source) instead.
 pub trait Selection: Send {
-    /// Reads the same samples as [`Source::latest`](crate::Source::latest). Supports only floats.
+    /// Reads the same samples as [`Source::latest`](crate::Source::latest). `each` receives the
+    /// index, the time in milliseconds and the value. Supports only floats.
     fn latest(
         &mut self,
         from_ms: i64,
@@ -73,7 +77,8 @@ impl fmt::Debug for Gained<'_> {
     }
 }
 
-/// An [`Increase`](crate::Increase) of HDR buckets, whose bounds are only computed on demand.
+/// The [`Increase`](crate::Increase) of an HDR histogram, as plain bucket counts. The bounds of a
+/// bucket are only computed on demand.
 pub struct Counts<'a> {
     /// The time of the first sample.
     pub first_ms: i64,
@@ -85,7 +90,7 @@ pub struct Counts<'a> {
     pub initial: u64,
     /// The sum of `buckets`.
     pub total: u64,
-    /// The increase of each bucket, in ascending order. Buckets can be empty.
+    /// The increase of each bucket, in ascending order of bounds. An increase can be zero.
     pub buckets: &'a [u32],
     /// Returns the lower and upper bound of the bucket at an index.
     pub bounds: &'a dyn Fn(usize) -> [f64; 2],
@@ -100,7 +105,8 @@ impl fmt::Debug for Counts<'_> {
 impl Counts<'_> {
     /// Returns the `q`-quantile, for `q` from 0 to 1, of the counts multiplied by `factor`.
     ///
-    /// It rounds exactly as [`Distribution::quantile`](crate::Distribution::quantile) does.
+    /// The result has exactly the same floating-point rounding as that of
+    /// [`Distribution::quantile`](crate::Distribution::quantile).
     pub(super) fn quantile(&self, q: f64, factor: f64) -> f64 {
         let is_populated = |count: &u32| *count > 0;
         let (Some(mut index), Some(last)) = (
@@ -112,8 +118,9 @@ impl Counts<'_> {
         let scaled = |index: usize| f64::from(self.buckets[index]) * factor;
         let total = self.total as f64 * factor;
         let (target_rank, mut cumulative) = (total * q, scaled(index));
-        // The counts must be added in order to get the same rounding. The sum never decreases, so
-        // it is enough to compare it once per block.
+        // Skip the blocks of buckets that end below the target rank. The counts are still added one
+        // by one, to get the same rounding. The sum never decreases, so one comparison per block is
+        // enough.
         for block in self.buckets[index + 1..=last].chunks_exact(BUCKETS_PER_BLOCK) {
             let sum = block.iter().fold(cumulative, |sum, count| sum + f64::from(*count) * factor);
             if sum >= target_rank {
@@ -125,6 +132,7 @@ impl Counts<'_> {
             index += 1;
             cumulative += scaled(index);
         }
+        // Interpolate linearly. `rank` is the part of the target rank that lies within the bucket.
         let rank = target_rank - (cumulative.min(total) - scaled(index));
         let [lower, upper] = (self.bounds)(index);
         lower + (upper - lower) * (rank / scaled(index)).min(1.0)

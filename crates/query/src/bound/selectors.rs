@@ -1,4 +1,7 @@
-//! Bound evaluation of selectors, and of the functions that read a selector directly.
+//! Selectors, and the functions that read a selector directly, for [bound evaluation](super).
+//!
+//! Each selector keeps its matching series in a [`Selection`] between evaluations. A method returns
+//! `Ok(None)` if the general evaluator, which keeps no such state, must evaluate the node instead.
 
 use super::{Found, Gained, Outcome, Run, Selection, State, Vector};
 use crate::current::Scope;
@@ -10,8 +13,8 @@ use crate::plan::{Node, Selector};
 use crate::source::is_stale;
 
 impl Run<'_> {
-    /// Returns a selector's selection and its window of `length_ms`, or `None` if the selector
-    /// cannot be bound.
+    /// Returns the series of a selector, binding it on first use, and the window of `length_ms`
+    /// that it reads. Returns `None` if the selector cannot be bound.
     fn selection<'s>(
         &self,
         state: &'s mut State,
@@ -33,8 +36,9 @@ impl Run<'_> {
         self.selection(state, selector, *range_ms)
     }
 
-    /// Builds the result from `samples`. `read_count` is the number of samples read from the
-    /// source, which counts towards the query's limit.
+    /// Builds the result from `samples`, which are pairs of a series index and a value.
+    /// `read_count` is the number of samples read from the source, which counts towards the query's
+    /// limit. The metric name is dropped unless `keeps_name` is set.
     fn finish(
         &mut self,
         state: &mut State,
@@ -90,6 +94,8 @@ impl Run<'_> {
             has_reset_data &= ends.lost.is_some();
             samples.extend(eval_ends(ends, span).map(|value| (index, value)));
         });
+        // `rate` and `increase`, the functions that have a `counter_scale`, must correct for
+        // counter resets. Fall back if the source did not report the resets of every series.
         let found = found.filter(|_| has_reset_data || function.counter_scale(span).is_none());
         self.finish(state, found, (samples, read_count), function.keeps_name)
     }
@@ -114,12 +120,14 @@ impl Run<'_> {
                 Some(counts.quantile(q, factor * scale))
             }
             Gained::Series(series) => {
+                // Given a window without samples, the function reads the increase from `series`.
                 let increase = (function.eval_window)(&Window {
                     floats: &[],
                     histograms: &[],
                     series,
                     span,
                     time_ms,
+                    // `rate` and `increase` have no parameters.
                     parameters: [f64::NAN; 2],
                     notes,
                 })?;
@@ -130,6 +138,7 @@ impl Run<'_> {
         let found = selection.increases(span.oldest_ms(), span.to_ms, &mut |index, gained| {
             samples.extend(quantile(gained).map(|value| (index, value)));
         });
-        self.finish(state, found, (samples, 0), false)
+        let (read_count, keeps_name) = (0, false);
+        self.finish(state, found, (samples, read_count), keeps_name)
     }
 }

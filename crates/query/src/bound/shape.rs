@@ -8,11 +8,11 @@ use std::sync::Arc;
 /// A shape with up to this many unused indices is never [sparse](Shape::is_sparse).
 const MAX_IGNORED_GAPS: usize = 64;
 
-/// Distinct label sets, in no particular order. A set keeps its index until it is removed, so
-/// results that refer to the index stay valid while other sets are added and removed.
+/// A table of distinct label sets, in no particular order. A set keeps its index until it is
+/// removed, so results that refer to the index stay valid while other sets are added and removed.
 ///
-/// Cloning is cheap, but changing a shape copies it while a clone exists. Between evaluations,
-/// readers therefore keep no clone, only their position in [`Shape::changes`].
+/// Cloning is cheap, but changing a shape while a clone exists copies the whole table. Between
+/// evaluations, readers therefore keep only their position in [`Shape::changes`], and no clone.
 #[derive(Clone, Debug, Default)]
 pub struct Shape(Arc<Table>);
 
@@ -51,11 +51,12 @@ impl Shape {
         let Table { sets, free, .. } = Arc::make_mut(&mut self.0);
         let needed = additional.saturating_sub(free.len());
         if sets.capacity() < sets.len() + needed {
+            // Grow by an extra eighth instead of doubling, to limit unused capacity.
             sets.reserve_exact(needed + sets.len() / 8);
         }
     }
 
-    /// Removes the set at `index`, which a later set may reuse.
+    /// Removes the set at `index`. A later set may reuse the index.
     pub fn remove(&mut self, index: u32) {
         let table = Arc::make_mut(&mut self.0);
         let removed = table.sets[index as usize].take();
@@ -80,7 +81,8 @@ impl Shape {
         &self.0.changes
     }
 
-    /// Returns `true` if most indices are unused. The owner should then build a new shape.
+    /// Returns `true` if more than three quarters of the indices are unused, and the shape is not
+    /// small. The owner should then build a new shape.
     pub fn is_sparse(&self) -> bool {
         self.0.free.len() > MAX_IGNORED_GAPS.max(self.index_limit() / 4 * 3)
     }
@@ -96,7 +98,8 @@ impl Shape {
         self.0.sets.len()
     }
 
-    /// Returns `true` if the sets are known to stay distinct without their metric names.
+    /// Returns `true` if all sets are known to have the same metric name, type and unit. The sets
+    /// then stay distinct when those labels are dropped.
     pub(super) fn has_one_name(&self) -> bool {
         !self.0.has_mixed_names
     }

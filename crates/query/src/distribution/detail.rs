@@ -1,6 +1,8 @@
-//! Distributions that have two views of their values: the explicit view has exact counts at
-//! explicit bounds, and the fine view (`detail` in the code) has narrower buckets that may cover
-//! only some of the values.
+//! Distributions that have two views of their values.
+//!
+//! The *explicit view* has exact counts at the histogram's configured bounds, and its layout is
+//! [`Layout::Custom`]. The *fine view* (`detail` in the code) has narrower HDR buckets that may
+//! cover only some of the values, and its layout is [`Layout::Free`].
 //!
 //! Arithmetic applies to both views. The result exposes the fine view if that covers all values,
 //! and otherwise the explicit view. The increase over a time range can therefore have fine buckets
@@ -11,9 +13,9 @@ use super::{Bucket, Distribution, Fit, Layout};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// Returns the distribution of a float histogram. `counts` has the count of each bucket, including
-/// the bucket above the last of the `bounds`. `detail` has fine buckets for some or all of the same
-/// values.
+/// Returns the distribution of a histogram with explicit bounds. `counts` has the count of each
+/// bucket, including the bucket above the last of the `bounds`. `detail` has fine buckets for some
+/// or all of the same values.
 pub fn explicit_distribution(
     bounds: &[f64],
     counts: &[u64],
@@ -27,7 +29,7 @@ pub fn explicit_distribution(
 }
 
 impl Distribution {
-    /// Combines two views. The one that the result does not expose is stored in `hidden`.
+    /// Combines two views. The view that the result does not expose is stored in `hidden`.
     fn from_views(explicit: Distribution, detail: Distribution) -> Distribution {
         let (count, sum, is_gauge) = (explicit.count, explicit.sum, explicit.is_gauge);
         let is_complete = count == detail.count && !detail.buckets.is_empty();
@@ -47,8 +49,8 @@ impl Distribution {
         if self.layout == Layout::Free { Some(self) } else { self.hidden.as_deref() }
     }
 
-    /// Returns the explicit bounds at which both distributions can be compared, if at least one of
-    /// them has two views and neither is exponential.
+    /// Returns the explicit bounds at which both distributions can be compared. Returns `None` if
+    /// neither distribution has two views, or if either is exponential.
     pub(super) fn shared_bounds(&self, other: &Distribution) -> Option<Arc<[f64]>> {
         let is_exponential =
             |distribution: &Self| matches!(distribution.layout, Layout::Exponential { .. });
@@ -60,14 +62,15 @@ impl Distribution {
         }
     }
 
-    /// Whether PromQL treats both as the same type of histogram.
+    /// Returns `true` if PromQL treats both distributions as the same type of histogram.
     pub(crate) fn has_compatible_layout(&self, other: &Distribution) -> bool {
         std::mem::discriminant(&self.layout) == std::mem::discriminant(&other.layout)
             || self.shared_bounds(other).is_some()
     }
 
-    /// Returns the explicit view. An HDR histogram has none, so it is converted to buckets with
-    /// these `bounds`. As in a scrape, a bound includes the whole HDR bucket that contains it.
+    /// Returns the explicit view. A histogram that has only HDR buckets is converted to buckets
+    /// with these `bounds`. As in a scrape, a bound that falls inside an HDR bucket counts all of
+    /// that bucket's values.
     pub(super) fn at_bounds(&self, bounds: &Arc<[f64]>) -> Cow<'_, Distribution> {
         if self.layout != Layout::Free || self.hidden.is_some() {
             return Cow::Borrowed(self.explicit().unwrap_or(self));
@@ -94,6 +97,7 @@ impl Distribution {
             detail.merge_visible(other_detail, sign);
         }
         *self = Distribution::from_views(Distribution { is_gauge, ..explicit }, detail);
+        // `fit` describes the explicit views, so it does not apply if the fine view is exposed.
         if self.layout == Layout::Free { Fit::Compatible } else { fit }
     }
 
@@ -123,6 +127,8 @@ mod tests {
 
     #[test]
     fn a_difference_has_detail_if_the_new_values_do() {
+        // The first five values have no fine buckets, so `after` exposes its explicit view. The
+        // sixth of its seven values is then estimated as the middle of the bucket from 1 to 2.
         let before = explicit_distribution(&BOUNDS, &[5, 0, 0], -5.0, Vec::new());
         let mut after =
             explicit_distribution(&BOUNDS, &[5, 2, 0], -2.5, vec![fine_bucket(1.25, 2.0)]);

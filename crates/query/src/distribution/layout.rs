@@ -8,20 +8,20 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub enum Layout {
-    /// Arbitrary non-overlapping buckets with linear interpolation. HDR buckets are narrow enough
-    /// that a more elaborate interpolation would make no difference.
+    /// Arbitrary non-overlapping buckets, such as those of an HDR histogram. Interpolation is
+    /// linear, because HDR buckets are too narrow for another method to make a difference.
     #[default]
     Free,
     /// The layout of Prometheus native histograms. Bounds are powers of 2^(2^-`schema`), and
-    /// interpolation is logarithmic. A zero bucket extends to `zero` on both sides of zero.
+    /// interpolation is logarithmic. The zero bucket holds the values from `-zero` to `zero`.
     Exponential {
         /// The resolution, from −4 to 8. Each increment doubles the number of buckets.
         schema: i32,
         /// The threshold of the zero bucket.
         zero: f64,
     },
-    /// Buckets with these ascending upper bounds, plus one for all larger values. Interpolation is
-    /// linear.
+    /// Buckets with these ascending upper bounds, and a last bucket for all larger values.
+    /// Interpolation is linear.
     Custom(Arc<[f64]>),
 }
 
@@ -61,7 +61,8 @@ pub(super) fn reconcile<'a>(
 /// Returns the layout in which two histograms with the layouts `a` and `b` can be added. `buckets`
 /// yields the buckets of both.
 ///
-/// The layout is `None` if `a` and `b` are equal or incompatible, so that nothing is converted.
+/// The returned layout is `None` if there is nothing to convert, because `a` and `b` are either
+/// equal or incompatible.
 pub(super) fn common(
     a: &Layout,
     b: &Layout,
@@ -83,7 +84,8 @@ pub(super) fn common(
     }
 }
 
-/// Returns the threshold of a common zero bucket, which must not lie within a populated bucket.
+/// Returns the threshold of a common zero bucket: the larger of `first` and `second`, raised if
+/// necessary so that it does not split any of `buckets`.
 fn common_zero_threshold(
     first: f64,
     second: f64,
@@ -93,7 +95,7 @@ fn common_zero_threshold(
     if first == second {
         return zero;
     }
-    // The distances from zero of the nearer and the farther bound of each other bucket.
+    // For each bucket except the zero bucket, the distances of its two bounds from zero.
     let ends = buckets.filter(|bucket| !bucket.has_zero()).map(|bucket| {
         let (a, b) = (bucket.lower.abs(), bucket.upper.abs());
         (a.min(b), a.max(b))
@@ -118,11 +120,13 @@ pub(super) fn bound(schema: i32, index: i64) -> f64 {
 pub(super) fn bounds_in(bucket: &Bucket, from: &Layout, to: &Layout) -> (f64, f64) {
     match (from, to) {
         (&Layout::Exponential { schema: from, .. }, &Layout::Exponential { schema: to, zero }) => {
+            // The distance from zero of the bucket's outer bound.
             let end = bucket.upper.max(-bucket.lower);
             if end <= zero || bucket.has_zero() {
                 return (-zero, zero);
             }
-            // Find the bucket's index in its own schema, and then the coarser bucket's index.
+            // Find the bucket's index in its own schema, and then the coarser bucket's index. Each
+            // decrement of the schema joins two buckets, which halves the index, rounding up.
             let index = (end.log2() * 2f64.powi(from)).round() as i64;
             let index = ((index - 1) >> (from - to)) + 1;
             let (near, far) = (bound(to, index - 1), bound(to, index));
@@ -135,9 +139,9 @@ pub(super) fn bounds_in(bucket: &Bucket, from: &Layout, to: &Layout) -> (f64, f6
     }
 }
 
-/// Returns the lower and upper bound of the custom bucket at index `at`.
-pub(super) fn custom_bounds(bounds: &[f64], at: usize) -> (f64, f64) {
-    let lower = at.checked_sub(1).and_then(|before| bounds.get(before));
-    let upper = bounds.get(at);
+/// Returns the lower and upper bound of the custom bucket at `index`.
+pub(super) fn custom_bounds(bounds: &[f64], index: usize) -> (f64, f64) {
+    let lower = index.checked_sub(1).and_then(|before| bounds.get(before));
+    let upper = bounds.get(index);
     (lower.copied().unwrap_or(f64::NEG_INFINITY), upper.copied().unwrap_or(f64::INFINITY))
 }

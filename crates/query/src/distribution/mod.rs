@@ -1,7 +1,7 @@
 //! The histogram type of queries: a count, a sum and sparse buckets.
 //!
-//! All values are `f64`, so that histograms can be added, subtracted and scaled. The layout can be
-//! HDR, exponential or explicit bounds.
+//! All values are `f64`, so that histograms can be added, subtracted and scaled. The [`Layout`] of
+//! the buckets can be that of an HDR histogram, exponential, or a list of explicit bounds.
 
 mod detail;
 mod layout;
@@ -58,7 +58,9 @@ pub struct Distribution {
     layout: Layout,
     /// Whether this is a gauge histogram rather than a cumulative one.
     is_gauge: bool,
-    /// The other view of a float histogram; see [`detail`]. It has no hidden view of its own.
+    /// A second set of buckets for the same values, if the histogram has both explicit bounds and
+    /// HDR buckets; see [`detail`]. Each set is called a view. The hidden view's own `hidden` is
+    /// always `None`.
     hidden: Option<Box<Distribution>>,
 }
 
@@ -81,8 +83,8 @@ impl Distribution {
     /// dropped.
     pub fn new(count: f64, sum: f64, mut buckets: Vec<Bucket>) -> Self {
         let is_kept = |bucket: &Bucket| (bucket.lower <= bucket.upper) & (bucket.count != 0.0);
-        // Sources usually pass sorted, disjoint, non-empty buckets. One branch-free pass checks for
-        // this.
+        // Sources usually pass sorted, disjoint, non-empty buckets, which need no further work.
+        // Check for that case first, with `&` instead of `&&` to avoid branches.
         let (is_clean, _) =
             buckets.iter().fold((true, f64::NEG_INFINITY), |(is_clean, previous_upper), bucket| {
                 (is_clean & is_kept(bucket) & (previous_upper < bucket.lower), bucket.upper)
@@ -150,8 +152,8 @@ impl Distribution {
         counts: impl IntoIterator<Item = f64>,
     ) -> Self {
         let bounds = bounds.into();
-        let buckets = counts.into_iter().enumerate().map(|(at, count)| {
-            let (lower, upper) = layout::custom_bounds(&bounds, at);
+        let buckets = counts.into_iter().enumerate().map(|(index, count)| {
+            let (lower, upper) = layout::custom_bounds(&bounds, index);
             Bucket { lower, upper, count }
         });
         let buckets = buckets.collect();
@@ -159,8 +161,8 @@ impl Distribution {
     }
 
     /// Converts a histogram from a snapshot, scaled to its exported unit (for example, nanoseconds
-    /// become seconds). A float histogram keeps its explicit buckets unless its HDR buckets cover
-    /// all values.
+    /// become seconds). A histogram with explicit bounds also has HDR buckets. The result uses the
+    /// HDR buckets if they cover all values, and otherwise the explicit buckets.
     pub fn of_snapshot(histogram: &HistogramSnapshot) -> Self {
         let divisor = histogram.unit().divisor() as f64;
         let scaled = |(low, high, count)| Bucket {
@@ -231,6 +233,8 @@ impl Distribution {
         self.combine(other, -1.0);
     }
 
+    /// Adds `other` multiplied by `sign`. If the layouts are incompatible, switches to
+    /// [`Layout::Free`], which is compatible with every layout.
     fn combine(&mut self, other: &Distribution, sign: f64) {
         if self.merge(other, sign) == Fit::Incompatible {
             self.layout = Layout::Free;
@@ -250,8 +254,8 @@ impl Distribution {
         }
     }
 
-    /// Divides all counts and the sum. As in Prometheus, division by zero leaves only the zero
-    /// bucket, whose count is NaN if it was empty.
+    /// Divides all counts and the sum. As in Prometheus, division by zero removes all buckets
+    /// except the zero bucket of an exponential layout. That bucket's count is NaN if it was empty.
     pub(crate) fn divide(&mut self, divisor: f64) {
         self.count /= divisor;
         self.sum /= divisor;
@@ -290,23 +294,24 @@ impl Distribution {
 
     /// Like [`Distribution::merge`], but ignores hidden views.
     fn merge_visible(&mut self, other: &Distribution, sign: f64) -> Fit {
-        let (fit, others) = layout::reconcile(self, other);
+        let (fit, other_buckets) = layout::reconcile(self, other);
         if fit == Fit::Incompatible {
             return fit;
         }
         self.count += sign * other.count;
         self.sum += sign * other.sum;
         let same = |(a, b): (&Bucket, &Bucket)| a.lower == b.lower && a.upper == b.upper;
-        let is_same_length = self.buckets.len() == others.len();
-        if is_same_length && self.buckets.iter().zip(&*others).all(same) {
-            for (mine, theirs) in self.buckets.iter_mut().zip(&*others) {
+        let is_same_length = self.buckets.len() == other_buckets.len();
+        if is_same_length && self.buckets.iter().zip(&*other_buckets).all(same) {
+            for (mine, theirs) in self.buckets.iter_mut().zip(&*other_buckets) {
                 mine.count += sign * theirs.count;
             }
             return fit;
         }
-        let mut merged = Vec::with_capacity(self.buckets.len().max(others.len()) + 8);
+        // Most buckets usually occur in both lists. The 8 leaves room for a few that do not.
+        let mut merged = Vec::with_capacity(self.buckets.len().max(other_buckets.len()) + 8);
         let mut mine = self.buckets.iter().peekable();
-        for theirs in &*others {
+        for theirs in &*other_buckets {
             while let Some(earlier) = mine.next_if(|bucket| precedes(bucket, theirs)) {
                 push(&mut merged, *earlier);
             }
@@ -319,8 +324,8 @@ impl Distribution {
         fit
     }
 
-    /// Returns `true` if a cumulative histogram was reset between `earlier` and `self`, as
-    /// indicated by a decreased count or finer buckets.
+    /// Returns `true` if a cumulative histogram was reset between `earlier` and `self`. A reset
+    /// shows as a count that has decreased, or as buckets that have become finer.
     pub fn is_reset_of(&self, earlier: &Distribution) -> bool {
         match self.shared_bounds(earlier) {
             Some(bounds) => self.at_bounds(&bounds).has_decreased(&earlier.at_bounds(&bounds)),
@@ -336,6 +341,7 @@ impl Distribution {
         }
         match (&self.layout, &earlier.layout) {
             (a, b) if a == b => any_bucket_decreased(&self.buckets, &earlier.buckets),
+            // Without a reset, buckets can only become coarser and the zero bucket only wider.
             (Exponential { schema: a, zero: zero_a }, Exponential { schema: b, zero: zero_b })
                 if a > b || zero_a < zero_b =>
             {
@@ -344,6 +350,8 @@ impl Distribution {
             (Exponential { .. }, Exponential { .. }) | (Custom(_), Custom(_)) => {
                 let (mut current, layout) = (self.clone(), &self.layout);
                 let (_, earlier_buckets) = layout::reconcile(&mut current, earlier);
+                // If the zero bucket had to be widened, its threshold lies inside a populated
+                // bucket. Prometheus treats that as a reset.
                 let has_widened = matches!(layout, Exponential { .. }) && current.layout != *layout;
                 has_widened || any_bucket_decreased(&current.buckets, &earlier_buckets)
             }
@@ -357,6 +365,8 @@ impl Distribution {
 fn any_bucket_decreased(current: &[Bucket], earlier: &[Bucket]) -> bool {
     let mut rest = current;
     for bucket in earlier {
+        // Sum the current buckets that lie within this earlier bucket, and the next current bucket
+        // if it overlaps. That next bucket stays in `rest`, as it may span more earlier buckets.
         let ending_before = rest.iter().take_while(|current| current.upper < bucket.upper).count();
         let contained =
             rest[..ending_before].iter().filter(|current| current.lower >= bucket.lower);
@@ -389,6 +399,7 @@ impl fmt::Display for Distribution {
     }
 }
 
+/// Returns `true` if `a` sorts before `b`, by lower bound and then by upper bound.
 fn precedes(a: &Bucket, b: &Bucket) -> bool {
     (a.lower, a.upper) < (b.lower, b.upper)
 }
@@ -398,7 +409,7 @@ fn overlap(last: &Bucket, next: &Bucket) -> bool {
     next.lower < last.upper || next.lower == last.lower || next.upper == last.upper
 }
 
-/// Appends a bucket, or merges it into the last one if they overlap.
+/// Appends `next`, or merges it into the last bucket if the two overlap.
 fn push(buckets: &mut Vec<Bucket>, next: Bucket) {
     match buckets.last_mut().filter(|last| overlap(last, &next)) {
         Some(last) => {

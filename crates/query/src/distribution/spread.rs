@@ -21,16 +21,20 @@ impl Distribution {
         if self.count == 0.0 {
             return f64::NAN;
         }
-        // Search from the nearer end to limit rounding error, except in three cases that always
-        // search from below. First, NaN observations are in no bucket and rank highest. Second, HDR
-        // buckets have gaps between them, and a median that falls in a gap must resolve to the
-        // lower bucket. Third, a float histogram must have the same quantiles as its classic
-        // `_bucket` series.
         let is_free = self.layout == Layout::Free;
+        // A histogram that exposes its explicit buckets (and hides its HDR buckets) must have the
+        // same quantiles as the classic `_bucket` series that are exported for it.
         let is_classic = !is_free && self.hidden.is_some();
         if is_classic && matches!(&self.layout, Layout::Custom(bounds) if bounds.is_empty()) {
             return f64::NAN;
         }
+        // Search from the end that is nearer to the quantile, to limit rounding error. Three cases
+        // always search from below:
+        //
+        // - HDR buckets (`is_free`) have gaps between them, and a median that falls in a gap must
+        //   resolve to the lower bucket.
+        // - Classic quantiles are always computed from below.
+        // - A NaN sum indicates NaN observations, which are in no bucket and rank highest.
         let from_below = is_free || is_classic || self.sum.is_nan() || q < 0.5;
         let target_rank = self.count * if from_below { q } else { 1.0 - q };
         let mut cumulative = 0.0;
@@ -48,6 +52,7 @@ impl Distribution {
             return if bucket.upper.is_infinite() { bucket.lower } else { bucket.upper };
         };
         cumulative = cumulative.min(self.count);
+        // If the buckets do not reach the target rank, the quantile is among the NaN observations.
         if cumulative < target_rank && self.sum.is_nan() && !is_linear && !is_classic {
             return f64::NAN;
         }
@@ -64,8 +69,8 @@ impl Distribution {
         (lower + (upper - lower) * share).exp2().copysign(bucket.upper + bucket.lower)
     }
 
-    /// Returns a single-value histogram with the same `q`-quantile. Returns `None` if the quantile
-    /// is zero, NaN or infinite, or if NaN was observed.
+    /// Returns a single-value histogram with the same `q`-quantile, which takes less memory.
+    /// Returns `None` if the quantile is zero, subnormal, NaN or infinite, or if NaN was observed.
     pub(crate) fn reduce_to_quantile(&self, q: f64, is_linear: bool) -> Option<Distribution> {
         let value = self.quantile_with(q, is_linear);
         let bucket = Bucket { lower: value, upper: value, count: 1.0 };
@@ -154,22 +159,22 @@ impl Distribution {
         matches!(self.layout, Layout::Exponential { .. }) && !bucket.has_zero()
     }
 
-    /// Narrows a bucket to the range used for interpolation, or returns `None` if that is
+    /// Narrows a bucket to the range used for interpolation. Returns `None` if that range is
     /// unbounded.
     ///
-    /// A bucket that spans zero is cut at zero if all other buckets lie on one side of it. The
-    /// lowest custom bucket starts at zero if its upper bound is positive.
+    /// A bucket that spans zero is cut at zero if all other buckets have the same sign. The lowest
+    /// custom bucket starts at zero if its upper bound is positive.
     fn interpolation_range(&self, mut bucket: Bucket) -> Option<Bucket> {
         if matches!(self.layout, Layout::Custom(_)) {
             if bucket.lower == f64::NEG_INFINITY && bucket.upper > 0.0 {
                 bucket.lower = 0.0;
             }
         } else if bucket.lower < 0.0 && bucket.upper > 0.0 {
-            let negative = self.buckets.first().is_some_and(|first| first.upper <= 0.0);
-            let positive = self.buckets.last().is_some_and(|last| last.lower >= 0.0);
-            if positive && !negative {
+            let has_negative = self.buckets.first().is_some_and(|first| first.upper <= 0.0);
+            let has_positive = self.buckets.last().is_some_and(|last| last.lower >= 0.0);
+            if has_positive && !has_negative {
                 bucket.lower = 0.0;
-            } else if negative && !positive {
+            } else if has_negative && !has_positive {
                 bucket.upper = 0.0;
             }
         }

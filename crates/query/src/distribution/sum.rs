@@ -1,4 +1,5 @@
-//! Compensated sums and overflow-safe means of histograms.
+//! Sums and means of histograms. Sums are compensated for rounding error, and means do not
+//! overflow.
 
 use super::layout::{self, Fit};
 use super::{Bucket, Distribution, Layout, overlap, precedes};
@@ -16,11 +17,12 @@ pub(crate) struct HistogramSum {
     is_gauge: bool,
     /// Present if the result is the mean.
     mean: Option<Scaling>,
-    /// The total once a float histogram has been added. It replaces `count`, `sum` and `buckets`,
-    /// because both views of such a histogram must be summed.
+    /// The running total, once a histogram with two views (both explicit and HDR buckets) has been
+    /// added. Both views must be summed, so this then replaces `count`, `sum` and `buckets`.
     with_views: Option<Box<Distribution>>,
 }
 
+/// A [`Bucket`] whose count is a compensated sum.
 #[derive(Clone, Copy, Debug)]
 struct BucketSum {
     lower: f64,
@@ -33,7 +35,7 @@ struct BucketSum {
 struct Scaling {
     /// The number of histograms added.
     histograms: f64,
-    /// Applied to every term. It is a power of two, so scaling does not round.
+    /// The factor by which every term is multiplied. It is a power of two, so scaling is exact.
     factor: f64,
     /// An upper bound for the magnitude of every finite total.
     magnitude: f64,
@@ -95,7 +97,7 @@ impl HistogramSum {
             self.buckets = merged(&[], converted);
             self.layout = common;
         }
-        let factor = self.factor_for(other);
+        let factor = self.prepare_to_add(other);
         self.is_gauge |= other.is_gauge;
         self.count.add(other.count * factor);
         self.sum.add(other.sum * factor);
@@ -120,10 +122,11 @@ impl HistogramSum {
         fit
     }
 
-    /// Returns the factor by which to multiply the counts and the sum of `next`. For a mean, this
-    /// also increments the number of histograms, and halves the factor and the totals until adding
-    /// `next` cannot overflow.
-    fn factor_for(&mut self, next: &Distribution) -> f64 {
+    /// Prepares to add `next`, and returns the factor by which to multiply its counts and its sum.
+    ///
+    /// For a sum, the factor is 1. For a mean, this counts `next` as added, and halves the factor
+    /// and the totals until adding `next` cannot overflow.
+    fn prepare_to_add(&mut self, next: &Distribution) -> f64 {
         let Some(mean) = &mut self.mean else { return 1.0 };
         mean.histograms += 1.0;
         loop {
@@ -157,7 +160,7 @@ impl HistogramSum {
         *total
     }
 
-    /// The compensated totals divided by `divisor`, without empty buckets.
+    /// Returns the totals divided by `divisor`, without empty buckets.
     fn divided(&self, divisor: f64) -> Distribution {
         let buckets = self.buckets.iter().map(BucketSum::bucket);
         let buckets = buckets.map(|bucket| Bucket { count: bucket.count / divisor, ..bucket });
@@ -179,6 +182,7 @@ fn merged(
     existing: &[BucketSum],
     added: impl ExactSizeIterator<Item = BucketSum>,
 ) -> Vec<BucketSum> {
+    // Most buckets usually occur in both sequences. The 8 leaves room for a few that do not.
     let mut out: Vec<BucketSum> = Vec::with_capacity(existing.len().max(added.len()) + 8);
     let mut push = |next: BucketSum| match out.last_mut() {
         Some(last) if overlap(&last.bucket(), &next.bucket()) => {

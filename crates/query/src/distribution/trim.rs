@@ -3,8 +3,8 @@
 use super::{Bucket, Distribution, Layout};
 
 impl Distribution {
-    /// Returns the observations below `threshold` if `keeps_below` is set, and otherwise those
-    /// above it.
+    /// Returns a histogram of the observations below `threshold` if `keeps_below` is set, and
+    /// otherwise of the observations above it.
     ///
     /// As in Prometheus 3.14, the sum is estimated from the buckets that remain. If no bucket loses
     /// anything, the exact count and sum are kept.
@@ -30,16 +30,18 @@ impl Distribution {
         trimmed
     }
 
-    /// Returns the share of a bucket that remains, and the value that represents that share.
+    /// Returns the fraction of a bucket's observations that remain after trimming, and an estimate
+    /// of their mean value.
     fn remainder(&self, bucket: &Bucket, threshold: f64, keeps_below: bool) -> (f64, f64) {
         let is_geometric = self.is_exponential(bucket);
         let is_zero_bucket = !is_geometric && matches!(self.layout, Layout::Exponential { .. });
         let (lower, upper) =
             if is_zero_bucket { self.zero_range(bucket) } else { (bucket.lower, bucket.upper) };
-        // Prometheus removes a zero bucket of width 0 in `</ 0`, but keeps it in `>/ 0`.
+        // The zero bucket is the bucket of an exponential layout that contains zero. If its width
+        // is 0, Prometheus removes it in `</ 0`, but keeps it in `>/ 0`.
         let is_zero_bucket_removed = is_zero_bucket && keeps_below && threshold <= lower;
-        let is_whole = if keeps_below { upper <= threshold } else { lower >= threshold };
-        if is_whole && !is_zero_bucket_removed {
+        let is_all_kept = if keeps_below { upper <= threshold } else { lower >= threshold };
+        if is_all_kept && !is_zero_bucket_removed {
             return (1.0, midpoint(lower, upper, is_geometric));
         }
         let is_split = lower < threshold && threshold < upper;
@@ -62,8 +64,8 @@ impl Distribution {
         (share, midpoint(from, to, is_geometric))
     }
 
-    /// Returns the range of the zero bucket, which ends at zero if all other observations lie on
-    /// one side of it.
+    /// Returns the bounds of the zero bucket. If all other observations have the same sign, the
+    /// bucket is cut at zero so that it has that sign too.
     fn zero_range(&self, zero: &Bucket) -> (f64, f64) {
         let others = self.buckets.iter().filter(|other| other.count != 0.0 && !other.has_zero());
         let has_negative = others.clone().any(|other| other.upper < 0.0);
@@ -76,7 +78,8 @@ impl Distribution {
     }
 }
 
-/// Returns the value that represents the observations between two bounds.
+/// Returns the value that represents the observations between two bounds. For finite bounds, this
+/// is their geometric mean if `is_geometric` is set, and otherwise their arithmetic mean.
 fn midpoint(lower: f64, upper: f64, is_geometric: bool) -> f64 {
     match (lower.is_infinite(), upper.is_infinite()) {
         (true, true) => 0.0,

@@ -3,13 +3,14 @@
 use crate::calendar::civil;
 use jiff::civil::DateTime;
 
-/// 100,000 years, in seconds. The functions are defined for this long before and after 1970.
+/// 100,000 years, in seconds. Timestamps that are further from 1970 than this are out of range.
 const MAX_SECONDS: f64 = 100_000.0 * 365.0 * 86_400.0;
 
-/// Extracts a calendar field, such as the month, from the year and the date and time that [`civil`]
-/// returns.
+/// Extracts a calendar field, such as the month. The arguments are the two results of [`civil`].
+/// The year must be taken from the first argument, because the year of the `DateTime` is shifted.
 pub(crate) type Part = fn(i64, DateTime) -> i64;
 
+/// Looks up a date or time function by its PromQL name.
 pub(crate) fn named(name: &str) -> Option<Part> {
     Some(match name {
         "days_in_month" => |_, time| time.days_in_month().into(),
@@ -24,7 +25,7 @@ pub(crate) fn named(name: &str) -> Option<Part> {
     })
 }
 
-/// Returns a field of a Unix timestamp, or NaN if the timestamp is out of range.
+/// Returns a calendar field of a Unix timestamp, or NaN if the timestamp is out of range.
 pub(crate) fn extract(part: Part, seconds: f64) -> f64 {
     if !(-MAX_SECONDS..MAX_SECONDS).contains(&seconds) {
         return f64::NAN;

@@ -1,5 +1,8 @@
 //! The `anchored` and `smoothed` modifiers. They take the values at a window's boundaries from the
-//! surrounding samples, instead of extrapolating from the samples inside it.
+//! surrounding samples, instead of extrapolating from the samples inside the window.
+//!
+//! `anchored` uses the last sample at or before a boundary. `smoothed` interpolates between the
+//! samples on either side of the boundary.
 
 use super::rate::gauge_sample;
 use super::window::{Span, Window};
@@ -48,15 +51,15 @@ impl SampleValue for Arc<Distribution> {
     }
 }
 
-/// Interpolates linearly between two samples. A counter that was reset between them starts from
-/// zero.
+/// Returns the value at `at_ms`, interpolated linearly between two samples. If a counter was reset
+/// between the samples, the earlier value is taken to be zero.
 fn interpolate<V: SampleValue>(
     before: &(i64, V),
     after: &(i64, V),
-    at: i64,
+    at_ms: i64,
     is_counter: bool,
 ) -> V {
-    let fraction = (at - before.0) as f64 / (after.0 - before.0) as f64;
+    let fraction = (at_ms - before.0) as f64 / (after.0 - before.0) as f64;
     let mut value = after.1.clone();
     value.scale(fraction);
     if !(is_counter && after.1.is_reset_of(&before.1)) {
@@ -65,8 +68,8 @@ fn interpolate<V: SampleValue>(
     value
 }
 
-/// Returns the change from the window's start to its end. `samples` includes the samples just
-/// outside the window.
+/// Returns the change from the window's start to its end, corrected for resets if `is_counter` is
+/// set. `samples` includes the samples just outside the window.
 fn change<V: SampleValue>(
     samples: &[(i64, V)],
     span: Span,
@@ -86,9 +89,11 @@ fn change<V: SampleValue>(
     if samples[last].0 <= from_ms || (is_smoothed && samples[first].0 > to_ms) {
         return None;
     }
-    let value_at = |at: i64, previous: usize| match samples.get(previous + 1) {
-        Some(after) if is_smoothed && samples[previous].0 < at => {
-            interpolate(&samples[previous], after, at, is_counter)
+    // Returns the value at a boundary. `previous` is the index of the last sample up to that
+    // boundary, or of the first sample if there is no earlier one.
+    let value_at = |at_ms: i64, previous: usize| match samples.get(previous + 1) {
+        Some(after) if is_smoothed && samples[previous].0 < at_ms => {
+            interpolate(&samples[previous], after, at_ms, is_counter)
         }
         _ => samples[previous].1.clone(),
     };
@@ -102,6 +107,7 @@ fn change<V: SampleValue>(
     let mut result = stop.clone();
     result.add(&start, -1.0);
     if is_counter {
+        // A counter restarts at zero, so add back its value before each reset.
         let within =
             samples[first..=last].iter().filter(|(time, _)| from_ms < *time && *time < to_ms);
         let mut previous = &start;
@@ -115,7 +121,8 @@ fn change<V: SampleValue>(
     Some(result)
 }
 
-/// Evaluates `rate`, `increase` or `delta` for an `anchored` or `smoothed` selector.
+/// Evaluates `rate`, `increase` or `delta` for an `anchored` or `smoothed` selector. `is_counter`
+/// is set for `rate` and `increase`, and `is_rate` only for `rate`.
 pub(super) fn boundary_change(
     window: &Window<'_>,
     ends: Ends,
@@ -130,7 +137,7 @@ pub(super) fn boundary_change(
     }
     window.check_kind(window.histograms, is_counter);
     if !layouts_are_compatible(window.histograms) {
-        window.notes.incompatible(window.series.labels());
+        window.notes.warn_incompatible(window.series.labels());
         return None;
     }
     let change = change(window.histograms, window.span, is_smoothed, is_counter)?;
@@ -139,8 +146,8 @@ pub(super) fn boundary_change(
     Some(gauge_sample(change))
 }
 
-/// Trims a window to start at the last sample, of either type, before its range. Returns `None` if
-/// the range itself has no sample.
+/// Drops the samples before the window's range, except for the last of them, which may be a float
+/// or a histogram. Returns `None` if the range itself has no sample.
 pub(super) fn anchored<'a>(window: &Window<'a>) -> Option<Window<'a>> {
     let from = window.span.from_ms;
     let first_float = window.floats.partition_point(|(time, _)| *time <= from);
@@ -150,11 +157,11 @@ pub(super) fn anchored<'a>(window: &Window<'a>) -> Option<Window<'a>> {
     }
     let float_time = first_float.checked_sub(1).map(|at| window.floats[at].0);
     let histogram_time = first_histogram.checked_sub(1).map(|at| window.histograms[at].0);
-    let is_float = float_time.is_some() && float_time >= histogram_time;
-    let is_histogram = !is_float && histogram_time.is_some();
+    let keeps_float = float_time.is_some() && float_time >= histogram_time;
+    let keeps_histogram = !keeps_float && histogram_time.is_some();
     Some(Window {
-        floats: &window.floats[first_float - usize::from(is_float)..],
-        histograms: &window.histograms[first_histogram - usize::from(is_histogram)..],
+        floats: &window.floats[first_float - usize::from(keeps_float)..],
+        histograms: &window.histograms[first_histogram - usize::from(keeps_histogram)..],
         ..*window
     })
 }
@@ -164,16 +171,16 @@ fn layouts_are_compatible(histograms: &Histograms) -> bool {
     histograms.windows(2).all(|pair| pair[0].1.has_compatible_layout(&pair[1].1))
 }
 
-/// Returns the two samples on either side of the time `at`.
-fn neighbors<V>(samples: &[(i64, V)], at: i64) -> Option<&[(i64, V)]> {
-    let next = samples.partition_point(|(time, _)| *time < at);
+/// Returns the last sample before `at_ms` and the sample that follows it, if both exist.
+fn neighbors<V>(samples: &[(i64, V)], at_ms: i64) -> Option<&[(i64, V)]> {
+    let next = samples.partition_point(|(time, _)| *time < at_ms);
     samples.get(next.checked_sub(1)?..=next)
 }
 
 impl Evaluation<'_> {
     /// Applies `smoothed` to an instant selector: interpolates each point towards the next sample,
     /// if there is one.
-    pub(crate) fn smoothed(
+    pub(crate) fn smooth_points(
         &self,
         selector: &Selector,
         labels: &Labels,
@@ -188,16 +195,17 @@ impl Evaluation<'_> {
             return Points::new();
         }
         points.retain_mut(|point| {
-            let at = steps.time(point.step as usize).saturating_sub(selector.shift.offset_ms);
-            if let Some([before, after]) = neighbors(floats, at) {
-                point.value = Sample::Float(interpolate(before, after, at, false));
-            } else if let Some(pair @ [before, after]) = neighbors(histograms, at) {
+            let at_ms = steps.time(point.step as usize).saturating_sub(selector.shift.offset_ms);
+            // The last argument of `interpolate` is `is_counter`. Floats are treated as gauges.
+            if let Some([before, after]) = neighbors(floats, at_ms) {
+                point.value = Sample::Float(interpolate(before, after, at_ms, false));
+            } else if let Some(pair @ [before, after]) = neighbors(histograms, at_ms) {
                 if !layouts_are_compatible(pair) {
-                    notes.incompatible(labels);
+                    notes.warn_incompatible(labels);
                     return false;
                 }
                 point.value =
-                    Sample::Histogram(interpolate(before, after, at, !after.1.is_gauge()));
+                    Sample::Histogram(interpolate(before, after, at_ms, !after.1.is_gauge()));
             }
             true
         });

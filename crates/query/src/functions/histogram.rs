@@ -1,5 +1,7 @@
-//! `histogram_quantile` and `histogram_fraction`, for native histograms and for classic ones, which
-//! have one series per `le` label.
+//! `histogram_quantile` and `histogram_fraction`, for native and classic histograms.
+//!
+//! A native histogram is a single sample. A classic histogram has one float series per bucket, with
+//! the bucket's upper bound in the `le` label.
 
 use super::label::text;
 use super::number::invalid_quantile;
@@ -28,16 +30,17 @@ fn upper_bound(labels: &Labels) -> Option<f64> {
     labels.get(BUCKET_BOUND)?.parse().ok()
 }
 
-/// The histograms of an instant vector: native ones, and the buckets of classic ones at each step.
+/// The histograms of an instant vector.
 struct Histograms<'a> {
     native: Vec<StepSeries>,
+    /// The labels of each classic histogram, without `le`, and its buckets at each step.
     classic: Vec<(Labels, Vec<Vec<ClassicBucket>>)>,
     notes: Annotator<'a>,
 }
 
 impl<'a> Histograms<'a> {
-    /// Evaluates `arg` and collects its histograms. Ignores other series. Also ignores a histogram
-    /// at each step at which it is both native and classic.
+    /// Evaluates `arg` and collects its histograms, ignoring other series. If a native and a
+    /// classic histogram have the same labels at a step, both are ignored at that step.
     fn collect_from(evaluation: &mut Evaluation<'a>, arg: &Node) -> Result<Self> {
         let mut vector = evaluation.vector(arg)?;
         let notes = evaluation.annotate(arg.at());
@@ -66,6 +69,7 @@ impl<'a> Histograms<'a> {
             let mut by_step: Vec<Vec<ClassicBucket>> = evaluation.by_step()?;
             for series in members.into_iter().map(|index| &vector[index]) {
                 evaluation.count_work(series.points.len())?;
+                // The lists grow by doubling, so each bucket is charged twice its size.
                 evaluation.request.charge(2 * series.points.len() * size_of::<ClassicBucket>())?;
                 let upper = upper_bound(&series.labels).unwrap_or(f64::NAN);
                 for point in &series.points {
@@ -95,8 +99,9 @@ impl<'a> Histograms<'a> {
         Ok(Histograms { native: vector, classic, notes })
     }
 
-    /// Maps each histogram to a float. Both closures receive the step. `classic` also receives the
-    /// buckets in ascending order, and their total if it is defined.
+    /// Maps each histogram to a float, with the closure for its kind. Both closures receive the
+    /// step. `classic` also receives the buckets in ascending order and the total count, as
+    /// returned by [`normalize`].
     fn map_to_floats(
         &self,
         evaluation: &mut Evaluation<'_>,
@@ -114,13 +119,16 @@ impl<'a> Histograms<'a> {
                 }
                 points.push(Point::float(step, classic(step, &buckets, total)));
             }
-            evaluation.keep(&mut out, StepSeries { labels: labels.without_name(), points })?;
+            let series = StepSeries { labels: labels.without_name(), points };
+            evaluation.push_series(&mut out, series)?;
         }
         let to_float = |step, value: &Sample| Some(native(step, value.as_histogram()?));
         out.extend(map_to_floats(self.native.clone(), to_float)?);
         merge_duplicates(out)
     }
 
+    /// Computes the quantile of each histogram. `q` holds the requested quantile at each step, and
+    /// `q_node` is its expression, whose position is used in warnings.
     fn quantiles(
         &self,
         evaluation: &mut Evaluation<'_>,
@@ -133,7 +141,7 @@ impl<'a> Histograms<'a> {
             let message = "input to histogram_quantile has NaN observations, result is";
             self.notes.inform_about(labels, format_args!("{message} {result}"));
         }
-        // Only the Prometheus 2 dialect has windows that are not left-open.
+        // Prometheus 2, which `left_open` being off selects, always interpolates linearly.
         let is_prometheus_2 = !evaluation.settings.left_open;
         let native = |step: usize, histogram: &Distribution| {
             histogram.quantile_with(q[step], is_prometheus_2)
@@ -156,8 +164,9 @@ impl<'a> Histograms<'a> {
 /// Evaluates `histogram_quantile`.
 pub(crate) fn quantile(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let q = evaluation.scalar(&args[0])?;
-    // If the range function knows the quantile, it can shrink each histogram that it returns to one
-    // bucket. The buckets of all series and steps are then never in memory together.
+    // If the argument is a range function such as `rate`, pass the quantile on to it. It then
+    // shrinks each histogram to one bucket, so that the buckets of all series and steps are never
+    // in memory together.
     if matches!(args[1].bare(), Node::Call(_, Function { body: Body::Range(_), .. }, _)) {
         evaluation.quantiles = Some(q.clone());
     }
@@ -193,11 +202,11 @@ pub(crate) fn fraction(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result
     histograms.map_to_floats(evaluation, native, classic)
 }
 
-/// Sorts buckets, merges buckets with equal bounds, and makes the counts monotonic. A non-atomic
-/// scrape can produce counts that decrease.
+/// Sorts buckets, merges buckets with equal bounds, and raises any cumulative count that is lower
+/// than the previous one. A non-atomic scrape can produce such counts.
 ///
-/// Returns the total, and whether a count was corrected by more than rounding error. The total is
-/// `None` if there is no `+Inf` bucket or no observation.
+/// Returns the total count, and whether a count was corrected by more than rounding error. The
+/// total is `None` if there is no `+Inf` bucket or no observation.
 fn normalize(buckets: &mut Vec<ClassicBucket>) -> (Option<f64>, bool) {
     buckets.sort_by(|a, b| a.upper.total_cmp(&b.upper));
     if buckets.last().is_none_or(|last| last.upper != f64::INFINITY) {
@@ -222,6 +231,7 @@ fn normalize(buckets: &mut Vec<ClassicBucket>) -> (Option<f64>, bool) {
     (Some(previous).filter(|total| *total != 0.0), was_corrected)
 }
 
+/// Returns the `q`-quantile of a classic histogram, after [`normalize`] has been applied to it.
 fn classic_quantile(q: f64, buckets: &[ClassicBucket], total: Option<f64>) -> f64 {
     if !(0.0..=1.0).contains(&q) {
         return invalid_quantile(q);
@@ -232,18 +242,20 @@ fn classic_quantile(q: f64, buckets: &[ClassicBucket], total: Option<f64>) -> f6
     // NaN counts, and the NaN rank that results from them, match no bucket.
     let is_below =
         |bucket: &ClassicBucket| bucket.count < rank || rank.is_nan() || bucket.count.is_nan();
-    let at = buckets[..last].partition_point(is_below);
-    if at == last {
+    let index = buckets[..last].partition_point(is_below);
+    // The `+Inf` bucket cannot be interpolated, so return the highest finite bound.
+    if index == last {
         return buckets[last - 1].upper;
     }
-    let ClassicBucket { upper, count } = buckets[at];
-    if at == 0 {
+    let ClassicBucket { upper, count } = buckets[index];
+    if index == 0 {
         return if upper <= 0.0 { upper } else { upper * (rank / count) };
     }
-    let below = buckets[at - 1];
+    let below = buckets[index - 1];
     below.upper + (upper - below.upper) * ((rank - below.count) / (count - below.count))
 }
 
+/// Returns the fraction of a classic histogram's observations that lie between `lower` and `upper`.
 fn classic_fraction(lower: f64, upper: f64, buckets: &[ClassicBucket], total: Option<f64>) -> f64 {
     let Some(total) = total else { return f64::NAN };
     if lower.is_nan() || upper.is_nan() {
@@ -253,12 +265,12 @@ fn classic_fraction(lower: f64, upper: f64, buckets: &[ClassicBucket], total: Op
         return 0.0;
     }
     // Counts the observations below `value` by linear interpolation. The first bucket starts at
-    // zero if its bound is positive. Otherwise it is unbounded like the last one, and cannot be
-    // interpolated.
+    // zero if its upper bound is positive, and otherwise at −∞. A bucket with an infinite bound
+    // cannot be interpolated, so all its observations are taken to lie at that bound.
     let rank = |value: f64| {
-        let at = buckets.partition_point(|bucket| bucket.upper < value);
-        let Some(&ClassicBucket { upper, count }) = buckets.get(at) else { return total };
-        let (start, below) = match at.checked_sub(1) {
+        let index = buckets.partition_point(|bucket| bucket.upper < value);
+        let Some(&ClassicBucket { upper, count }) = buckets.get(index) else { return total };
+        let (start, below) = match index.checked_sub(1) {
             Some(previous) => (buckets[previous].upper, buckets[previous].count),
             None if upper > 0.0 => (0.0, 0.0),
             None => (f64::NEG_INFINITY, 0.0),

@@ -1,5 +1,5 @@
-//! `info`, which adds the labels of info metrics such as `target_info` to the series of the same
-//! target.
+//! The PromQL function `info`, which adds the labels of info metrics such as `target_info` to the
+//! series of the same target. A target is identified by its `instance` and `job` labels.
 
 use crate::error::{QueryError, Result};
 use crate::eval::Evaluation;
@@ -15,6 +15,7 @@ const IDENTIFYING_LABELS: [&str; 2] = ["instance", "job"];
 /// The info metric that is used if the second argument does not name one.
 const DEFAULT_INFO_METRIC: &str = "target_info";
 
+/// Evaluates `info`. The optional second argument selects the info metrics and the labels to add.
 pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let base = evaluation.vector(&args[0])?;
     let (name_matchers, label_matchers) = match args.get(1).map(Node::bare) {
@@ -35,6 +36,7 @@ pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec
     let infos = load_infos(evaluation, &selector)?;
     let mut vector: HashMap<Labels, Points> = HashMap::new();
     for series in base {
+        // A series of a selected info metric is passed through unchanged.
         let is_info_series = is_info(&series.labels);
         for point in series.points {
             evaluation.count_work(1)?;
@@ -45,7 +47,8 @@ pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec
                 with_info_labels(&series.labels, found.map_or(&[], Vec::as_slice), &label_matchers)?
             };
             let Some(labels) = labels else { continue };
-            evaluation.push(vector.entry(labels).or_default(), point.step as usize, point.value)?;
+            let points = vector.entry(labels).or_default();
+            evaluation.push_point(points, point.step as usize, point.value)?;
         }
     }
     let mut vector: Vec<_> =
@@ -61,8 +64,9 @@ pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec
     merge_duplicates(vector)
 }
 
-/// Completes the matchers on the info metric's name. If all of them are negative, the name must
-/// also end in `_info`.
+/// Adds a default to the matchers on the info metric's name. If there are no matchers, the name
+/// must be [`DEFAULT_INFO_METRIC`]. If all matchers are negative (`!=` or `!~`), the name must also
+/// end in `_info`.
 fn complete_name_matchers(mut name_matchers: Vec<Matcher>) -> Result<Vec<Matcher>> {
     let is_positive = |matcher: &Matcher| matches!(matcher.op(), MatchOp::Equal | MatchOp::Regex);
     if name_matchers.is_empty() {
@@ -78,11 +82,13 @@ fn target(labels: &Labels) -> [String; 2] {
     IDENTIFYING_LABELS.map(|name| labels.get(name).unwrap_or_default().to_owned())
 }
 
-/// For each step and target, the newest series of each info metric, with its timestamp.
+/// For each step and target, the labels of the newest series of each info metric, and the time of
+/// that series' sample in seconds.
 type Infos = HashMap<(u32, [String; 2]), Vec<(Labels, f64)>>;
 
 fn load_infos(evaluation: &mut Evaluation<'_>, selector: &Selector) -> Result<Infos> {
-    // The selector is evaluated twice: here for its values, and below for its timestamps.
+    // The selector is evaluated twice: here for its values (`false`), to reject histograms, and
+    // below for its timestamps (`true`), to find the newest series.
     let values = evaluation.instant(selector, false)?;
     let is_float = |point: &Point| point.value.as_float().is_some();
     if !values.iter().flat_map(|series| &series.points).all(is_float) {
@@ -96,8 +102,8 @@ fn load_infos(evaluation: &mut Evaluation<'_>, selector: &Selector) -> Result<In
         for Point { step, value } in points {
             let Sample::Float(time) = value else { continue };
             evaluation.request.charge(labels.bytes())?;
-            let others = infos.entry((step, target.clone())).or_default();
-            match others.iter_mut().find(|(other, _)| other.metric() == labels.metric()) {
+            let newest = infos.entry((step, target.clone())).or_default();
+            match newest.iter_mut().find(|(other, _)| other.metric() == labels.metric()) {
                 Some((other, other_time)) if *other_time == time => {
                     let reason =
                         format!("found duplicate series for info metric: {other}, {labels}");
@@ -105,15 +111,16 @@ fn load_infos(evaluation: &mut Evaluation<'_>, selector: &Selector) -> Result<In
                 }
                 Some(other) if other.1 < time => *other = (labels.clone(), time),
                 Some(_) => {}
-                None => others.push((labels.clone(), time)),
+                None => newest.push((labels.clone(), time)),
             }
         }
     }
     Ok(infos)
 }
 
-/// Adds the info labels that `label_matchers` selects. Returns `None` if `label_matchers` requires
-/// a label and there is no info series.
+/// Returns `labels` extended by the labels of `infos` that `label_matchers` names, or by all of
+/// them if there are no matchers. Existing labels are not replaced. Returns `None` if there is no
+/// info series, but a matcher requires a non-empty value.
 fn with_info_labels(
     labels: &Labels,
     infos: &[(Labels, f64)],

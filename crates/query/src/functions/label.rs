@@ -3,7 +3,7 @@
 use crate::error::{QueryError, Result};
 use crate::eval::Evaluation;
 use crate::labels::{Labels, is_metadata};
-use crate::matcher::{MatchOp, anchored};
+use crate::matcher::{MatchOp, anchored_regex};
 use crate::plan::Node;
 use crate::request::Request;
 use crate::value::{Point, Points, StepSeries, merge_duplicates};
@@ -18,7 +18,8 @@ pub(super) fn text(node: &Node) -> &str {
     }
 }
 
-/// Fails if `name` is empty. Every other string is a valid label name.
+/// Fails if `name` is empty. Every other string is a valid label name. `role` (`source` or
+/// `destination`) and `function` appear in the error message.
 fn check_name(name: &str, role: &str, function: &str) -> Result<()> {
     let invalid = || format!("invalid {role} label name in {function}(): {name:?}");
     if name.is_empty() { Err(QueryError::execution(invalid())) } else { Ok(()) }
@@ -50,7 +51,7 @@ fn set_label(request: &Request, labels: &Labels, name: &str, value: &str) -> Res
 pub(crate) fn replace(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let mut vector = evaluation.vector(&args[0])?;
     let [destination, replacement, source, pattern] = [1, 2, 3, 4].map(|index| text(&args[index]));
-    let (regex, _) = anchored(pattern)?;
+    let (regex, _) = anchored_regex(pattern)?;
     check_name(destination, "destination", "label_replace")?;
     for series in &mut vector {
         evaluation.count_work(1)?;
@@ -114,6 +115,7 @@ fn natural_cmp(mut a: &str, mut b: &str) -> Ordering {
         let is_number = |run: &str| run.starts_with(|first: char| first.is_ascii_digit());
         let order = if is_number(left) && is_number(right) {
             let [left, right] = [left, right].map(|run| run.trim_start_matches('0'));
+            // Without leading zeros, the number with more digits is the larger one.
             left.len().cmp(&right.len()).then_with(|| left.cmp(right))
         } else {
             left.cmp(right)
@@ -134,6 +136,7 @@ fn split_run(text: &str) -> (&str, &str) {
 }
 
 /// Returns the result of `absent`: a series that is 1 at each step where `node` has no series.
+/// `present` has one entry per step, which is `true` if `node` has a series at that step.
 pub(crate) fn absent_result(node: &Node, present: &[bool]) -> Vec<StepSeries> {
     let steps = present.iter().enumerate().filter(|(_, present)| !**present);
     let points: Points = steps.map(|(step, _)| Point::float(step, 1.0)).collect();
@@ -143,20 +146,23 @@ pub(crate) fn absent_result(node: &Node, present: &[bool]) -> Vec<StepSeries> {
     vec![StepSeries { labels: absent_labels(node), points }]
 }
 
-/// Returns the labels that a selector fixes with exactly one `=` matcher.
+/// Returns the labels for the result of `absent(node)`, which come from the `=` matchers if `node`
+/// is a selector: `absent(up{job="a"})` has the labels `{job="a"}`. A label is left out if another
+/// matcher on the same label follows its `=` matcher.
 pub(crate) fn absent_labels(node: &Node) -> Labels {
     let (Node::Selector(selector) | Node::Matrix(selector, _)) = node.bare() else {
         return Labels::empty();
     };
+    // A selector with `or` alternatives has no single set of labels.
     if !selector.others.is_empty() {
         return Labels::empty();
     }
     let mut labels: Vec<(&str, &str)> = Vec::new();
-    let mut seen: Vec<&str> = Vec::new();
+    let mut equal_names: Vec<&str> = Vec::new();
     for matcher in selector.matchers.iter().filter(|matcher| !is_metadata(matcher.name())) {
-        if matcher.op() == MatchOp::Equal && !seen.contains(&matcher.name()) {
+        if matcher.op() == MatchOp::Equal && !equal_names.contains(&matcher.name()) {
             labels.push((matcher.name(), matcher.value()));
-            seen.push(matcher.name());
+            equal_names.push(matcher.name());
         } else {
             labels.retain(|(name, _)| *name != matcher.name());
         }

@@ -2,9 +2,11 @@
 
 use super::number::{larger, smaller};
 
-/// A function of a value and up to two parameters, which default to 1. `None` drops the sample.
+/// A function of a sample's value and up to two further arguments, such as the limits of `clamp`.
+/// An omitted argument is 1. The function returns `None` to drop the sample.
 pub(crate) type NumberFunction = fn(f64, [f64; 2]) -> Option<f64>;
 
+/// Looks up a function by its PromQL name.
 pub(crate) fn named(name: &str) -> Option<NumberFunction> {
     Some(match name {
         "abs" => |value, _| Some(value.abs()),
@@ -30,7 +32,8 @@ pub(crate) fn named(name: &str) -> Option<NumberFunction> {
         "log2" => |value, _| Some(value.log2()),
         "rad" => |value, _| Some(value * std::f64::consts::PI / 180.0),
         "round" => |value, [nearest, _]| {
-            // Dividing by the inverse has less rounding error than multiplying by `nearest`.
+            // Rounds to a multiple of `nearest`. Dividing by the inverse has less rounding error
+            // than multiplying by `nearest`.
             let inverse = 1.0 / nearest;
             Some((value * inverse + 0.5).floor() / inverse)
         },

@@ -56,7 +56,7 @@ pub(crate) const EXPERIMENTAL: [&str; 10] = [
     "step",
 ];
 
-/// Evaluates a call. It receives the arguments as expressions, and evaluates them itself.
+/// The implementation of a function that receives its arguments as unevaluated expressions.
 type Call<T> = fn(&mut Evaluation<'_>, &[Node]) -> Result<Vec<T>>;
 
 /// How a function is evaluated.
@@ -72,9 +72,10 @@ pub(crate) enum Body {
     Histogram(fn(&Distribution) -> f64),
     /// Combines two scalars.
     Pair(fn(f64, f64) -> f64),
-    /// Maps each timestamp, in seconds. Without an argument, it uses the evaluation time.
+    /// Maps each Unix timestamp, in seconds, to a calendar field. If the call has no argument, the
+    /// evaluation time is used.
     Time(calendar::Part),
-    /// Maps each window of samples.
+    /// Maps each window of a range vector to one sample, as `rate` does.
     Range(range::RangeFunction),
 }
 
@@ -97,7 +98,7 @@ impl Function {
         let vector = |parameters, body| new(parameters, Body::Vector(body));
         let variadic =
             |parameters, body| Function { is_variadic: true, ..vector(parameters, body) };
-        let histogram = |number| new(&[Vector], Body::Histogram(number));
+        let histogram = |to_float| new(&[Vector], Body::Histogram(to_float));
         if let Some(function) = range::named(name) {
             let parameters: &[Type] = match name {
                 "predict_linear" | "integral" => &[Matrix, Scalar],
@@ -121,7 +122,7 @@ impl Function {
             return Some(Function { required: 0, ..new(&[Vector], Body::Time(part)) });
         }
         let by_label = |sort| Function { required: 1, ..variadic(&[Vector, Text], sort) };
-        let nullary = |seconds| new(&[], Body::Scalar(seconds));
+        let nullary = |body| new(&[], Body::Scalar(body));
         Some(match name {
             "absent" => vector(&[Vector], absent),
             "absent_over_time" => vector(&[Matrix], range::absent_over_time),
@@ -151,6 +152,7 @@ impl Function {
             }
             "step" => nullary(|e, _| Ok(vec![e.step_ms as f64 / 1000.0; e.steps.count])),
             "scalar" => new(&[Vector], Body::Scalar(scalar)),
+            // The last argument of both `sorted` functions is `descending`.
             "sort" => vector(&[Vector], |e, args| sorted(e, args, false)),
             "sort_desc" => vector(&[Vector], |e, args| sorted(e, args, true)),
             "sort_by_label" => by_label(|e, args| label::sorted(e, args, false)),
@@ -167,8 +169,8 @@ impl Function {
         })
     }
 
-    /// Returns the parameter types and the number of optional parameters, which is -1 if the last
-    /// one can be repeated.
+    /// Returns the parameter types and the number of optional parameters. As in the Prometheus API,
+    /// that number is -1 if the last parameter can be repeated.
     pub fn parameters(self) -> (&'static [Type], i64) {
         let optional = (self.parameters.len() - self.required) as i64;
         (self.parameters, if self.is_variadic { -1 } else { optional })
@@ -231,6 +233,7 @@ pub(crate) fn call(
             let parameters = args[1..].iter().map(|arg| evaluation.scalar(arg));
             let parameters = parameters.collect::<Result<Vec<_>>>()?;
             map_to_floats(vector, |step, value| {
+                // Omitted parameters default to 1.
                 let parameter =
                     |index| parameters.get(index).map_or(1.0, |all: &Vec<f64>| all[step]);
                 function(value.as_float()?, [0, 1].map(parameter))
@@ -268,7 +271,8 @@ fn map_to_floats(
     merge_duplicates(vector)
 }
 
-/// Sorts by value. This only affects instant queries.
+/// Evaluates `sort` and `sort_desc`, which sort by value and drop histograms. They only affect
+/// instant queries.
 fn sorted(
     evaluation: &mut Evaluation<'_>,
     args: &[Node],
@@ -288,7 +292,8 @@ fn sorted(
     Ok(vector)
 }
 
-/// Returns the value of the only series at each step, or NaN unless there is exactly one.
+/// Evaluates `scalar`. At each step, the result is the value of the only float sample, or NaN if
+/// there is not exactly one.
 fn scalar(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<f64>> {
     let vector = evaluation.vector(&args[0])?;
     // For each step, the number of float samples and the value of the last one.
@@ -302,10 +307,12 @@ fn scalar(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<f64>> {
     Ok(values.into_iter().map(|(n, value)| if n == 1 { value } else { f64::NAN }).collect())
 }
 
-/// Returns the sample times for a selector, and the evaluation times for any other expression.
+/// Evaluates `timestamp`, which returns the sample times for a selector, and the evaluation times
+/// for any other expression.
 fn timestamp(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     if let Node::Selector(selector) = args[0].bare() {
-        return map_to_floats(evaluation.instant(selector, true)?, |_, time| time.as_float());
+        let timestamps = true;
+        return map_to_floats(evaluation.instant(selector, timestamps)?, |_, time| time.as_float());
     }
     let (vector, steps) = (evaluation.vector(&args[0])?, evaluation.steps);
     map_to_floats(vector, |step, _| Some(steps.time(step) as f64 / 1000.0))

@@ -6,6 +6,7 @@ use std::cmp::Ordering;
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Sum {
     sum: f64,
+    /// The accumulated rounding error of `sum`, which is added back in [`Sum::total`].
     error: f64,
 }
 
@@ -75,6 +76,7 @@ impl Mean {
                 return;
             }
             self.has_overflowed = true;
+            // Convert the sum of the earlier values to their mean.
             self.sum.scale(1.0 / (self.count - 1.0));
         }
         self.sum.scale((self.count - 1.0) / self.count);
@@ -123,7 +125,8 @@ pub fn quantile_of_sorted(q: f64, values: &[f64]) -> f64 {
     values[lower] * (1.0 - weight) + values[upper] * weight
 }
 
-/// Returns the result for a `q` outside the range 0 to 1: −∞ below it, +∞ above it, or NaN.
+/// Returns the quantile for an invalid `q`: −∞ if `q` is below 0, +∞ if it is above 1, and NaN if
+/// it is NaN.
 pub(crate) fn invalid_quantile(q: f64) -> f64 {
     if q.is_nan() { f64::NAN } else { f64::INFINITY.copysign(q) }
 }
@@ -134,7 +137,8 @@ pub(crate) fn cmp_nan_last(a: f64, b: f64, descending: bool) -> Ordering {
     order.unwrap_or_else(|| a.is_nan().cmp(&b.is_nan()))
 }
 
-/// Returns the maximum. As in Go, +∞ takes precedence over NaN.
+/// Returns the maximum. As in Go, the result is +∞ if either value is +∞, and otherwise NaN if
+/// either value is NaN.
 pub(crate) fn larger(a: f64, b: f64) -> f64 {
     match (a.is_nan(), b.is_nan()) {
         (false, false) => a.max(b),
@@ -143,7 +147,8 @@ pub(crate) fn larger(a: f64, b: f64) -> f64 {
     }
 }
 
-/// Returns the minimum. As in Go, −∞ takes precedence over NaN.
+/// Returns the minimum. As in Go, the result is −∞ if either value is −∞, and otherwise NaN if
+/// either value is NaN.
 pub(crate) fn smaller(a: f64, b: f64) -> f64 {
     -larger(-a, -b)
 }

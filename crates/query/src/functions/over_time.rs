@@ -1,5 +1,5 @@
-//! Functions that aggregate the samples of a window: `…_over_time`, `resets`, `changes` and
-//! smoothing.
+//! Functions that aggregate the samples of one series in one window: `…_over_time`, `resets`,
+//! `changes`, `integral` and `holt_winters`. A result of `None` means that there is no output.
 
 use super::number::{self, Mean, Sum};
 use super::window::Window;
@@ -24,8 +24,8 @@ pub(crate) fn last(window: &Window<'_>) -> Option<(i64, Sample)> {
     pick_sample(window.floats.last(), window.histograms.last(), Ordering::Greater)
 }
 
-/// Returns the earlier (`Ordering::Less`) or later (`Ordering::Greater`) of a float and a histogram
-/// sample. The float wins a tie.
+/// Chooses between a float and a histogram sample: the earlier if `order` is `Ordering::Less`, and
+/// the later if it is `Ordering::Greater`. The float wins a tie.
 pub(crate) fn pick_sample(
     float: Option<&(i64, f64)>,
     histogram: Option<&(i64, Arc<Distribution>)>,
@@ -44,7 +44,8 @@ pub(crate) fn time_of(sample: Option<(i64, Sample)>) -> Option<Sample> {
     sample.map(|(time, _)| Sample::Float(time as f64 / 1000.0))
 }
 
-/// Returns the sum or mean of a window's histograms, or `None` if their layouts are incompatible.
+/// Returns the sum of a window's histograms or, if `is_mean` is set, their mean. Returns `None` if
+/// their layouts are incompatible.
 fn sum_histograms(window: &Window<'_>, is_mean: bool) -> Option<Sample> {
     let ((_, first), rest) = window.histograms.split_first()?;
     let mut sum = HistogramSum::new(first, is_mean);
@@ -77,7 +78,8 @@ pub(crate) fn extreme(window: &Window<'_>, beats: fn(f64, f64) -> bool) -> Optio
     window.values()?.reduce(best).map(Sample::Float)
 }
 
-/// Returns the time of the minimum or maximum. The last sample wins a tie.
+/// Returns the time of the minimum or maximum, in seconds. `beats` is as in [`extreme`]. Callers
+/// pass `>=` or `<=`, so that the last sample wins a tie.
 pub(crate) fn time_of_extreme(window: &Window<'_>, beats: fn(f64, f64) -> bool) -> Option<Sample> {
     let best = |best: (i64, f64), next: (i64, f64)| {
         if beats(next.1, best.1) || best.1.is_nan() { next } else { best }
@@ -86,6 +88,7 @@ pub(crate) fn time_of_extreme(window: &Window<'_>, beats: fn(f64, f64) -> bool) 
     Some(Sample::Float(time as f64 / 1000.0))
 }
 
+/// Returns the population variance of the floats, computed with Welford's algorithm.
 pub(crate) fn variance(window: &Window<'_>) -> Option<f64> {
     let (mut mean, mut squares) = (Sum::default(), Sum::default());
     for (index, value) in window.values()?.enumerate() {
@@ -133,6 +136,7 @@ fn count_transitions(
     float_predicate: impl Fn(f64, f64) -> bool,
     histogram_predicate: impl Fn(&Distribution, &Distribution) -> bool,
 ) -> Option<Sample> {
+    // An empty window has no result.
     count(window)?;
     if window.histograms.is_empty() {
         let pairs = window.floats.windows(2);
@@ -154,8 +158,9 @@ fn count_transitions(
     Some(Sample::Float(transitions.count() as f64))
 }
 
-/// Integrates the samples over time. The function's parameter selects the strategy: 0 uses the left
-/// value of each interval, 1 uses the right value, and any other value uses the trapezoidal rule.
+/// Integrates the samples over time, in seconds. The PromQL function's second argument selects the
+/// strategy: 0 uses the left value of each interval, and 1 uses the right value. Any other value
+/// uses the trapezoidal rule, as does an omitted argument, which is passed as NaN.
 pub(crate) fn integral(window: &Window<'_>) -> Option<Sample> {
     window.floats.first()?;
     let strategy = window.parameters[0];
@@ -176,8 +181,9 @@ pub(crate) fn integral(window: &Window<'_>) -> Option<Sample> {
     Some(Sample::Float(sum.total()))
 }
 
-/// Applies double exponential smoothing (`holt_winters`) to the value and its trend.
-pub(crate) fn smoothed(window: &Window<'_>) -> Option<Sample> {
+/// Evaluates `holt_winters`, also named `double_exponential_smoothing`. It smooths both the level
+/// of the series and its trend, and returns the final level.
+pub(crate) fn holt_winters(window: &Window<'_>) -> Option<Sample> {
     let [smoothing_factor, trend_factor] = window.parameters;
     let [(_, first), (_, second), ..] = window.floats else { return None };
     let (mut previous, mut level, mut trend) = (0.0, *first, second - first);
@@ -191,7 +197,7 @@ pub(crate) fn smoothed(window: &Window<'_>) -> Option<Sample> {
     Some(Sample::Float(level))
 }
 
-/// Fails unless both factors of [`smoothed`] are between 0 and 1.
+/// Fails unless both factors of [`holt_winters`] are strictly between 0 and 1.
 pub(crate) fn check_factors([smoothing_factor, trend_factor]: [f64; 2]) -> Result<()> {
     for (factor, name) in [(smoothing_factor, "smoothing"), (trend_factor, "trend")] {
         // NaN passes, as it does in Prometheus.

@@ -22,18 +22,19 @@ use std::sync::Arc;
 pub(crate) struct RangeFunction {
     pub(crate) eval_window: fn(&Window<'_>) -> Option<Sample>,
     /// A faster implementation, for functions that only need the window's
-    /// [`Ends`](crate::source::Ends).
+    /// [`Ends`](crate::source::Ends): its first and last sample, sample count and resets.
     pub(crate) eval_ends: Option<EndsFunction>,
     histograms: HistogramInput,
     /// Whether a window that mixes floats and histograms has no result.
     rejects_mixed: bool,
+    /// Whether the result keeps the metric name.
     pub(crate) keeps_name: bool,
     /// Whether the function measures a counter's increase, so that the counter's initial zero
     /// counts as a sample.
     pub(crate) from_zero: bool,
     /// How the function is evaluated with `anchored` or `smoothed`, if it supports them.
     change: Option<Change>,
-    /// Validates the parameters. It is only called for windows that contain floats.
+    /// Validates the function's scalar arguments. It is only called for windows that have floats.
     check: fn([f64; 2]) -> Result<()>,
 }
 
@@ -58,11 +59,17 @@ enum HistogramInput {
 
 /// Looks up a range function by name.
 pub(crate) fn named(name: &str) -> Option<RangeFunction> {
-    // Each closure builds one kind of function. `floats` ignores histograms, `all` reads both
-    // sample types, and `unmixed` requires a window to have only one type. `ends`, `counter` and
-    // `value` also take an `eval_ends`, and `value` keeps the metric name. `transitions` and
-    // `total` add support for the modifiers; the two flags of `total` are `is_counter` and
-    // `is_rate`.
+    // Each closure builds one kind of function:
+    //
+    // - `floats` ignores histograms.
+    // - `all` reads both floats and histograms. The remaining closures extend it.
+    // - `unmixed` has no result for a window that has both floats and histograms.
+    // - `transitions` counts changes between samples, and supports `anchored`.
+    // - `total` adds support for `anchored` and `smoothed` to another function. Its first two
+    //   arguments are `is_counter` and `is_rate`.
+    // - `ends` also has the faster `eval_ends` implementation.
+    // - `counter` is like `ends`, for a function of a counter's increase.
+    // - `value` is like `ends`, for a function that returns a sample and keeps the metric name.
     let floats = |eval_window| RangeFunction {
         eval_window,
         eval_ends: None,
@@ -99,8 +106,9 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
         "deriv" => floats(rate::deriv),
         "first_over_time" => value(|w| Some(over_time::first(w)?.1), |ends, _| Some(ends.first.1)),
         "holt_winters" | "double_exponential_smoothing" => {
-            RangeFunction { check: over_time::check_factors, ..floats(over_time::smoothed) }
+            RangeFunction { check: over_time::check_factors, ..floats(over_time::holt_winters) }
         }
+        // The flag of `between_last_two` is `is_rate`.
         "idelta" => all(|window| rate::between_last_two(window, false)),
         "increase" => total(true, false, counter(rate::increase, rate::INCREASE)),
         "integral" => floats(over_time::integral),
@@ -168,7 +176,7 @@ impl RangeFunction {
     }
 
     /// Evaluates the function for one window, and adds any annotations.
-    fn value(&self, window: &Window<'_>, ends: Boundary) -> Option<Sample> {
+    fn evaluate(&self, window: &Window<'_>, ends: Boundary) -> Option<Sample> {
         let is_mixed = !window.floats.is_empty() && !window.histograms.is_empty();
         if is_mixed && self.rejects_mixed {
             window.warn(MIXED_SAMPLES);
@@ -201,7 +209,7 @@ impl RangeFunction {
     }
 
     /// Returns the output labels for an input series.
-    fn labels(&self, mut labels: Labels) -> Labels {
+    fn output_labels(&self, mut labels: Labels) -> Labels {
         if !self.keeps_name {
             labels.drop_name();
         }
@@ -216,6 +224,8 @@ pub(crate) fn call(
     args: &[Node],
     at: u32,
 ) -> Result<Vec<StepSeries>> {
+    // If this call is the argument of `histogram_quantile`, only these quantiles of its histograms
+    // are needed. Each histogram is then reduced to one bucket below, to save memory.
     let quantiles = evaluation.quantiles.take();
     let is_range = |arg: &&Node| matches!(arg.bare(), Node::Matrix(..) | Node::Subquery(_));
     let Some(matrix) = args.iter().find(is_range) else {
@@ -224,6 +234,8 @@ pub(crate) fn call(
     let scalar_args = args.iter().filter(|arg| !is_range(arg));
     let parameters = scalar_args.map(|arg| evaluation.scalar(arg)).collect::<Result<Vec<_>>>()?;
     let notes = evaluation.annotate(matrix.at().or(Some(at)));
+    // While the series are selected, the scope tells the source whether it may add a counter's
+    // initial zero. That applies only to a range selector, not to the selectors inside a subquery.
     let from_zero = function.from_zero && matches!(matrix.bare(), Node::Matrix(..));
     let scope_guard = Scope { from_zero, ..Scope::current() }.enter();
     if let Some(vector) = eval_from_ends(evaluation, function, matrix, notes)? {
@@ -232,10 +244,11 @@ pub(crate) fn call(
     let (windows, steps) = (evaluation.windows(matrix)?, evaluation.steps);
     drop(scope_guard);
     let mut sliding = SlidingWindow::new(&windows, notes);
-    let vector = evaluation.collect(&windows.series, |evaluation, series| {
+    let vector = evaluation.map_series(&windows.series, |evaluation, series| {
         sliding.load(evaluation, &**series, function.histograms)?;
         let mut points = Points::new();
         for (step, time) in steps.times().enumerate() {
+            // An omitted parameter is NaN.
             let parameter =
                 |index| parameters.get(index).map_or(f64::NAN, |all: &Vec<_>| all[step]);
             let parameters = [0, 1].map(parameter);
@@ -244,7 +257,7 @@ pub(crate) fn call(
             if !window.floats.is_empty() {
                 (function.check)(parameters)?;
             }
-            if let Some(mut value) = function.value(&window, windows.ends) {
+            if let Some(mut value) = function.evaluate(&window, windows.ends) {
                 if let (Some(quantiles), Sample::Histogram(histogram)) = (&quantiles, &mut value)
                     && let Some(reduced) =
                         histogram.reduce_to_quantile(quantiles[step], window.span.is_prometheus_2)
@@ -252,7 +265,7 @@ pub(crate) fn call(
                     *histogram = Arc::new(reduced);
                 }
                 evaluation.request.charge(value.bytes())?;
-                evaluation.push(&mut points, step, value)?;
+                evaluation.push_point(&mut points, step, value)?;
             }
         }
         if evaluation.notes.is_collecting() {
@@ -263,13 +276,14 @@ pub(crate) fn call(
                 sliding.warn_if_range_too_short();
             }
         }
-        Ok(StepSeries { labels: function.labels(series.labels().clone()), points })
+        Ok(StepSeries { labels: function.output_labels(series.labels().clone()), points })
     })?;
     merge_duplicates(vector)
 }
 
-/// Evaluates an instant query from [`Source::ends`](crate::source::Source::ends). Returns
-/// `None` if the function or the source does not support that.
+/// Evaluates a call at a single step from [`Source::ends`](crate::source::Source::ends), without
+/// reading every sample. Returns `None` if there are several steps, or if the function, the
+/// selector or the source does not support this.
 fn eval_from_ends(
     evaluation: &mut Evaluation<'_>,
     function: RangeFunction,
@@ -282,30 +296,32 @@ fn eval_from_ends(
         return Ok(None);
     };
     let Some(span) = evaluation.simple_span(selector, *range_ms) else { return Ok(None) };
-    let all = evaluation.source.ends(&selector.matchers, span.oldest_ms(), span.to_ms)?;
-    let Some(mut all) = all else {
+    let summaries = evaluation.source.ends(&selector.matchers, span.oldest_ms(), span.to_ms)?;
+    let Some(mut summaries) = summaries else {
         return Ok(None);
     };
+    // `rate` and `increase` must correct for counter resets, so the source must have reported them.
     if function.histograms == HistogramInput::Increase
-        && all.iter().any(|(_, ends)| ends.lost.is_none())
+        && summaries.iter().any(|(_, ends)| ends.lost.is_none())
     {
         return Ok(None);
     }
     // If the series are strictly ascending and all have the same metric name, dropping that name
     // cannot create duplicates.
-    let stays_distinct = all.is_sorted_by(|(a, _), (b, _)| a.has_same_metadata(b) && a < b);
+    let stays_distinct = summaries.is_sorted_by(|(a, _), (b, _)| a.has_same_metadata(b) && a < b);
     if !stays_distinct {
-        sort_by_labels(&mut all, |(labels, _)| labels);
+        sort_by_labels(&mut summaries, |(labels, _)| labels);
     }
-    let mut vector = Vec::with_capacity(all.len());
-    for (labels, ends) in all {
+    let mut vector = Vec::with_capacity(summaries.len());
+    for (labels, ends) in summaries {
         evaluation.count_samples(ends.samples as usize)?;
         if let Some(value) = eval_ends(&ends, span) {
             if evaluation.notes.is_collecting() {
                 function.check_counter_name(notes, &labels);
             }
             let points = Points::from_buf([Point::float(0, value)]);
-            evaluation.keep(&mut vector, StepSeries { labels: function.labels(labels), points })?;
+            let series = StepSeries { labels: function.output_labels(labels), points };
+            evaluation.push_series(&mut vector, series)?;
         }
     }
     Ok(Some(if stays_distinct { vector } else { merge_duplicates(vector)? }))
@@ -364,7 +380,8 @@ impl<'a> SlidingWindow<'a> {
         if content != Content::Histograms {
             series.floats(from, to, &mut self.floats);
         }
-        // Always read the histograms of a mixed series, so that ignoring them can be reported.
+        // Always read the histograms of a mixed series, so that an annotation can report that they
+        // were ignored. A window with a margin (`anchored` or `smoothed`) also needs each of them.
         let needs_each = input == HistogramInput::Each || self.windows.margin.0 > 0;
         if content == Content::Mixed || (content == Content::Histograms && needs_each) {
             series.histograms(from, to, &mut self.histograms);
@@ -388,15 +405,15 @@ impl<'a> SlidingWindow<'a> {
         Window { floats, histograms, series, span, time_ms, parameters, notes: self.notes }
     }
 
-    /// Warns if the range is shorter than the sample interval, for a function that needs two
-    /// samples.
+    /// Warns if the range is no longer than the average interval between the loaded samples. Such a
+    /// window rarely has the two samples that the function needs.
     fn warn_if_range_too_short(&self) {
         let [(first, _), _, .., (last, _)] = self.floats[..] else { return };
         let interval = (last - first) / (self.floats.len() as i64 - 1);
         if interval >= self.windows.range_ms {
             let [range, interval, suggested] = [self.windows.range_ms, interval, 3 * interval]
                 .map(|ms| crate::duration::canonical(ms.unsigned_abs()));
-            self.notes.all.warn(|| {
+            self.notes.annotations.warn(|| {
                 format!(
                     "the range [{range}] is too short: the function needs two samples, and they \
                      are {interval} apart; use [{suggested}]{}",

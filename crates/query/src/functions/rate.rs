@@ -11,6 +11,7 @@ use std::sync::Arc;
 /// A function that needs only the first sample, last sample, count and resets of a window's floats.
 pub(crate) type EndsFunction = fn(&Ends, Span) -> Option<f64>;
 
+// The last two arguments of `change` are `is_counter` and `scale`.
 pub(crate) const RATE: EndsFunction = |ends, span| change(ends, span, true, 1.0 / span.seconds());
 pub(crate) const INCREASE: EndsFunction = |ends, span| change(ends, span, true, 1.0);
 pub(crate) const DELTA: EndsFunction = |ends, span| change(ends, span, false, 1.0);
@@ -27,6 +28,7 @@ pub(crate) fn delta(window: &Window<'_>) -> Option<Sample> {
     let [oldest @ (first_ms, first), .., newest @ (last_ms, last)] = window.histograms else {
         return DELTA(&Ends::of(window.floats)?, window.span).map(Sample::Float);
     };
+    // `delta` expects gauge histograms, so `is_counter` is `false`.
     window.check_kind(std::slice::from_ref(oldest), false);
     window.check_kind(std::slice::from_ref(newest), false);
     let mut delta = window.difference(last, first)?;
@@ -35,25 +37,28 @@ pub(crate) fn delta(window: &Window<'_>) -> Option<Sample> {
     Some(gauge_sample(delta))
 }
 
+/// Returns `distribution` as a gauge histogram sample, without empty buckets.
 pub(super) fn gauge_sample(mut distribution: Distribution) -> Sample {
     distribution.compact();
     Sample::Histogram(Arc::new(distribution.gauge()))
 }
 
-/// Evaluates `rate` or `increase`. Floats use `float_function`, and histograms are multiplied by
-/// `scale`.
+/// Evaluates `rate` or `increase`. A window of floats is passed to `float_function`. For a window
+/// of histograms, the extrapolated increase is multiplied by `scale`.
 fn counter_change(window: &Window<'_>, float_function: EndsFunction, scale: f64) -> Option<Sample> {
     let (mut total, first_ms, last_ms, samples, initial_count) = match window.histograms {
         [] if window.series.content() == Content::Floats || !window.floats.is_empty() => {
             return float_function(&Ends::of(window.floats)?, window.span).map(Sample::Float);
         }
         [] => {
+            // The histograms were not loaded, because the source can compute their increase.
             let increase = window.series.increase(window.span.oldest_ms(), window.span.to_ms)?;
             let interval =
                 (increase.last_ms - increase.first_ms) as f64 / (increase.samples - 1) as f64;
-            // The number of observations in the first sample is only used to limit how far the
-            // start is extrapolated. That distance is at most 1.1 sample intervals, so the source
-            // can stop counting once it exceeds the increase over 1.2 intervals.
+            // `initial_count`, the number of observations in the first sample, only limits how far
+            // the start is extrapolated. The start is extended by at most 1.1 sample intervals, so
+            // a count above the increase over 1.2 intervals sets no limit. The source can therefore
+            // stop counting at `enough`.
             let enough = increase.delta.count() * 1.2 * interval
                 / (increase.last_ms - increase.first_ms) as f64;
             let initial_count = window.series.values_at(increase.first_ms, enough);
@@ -71,7 +76,7 @@ fn counter_change(window: &Window<'_>, float_function: EndsFunction, scale: f64)
 }
 
 /// Returns the factor that extrapolates a histogram's increase to the whole window. The histogram
-/// had `initial` observations in its first sample, and has `gained` more since.
+/// had `initial` observations in its first sample, and `gained` more in its last sample.
 pub(crate) fn histogram_factor(
     span: Span,
     (first_ms, last_ms): (i64, i64),
@@ -87,16 +92,17 @@ pub(crate) fn histogram_factor(
 fn histogram_increase(window: &Window<'_>) -> Option<Distribution> {
     let all = window.histograms;
     let (first, last) = (&all.first()?.1, &all.last()?.1);
-    window.check_kind(all, true);
-    let is_reset = |at: &usize| all[*at].1.is_reset_of(&all[at - 1].1);
+    let is_counter = true;
+    window.check_kind(all, is_counter);
+    let is_reset = |index: &usize| all[*index].1.is_reset_of(&all[index - 1].1);
     // If the second sample is a reset, the first is ignored and may have a different layout.
     let mut total =
         if is_reset(&1) { Distribution::clone(last) } else { window.difference(last, first)? };
-    for at in 1..all.len() {
-        if at > 1 && is_reset(&at) {
-            window.check_fit(total.merge(&all[at - 1].1, 1.0), "addition")?;
-        } else if !all[at].1.has_compatible_layout(&total) {
-            window.notes.incompatible(window.series.labels());
+    for index in 1..all.len() {
+        if index > 1 && is_reset(&index) {
+            window.check_fit(total.merge(&all[index - 1].1, 1.0), "addition")?;
+        } else if !all[index].1.has_compatible_layout(&total) {
+            window.notes.warn_incompatible(window.series.labels());
             return None;
         }
     }
@@ -114,7 +120,7 @@ fn change(ends: &Ends, span: Span, is_counter: bool, scale: f64) -> Option<f64> 
         // A counter restarts at zero, so add back its value before each reset.
         change += ends.lost?;
     }
-    // Most counters are idle, and extrapolating takes several divisions.
+    // Return early, because most counters are idle and extrapolating takes several divisions.
     if change == 0.0 {
         return Some(change);
     }
@@ -125,24 +131,26 @@ fn change(ends: &Ends, span: Span, is_counter: bool, scale: f64) -> Option<f64> 
 
 /// Returns the factor that extrapolates from the sampled period to the whole window.
 ///
-/// Each end is extended to the window's boundary if that is less than 1.1 sample intervals away,
-/// and otherwise by half an interval. The start is not extended past the time at which a counter
-/// was zero. `to_zero` is the distance from that time to the first sample, as a multiple of the
-/// sampled period.
+/// The sampled period runs from the first sample to the last. Each of its ends is extended to the
+/// window's boundary if that is less than 1.1 sample intervals away, and otherwise by half an
+/// interval.
+///
+/// The start is not extended past the time at which a counter would have been zero. `to_zero` is
+/// the distance from that time to the first sample, as a multiple of the sampled period.
 fn extrapolation_factor(
     span: Span,
-    first: i64,
-    last: i64,
+    first_ms: i64,
+    last_ms: i64,
     samples: u64,
     to_zero: Option<f64>,
 ) -> f64 {
     let seconds = |ms: i64| ms as f64 / 1000.0;
-    let sampled = seconds(last - first);
+    let sampled = seconds(last_ms - first_ms);
     let interval = sampled / (samples - 1) as f64;
     let extension = |gap: f64| if gap < interval * 1.1 { gap } else { interval / 2.0 };
     let seconds_to_zero = to_zero.map_or(f64::INFINITY, |to_zero| sampled * to_zero);
-    let to_start = seconds(first.saturating_sub(span.from_ms));
-    let to_end = seconds(span.to_ms.saturating_sub(last));
+    let to_start = seconds(first_ms.saturating_sub(span.from_ms));
+    let to_end = seconds(span.to_ms.saturating_sub(last_ms));
     // Prometheus 2 extends by half an interval even if that passes the counter's zero.
     let to_start = if span.is_prometheus_2 {
         extension(to_start.min(seconds_to_zero))
@@ -152,7 +160,8 @@ fn extrapolation_factor(
     (sampled + to_start + extension(to_end)) / sampled
 }
 
-/// Evaluates `irate` and `idelta` from the last two samples of either type.
+/// Evaluates `irate` if `is_rate` is set, and otherwise `idelta`. Both use the window's last two
+/// samples, which must both be floats or both be histograms.
 pub(crate) fn between_last_two(window: &Window<'_>, is_rate: bool) -> Option<Sample> {
     let (floats, histograms) = window.latest(2);
     match (floats, histograms) {
@@ -204,6 +213,7 @@ fn regression(samples: &[(i64, f64)], at_ms: i64) -> Option<(f64, f64)> {
     if samples.iter().any(|(_, value)| !value.is_finite()) {
         return Some((f64::NAN, f64::NAN));
     }
+    // The sums of x, y, x·y and x², where x is a sample's time in seconds and y is its value.
     let [mut x, mut y, mut xy, mut xx] = [Sum::default(); 4];
     for (time_ms, value) in samples {
         let seconds = time_ms.saturating_sub(at_ms) as f64 / 1000.0;

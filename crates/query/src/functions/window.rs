@@ -6,7 +6,7 @@ use crate::source::Series;
 use crate::value::{Floats, Histograms};
 use std::sync::Arc;
 
-/// The samples of one series at one step, without staleness markers.
+/// The samples of one series in the window of one evaluation time, without staleness markers.
 pub(crate) struct Window<'a> {
     pub(crate) floats: &'a [(i64, f64)],
     /// Empty unless the function needs the individual histograms.
@@ -15,7 +15,7 @@ pub(crate) struct Window<'a> {
     pub(crate) span: Span,
     /// The evaluation time.
     pub(crate) time_ms: i64,
-    /// The function's other arguments.
+    /// The function's scalar arguments, in order. An absent argument is NaN.
     pub(crate) parameters: [f64; 2],
     pub(crate) notes: Annotator<'a>,
 }
@@ -31,7 +31,8 @@ impl<'a> Window<'a> {
         self.notes.warn_about(self.series.labels(), message);
     }
 
-    /// Warns unless all of `histograms` are counters or, if `is_counter` is not set, gauges.
+    /// Warns if any of `histograms` is of the wrong kind. The expected kind is a counter if
+    /// `is_counter` is set, and otherwise a gauge.
     pub(crate) fn check_kind(&self, histograms: &Histograms, is_counter: bool) {
         if histograms.iter().any(|(_, histogram)| histogram.is_gauge() == is_counter) {
             let kind = if is_counter { "counter" } else { "gauge" };
@@ -52,7 +53,8 @@ impl<'a> Window<'a> {
         Some(difference)
     }
 
-    /// See [`Annotator::check_fit`].
+    /// Adds an annotation if `operation` merged histograms with different bucket layouts. Returns
+    /// `None` if the layouts were incompatible.
     pub(crate) fn check_fit(&self, fit: Fit, operation: &str) -> Option<()> {
         self.notes.check_fit(fit, operation, self.series.labels())
     }
@@ -78,7 +80,8 @@ impl<'a> Window<'a> {
 pub(crate) struct Span {
     pub(crate) from_ms: i64,
     pub(crate) to_ms: i64,
-    /// Whether to extrapolate as Prometheus 2 does.
+    /// Whether to follow Prometheus 2, which includes `from_ms` in the window, and extrapolates and
+    /// interpolates differently.
     pub(crate) is_prometheus_2: bool,
 }
 
@@ -87,7 +90,8 @@ impl Span {
         Span { from_ms: to_ms.saturating_sub(length_ms), to_ms, is_prometheus_2 }
     }
 
-    /// Returns the oldest time that belongs to the window. Only Prometheus 2 includes its start.
+    /// Returns the oldest time that belongs to the window. That is `from_ms` in Prometheus 2, and
+    /// otherwise one millisecond later.
     pub(crate) fn oldest_ms(&self) -> i64 {
         self.from_ms.saturating_add(i64::from(!self.is_prometheus_2))
     }

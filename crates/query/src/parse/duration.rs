@@ -1,5 +1,9 @@
 //! Parses durations and arithmetic on them. Values are in seconds until the final conversion to
 //! milliseconds.
+//!
+//! A duration can use `step()` and `range()`, whose values are unknown until the query is
+//! evaluated. The first parse gives both a placeholder value of one second, and each evaluation
+//! parses the query again with the real values.
 
 use super::token::{Kind, Token};
 use super::{MAX_DURATION_MS, POW_PRECEDENCE, Parser, check_depth};
@@ -9,7 +13,8 @@ use crate::plan::Op;
 type SecondsResult = Result<f64, QueryError>;
 
 impl Parser<'_> {
-    /// Parses a duration in brackets, which must be at least a millisecond.
+    /// Parses a duration in brackets, which must be at least a millisecond. `what` names the
+    /// duration in the error message.
     pub(super) fn range_ms(&mut self, what: &str) -> Result<i64, QueryError> {
         let start = self.token();
         let seconds = self.duration_expression(0, 0)?;
@@ -31,10 +36,10 @@ impl Parser<'_> {
         self.checked_ms(start, sign * seconds)
     }
 
-    /// Returns `true` if `step()` or `range()` has a placeholder value. Durations are then checked
-    /// when the query is parsed again for an evaluation.
+    /// Returns `true` if a placeholder has been used for `step()` or `range()`. The checks on
+    /// durations are then postponed until the query is parsed with the real values.
     fn has_placeholders(&self) -> bool {
-        self.uses_step_or_range && self.times.is_none()
+        self.uses_step_or_range && self.step_and_range.is_none()
     }
 
     /// Converts seconds to milliseconds, or reports an error at `start`.
@@ -46,7 +51,8 @@ impl Parser<'_> {
         Err(self.invalid(start, "a duration must be a finite number of at most 1,000 years"))
     }
 
-    /// Parses a duration expression whose operators have at least `min_precedence`.
+    /// Parses a duration expression whose operators have at least `min_precedence`. `depth` is its
+    /// nesting depth.
     fn duration_expression(&mut self, min_precedence: u8, depth: usize) -> SecondsResult {
         check_depth(depth)?;
         let mut value = if self.eat("-") {
@@ -70,6 +76,8 @@ impl Parser<'_> {
         Ok(value)
     }
 
+    /// Parses a literal, an expression in parentheses, or a call of `step`, `range`, `min_of` or
+    /// `max_of`.
     fn duration_operand(&mut self, depth: usize) -> SecondsResult {
         check_depth(depth)?;
         let token = self.token();
@@ -85,7 +93,7 @@ impl Parser<'_> {
             self.expect(")")?;
             return Ok(value);
         }
-        let (step, range) = self.times.unwrap_or((1.0, 1.0));
+        let (step, range) = self.step_and_range.unwrap_or((1.0, 1.0));
         for (name, seconds) in [("step", step), ("range", range)] {
             if self.eat_call(name)? {
                 self.uses_step_or_range = true;

@@ -7,7 +7,8 @@ use crate::error::QueryError;
 use crate::plan::{Grouping, ManySide, Matching};
 
 impl Parser<'_> {
-    /// Parses an optional `on` or `ignoring` clause and the modifiers that can follow it.
+    /// Parses an optional `on` or `ignoring` clause, which `group_left` or `group_right` may
+    /// follow, and then any `fill` modifiers.
     pub(super) fn matching(&mut self) -> Result<Matching, QueryError> {
         let labels = Grouping::Without(Vec::new());
         let mut matching =
@@ -30,7 +31,7 @@ impl Parser<'_> {
         // right.
         for (name, sides) in [("fill", 0..2), ("fill_left", 0..1), ("fill_right", 1..2)] {
             let start = self.token();
-            // Without a parenthesis, the word is a metric name.
+            // If no parenthesis follows, a word such as `fill` is a metric name, not a modifier.
             if !start.is(name) || !self.tokens[self.next + 1].is("(") {
                 continue;
             }
@@ -45,7 +46,8 @@ impl Parser<'_> {
         Ok(matching)
     }
 
-    /// Parses a label name, which may be quoted, in a list that ends with `closer`.
+    /// Parses a label name, which may be quoted. `closer` is the symbol that ends the enclosing
+    /// list, and is only used in the error message.
     pub(super) fn label_name(&mut self, closer: &str) -> Result<String, QueryError> {
         let token = self.token();
         match token.kind {

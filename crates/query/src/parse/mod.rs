@@ -1,5 +1,7 @@
 //! A recursive-descent parser that produces [`Node`]s. It also checks types, resolves names and
 //! compiles regular expressions.
+//!
+//! A parameter named `start` is the token at whose position an error is reported.
 
 mod duration;
 mod matching;
@@ -21,7 +23,8 @@ use token::{Kind, Token, invalid, tokens};
 /// cannot overflow.
 const MAX_DURATION_MS: u64 = 32_000_000_000_000;
 
-/// The precedence of `^`. It binds tighter than a unary sign, which has the precedence of `*`.
+/// The precedence of `^`. It is the only operator that binds tighter than a unary sign, so the
+/// operand of a sign is parsed with this precedence: `-2 ^ 2` is `-(2 ^ 2)`.
 const POW_PRECEDENCE: u8 = 6;
 
 /// An expression and the height of its tree.
@@ -51,21 +54,21 @@ const KEYWORDS: [&str; 18] = [
 
 /// Parses a query. Also returns whether any duration uses `step()` or `range()`.
 ///
-/// `times` holds the step and range of the evaluation, in seconds. If it is `None`, such durations
-/// get placeholder values.
+/// `step_and_range` holds the values of `step()` and `range()`, in seconds. If it is `None`, both
+/// functions return placeholder values.
 pub(crate) fn parse(
     text: &str,
     language: Language,
-    times: Option<(f64, f64)>,
+    step_and_range: Option<(f64, f64)>,
 ) -> Result<(Node, bool), QueryError> {
     let tokens = tokens(text)?;
     let mut parser = Parser {
         text,
         tokens,
         next: 0,
-        regexes: 0,
+        regex_count: 0,
         language,
-        times,
+        step_and_range,
         uses_step_or_range: false,
         is_in_info: false,
     };
@@ -82,10 +85,10 @@ struct Parser<'a> {
     /// The index of the next token.
     next: usize,
     /// The number of regular expressions parsed so far.
-    regexes: usize,
+    regex_count: usize,
     language: Language,
-    /// The step and range of the evaluation, in seconds.
-    times: Option<(f64, f64)>,
+    /// The values of `step()` and `range()` in seconds, if they are known yet.
+    step_and_range: Option<(f64, f64)>,
     /// Whether any duration so far contains `step()` or `range()`.
     uses_step_or_range: bool,
     /// Whether the parser is in the arguments of `info()`, where a selector may match every series.
@@ -105,7 +108,7 @@ impl<'a> Parser<'a> {
         token
     }
 
-    /// Consumes the next token if it is this symbol or keyword.
+    /// Consumes the next token if it is the symbol or keyword `text`, and returns whether it was.
     fn eat(&mut self, text: &str) -> bool {
         let is_match = self.token().is(text);
         if is_match {
@@ -171,6 +174,8 @@ impl<'a> Parser<'a> {
         invalid(self.text, start.at, reason)
     }
 
+    /// Fails unless `node` has one of `types`. `context` names the enclosing construct in the error
+    /// message.
     fn expect_type(
         &self,
         start: Token<'_>,
@@ -203,6 +208,7 @@ impl<'a> Parser<'a> {
         Ok((lhs, height))
     }
 
+    /// Checks the operand types of a binary operation, and that its modifiers are allowed.
     fn check_binary(&self, start: Token<'_>, binary: &Binary) -> Result<(), QueryError> {
         let Binary { op, lhs, rhs, return_bool, matching, .. } = binary;
         for side in [lhs, rhs] {
@@ -220,9 +226,9 @@ impl<'a> Parser<'a> {
             "comparisons between scalars must use the bool modifier"
         } else if scalar_count > 0 && !labels.is_empty() {
             "vector matching is only allowed between instant vectors"
-        } else if op.is_set() && (matching.side != ManySide::None || matching.fills()) {
+        } else if op.is_set() && (matching.side != ManySide::None || matching.has_fill()) {
             "set operators cannot be used with group_left, group_right or fill"
-        } else if scalar_count > 0 && matching.fills() {
+        } else if scalar_count > 0 && matching.has_fill() {
             "fill modifiers are only allowed between instant vectors"
         } else if let Some(label) = repeated {
             &format!(
@@ -337,7 +343,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Parses a list of expressions in parentheses.
+    /// Parses a list of expressions in parentheses. Also returns the height of the call's tree.
     fn arguments(&mut self, depth: usize) -> Result<(Vec<Node>, usize), QueryError> {
         self.expect("(")?;
         let (mut arguments, mut height) = (Vec::new(), 0);
@@ -383,6 +389,8 @@ impl<'a> Parser<'a> {
         }
     }
 
+    /// Parses an aggregation after its name. The `by` or `without` clause can come before or after
+    /// the arguments.
     fn aggregate(&mut self, start: Token<'_>, op: AggregateOp, depth: usize) -> Parsed {
         let mut grouping = self.grouping()?;
         let (mut arguments, height) = self.arguments(depth)?;
@@ -415,8 +423,8 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// Enforces the nesting limit, which is needed because expressions are evaluated and dropped
-/// recursively.
+/// Returns `depth`, or fails if it exceeds the nesting limit. The limit prevents a stack overflow,
+/// because expressions are evaluated and dropped recursively.
 fn check_depth(depth: usize) -> Result<usize, QueryError> {
     if depth > MAX_QUERY_DEPTH {
         return Err(QueryError::TooMany {

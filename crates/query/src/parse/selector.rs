@@ -16,22 +16,24 @@ impl<'a> Parser<'a> {
         let is_named = name.is_some();
         let name_matcher = name.map(|name| Matcher::new(METRIC_NAME, MatchOp::Equal, name.text));
         let name_matcher = Vec::from_iter(name_matcher.transpose()?);
-        let mut others = Vec::new();
+        // The matcher lists that `or` separates, as in `up{a="1" or b="2"}`.
+        let mut alternatives = Vec::new();
         let mut matchers = name_matcher.clone();
         if self.eat("{") {
             while !self.eat("}") {
                 matchers.push(self.matcher()?);
                 if self.eat("or") {
                     let finished = std::mem::replace(&mut matchers, name_matcher.clone());
-                    others.push(self.validate_matchers(start, finished, is_named)?);
+                    alternatives.push(self.validate_matchers(start, finished, is_named)?);
                 } else if !self.token().is("}") && !self.eat(",") {
                     return Err(self.expected("\",\", \"or\" or \"}\""));
                 }
             }
         }
-        others.push(self.validate_matchers(start, matchers, is_named)?);
-        let matchers = others.remove(0);
-        Ok(Selector { matchers, others, is_named, at: start.at as u32, ..Selector::default() })
+        alternatives.push(self.validate_matchers(start, matchers, is_named)?);
+        let matchers = alternatives.remove(0);
+        let at = start.at as u32;
+        Ok(Selector { matchers, others: alternatives, is_named, at, ..Selector::default() })
     }
 
     /// Rejects matchers that select every series or that set the metric name twice. `is_named` is
@@ -66,8 +68,8 @@ impl<'a> Parser<'a> {
             };
         };
         self.advance();
-        self.regexes += usize::from(matches!(op, MatchOp::Regex | MatchOp::NotRegex));
-        if self.regexes > MAX_QUERY_REGEXES {
+        self.regex_count += usize::from(matches!(op, MatchOp::Regex | MatchOp::NotRegex));
+        if self.regex_count > MAX_QUERY_REGEXES {
             return Err(QueryError::TooMany {
                 what: "regular expressions in a query",
                 limit: MAX_QUERY_REGEXES as u64,
@@ -79,7 +81,8 @@ impl<'a> Parser<'a> {
         Matcher::new(&name, op, &value).map_err(|error| self.locate(start, error))
     }
 
-    /// Parses the range or the subquery of `node`, after the opening bracket `start`.
+    /// Parses what follows the opening bracket `start`: a range as in `[5m]`, or the range and step
+    /// of a subquery as in `[5m:1m]`. `node` is the expression before the bracket.
     pub(super) fn range(&mut self, start: Token<'_>, node: Node) -> Result<Node, QueryError> {
         let range_ms = self.range_ms("a range")?;
         if self.eat(":") {
@@ -97,7 +100,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Parses the argument of the modifier `start`, which is `offset` or `@`, into `node`.
+    /// Parses the argument of an `offset` or `@` modifier, and stores it in `node`. `start` is the
+    /// modifier's token.
     pub(super) fn shift(&mut self, start: Token<'_>, node: &mut Node) -> Result<(), QueryError> {
         let problem = |what| Err(self.invalid(start, format!("`{}` {what}", start.text)));
         let shift = match node {
@@ -117,7 +121,10 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    /// Applies the modifier `start`, which is `anchored` or `smoothed`, to `node`.
+    /// Stores an `anchored` or `smoothed` modifier in `node`. `start` is the modifier's token.
+    ///
+    /// A range selector accepts either modifier, and an instant selector only `smoothed`. A
+    /// selector can have at most one of them.
     pub(super) fn set_ends(
         &self,
         start: Token<'_>,

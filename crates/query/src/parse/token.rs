@@ -26,6 +26,7 @@ pub(super) struct Token<'a> {
     pub(super) at: usize,
 }
 
+/// The two-character symbols come first, so that `<=` is not read as `<` followed by `=`.
 const SYMBOLS: [&str; 26] = [
     "</", ">/", "==", "!=", "<=", ">=", "=~", "!~", "=", "<", ">", "+", "-", "*", "/", "%", "^",
     "(", ")", "{", "}", "[", "]", ",", "@", ":",
@@ -42,8 +43,8 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
         });
     }
     let (mut out, mut at, mut operations) = (Vec::new(), 0, 0);
-    // Symbols inside braces are matchers, not operations. Inside brackets, a colon does not start a
-    // name.
+    // Symbols inside braces belong to matchers, so they do not count as operations. Inside
+    // brackets, as in `[5m:1m]`, a colon is a separator. Elsewhere it can start a metric name.
     let (mut in_braces, mut in_brackets) = (false, false);
     while let Some(first) = text[at..].chars().next() {
         let rest = &text[at..];
@@ -94,8 +95,8 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
     Ok(out)
 }
 
-/// Returns the length of a numeric token. It can contain units, hexadecimal digits or an exponent,
-/// and a sign only in the exponent.
+/// Returns the length of the numeric token at the start of `rest`. The token can contain units,
+/// hexadecimal digits or an exponent. A sign is only part of the token in an exponent: `1e-3`.
 fn number_length(rest: &str) -> usize {
     let bytes = rest.as_bytes();
     let is_hex = matches!(bytes, [b'0', b'x' | b'X', ..]);

@@ -29,9 +29,9 @@ pub enum Op {
     GreaterEqual,
     /// `<=`
     LessEqual,
-    /// `</`
+    /// `</`, which removes a histogram's observations above a threshold.
     TrimAbove,
-    /// `>/`
+    /// `>/`, which removes a histogram's observations below a threshold.
     TrimBelow,
     /// `and`
     And,
@@ -41,7 +41,7 @@ pub enum Op {
     Unless,
 }
 
-/// The spelling and precedence of each operator.
+/// The spelling and precedence of each operator. A higher precedence binds tighter.
 const OPS: [(&str, Op, u8); 18] = [
     ("or", Op::Or, 1),
     ("and", Op::And, 2),
@@ -75,8 +75,8 @@ impl Op {
         OPS.iter().find(|(_, op, _)| *op == self).map_or("", |(name, ..)| name)
     }
 
-    /// Applies an arithmetic operator or a comparison, which returns 0 or 1. The result of any
-    /// other operator is NaN.
+    /// Applies an arithmetic operator or a comparison. A comparison returns 1 if it holds, and
+    /// otherwise 0. The result of any other operator is NaN.
     #[inline]
     pub(crate) fn apply(self, lhs: f64, rhs: f64) -> f64 {
         match self {

@@ -40,10 +40,10 @@ fn arc_forwards_source_methods() {
             true
         }
     }
-    let one = Arc::new(RemoteSource);
-    let any: Arc<dyn Source> = one.clone();
+    let concrete = Arc::new(RemoteSource);
+    let erased: Arc<dyn Source> = concrete.clone();
     let query = Query::parse("up").unwrap();
-    for source in [&one as &dyn Source, &any] {
+    for source in [&concrete as &dyn Source, &erased] {
         let answer = query.instant(source, 5, &Settings::default()).unwrap();
         assert!(matches!(answer, Answer::Scalar { value: 7.0, .. }) && source.evaluates());
         assert!(source.select(&[], 0, 0).is_err());
@@ -74,6 +74,7 @@ fn regex_braces_are_literal_as_in_go() {
     }
 }
 
+/// Builds a histogram from `(lower, upper, count)` buckets, as if each value were an upper bound.
 fn distribution(buckets: &[(f64, f64, f64)]) -> Distribution {
     let count = buckets.iter().map(|b| b.2).sum();
     let sum = buckets.iter().map(|b| b.1 * b.2).sum();
@@ -82,6 +83,7 @@ fn distribution(buckets: &[(f64, f64, f64)]) -> Distribution {
     Distribution::new(count, sum, buckets.collect())
 }
 
+/// Returns each bucket as `(lower, upper, count)`.
 fn bounds(histogram: &Distribution) -> Vec<(f64, f64, f64)> {
     histogram.buckets().iter().map(|b| (b.lower, b.upper, b.count)).collect()
 }
@@ -128,7 +130,7 @@ fn quantiles_are_interpolated_linearly() {
     );
     assert_eq!(two_buckets.fraction(0.5, 1.5), 0.5);
     assert_eq!(two_buckets.fraction(f64::NEG_INFINITY, f64::INFINITY), 1.0);
-    // A zero bucket is one-sided where no value can be negative.
+    // No other bucket is negative, so the bucket from -1 to 1 is interpolated from 0 to 1.
     assert_eq!(distribution(&[(-1.0, 1.0, 2.0), (1.0, 2.0, 2.0)]).quantile(0.25), 0.5);
 }
 
@@ -143,6 +145,7 @@ fn converting_a_snapshot_keeps_every_count() {
     let distribution = Distribution::of_snapshot(&snapshot);
     assert_eq!(distribution.count(), 100_000.0);
     assert_eq!(distribution.buckets().iter().map(|b| b.count).sum::<f64>(), 100_000.0);
+    // The values are spread evenly up to 0.1 s. Two significant figures allow an error of 0.8%.
     for q in [0.01, 0.5, 0.99] {
         let (estimate, exact) = (distribution.quantile(q), q * 0.1);
         assert!((estimate - exact).abs() <= 0.008 * exact, "{q}: {estimate}, not {exact}");
@@ -290,6 +293,7 @@ fn dates_are_correct_across_the_calendar() {
         assert_eq!(rfc3339(day * 86_400_000), text);
         assert_eq!(parse_rfc3339(&text), Some(day * 86_400_000));
     }
+    // Round-trip every 997th day of the years 0 to 9999, at 12:34:56.789.
     for time_ms in (-719_528..2_932_896).step_by(997).map(|day| day * 86_400_000 + 45_296_789) {
         assert_eq!(parse_rfc3339(&rfc3339(time_ms)), Some(time_ms));
     }
@@ -349,11 +353,12 @@ fn numbers_are_formatted_as_in_go() {
     assert_eq!(texts, ["0.1", "1000000000000000000000", "-0", "0.0000001", "+Inf", "NaN"]);
     let texts = [0.0, -3.0, 9_007_199_254_740_991.0, 1e16, -1e300].map(number_text);
     assert_eq!(texts[..4], ["0", "-3", "9007199254740991", "10000000000000000"]);
+    // -1e300 is written as a sign, a one and 300 zeros.
     assert_eq!(texts[4].len(), 302);
 }
 
 #[test]
-fn quantiles_lie_between_values() {
+fn quantiles_of_sorted_values_are_interpolated() {
     assert_eq!(quantile_of_sorted(0.5, &[1.0, 2.0, 4.0]), 2.0);
     assert_eq!(quantile_of_sorted(0.75, &[1.0, 2.0, 3.0, 4.0]), 3.25);
     assert!(quantile_of_sorted(0.5, &[]).is_nan() && quantile_of_sorted(f64::NAN, &[1.0]).is_nan());
@@ -446,6 +451,7 @@ fn grouping_is_correct_for_few_and_many_groups() {
             let group: f64 = sum.labels.get("group").unwrap().parse().unwrap();
             assert_eq!(sum.value.as_float(), Some(3.0 * group));
         }
+        // Each group has three series, and the sums of groups 0 and 1 do not exceed 3.
         assert_eq!(
             source.instant_vector("x and on (group) sum by (group) (x) > 3").len(),
             3 * groups.saturating_sub(2)

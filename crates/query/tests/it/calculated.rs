@@ -1,5 +1,5 @@
-//! Behavior that Prometheus 2.42 lacks or implements differently, checked against calculated
-//! values.
+//! Tests of behavior that Prometheus 2.42 lacks or implements differently. The expected values are
+//! calculated by hand, because they cannot come from that server.
 
 use crate::compare::is_near;
 use tachometer::query::{
@@ -8,14 +8,20 @@ use tachometer::query::{
 };
 use test_support::promql::memory::Memory;
 
+/// Builds a histogram from `(lower, upper, count)` buckets and the sum of its observations.
 fn distribution(buckets: &[(f64, f64, f64)], sum: f64) -> Distribution {
     let count = buckets.iter().map(|bucket| bucket.2).sum();
     let bucket = |&(lower, upper, count): &(f64, f64, f64)| Bucket { lower, upper, count };
     Distribution::new(count, sum, buckets.iter().map(bucket).collect())
 }
 
-/// The histogram `h` has a sample every 10 s from 10 s to 60 s, and is reset before the fifth.
-/// There is also a second histogram, a gauge and a classic histogram.
+/// Returns the series that the tests query:
+///
+/// - `h` is a histogram with a sample every 10 s from 10 s to 60 s, and a reset before the fifth.
+///   A sample of size `n` has `n` observations from 0 to 1, `2n` from 1 to 4, and a sum of `5n`.
+/// - `other` is a second histogram.
+/// - `g` is a gauge.
+/// - `c_bucket` is a classic histogram of 10 observations.
 fn memory() -> Memory {
     let scaled = |n: f64| distribution(&[(0.0, 1.0, n), (1.0, 4.0, 2.0 * n)], 5.0 * n);
     let samples =
@@ -39,6 +45,7 @@ fn closed_windows() -> Settings {
     Settings { left_open: false, ..Settings::default() }
 }
 
+/// Evaluates a query at 60 s, the time of the last samples.
 fn evaluate_with(text: &str, settings: &Settings) -> Vec<InstantSample> {
     match Query::parse(text).unwrap().instant(&memory(), 60_000, settings).unwrap() {
         Answer::Vector(samples) => samples,
@@ -50,6 +57,7 @@ fn evaluate(text: &str) -> Vec<InstantSample> {
     evaluate_with(text, &closed_windows())
 }
 
+/// Evaluates a query that must return exactly one float.
 fn number(text: &str) -> f64 {
     match &evaluate(text)[..] {
         [InstantSample { value: Sample::Float(value), .. }] => *value,
@@ -57,6 +65,7 @@ fn number(text: &str) -> f64 {
     }
 }
 
+/// Evaluates a query that must return exactly one histogram.
 fn histogram(text: &str) -> Distribution {
     match &evaluate(text)[..] {
         [InstantSample { value: Sample::Histogram(value), .. }] => Distribution::clone(value),
@@ -140,11 +149,12 @@ fn histograms_are_added_and_scaled() {
 #[test]
 fn windows_can_be_open_on_the_left() {
     let open = Settings::default();
+    // `number` evaluates with closed windows, and `count` with windows that exclude their start.
     let count = |text: &str| evaluate_with(text, &open)[0].value.as_float().unwrap();
     assert_eq!((number("count_over_time(g[10s])"), count("count_over_time(g[10s])")), (2.0, 1.0));
     assert_eq!((number("count_over_time(h[50s])"), count("count_over_time(h[50s])")), (6.0, 5.0));
-    let step = "sum_over_time(vector(1)[30s:10s])";
-    assert_eq!((number(step), count(step)), (4.0, 3.0));
+    let subquery = "sum_over_time(vector(1)[30s:10s])";
+    assert_eq!((number(subquery), count(subquery)), (4.0, 3.0));
     let lookback = std::time::Duration::from_secs(10);
     let open = Settings { lookback, ..open };
     assert_eq!(evaluate_with("g offset -10s", &open), []);

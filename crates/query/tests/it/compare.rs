@@ -17,17 +17,20 @@ pub enum QueryTime {
 #[derive(Clone, Debug)]
 enum Point {
     Float(f64),
-    /// Count, sum, and the buckets' bounds and counts.
+    /// The count, the sum, and each bucket as `[lower, upper, count]`.
     Histogram(f64, f64, Vec<[f64; 3]>),
 }
 
 /// The points of each series by time, keyed by the series' labels as JSON.
 type SeriesMap = BTreeMap<String, BTreeMap<i64, Point>>;
 
-/// A normalized result. `order` holds the values of an instant vector in their original order.
+/// A result in a form that is the same for the evaluator and for Prometheus.
 struct Normalized {
+    /// The result type: `scalar`, `string`, `vector` or `matrix`.
     kind: &'static str,
+    /// A scalar is stored under an empty key. A string is stored as a key without points.
     by_labels: SeriesMap,
+    /// The float values of an instant vector, in their original order.
     order: Vec<f64>,
 }
 
@@ -40,12 +43,14 @@ fn number(value: &Value) -> f64 {
     }
 }
 
+/// Converts a timestamp of the Prometheus API from seconds to milliseconds.
 fn time(value: &Value) -> i64 {
     (value.as_f64().unwrap() * 1000.0).round() as i64
 }
 
 fn histogram(value: &Value) -> Point {
     let buckets = value["buckets"].as_array().map(Vec::as_slice).unwrap_or_default();
+    // The API encodes a bucket as `[boundary rule, lower, upper, count]`.
     let bucket = |bucket: &Value| [1, 2, 3].map(|index| number(&bucket[index]));
     let buckets = buckets.iter().map(bucket).collect();
     Point::Histogram(number(&value["count"]), number(&value["sum"]), buckets)
@@ -157,8 +162,9 @@ fn is_same_point(a: &Point, b: &Point) -> bool {
     }
 }
 
-/// Describes the first difference between two results.
-fn difference(ours: &Normalized, theirs: &Normalized, ordered: bool) -> Option<String> {
+/// Describes the first difference between the evaluator's result (`ours`) and that of Prometheus
+/// (`theirs`). The order of the values only matters if `is_ordered` is set.
+fn difference(ours: &Normalized, theirs: &Normalized, is_ordered: bool) -> Option<String> {
     if ours.kind != theirs.kind {
         return Some(format!("a {}, not a {}", ours.kind, theirs.kind));
     }
@@ -182,7 +188,8 @@ fn difference(ours: &Normalized, theirs: &Normalized, ordered: bool) -> Option<S
         return Some(format!("{labels} is unexpected"));
     }
     let is_same_order = ours.order.iter().zip(&theirs.order).all(|(a, b)| is_near(*a, *b));
-    (ordered && !is_same_order).then(|| format!("order {:?}, not {:?}", ours.order, theirs.order))
+    (is_ordered && !is_same_order)
+        .then(|| format!("order {:?}, not {:?}", ours.order, theirs.order))
 }
 
 /// The outcome of a comparison in which both sides agree.
@@ -204,7 +211,7 @@ pub fn compare(
     when: QueryTime,
 ) -> Result<Agreement, String> {
     let seconds = |ms: i64| format!("{}.{:03}", ms.div_euclid(1000), ms.rem_euclid(1000));
-    // The server is Prometheus 2.
+    // The server is Prometheus 2, so turn `left_open` off to select that dialect.
     let settings = Settings { left_open: false, ..Settings::default() };
     let evaluated = Query::parse(text).and_then(|query| match when {
         QueryTime::At(time) => query.instant(memory, time, &settings),
@@ -224,8 +231,8 @@ pub fn compare(
     match (evaluated, answer) {
         (Ok(evaluated), Ok(answer)) => {
             let (evaluated, answer) = (from_evaluator(evaluated), from_prometheus(&answer));
-            let ordered = ["sort", "topk", "bottomk"].iter().any(|name| text.starts_with(name));
-            match difference(&evaluated, &answer, ordered) {
+            let is_ordered = ["sort", "topk", "bottomk"].iter().any(|name| text.starts_with(name));
+            match difference(&evaluated, &answer, is_ordered) {
                 None if answer.by_labels.is_empty() => Ok(Agreement::Empty),
                 None => Ok(Agreement::Points),
                 Some(difference) => Err(difference),

@@ -14,6 +14,7 @@ fn context() -> Context {
     Context::new(Settings::default())
 }
 
+/// Evaluates a query at 2 s in `context`, and returns the value of its first series.
 fn value(text: &str, context: &Context) -> Result<f64, QueryError> {
     let answer = Query::parse_in(text, context)?.instant_in(&source(), 2_000, context)?;
     let Answer::Vector(samples) = answer else { panic!("{answer:?}") };
@@ -24,6 +25,7 @@ fn value(text: &str, context: &Context) -> Result<f64, QueryError> {
 fn the_dialect_applies_to_one_context() {
     let prometheus_2_context =
         context().language(Language { prometheus_2: true, experimental: false });
+    // Only Prometheus 2 includes the sample at the start of the range.
     assert_eq!(value("count_over_time(up[2s])", &prometheus_2_context), Ok(3.0));
     assert_eq!(value("count_over_time(up[2s])", &context()), Ok(2.0));
     assert!(Query::parse("info(up)").is_err());
@@ -41,6 +43,7 @@ fn a_query_keeps_the_dialect_that_it_was_parsed_in() {
 
 #[test]
 fn queries_share_the_limits_of_their_context() {
+    // Each query reads two samples, so the second query exceeds the limit.
     let limited = Context::new(Settings { max_samples: 3, ..Settings::default() });
     assert_eq!(value("count_over_time(up[2s])", &limited), Ok(2.0));
     let second = value("count_over_time(up[2s])", &limited.clone());
@@ -65,6 +68,7 @@ fn annotations_go_only_to_the_context() {
 
 #[test]
 fn a_query_inside_a_source_shares_the_outer_context() {
+    /// A source that runs a query of its own, which produces a warning.
     struct Nested;
 
     impl Source for Nested {

@@ -1,7 +1,7 @@
 //! Queries on which the evaluator deliberately differs from Prometheus 2.42. The documentation of
 //! `tachometer::query` has the same list.
 
-/// Each query, and the reason for the difference.
+/// Each query, and the reason for the difference. "As above" refers to the previous entry's reason.
 pub const DIFFERENT: &[(&str, &str)] = &[
     (
         "predict_linear(queue_length[10m] @ 1700005000, 60)",

@@ -47,6 +47,7 @@ fn selector() -> impl Strategy<Value = String> {
     .prop_map(str::to_owned)
 }
 
+/// Generates a range selector or a subquery. In `prop_oneof!`, the number before `=>` is a weight.
 fn range() -> impl Strategy<Value = String> {
     let length = select(vec!["20s", "1m", "5m", "9m", "30m"]);
     let resolution = select(vec!["", "15s", "1m", "37s"]);
@@ -139,11 +140,12 @@ pub fn vector() -> BoxedStrategy<String> {
             .prop_map(|(f, r)| format!("{f}({r})")),
         1 => (select(vec!["0.1", "0.5", "0.99"]), range())
             .prop_map(|(q, r)| format!("quantile_over_time({q}, {r})")),
-        // `@` is excluded because of a known difference; see `different`.
+        // `predict_linear` with `@` is a known difference from Prometheus; see `different.rs`.
         1 => (range().prop_filter("@", |r| !r.contains('@')), select(vec!["60", "-600"])).prop_map(|(r, t)| format!("predict_linear({r}, {t})")),
         1 => range().prop_map(|r| format!("holt_winters({r}, 0.4, 0.2)")),
         1 => select(vec!["vector(1)", "vector(time())", "vector(pi())"]).prop_map(str::to_owned),
     ];
+    // Nest up to 4 levels deep, aiming for 24 nodes in total and 3 operands per node.
     leaf.prop_recursive(4, 24, 3, |inner| {
         let aggregation = select(vec!["sum", "avg", "min", "max", "count", "group"]);
         let smooth = select(vec!["abs", "sqrt", "exp", "atan", "tanh", "deg", "rad", "scalar", "absent"]);
@@ -159,6 +161,7 @@ pub fn vector() -> BoxedStrategy<String> {
                 "scalar" => format!("vector(scalar({v}))"),
                 _ => format!("{f}({v})"),
             }),
+            // Set operators do not allow `group_left` or `group_right`, so that part is cut off.
             2 => (inner.clone(), set, matching(), inner.clone())
                 .prop_map(|(a, op, m, b)| format!("({a}) {op} {} ({b})", m.split(" group").next().unwrap_or(""))),
             2 => (inner.clone(), arithmetic, matching(), inner.clone())

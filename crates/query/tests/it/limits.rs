@@ -12,6 +12,7 @@ use tachometer::{Clock, Moment};
 use test_support::loopback::NEVER;
 use test_support::promql::memory::Memory;
 
+/// Returns the series `a` and `b`, each with one sample per second for 1,000 seconds.
 fn memory() -> Memory {
     let samples: Vec<_> = (0..1_000i64).map(|i| (i * 1_000, i as f64)).collect();
     Memory::default().with(&[("__name__", "a")], &samples).with(&[("__name__", "b")], &samples)
@@ -21,7 +22,8 @@ fn evaluate(text: &str, settings: &Settings) -> Result<Answer, QueryError> {
     Query::parse(text)?.instant(&memory(), 999_000, settings)
 }
 
-/// Returns the limit of a `TooMany` error, and checks that the message has it and the advice.
+/// Returns the limit of a `TooMany` error, and checks that the message includes both the limit and
+/// the advice.
 fn limit_of(error: QueryError) -> u64 {
     let text = error.to_string();
     match error {
@@ -134,7 +136,8 @@ fn samples_points_steps_and_labels_are_limited() {
     );
 }
 
-/// A query that is large enough to be estimated is refused only if it does not fit.
+/// The evaluator estimates the size of a large query before running it. The estimate must be
+/// accurate enough to accept a query that only just fits.
 #[test]
 fn an_estimated_query_is_refused_only_if_it_exceeds_a_limit() {
     const SERIES: usize = 150;
@@ -150,7 +153,7 @@ fn an_estimated_query_is_refused_only_if_it_exceeds_a_limit() {
         let context = Context::new(settings).max_bytes(points as usize * bytes_per_point);
         query.range_in(&memory, (1, STEPS), 1, &context)
     };
-    // A point takes 24 bytes.
+    // A point takes 24 bytes, so a limit of 28 bytes per point is enough, and 23 is not.
     let Ok(Answer::Matrix(sums)) = range(points, 28) else { panic!("the query was refused") };
     assert!(sums[0].floats.iter().copied().eq((1..=STEPS).map(|time| (time, SERIES as f64))));
     assert_eq!(limit_of(range(points - 1, 28).unwrap_err()), points - 1);

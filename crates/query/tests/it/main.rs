@@ -22,6 +22,7 @@ use test_support::promql::data::{SPAN, START};
 use test_support::promql::memory;
 use test_support::promql::remote::Connection;
 
+/// Enables the optional Prometheus features that the queries use.
 const FEATURES: &str =
     "--enable-feature=native-histograms,promql-at-modifier,promql-negative-offset";
 
@@ -46,8 +47,9 @@ fn set_up() -> (memory::Memory, Prometheus, Connection) {
     (data::memory(&sent), prometheus, connection)
 }
 
-/// Runs all queries and fails with the first 60 differences. Returns the count of each
-/// [`Agreement`].
+/// Runs all queries on the evaluator and on Prometheus. If any results differ, fails and lists the
+/// first 60 differences. Otherwise returns the number of queries with each [`Agreement`], indexed
+/// by its discriminant.
 fn assert_agreement(queries: &[(String, QueryTime)]) -> [usize; 3] {
     let (memory, _prometheus, mut connection) = set_up();
     let (mut counts, mut differences) = ([0; 3], Vec::new());
@@ -70,6 +72,7 @@ fn written_queries_are_answered_as_by_prometheus() {
         queries.iter().flat_map(|q| QUERY_TIMES.map(|when| (q.clone(), when))).collect();
     let counts = assert_agreement(&all);
     let points = counts[Agreement::Points as usize];
+    // Agreeing on errors and empty results proves little, so most queries must return points.
     assert!(points > 4_000 && points > all.len() / 2, "{counts:?} of {}", all.len());
 }
 
@@ -103,6 +106,7 @@ fn generated_queries_are_answered_as_by_prometheus() {
     let queries: Vec<_> = queries.collect();
     let counts = assert_agreement(&queries);
     let points = counts[Agreement::Points as usize];
+    // Agreeing on errors and empty results proves little, so over 40% must return points.
     assert!(
         points > queries.len() * 2 / 5,
         "too little to compare: {counts:?} of {}",

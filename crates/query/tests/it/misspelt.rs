@@ -3,7 +3,8 @@
 use tachometer::query::{Language, Query};
 use test_support::own_process;
 
-/// In `misspelt.promql`, this precedes the position that the error must report.
+/// Each line of `misspelt.promql` is an invalid query, in which this character precedes the
+/// position that the error must report.
 const MARK: char = '¦';
 
 #[test]
@@ -50,6 +51,7 @@ fn the_manual_lists_all_functions() {
         let manual = include_str!("../../../../docs/promql.md");
         let (table, _) =
             manual.split_once("| aggregations").expect("the table has a row for aggregations");
+        // Function names are in backticks. `le` is in backticks too, but it is a label.
         let words = table.split('`').skip(1).step_by(2);
         let is_name = |word: &&str| {
             word.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
@@ -57,11 +59,13 @@ fn the_manual_lists_all_functions() {
         let names: Vec<_> = words.filter(is_name).filter(|name| *name != "le").collect();
         assert!(names.len() > 80, "{}", names.len());
         for name in &names {
+            // The arguments may be wrong: any error other than "unknown function" is acceptable.
             let error = Query::parse(&format!("{name}(1, 2, 3, 4, 5, 6, 7)")).map(|_| ());
             let error = error.map_or_else(|error| error.to_string(), |()| String::new());
             assert!(!error.contains("unknown function"), "{name}: {error}");
         }
-        // A misspelled name produces a suggestion, so every suggestion must be in the manual.
+        // Suggestions come from the parser's list of functions. Misspell each name by appending a
+        // letter, and check that the manual lists every function that is suggested.
         for letter in 'a'..='z' {
             for name in names.iter().map(|name| format!("{name}{letter}")) {
                 let Err(error) = Query::parse(&format!("{name}(x)")) else { continue };

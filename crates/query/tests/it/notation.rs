@@ -11,10 +11,12 @@ pub enum Command {
     /// Loads series whose samples are `interval_ms` apart, starting at time 0.
     Load {
         interval_ms: i64,
+        /// The labels and samples of each series. `None` is a missing sample, written `_`.
         series: Vec<(Labels, Vec<Option<Sample>>)>,
         /// Whether classic histograms are also loaded as native ones (`load_with_nhcb`).
         with_native: bool,
     },
+    /// Removes all loaded series.
     Clear,
     Eval(TestCase),
 }
@@ -26,23 +28,30 @@ pub enum Times {
     Range(i64, i64, i64),
 }
 
+/// A query and its expected result.
 pub struct TestCase {
+    /// The one-based line number of the `eval` command.
     pub line: usize,
     /// The query.
     pub text: String,
     pub times: Times,
+    /// Whether the query must return an error.
     pub fails: bool,
+    /// Whether the result must have the same order as `series`.
     pub is_ordered: bool,
-    /// The times of the expected values, if they differ from the evaluation times.
+    /// The start, end and step of the expected values in milliseconds, if they differ from the
+    /// evaluation times.
     pub range: Option<(i64, i64, i64)>,
     /// The annotations that must be present or absent, optionally with their text.
     pub notes: Vec<(Note, Option<String>)>,
-    /// The expected scalar. A case expects either this, `text_value` or `series`.
+    /// The expected scalar. A case sets only one of `number`, `text_value` and `series`.
     pub number: Option<f64>,
+    /// The expected string.
     pub text_value: Option<String>,
     pub series: Vec<(Labels, Vec<Option<Sample>>)>,
 }
 
+/// An expectation that the result has, or does not have, an annotation of one kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Note {
     Warning,
@@ -51,6 +60,7 @@ pub enum Note {
     NoInfo,
 }
 
+/// Parses a number of seconds, or a duration such as `5m`, into milliseconds.
 fn parse_ms(text: &str) -> i64 {
     match text.parse::<f64>() {
         Ok(seconds) => (seconds * 1000.0) as i64,
@@ -89,6 +99,8 @@ pub fn read(text: &str) -> Vec<Command> {
     commands
 }
 
+/// Parses an `eval` command. `rest` is either `instant at TIME QUERY` or
+/// `range from START to END step STEP QUERY`.
 fn parse_case(line: usize, command: &str, rest: &str) -> TestCase {
     let word = |text: &str| {
         let (word, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
@@ -126,7 +138,7 @@ fn parse_case(line: usize, command: &str, rest: &str) -> TestCase {
 }
 
 impl TestCase {
-    /// Adds the expectation in one of the lines that follow an `eval` command.
+    /// Parses one of the lines that follow an `eval` command, and adds its expectation to the case.
     fn expect(&mut self, line: &str) {
         let Some(expected) = line.strip_prefix("expect ") else {
             match line.parse::<f64>() {
@@ -160,6 +172,7 @@ impl TestCase {
 
 /// Parses a series: its name, labels and samples.
 fn parse_series(line: &str) -> (Labels, Vec<Option<Sample>>) {
+    // The name and labels end at the first whitespace outside quotes and braces.
     let mut quote = None;
     let mut depth = 0;
     let end = line.char_indices().find(|&(_, c)| {
@@ -203,12 +216,12 @@ fn parse_values(text: &str) -> Vec<Option<Sample>> {
 
 /// Appends the samples of one term. For example, `2+3x4` is 2 followed by four increments of 3.
 fn expand_term(text: &str, out: &mut Vec<Option<Sample>>) {
-    let (value, times) = match text.rsplit_once('x') {
-        Some((value, times)) if times.parse::<usize>().is_ok() => (value, times.parse().unwrap()),
+    let (value, repeats) = match text.rsplit_once('x') {
+        Some((value, count)) if count.parse::<usize>().is_ok() => (value, count.parse().unwrap()),
         _ => (text, 0),
     };
     if value == "_" {
-        out.extend((0..times.max(1)).map(|_| None));
+        out.extend((0..repeats.max(1)).map(|_| None));
     } else if value == "stale" {
         out.push(Some(Sample::Float(STALE)));
     } else if value.starts_with("{{") {
@@ -218,7 +231,7 @@ fn expand_term(text: &str, out: &mut Vec<Option<Sample>>) {
         let is_addition = step.starts_with('+');
         let step = (!step.is_empty())
             .then(|| parse_histogram(step[1..].trim_start_matches("{{").trim_end_matches("}}")));
-        for _ in 0..times {
+        for _ in 0..repeats {
             match &step {
                 Some(step) if is_addition => histogram.add(step),
                 Some(step) => histogram.sub(step),
@@ -227,15 +240,16 @@ fn expand_term(text: &str, out: &mut Vec<Option<Sample>>) {
             out.push(Some(Sample::Histogram(histogram.clone().into())));
         }
     } else {
+        // Find the sign of the increment, skipping a leading sign and the sign of an exponent.
         let operator = value.char_indices().skip(1).find(|&(at, c)| {
             matches!(c, '+' | '-') && !matches!(value.as_bytes()[at - 1], b'e' | b'E')
         });
-        let (first, step) = match operator.filter(|_| times > 0) {
+        let (first, step) = match operator.filter(|_| repeats > 0) {
             Some((at, _)) => (&value[..at], value[at..].parse::<f64>().unwrap()),
             None => (value, 0.0),
         };
         let first: f64 = first.parse().unwrap_or_else(|_| panic!("{text} is no number"));
-        let all = (0..=times).map(|n| if n == 0 { first } else { first + step * n as f64 });
+        let all = (0..=repeats).map(|n| if n == 0 { first } else { first + step * n as f64 });
         out.extend(all.map(|value| Some(Sample::Float(value))));
     }
 }

@@ -11,6 +11,7 @@ use tachometer::query::{
 use test_support::own_process;
 use test_support::promql::memory::{Memory, Stored};
 
+/// The samples of a series, keyed by time in milliseconds.
 type Points = BTreeMap<i64, Sample>;
 
 /// Adds the samples of a `load` command to those already loaded.
@@ -34,16 +35,17 @@ type Bucket<'a> = (f64, &'a Vec<Option<Sample>>);
 
 /// Converts classic histograms to native histograms with the same bounds.
 fn to_native(series: &[(Labels, Vec<Option<Sample>>)]) -> Vec<(Labels, Vec<Option<Sample>>)> {
-    let mut all: BTreeMap<Labels, Vec<Bucket<'_>>> = BTreeMap::new();
+    let mut classic: BTreeMap<Labels, Vec<Bucket<'_>>> = BTreeMap::new();
     for (labels, values) in series {
         let Some(name) = labels.metric().and_then(|name| name.strip_suffix("_bucket")) else {
             continue;
         };
         let Some(Ok(bound)) = labels.get("le").map(str::parse::<f64>) else { continue };
-        let others = labels.iter().filter(|(key, _)| !["le", METRIC_NAME].contains(key));
-        let labels = Labels::new(others.chain([(METRIC_NAME, name)]));
-        all.entry(labels).or_default().push((bound, values));
+        let kept_labels = labels.iter().filter(|(key, _)| !["le", METRIC_NAME].contains(key));
+        let labels = Labels::new(kept_labels.chain([(METRIC_NAME, name)]));
+        classic.entry(labels).or_default().push((bound, values));
     }
+    // Returns the sample at `index` of the `_sum` series that belongs to a histogram.
     let sum = |labels: &Labels, index: usize| {
         let name = format!("{}_sum", labels.metric().unwrap_or_default());
         let sum_labels =
@@ -52,7 +54,7 @@ fn to_native(series: &[(Labels, Vec<Option<Sample>>)]) -> Vec<(Labels, Vec<Optio
         let found = series.iter().find(|(labels, _)| *labels == sum_labels)?;
         found.1.get(index)?.as_ref()?.as_float()
     };
-    let converted = all.into_iter().map(|(labels, mut buckets)| {
+    let converted = classic.into_iter().map(|(labels, mut buckets)| {
         buckets.sort_by(|a, b| a.0.total_cmp(&b.0));
         buckets.dedup_by_key(|(bound, _)| *bound);
         let bounds: Vec<f64> =
@@ -92,18 +94,19 @@ fn memory_source(series: &BTreeMap<Labels, Points>) -> Memory {
     Memory(all.collect())
 }
 
+/// Like [`is_near`], but also accepts the relative error of 1e-6 that Prometheus's tests allow.
 fn is_close(a: f64, b: f64) -> bool {
     is_near(a, b) || (a - b).abs() <= 1e-6 * a.abs().max(b.abs())
 }
 
-/// Compares samples as Prometheus's tests do, ignoring empty buckets.
+/// Compares samples with the tolerance of Prometheus's tests.
 fn is_same_sample(a: &Sample, b: &Sample) -> bool {
     match (a, b) {
         (Sample::Float(a), Sample::Float(b)) => is_close(*a, *b),
         (Sample::Histogram(a), Sample::Histogram(b)) => {
-            let is_same = a.buckets().len() == b.buckets().len();
+            let is_same_length = a.buckets().len() == b.buckets().len();
             let buckets = a.buckets().iter().zip(b.buckets());
-            is_same
+            is_same_length
                 && is_close(a.count(), b.count())
                 && is_close(a.sum(), b.sum())
                 && buckets.into_iter().all(|(a, b)| {
@@ -158,6 +161,8 @@ fn check(case: &TestCase, memory: &Memory) -> Result<(), String> {
         Ok(answer) => answer,
     };
     for (note, text) in &case.notes {
+        // Keeps only the annotations that Prometheus also produces, and removes the trailing
+        // ` (line:column)` from each.
         let prometheus_notes = |all: &[String]| -> Vec<String> {
             let theirs = all.iter().filter(|item| item.starts_with("PromQL "));
             theirs
@@ -241,12 +246,13 @@ fn check(case: &TestCase, memory: &Memory) -> Result<(), String> {
     Ok(())
 }
 
-/// Runs a test file. Returns the number of cases and a description of each failure.
+/// Runs a test file. Returns the number of cases, and a description of each failure that starts
+/// with the case's line number and a colon.
 fn run_file(text: &str) -> (usize, Vec<String>) {
     let (mut series, mut memory, mut count, mut failures) =
         (BTreeMap::new(), Memory::default(), 0, Vec::new());
-    for step in read(text) {
-        match step {
+    for command in read(text) {
+        match command {
             Command::Clear => series.clear(),
             Command::Load { interval_ms, series: new_series, with_native } => {
                 load(&mut series, interval_ms, &new_series);
@@ -313,6 +319,8 @@ fn the_prometheus_suite_passes_except_for_known_failures() {
         Language { experimental: true, ..Language::default() }.apply();
         let known = include_str!("questions/known_failures.txt").lines();
         let known: Vec<_> = known.filter(|line| !line.starts_with('#')).collect();
+        // Runs the file that a line of `known_failures.txt` names, and returns the outcome in the
+        // format of that line: `FILE CASE_COUNT: FAILED_LINE FAILED_LINE ...`.
         let run = |expected: &&str| {
             let (name, _) = expected.split_once(' ').unwrap();
             let path = std::path::Path::new(&dir).join(name);

@@ -5,7 +5,7 @@ use tachometer::query::statistics::{
 };
 
 #[test]
-fn moving_averages_recover_from_old_values() {
+fn moving_averages_are_unaffected_by_expired_values() {
     // Rounding error must not accumulate as values pass through the window. A window's sum is about
     // 1e13, where adjacent floats are 0.002 apart.
     let samples: Vec<_> = (0..10_000i64).map(|i| (i * 1_000, 1e12 + (i % 97) as f64)).collect();
@@ -20,6 +20,7 @@ fn moving_averages_recover_from_old_values() {
     let means: Vec<_> = simple_moving_average(&samples, 2).into_iter().map(|(_, m)| m).collect();
     assert_eq!(means, [1.0, f64::INFINITY, f64::INFINITY, 2.0]);
     assert_eq!(simple_moving_average(&[], 5), []);
+    // The mean is correct even if the sum of a window overflows.
     let huge = [(0, f64::MAX), (1, f64::MAX), (2, 1.0), (3, 3.0)];
     let means: Vec<_> = simple_moving_average(&huge, 2).into_iter().map(|(_, m)| m).collect();
     assert_eq!(means, [f64::MAX, f64::MAX, f64::MAX / 2.0, 2.0]);
@@ -39,7 +40,7 @@ fn correlation_has_the_expected_sign() {
 }
 
 #[test]
-fn an_outlier_has_a_high_score() {
+fn only_an_outlier_has_a_high_z_score() {
     let mut samples: Vec<_> = (0..60i64).map(|i| (i, (i % 3) as f64)).collect();
     samples.push((60, 50.0));
     let scores = z_scores(&samples, 30);

@@ -1,7 +1,8 @@
 //! A fixed list of queries over the series of `test_support::promql::data`, covering every
 //! function, operator, aggregation, matcher and edge case.
 
-/// Returns all queries. Most are combinations of lists of functions, selectors and operators.
+/// Returns all queries: the lines of `written.promql`, and many combinations of functions,
+/// selectors and operators.
 pub fn queries() -> Vec<String> {
     let single = include_str!("written.promql");
     let mut all: Vec<String> = single.lines().map(str::to_owned).collect();
@@ -61,6 +62,7 @@ fn add_combinations(all: &mut Vec<String>) {
     ];
     for range in ranges {
         all.extend(range_functions.map(|function| format!("{function}({range})")));
+        // `predict_linear` with `@` is a known difference from Prometheus; see `different.rs`.
         if !range.contains('@') {
             all.push(format!("predict_linear({range}, 600)"));
         }
@@ -103,7 +105,8 @@ fn add_combinations(all: &mut Vec<String>) {
         "sort_desc",
     ];
     for vector in vectors {
-        // Logarithms of subnormal numbers are a known difference; see `different`.
+        // `constant` includes a subnormal number, whose logarithm is a known difference from
+        // Prometheus; see `different.rs`.
         let is_comparable =
             |function: &&str| vector != "constant" || !["ln", "log10"].contains(function);
         let maths = maths.into_iter().filter(is_comparable);
@@ -133,6 +136,7 @@ fn add_combinations(all: &mut Vec<String>) {
         all.push(format!("{function}()"));
         for vector in [
             "start_time_seconds",
+            // 2000-02-29, the last second of 1969, 2024-02-29, and the last second of 2100-02-28.
             "vector(951782400)",
             "vector(-1)",
             "vector(1709164800.7)",
@@ -173,8 +177,9 @@ fn add_aggregations(all: &mut Vec<String>) {
     for grouping in groupings {
         for inner in inner {
             for op in ["sum", "avg", "min", "max", "count", "group", "stddev", "stdvar"] {
-                // Whether squares of 1e300 overflow depends on the summation order. For NaN, see
-                // `different`.
+                // Skip `stddev` and `stdvar` for two metrics. `constant` includes 1e300, and
+                // whether its square overflows depends on the summation order. `temperature`
+                // includes NaN, which is a known difference from Prometheus; see `different.rs`.
                 if !["constant", "temperature"].contains(&inner) || !op.starts_with("std") {
                     all.push(format!("{op} {grouping} ({inner})"));
                 }
@@ -212,7 +217,8 @@ fn add_operators(all: &mut Vec<String>) {
         ] {
             all.push(format!("{a} {op} {b}"));
         }
-        // The metric name after `atan2` is a known difference; see `different`.
+        // Prometheus keeps the metric name after `atan2`, and this evaluator does not; see
+        // `different.rs`. Adding zero drops the name beforehand in both.
         let [temperature, constant, requests] = ["temperature", "constant", "http_requests_total"]
             .map(|name| match op {
                 "atan2" => format!("(0 + {name})"),
