@@ -17,13 +17,14 @@ static RECEIVED: Mutex<Vec<&'static [f64]>> = Mutex::new(Vec::new());
 pub(crate) struct ReceivedBounds(NonZeroU16);
 
 impl ReceivedBounds {
-    /// Stores `bounds` permanently. Returns `None` if they are invalid, or if too many lists are
-    /// stored.
+    /// Stores `bounds` permanently, unless an equal list is already stored. Returns `None` if the
+    /// bounds are invalid, or if there is no room for another list.
     pub(crate) fn new(bounds: &[f64]) -> Option<ReceivedBounds> {
+        // The metric's name is only needed for the error message, which is discarded.
         check_bounds(bounds, "").ok()?;
         let mut lists = RECEIVED.lock();
-        let at = lists.iter().position(|stored| *stored == bounds).unwrap_or(lists.len());
-        if at == MAX_RECEIVED_BUCKET_LISTS {
+        let index = lists.iter().position(|stored| *stored == bounds).unwrap_or(lists.len());
+        if index == MAX_RECEIVED_BUCKET_LISTS {
             drop(lists);
             static WARNING: Once = Once::new();
             WARNING.call_once(|| {
@@ -35,10 +36,10 @@ impl ReceivedBounds {
             });
             return None;
         }
-        if at == lists.len() {
+        if index == lists.len() {
             lists.push(bounds.to_vec().leak());
         }
-        NonZeroU16::new(u16::try_from(at + 1).ok()?).map(ReceivedBounds)
+        NonZeroU16::new(u16::try_from(index + 1).ok()?).map(ReceivedBounds)
     }
 
     pub(crate) fn buckets(self) -> Buckets {
@@ -55,8 +56,8 @@ impl Buckets {
     pub fn computed(bounds: &[f64]) -> Buckets {
         static LISTS: Mutex<BTreeMap<Vec<u64>, &'static [f64]>> = Mutex::new(BTreeMap::new());
         let bits = bounds.iter().map(|bound| bound.to_bits()).collect();
-        // `fork` waits for the setup lock. Taking it first ensures that a child never inherits
-        // `LISTS` locked.
+        // Hold the process-wide setup lock while `LISTS` is locked. `fork` waits for the setup
+        // lock, so a child process never inherits `LISTS` in a locked state.
         let _setup = tachometer_kernel::locks::setup();
         let mut lists = LISTS.lock();
         Buckets::Fixed(lists.entry(bits).or_insert_with(|| bounds.to_vec().leak()))
@@ -69,9 +70,9 @@ pub fn extended(known: Buckets, additional: Buckets, unit: Unit) -> Option<Bucke
     if known == additional {
         return None;
     }
-    let mut all = [known.bounds(unit), additional.bounds(unit)].concat();
-    all.sort_by(f64::total_cmp);
-    all.dedup();
-    let has_grown = all.len() > known.bounds(unit).len();
-    has_grown.then(|| ReceivedBounds::new(&all)).flatten().map(ReceivedBounds::buckets)
+    let mut merged = [known.bounds(unit), additional.bounds(unit)].concat();
+    merged.sort_by(f64::total_cmp);
+    merged.dedup();
+    let has_grown = merged.len() > known.bounds(unit).len();
+    has_grown.then(|| ReceivedBounds::new(&merged)).flatten().map(ReceivedBounds::buckets)
 }

@@ -75,7 +75,7 @@ pub fn is_histogram(kind: Kind) -> bool {
     matches!(kind, Kind::Histogram | Kind::FloatHistogram)
 }
 
-/// Returns `true` if a series of `kind` accumulates its updates, so that readers take differences.
+/// Returns `true` for counters and histograms, whose value is the total of all updates so far.
 #[inline]
 pub fn is_cumulative(kind: Kind) -> bool {
     is_counter(kind) || is_histogram(kind)
@@ -95,7 +95,10 @@ pub fn add_scalars(kind: Kind, left: u64, right: u64) -> u64 {
 /// overflow 64 bits.
 const LARGEST_FRACTIONAL_BOUND: f64 = 1e10;
 
-/// Returns the unit of a float histogram's HDR buckets. `name` only chooses between nanoseconds and
+/// Returns the unit of a float histogram's *detail*: the HDR buckets that it keeps in addition to
+/// the counts at its `bounds`.
+///
+/// The unit's divisor depends only on `bounds`. `name` just chooses between nanoseconds and
 /// billionths, which have the same divisor.
 pub fn detail_unit(name: &str, bounds: &[f64]) -> Unit {
     let stem = name.strip_suffix("_total").unwrap_or(name);
@@ -108,8 +111,8 @@ pub fn detail_unit(name: &str, bounds: &[f64]) -> Unit {
     }
 }
 
-/// Returns the definition of a float histogram with the default precision. The unit is
-/// [`detail_unit`].
+/// Returns the definition of a float histogram with the explicit `bounds`, the default precision
+/// and the unit from [`detail_unit`].
 pub fn explicit_definition(name: &str, help: &str, bounds: &[f64]) -> Definition {
     let unit = detail_unit(name, bounds);
     let buckets = Buckets::computed(bounds);
@@ -307,14 +310,15 @@ impl fmt::Display for Definition {
 }
 
 impl Definition {
-    /// Whether the name may omit `_seconds`. A nanosecond histogram may, unless its name ends in
-    /// another unit.
+    /// Whether the name is valid without the suffix of its unit. Only a histogram of nanoseconds
+    /// may omit the suffix (`_seconds`), and only if its name does not end in another unit.
     fn may_omit_unit_suffix(&self) -> bool {
         let stem = self.name.strip_suffix("_total").unwrap_or(&self.name);
         let suffix = stem.rsplit('_').next().unwrap_or_default();
         (self.kind, self.unit) == (Kind::Histogram, Unit::Nanoseconds)
             && !["ns", "nanos", "nanoseconds", "bytes", "ratio"].contains(&suffix)
-            // The scale differs if the name ends in a unit of time other than seconds.
+            // This rejects units of time other than seconds, such as `_ms`, for which `named`
+            // returns a different scale.
             && DurationScale::named(&self.name, Unit::Billionths) == DurationScale::NANOSECONDS
     }
 }
@@ -330,8 +334,8 @@ pub trait DefinitionExt {
     /// Returns the bounds that a histogram exports, in the exported unit.
     fn bounds(&self) -> &'static [f64];
 
-    /// Returns the names that the metric claims: those of the samples that it exports, which no
-    /// other metric may use.
+    /// Returns the names of the samples that the metric exports, such as `NAME_bucket`,
+    /// `NAME_count` and `NAME_sum` for a histogram. No other metric may use these names.
     fn claims(&self) -> impl Iterator<Item = String> + '_;
 
     /// Converts an exported value to the `u64` that a snapshot stores: the count in the recorded
@@ -469,6 +473,8 @@ pub fn check_buckets(buckets: Buckets, name: &str) -> Result<(), Error> {
     }
 }
 
+/// Checks the bounds of the integer histogram `name`. They follow the rules of
+/// [`check_float_bounds`], and must not be negative.
 pub(crate) fn check_bounds(bounds: &[f64], name: &str) -> Result<(), Error> {
     if let Some(bound) = bounds.iter().find(|bound| **bound < 0.0) {
         let reason = format!(

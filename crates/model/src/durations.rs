@@ -1,13 +1,14 @@
 //! How a histogram stores durations.
 //!
-//! A histogram records integers, so one that counts in seconds can store `record(3)`, but not 250
-//! ms. In a histogram that counts in seconds, milliseconds or a similar unit of time, each series
-//! therefore has a *pair* of adjacent slots: the first for integers, and the second for durations,
-//! in billionths of the unit. Each update writes only one of the two.
+//! A histogram records integers, so a histogram that counts in seconds can store `record(3)`, but
+//! not a duration of 250 ms. If a histogram counts in seconds, milliseconds or a similar unit of
+//! time, each of its series therefore has a *pair* of adjacent slots. (A *slot* is a position in
+//! the engine's storage that holds one histogram.) The first slot is for integers, and the second
+//! is for durations, in billionths of the unit. Each update writes only one of the two.
 //!
-//! Snapshots contain only the first slot, in the declared unit, until a cut finds a duration in any
-//! series of the metric. From then on they contain the sum of both slots in billionths, for as long
-//! as the metric is registered.
+//! Snapshots contain only the first slot, in the declared unit, until the engine finds a duration
+//! in any series of the metric. From then on, snapshots contain the sum of both slots in
+//! billionths, for as long as the metric is registered.
 
 use crate::logging::warn_once;
 use crate::{Definition, Kind, Unit};
@@ -16,7 +17,7 @@ use std::time::Duration;
 
 const NANOS_PER_SECOND: u128 = 1_000_000_000;
 
-/// The units of time that a name can end in, with their length in nanoseconds.
+/// The units of time that a name can end in: the spellings of each, and its length in nanoseconds.
 const TIME_UNITS: [(&[&str], u128); 6] = [
     (&["seconds", "secs"], NANOS_PER_SECOND),
     (&["milliseconds", "millis", "ms"], 1_000_000),
@@ -32,7 +33,7 @@ const TIME_UNITS: [(&[&str], u128); 6] = [
 pub struct DurationScale(pub u8);
 
 impl DurationScale {
-    /// Durations are stored as nanoseconds, with all other values.
+    /// Durations are stored as nanoseconds, in the same slot as integer values.
     pub const NANOSECONDS: DurationScale = DurationScale(0);
     /// The histogram's unit is bytes or a ratio, so recording a duration logs a warning.
     const MISMATCH: DurationScale = DurationScale(Self::UNIT_MASK);
@@ -72,7 +73,7 @@ impl DurationScale {
         self.0 & Self::PAIRED_FLAG != 0
     }
 
-    /// Whether a stored value is the same length of time on both scales.
+    /// Whether both scales store durations in billionths of the same unit of time.
     pub fn has_time_unit_of(self, other: DurationScale) -> bool {
         self.0 & Self::UNIT_MASK == other.0 & Self::UNIT_MASK
     }

@@ -51,7 +51,7 @@ pub enum Error {
     NoSuchSeries {
         /// The requested series.
         asked: String,
-        /// A hint that describes the snapshot's actual contents.
+        /// Why the series may be missing, for example because the metric has another type.
         advice: String,
     },
     /// Two histograms of different precision cannot be merged or subtracted bucket by bucket.
@@ -141,7 +141,8 @@ impl fmt::Display for Error {
     }
 }
 
-/// The same as `Display`, so that `main` and `unwrap` print the message.
+/// The same as `Display`, so that the message is printed if `main` returns the error or `unwrap`
+/// panics with it.
 impl fmt::Debug for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)

@@ -1,8 +1,8 @@
 //! Label sets that share their parts.
 //!
 //! A series' labels come from up to three places: its declaration, the scope that it was registered
-//! in, and the engine's constant labels. Many series share each of these parts. To avoid copies, a
-//! set is either a list or the union of two shared sets.
+//! in, and the constant labels that the engine adds to every series. Many series share each of
+//! these parts. To avoid copies, a set is either a list or the union of two shared sets.
 
 use once_cell::race::OnceBox;
 use std::cmp::Ordering;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// A label's name and value.
 type Pair = (String, String);
 
-/// The labels of a series, sorted by name. Cloning shares them.
+/// The labels of a series, sorted by name. A clone shares the labels instead of copying them.
 ///
 /// Sets compare and hash by their contents. Code that visits every series should use
 /// [`Labels::iter`] and [`Labels::get`]: dereferencing a set to a slice can allocate a list, which
@@ -54,6 +54,8 @@ impl Labels {
     /// Returns the labels in the order of their names.
     #[inline]
     pub fn iter(&self) -> LabelIter<'_> {
+        // The iterator merges at most three lists. A part that is itself a union and is not split
+        // here is dereferenced to a single slice.
         LabelIter(match &*self.0 {
             Node::List(all) => [all, &[], &[]],
             Node::Union { first, second, .. } => match &*first.0 {
@@ -123,8 +125,8 @@ impl Labels {
         }
     }
 
-    /// Returns the heap memory of the set without its [parts](Labels::parts), in bytes. Each
-    /// allocation counts as `overhead` bytes larger than its contents.
+    /// Returns the heap memory of the set without its [parts](Labels::parts), in bytes. `overhead`
+    /// is the number of bytes to add for each allocation.
     pub fn own_bytes(&self, overhead: usize) -> usize {
         let list_bytes = |len: usize| overhead + len * size_of::<Pair>();
         let text_bytes = |(name, value): &Pair| 2 * overhead + name.capacity() + value.capacity();
@@ -154,7 +156,8 @@ impl<'a> Iterator for LabelIter<'a> {
     #[inline]
     fn next(&mut self) -> Option<&'a Pair> {
         let lists = self.0.iter_mut().filter(|list| !list.is_empty());
-        // Names are short and usually differ early, so this is faster than calling `memcmp`.
+        // Take the label with the smallest name. Names are short and usually differ early, so
+        // comparing them byte by byte is faster than `str::cmp`, which calls `memcmp`.
         lists.min_by(|a, b| a[0].0.bytes().cmp(b[0].0.bytes()))?.split_off_first()
     }
 
@@ -265,8 +268,8 @@ mod tests {
     use std::collections::BTreeMap;
     use std::hash::{BuildHasher, RandomState};
 
-    /// Returns the labels as a list and as a union. `all` maps each name to its value and to the
-    /// index of the part that contains it.
+    /// Returns the labels as a list and as a union of four parts. `all` maps each label's name to
+    /// its value and to the index of the part that contains the label.
     fn list_and_union(all: &BTreeMap<String, (String, u8)>) -> (Vec<Pair>, Labels) {
         let pair = |(name, (value, _)): (&String, &(String, u8))| (name.clone(), value.clone());
         let part =

@@ -2,6 +2,10 @@
 //! the index of each series' value.
 //!
 //! A new layout is built when the registry changes. Snapshots share it until the next change.
+//!
+//! A *slot* is the position of a value in the storage in which threads record. The *cut* is the
+//! step of taking a snapshot that reads all slots. A *scalar* is a value that is a single number,
+//! as opposed to a histogram.
 
 mod constants;
 mod list;
@@ -30,13 +34,13 @@ pub enum ValueSource {
     /// An HDR histogram, given by its slot.
     Histogram(usize),
     /// A histogram that is the sum of a [pair of slots](crate::durations), given by the first slot.
-    /// This variant occurs only in layouts.
+    /// This variant occurs only in layouts. The registry lists such a series as `Histogram`.
     Pair(usize),
     /// A float histogram.
     Buckets {
         /// The first of the scalar slots that hold the histogram's sum and bucket counts.
         slot: usize,
-        /// The slot of the HDR histogram that refines its buckets.
+        /// The slot of the HDR histogram that holds the same values in finer buckets.
         detail: u32,
     },
     /// A gauge whose slot holds an integer.
@@ -55,8 +59,8 @@ pub enum ValueSource {
     Callback(Arc<GaugeCallback>),
     /// An external series, whose value is stored in a [`Page`](crate::page::Page).
     External(Arc<ExternalSeries>),
-    /// A series that continues an earlier registration. Its value comes from the inner source,
-    /// which [`ValueSource::storage`] returns.
+    /// A series that continues an earlier registration, given as the source of its value (see
+    /// [`ValueSource::storage`]) and that registration.
     Resumed(Arc<(ValueSource, Predecessor)>),
 }
 
@@ -65,8 +69,8 @@ pub enum ValueSource {
 pub struct Predecessor {
     identity: Identity,
     created_ns: u64,
-    /// The final value of the earlier registration. Readers that saw that registration end compute
-    /// increases from this value.
+    /// The final value of the earlier registration. A reader that saw the series disappear in
+    /// between computes the next increase from this value.
     pub baseline: Option<Baseline>,
 }
 
@@ -79,24 +83,27 @@ impl fmt::Debug for GaugeCallback {
     }
 }
 
-// Encoders hold layouts, and programs may use encoders across `catch_unwind`. This is safe, because
-// only the aggregator calls callbacks and reads external values.
+// Encoders hold layouts, and programs may use encoders across `catch_unwind`, so layouts must be
+// unwind safe. An encoder cannot observe a broken state through a source, because only the thread
+// that takes a snapshot calls callbacks and reads external values.
 impl std::panic::RefUnwindSafe for ValueSource {}
 impl std::panic::UnwindSafe for ValueSource {}
 
 impl ValueSource {
-    /// The source of the series at `index` in a batch of `kind` whose slots start at `slot`.
+    /// Returns the source of the series at `index` among several series of `kind` that were
+    /// registered together. `slot` is the first of their adjacent slots.
     pub fn nth(kind: Kind, slot: usize, index: usize) -> ValueSource {
         match kind {
             Kind::Histogram => ValueSource::Histogram(slot + index),
             Kind::Info => ValueSource::One,
-            // All states share one cell.
+            // All states share one slot.
             Kind::StateSet => ValueSource::State(slot, index as u32),
             _ => ValueSource::Scalar(slot + index),
         }
     }
 
-    /// Returns `true` if both sources read the same cell.
+    /// Returns `true` if both sources are the same `Scalar`, `Histogram` or `State`. The other
+    /// variants never match.
     pub fn is_same(&self, other: &ValueSource) -> bool {
         match (self, other) {
             (ValueSource::Scalar(a), ValueSource::Scalar(b))
@@ -147,12 +154,12 @@ pub struct Layout {
     pub scalars: usize,
     /// The length of a snapshot's histogram columns. Some of their indices may have no series.
     pub histograms: usize,
-    /// The indices that removed series have freed: first of scalars, then of histograms.
+    /// The column indices that removed series have freed, as `[scalars, histograms]`.
     pub unused: [Vec<usize>; 2],
     /// The differences from the previous layout, or `None` if this layout was built from scratch.
     pub changes: Option<Changes>,
-    /// Whether any series lacks the constant labels because they would have made it a duplicate of
-    /// another series.
+    /// Whether the engine's constant labels were omitted from any series, because adding them would
+    /// have made that series a duplicate of another.
     pub has_collisions: bool,
     /// For each histogram, the index of its family in `families`. [`Layout::histogram_bounds`]
     /// builds it when it is first needed.
@@ -223,8 +230,8 @@ pub struct SeriesLayout {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Identity {
     registration_id: u64,
-    /// `usize::MAX` if the series has no slot. An `Option` would add eight bytes to every series
-    /// of a history.
+    /// The series' first slot, or `usize::MAX` if it has none. An `Option` would add eight bytes to
+    /// every series that a history stores.
     slot: usize,
 }
 
@@ -255,7 +262,7 @@ impl SeriesLayout {
         Duration::from_nanos(self.created_ns)
     }
 
-    /// See [`Identity`].
+    /// Returns the series' [`Identity`]. A series with a [`Predecessor`] inherits its identity.
     pub fn identity(&self) -> Identity {
         match self.source.predecessor() {
             Some(predecessor) => predecessor.identity,
@@ -266,8 +273,8 @@ impl SeriesLayout {
         }
     }
 
-    /// Returns this series as the [`Predecessor`] of a later registration. The result has this
-    /// series' baseline, not its current value.
+    /// Returns this series as the [`Predecessor`] of a later registration. A layout has no values,
+    /// so the result has this series' own [baseline](SeriesLayout::baseline), not its final value.
     pub fn to_predecessor(&self) -> Predecessor {
         let baseline = self.baseline().cloned();
         Predecessor { identity: self.identity(), created_ns: self.created_ns, baseline }
@@ -287,8 +294,8 @@ impl SeriesLayout {
         self.has_role(Role::ScrapeTime)
     }
 
-    /// Whether this is the `_sum` of a summary. It is a gauge, but accumulates like a counter and
-    /// is reset with its `_count`.
+    /// Whether this is the `_sum` of a summary. Such a series is a gauge, but accumulates like a
+    /// counter and is reset together with the summary's `_count`.
     pub fn is_summary_sum(&self) -> bool {
         self.has_role(Role::SummarySum)
     }
@@ -297,8 +304,8 @@ impl SeriesLayout {
         matches!(&self.source, ValueSource::External(external) if external.role == role)
     }
 
-    /// For a counter or summary sum that resumes an interrupted series, returns that series' last
-    /// value, encoded like a snapshot's scalars.
+    /// Returns the [baseline](SeriesLayout::baseline) of a counter or summary sum, encoded like a
+    /// snapshot's scalars.
     pub fn baseline_count(&self, definition: &Definition) -> Option<u64> {
         match self.baseline()? {
             Baseline::Count(count) => Some(definition.bits_of(*count)),
@@ -308,7 +315,7 @@ impl SeriesLayout {
         }
     }
 
-    /// For a histogram that resumes an interrupted series, returns that series' last contents.
+    /// Returns the [baseline](SeriesLayout::baseline) of a histogram.
     pub fn baseline_histogram(&self) -> Option<&Arc<HistogramSnapshot>> {
         match self.baseline()? {
             Baseline::Histogram(histogram) => Some(histogram),
@@ -316,7 +323,8 @@ impl SeriesLayout {
         }
     }
 
-    /// Returns the last value of the interrupted series that this one resumes.
+    /// If the series resumes after an interruption, such as a failed scrape, returns its last value
+    /// before the interruption.
     pub fn baseline(&self) -> Option<&Baseline> {
         match &self.source {
             ValueSource::External(external) => external.baseline.as_ref(),
@@ -346,6 +354,7 @@ impl Layout {
     /// Returns the exported bounds of the histogram at index `at`, in the recorded unit.
     pub fn histogram_bounds(&self, at: usize) -> &[u64] {
         let families = self.histogram_families.get_or_init(|| {
+            // An unused histogram index keeps `u32::MAX`, which matches no family below.
             let mut families = vec![u32::MAX; self.histograms];
             for (index, family) in (0..).zip(&self.families) {
                 if is_histogram(family.definition.kind) {
@@ -382,7 +391,8 @@ impl Layout {
         self.families.push(FamilyLayout { definition, bounds, series });
     }
 
-    /// Returns a free index in the column for series of `kind`.
+    /// Allocates a column index for a new series of `kind`. Reuses a freed index if there is one,
+    /// and otherwise lengthens the column.
     pub fn take_index(&mut self, kind: Kind) -> usize {
         let is_histogram = is_histogram(kind);
         self.unused[usize::from(is_histogram)].pop().unwrap_or_else(|| {

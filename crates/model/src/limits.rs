@@ -12,8 +12,8 @@ pub const MAX_BUCKETS: usize = 512;
 /// The maximum number of bounds of a histogram that is recorded through the interface of another
 /// library.
 pub const MAX_ADAPTER_BUCKETS: usize = 1 << 16;
-/// The maximum number of values in a decoded histogram. The counts of 256 such histograms can be
-/// added without overflow.
+/// The maximum number of values in a histogram that is decoded from JSON or from HdrHistogram's
+/// format. The counts of 256 such histograms can be added without overflow.
 pub const MAX_JSON_COUNT: u64 = 1 << 55;
 /// The maximum number of different lists of bucket bounds that are accepted from other processes.
 /// Histograms with further lists are exported with the default bounds, and a warning is logged.

@@ -20,7 +20,7 @@ pub enum Level {
     Info,
 }
 
-/// Logs `message` as one line. Callers may be inside an update and hold locks.
+/// Logs `message` as one line. This is safe to call while updating a metric or holding a lock.
 ///
 /// This is for one-time notices. A problem that lasts or recurs is reported through the engine's
 /// `Condition` type instead.
@@ -35,10 +35,12 @@ pub fn log_message(level: Level, message: impl Display) {
     write_to_stderr(&line);
 }
 
-/// Logs a warning unless `logged` is set, and sets it. An update may call this.
+/// Logs a warning and sets `logged`, unless that flag is already set. This is safe to call while
+/// updating a metric.
 pub fn warn_once(logged: &AtomicBool, message: impl Display) {
-    // Both accesses are `Relaxed`, because the flag publishes no other data. `Busy` prevents
-    // reentry, because logging allocates and the allocator may record metrics.
+    // Both accesses are `Relaxed`, because the flag publishes no other data. Logging allocates, and
+    // the allocator may record metrics, which could call this function again. `Busy::begin` returns
+    // `None` in such a nested call.
     if !logged.load(Ordering::Relaxed)
         && let Some(_busy) = Busy::begin()
         && !logged.swap(true, Ordering::Relaxed)
@@ -53,7 +55,7 @@ fn write_to_stderr(line: &str) {
 }
 
 /// Passes the queued messages to the application's logger. Messages are queued only on platforms
-/// without threads. The caller must not be inside an update or hold a lock.
+/// without threads. The caller must not be updating a metric or holding a lock.
 pub fn flush_queue() {
     #[cfg(any(feature = "log", feature = "tracing"))]
     forward::flush_queue();

@@ -4,7 +4,7 @@ use crate::definition::is_histogram;
 use crate::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use crate::{Error, Kind};
 
-/// Validates a metric or label name.
+/// Validates a metric or label name. `what` is "metric" or "label", for the error message.
 fn check_name(name: &str, what: &str, allows_colon: bool) -> Result<(), Error> {
     let invalid_name = |reason: String| Err(Error::InvalidName { name: name.to_owned(), reason });
     if name.is_empty() {
@@ -34,12 +34,14 @@ fn check_name(name: &str, what: &str, allows_colon: bool) -> Result<(), Error> {
 
 /// Checks a metric's name.
 pub fn check_metric_name(name: &str) -> Result<(), Error> {
-    check_name(name, "metric", true)
+    let allows_colon = true;
+    check_name(name, "metric", allows_colon)
 }
 
 /// Checks a label's name for a metric of `kind`.
 pub fn check_label_name(name: &str, kind: Kind) -> Result<(), Error> {
-    check_name(name, "label", false)?;
+    let allows_colon = false;
+    check_name(name, "label", allows_colon)?;
     let invalid_name =
         |reason: &str| Err(Error::InvalidName { name: name.to_owned(), reason: reason.to_owned() });
     if name.starts_with("__") {

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_kernel::sync::ArcSwap;
 
-/// The gauge with the time of a source's last scrape, in seconds since the Unix epoch. The history
-/// reads it to give that source's samples their timestamps.
+/// The name of the gauge that holds the time of a source's last scrape, in seconds since the Unix
+/// epoch. The history uses that time as the timestamp of the source's samples.
 pub const SCRAPE_TIME: &str = "scrape_timestamp_seconds";
 /// The label of [`SCRAPE_TIME`] that names the source. The gauge's other labels are those that the
 /// source adds to all of its series.
@@ -45,8 +45,8 @@ pub enum Role {
 pub struct ExternalSeries {
     /// The page that holds the value.
     pub page: Arc<Page>,
-    /// A frozen copy of `page`. It is read instead of `page` if the series ends while `page` is
-    /// still being updated.
+    /// A copy of `page` from when the series was removed from its source. Once set, the copy is
+    /// read instead of `page`, so later updates of the source do not change the final value.
     pub last_page: OnceBox<Page>,
     /// The scalar bits or the histogram version that the latest snapshot read, or [`UNREAD`].
     pub read: AtomicU64,
@@ -56,7 +56,7 @@ pub struct ExternalSeries {
     pub role: Role,
     /// Whether the series was zero when it was registered in this process.
     pub starts_at_zero: bool,
-    /// The last value of the interrupted series that this one resumes.
+    /// If the series resumes after an interruption, its last value before the interruption.
     pub baseline: Option<Baseline>,
 }
 
@@ -92,14 +92,13 @@ pub struct Values {
 pub enum Baseline {
     /// The value of a counter or the sum of a summary, in the exported unit.
     Count(f64),
-    /// The value of an integer counter that has no unit.
+    /// The exact value of an integer counter, as a snapshot stores it.
     Integer(u64),
     /// The contents of a histogram.
     Histogram(Arc<HistogramSnapshot>),
 }
 
-/// A histogram with a version number. No other histogram, and no other state of this one, has the
-/// same number.
+/// A histogram with a version number, which is unique among all states of all histograms.
 #[derive(Clone, Debug)]
 pub struct Versioned {
     /// The values.
@@ -111,7 +110,8 @@ pub struct Versioned {
 impl Versioned {
     /// Gives `histogram` a new version.
     pub fn new(histogram: Arc<HistogramSnapshot>) -> Versioned {
-        // The versions of recorded histograms count up from zero and never reach this range.
+        // Start at 2⁶³ to avoid the versions of the histograms that the engine records itself,
+        // which count up from zero.
         static VERSIONS: AtomicU64 = AtomicU64::new(1 << 63);
         // Relaxed: the version only has to be unique.
         Versioned { histogram, version: VERSIONS.fetch_add(1, Ordering::Relaxed) }
@@ -152,7 +152,7 @@ impl Page {
 }
 
 // Accesses to `read` are `Relaxed`. At worst, a stale value keeps an ended series for one more
-// snapshot. A thread that holds the lock for cuts never sees a stale value.
+// snapshot. A thread that holds the lock under which snapshots are taken never sees a stale value.
 impl ExternalSeries {
     /// Returns a number that changes whenever the series' value does.
     fn fingerprint_in(&self, values: &Values) -> u64 {
@@ -167,8 +167,8 @@ impl ExternalSeries {
         self.read.load(Ordering::Relaxed) != UNREAD
     }
 
-    /// If no snapshot has read the current value, freezes that value so that later updates of the
-    /// page do not affect it, and returns `true`.
+    /// If no snapshot has read the current value, keeps that value in
+    /// [`last_page`](ExternalSeries::last_page) and returns `true`.
     pub fn freeze_if_unread(&self) -> bool {
         let values = self.page.values();
         let is_unread = self.read.load(Ordering::Relaxed) != self.fingerprint_in(&values);
@@ -215,8 +215,8 @@ impl ExternalSeries {
     }
 }
 
-/// Reads pages for one snapshot. It loads each page only once, so that a snapshot sees all of an
-/// update or none of it.
+/// Reads pages for one snapshot. Each page is loaded only once, so that the snapshot never mixes
+/// values from before and after an update of the page.
 #[derive(Debug, Default)]
 pub struct PageReader(HashMap<*const Page, Arc<Values>>);
 

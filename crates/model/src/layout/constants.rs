@@ -26,7 +26,7 @@ impl<'a> Constants<'a> {
     }
 
     /// Returns `true` if any set has a label with the same name as a constant label. Only then can
-    /// two series collide.
+    /// two series *collide*, that is, have equal labels once the constant labels are added.
     pub fn can_collide<'l>(&self, mut series_labels: impl Iterator<Item = &'l Labels>) -> bool {
         !self.constant.is_empty() && series_labels.any(|series_labels| self.overlaps(series_labels))
     }
@@ -44,20 +44,20 @@ impl<'a> Constants<'a> {
             return cached.clone();
         }
         let missing = self.constant.iter().filter(|(name, _)| series_labels.get(name).is_none());
-        let all = if self.overlaps(series_labels) {
+        let extended = if self.overlaps(series_labels) {
             series_labels.union(&missing.cloned().collect())
         } else {
             series_labels.union(self.constant)
         };
         if !series_labels.is_empty() {
-            self.extended.insert(series_labels.address(), all.clone());
+            self.extended.insert(series_labels.address(), extended.clone());
         }
-        all
+        extended
     }
 
-    /// Like [`Constants::extend`], for the union of `scope` and `own`. The constant labels are
-    /// added to `scope` only once for all of its series, so each result usually takes one
-    /// allocation.
+    /// Like [`Constants::extend`], for a series that has its `own` labels and those of the `scope`
+    /// that it was registered in. The constant labels are added to `scope` only once for all of its
+    /// series, so each result usually takes one allocation.
     pub fn extend_in(&mut self, scope: Option<&Labels>, own: &Labels) -> Labels {
         let Some(scope) = scope.filter(|scope| !scope.is_empty()) else { return self.extend(own) };
         if own.is_empty() {
@@ -67,13 +67,13 @@ impl<'a> Constants<'a> {
         if let Some(cached) = self.joined.get(&key) {
             return cached.clone();
         }
-        let all = if self.overlaps(own) {
+        let extended = if self.overlaps(own) {
             self.extend(&scope.union(own))
         } else {
             self.extend(scope).union(own)
         };
-        self.joined.insert(key, all.clone());
-        all
+        self.joined.insert(key, extended.clone());
+        extended
     }
 
     /// Adds the constant labels to each series of a family, except where that would create a
@@ -82,26 +82,30 @@ impl<'a> Constants<'a> {
         &mut self,
         series_labels: impl Iterator<Item = &'l Labels> + Clone,
     ) -> Vec<Labels> {
-        let all: Vec<Labels> = series_labels.clone().map(|labels| self.extend(labels)).collect();
-        let gained_every_constant = |(series_labels, all): (&Labels, &Labels)| {
-            series_labels.len() + self.constant.len() == all.len()
+        let results: Vec<Labels> =
+            series_labels.clone().map(|labels| self.extend(labels)).collect();
+        let gained_every_constant = |(original, extended): (&Labels, &Labels)| {
+            original.len() + self.constant.len() == extended.len()
         };
-        if self.constant.is_empty() || series_labels.clone().zip(&all).all(gained_every_constant) {
-            return all;
+        if self.constant.is_empty()
+            || series_labels.clone().zip(&results).all(gained_every_constant)
+        {
+            return results;
         }
-        // A series that gained no label cannot change, so it has priority in a collision.
+        // The loser of a collision falls back to its original labels. That would not help a series
+        // that gained no label, so such series reserve their labels first.
         let unchanged =
-            series_labels.clone().zip(&all).filter(|(series_labels, all)| series_labels == all);
-        let mut taken: HashSet<Labels> = unchanged.map(|(_, all)| all.clone()).collect();
-        let resolve_collision = |(series_labels, all): (&Labels, Labels)| {
-            if *series_labels == all || taken.insert(all.clone()) {
-                all
+            series_labels.clone().zip(&results).filter(|(original, extended)| original == extended);
+        let mut taken: HashSet<Labels> = unchanged.map(|(_, extended)| extended.clone()).collect();
+        let resolve_collision = |(original, extended): (&Labels, Labels)| {
+            if *original == extended || taken.insert(extended.clone()) {
+                extended
             } else {
                 self.has_collisions = true;
-                series_labels.clone()
+                original.clone()
             }
         };
-        series_labels.zip(all).map(resolve_collision).collect()
+        series_labels.zip(results).map(resolve_collision).collect()
     }
 }
 

@@ -6,7 +6,8 @@ use std::iter::Peekable;
 use std::ops::Index;
 use std::sync::Arc;
 
-/// The maximum number of items in a chunk.
+/// The maximum number of items in a chunk. It is small in tests, so that short lists span several
+/// branches.
 const MAX_CHUNK_LEN: usize = if cfg!(test) { 4 } else { 64 };
 
 /// A list of series, sorted by their labels.
@@ -35,6 +36,7 @@ type Branch = Chunk<Leaf>;
 /// The edits that have not been applied yet, in ascending order of their indices.
 struct Edits<'a> {
     removed: Peekable<std::slice::Iter<'a, usize>>,
+    /// The new series, each with the index of the existing series that it will precede.
     added: Peekable<std::vec::IntoIter<(usize, SeriesLayout)>>,
 }
 
@@ -112,10 +114,10 @@ fn drain_into_chunks<T: Item>(items: &mut Vec<T>, out: &mut Vec<Chunk<T>>) {
     }
 }
 
-/// Returns the last chunk for which `is_reached` returns `true`. All such chunks must precede the
-/// others.
-fn last_where<T>(chunks: &[T], is_reached: impl FnMut(&T) -> bool) -> Option<&T> {
-    chunks[..chunks.partition_point(is_reached)].last()
+/// Returns the last chunk for which `starts_at_or_before` returns `true`. This is a binary search,
+/// so all such chunks must come first in `chunks`.
+fn last_where<T>(chunks: &[T], starts_at_or_before: impl FnMut(&T) -> bool) -> Option<&T> {
+    chunks[..chunks.partition_point(starts_at_or_before)].last()
 }
 
 impl SeriesList {
@@ -141,10 +143,11 @@ impl SeriesList {
         &self,
         mut compare: impl FnMut(&SeriesLayout) -> Ordering,
     ) -> Result<usize, usize> {
-        let mut is_reached = |leaf: &Leaf| compare(&leaf.items[0]).is_le();
-        let branch =
-            last_where(&self.branches, |entry| is_reached(&entry.items[0])).ok_or(0_usize)?;
-        let leaf = last_where(&branch.items[1..], is_reached).unwrap_or(&branch.items[0]);
+        let mut starts_at_or_before = |leaf: &Leaf| compare(&leaf.items[0]).is_le();
+        let branch = last_where(&self.branches, |entry| starts_at_or_before(&entry.items[0]));
+        let branch = branch.ok_or(0_usize)?;
+        // The branch was chosen by its first leaf, so that leaf need not be compared again.
+        let leaf = last_where(&branch.items[1..], starts_at_or_before).unwrap_or(&branch.items[0]);
         let start = (branch.start + leaf.start) as usize;
         leaf.items.binary_search_by(compare).map(|at| start + at).map_err(|at| start + at)
     }
@@ -200,6 +203,7 @@ impl<'a> IntoIterator for &'a SeriesList {
 /// An iterator over a [`SeriesList`].
 #[derive(Clone, Debug)]
 pub struct SeriesIter<'a> {
+    /// The remaining series of the current leaf.
     current: std::slice::Iter<'a, SeriesLayout>,
     leaves: std::slice::Iter<'a, Leaf>,
     branches: std::slice::Iter<'a, Branch>,
@@ -264,6 +268,7 @@ mod tests {
             let (mut list, mut model) = (SeriesList::default(), Vec::new());
             let singletons = single_toggles.into_iter().map(|item| BTreeSet::from([item]));
             for toggled in toggle_sets.into_iter().chain(singletons) {
+                // Toggling a value removes it if it is in the list, and adds it otherwise.
                 let positions = toggled.iter().map(|&value| (model.binary_search(&value), value));
                 let removed = Vec::from_iter(positions.clone().filter_map(|(at, _)| at.ok()));
                 let added = positions.filter_map(|(at, value)| Some((at.err()?, series(value))));

@@ -19,7 +19,7 @@ pub fn escape(text: &str) -> Cow<'_, str> {
     escape_if(text, needs_escape)
 }
 
-/// Escapes `text`, but keeps its layout: line feeds and tabs.
+/// Like [`escape`], but keeps line feeds and tabs.
 pub fn escape_lines(text: &str) -> Cow<'_, str> {
     escape_if(text, |c| needs_escape(c) && !matches!(c, '\n' | '\t'))
 }

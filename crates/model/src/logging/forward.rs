@@ -1,9 +1,10 @@
 //! Forwards messages to the application's `tracing` subscriber, or otherwise to its `log` logger.
 //!
 //! The logger may record metrics, take a snapshot, block or panic. The code that emits a message
-//! may be inside an update or hold a lock, even the logger's own lock. Each message is therefore
-//! logged on a new thread. Messages are rare: each cause is logged only once. On platforms without
-//! threads, messages are queued until the application refreshes or stops an engine.
+//! may be updating a metric or holding a lock, even the logger's own lock. Each message is
+//! therefore logged on a new thread. That is affordable, because each problem is logged only once.
+//! On platforms without threads, messages are queued until the application refreshes or stops an
+//! engine.
 
 use super::{Level, write_to_stderr};
 use tachometer_kernel::HAS_THREADS;

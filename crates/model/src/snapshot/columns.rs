@@ -21,8 +21,9 @@ pub struct Columns {
     /// The scalar values. Depending on the metric type, each is an unsigned count, a two's
     /// complement integer or the bits of a float.
     pub scalars: Vec<u64>,
-    /// The number of the cut that the scalars come from, or zero if they have not been filled in. A
-    /// snapshot that reuses these columns applies the changes since that cut.
+    /// The sequence number of the *cut* (the engine's read of all recorded values) that produced
+    /// the scalars, or zero if the scalars have not been filled in. A snapshot that reuses these
+    /// columns applies the changes since that cut.
     pub cut_number: u64,
     /// The distribution of each histogram.
     pub histograms: Vec<Arc<HistogramSnapshot>>,
@@ -33,14 +34,15 @@ pub struct Columns {
     /// The minimum and maximum of the values that each histogram recorded since the previous
     /// snapshot.
     pub extremes: Vec<Extremes>,
-    /// The latest exemplars that are known, by histogram.
+    /// The latest exemplars of each histogram.
     pub exemplars: Vec<Option<Arc<[Exemplar]>>>,
     /// The increase of each histogram's buckets since the previous snapshot. Empty unless the
     /// engine has subscribers.
     pub gains: Gains,
     /// Allocations to reuse while the snapshot is built. Empty in a published snapshot.
     pub spare_rows: SpareRows,
-    /// The parts of histograms that encoders use. Shared by all snapshots of an engine.
+    /// Which lazily computed parts of histograms the encoders use. All snapshots of an engine share
+    /// this record.
     pub demand: Arc<Demand>,
 }
 
@@ -49,7 +51,9 @@ pub struct Columns {
 /// the reader.
 #[derive(Debug, Default)]
 pub struct Demand {
+    /// Set by [`Columns::cumulative`].
     cumulative: AtomicBool,
+    /// Set by [`Columns::demand_buckets`].
     buckets: AtomicBool,
 }
 
@@ -93,6 +97,7 @@ impl SpareRows {
         counts.collect()
     }
 
+    /// Keeps the allocations of `histogram` for reuse, unless it is still shared.
     fn push(&mut self, mut histogram: Arc<HistogramSnapshot>) {
         if let Some(unused) = Arc::get_mut(&mut histogram) {
             self.explicit_counts.extend(unused.release());
@@ -184,8 +189,9 @@ impl Columns {
         }
     }
 
-    /// Copies the layout and the histograms from `newer`. The scalars of series that are in both
-    /// layouts may remain stale.
+    /// Prepares these columns of an old snapshot for reuse, by copying the layout and the changed
+    /// histograms from `newer`. The scalars of series that are in both layouts may remain stale;
+    /// see [`Columns::cut_number`].
     pub fn catch_up(&mut self, newer: &Columns) {
         if self.histograms.len() > newer.histograms.len() || self.cut_number == 0 {
             *self = Columns::with_capacity_for(newer.layout.clone());
@@ -201,6 +207,7 @@ impl Columns {
         }
         self.spare_rows = SpareRows::default();
         self.spare_rows.histograms.reserve_exact(changed.len());
+        // Prefetch a whole batch before replacing its rows, so that the cache misses overlap.
         for batch in changed.chunks(prefetch::BATCH) {
             for &at in batch {
                 prefetch::shared(&self.histograms[at]);

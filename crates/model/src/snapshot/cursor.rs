@@ -5,9 +5,9 @@
 //! delivery has succeeded or failed, the reader calls [`Cursor::commit`] or [`Cursor::rollback`].
 //! After a rollback, the next difference covers the lost interval too.
 //!
-//! Series are matched by their identity, not by their labels, so a series that is removed and
-//! registered again starts from zero. A series that resumes an interrupted one starts from the
-//! value that the interrupted one had reached.
+//! Series are matched by their [identity](crate::layout::Identity), not by their labels, so a
+//! series that is removed and registered again starts from zero. A series that resumes after an
+//! interruption, such as a failed scrape, starts from its last value before the interruption.
 
 mod increase;
 mod matching;
@@ -53,16 +53,17 @@ pub enum Tracked {
 /// The parts of one snapshot that a cursor retains.
 #[derive(Debug, Default)]
 struct State {
-    /// The layout's ID is zero before the first commit.
+    /// The snapshot's layout. Before the first commit, it is the empty layout with ID zero.
     layout: Arc<Layout>,
     generation: u64,
     unix_time: Duration,
-    /// Whether each kind of value is retained. If not, the reader gets totals instead of increases,
-    /// even for a series that resumes another.
+    /// Whether the values of counters and gauges are retained. If not, the reader gets totals
+    /// instead of increases, even for a series that resumes after an interruption.
     has_scalars: bool,
+    /// Like `has_scalars`, for histograms.
     has_histograms: bool,
     scalars: Vec<u64>,
-    /// `None` if the reader has no earlier value of the histogram.
+    /// An entry is `None` if the histogram was rolled back before any of its values was committed.
     histograms: Vec<Option<Arc<HistogramSnapshot>>>,
 }
 
@@ -188,6 +189,7 @@ impl Cursor {
     pub fn commit(&mut self) {
         if self.has_staged {
             std::mem::swap(&mut self.committed, &mut self.staged);
+            // `staged` now holds the previously committed state. Discard it.
             self.rollback();
         }
     }
@@ -204,8 +206,8 @@ impl Cursor {
         self.commit();
     }
 
-    /// Returns the bits of the committed scalar with this name and these labels, regardless of its
-    /// identity.
+    /// Returns the bits of the committed scalar with this name and these labels, even if its series
+    /// has since been replaced by another.
     pub(super) fn committed_scalar(&self, name: &str, labels: &Labels) -> Option<u64> {
         let family = self.committed.layout.family(name)?;
         let value = self.committed.scalars.get(family.find(labels)?.value).copied();
@@ -214,8 +216,9 @@ impl Cursor {
 }
 
 impl State {
-    /// Returns the value that a scalar's increase counts from: its value in this state, or the last
-    /// value of the series that it resumes. `at` is its index in the later layout of `matching`.
+    /// Returns the value that a scalar's increase counts from: its value in this state, or else its
+    /// last value before an interruption. `at` is the scalar's index in the later of the two
+    /// layouts that `matching` compares.
     #[inline]
     fn scalar(&self, matching: &Matching, at: usize) -> Option<u64> {
         match matching.earlier_scalar(at) {
@@ -257,7 +260,7 @@ impl<'a> Diff<'a> {
         self.committed.unix_time
     }
 
-    /// Returns `true` if the engine took no snapshot between the two.
+    /// Returns `true` if the snapshot is the one that directly follows the committed snapshot.
     pub fn is_consecutive(self) -> bool {
         self.committed.generation + 1 == self.snapshot.generation()
     }

@@ -125,28 +125,28 @@ impl<'a> Delta<'a> {
         Ok(total)
     }
 
-    /// Returns the value of the same series in the earlier snapshot, or else its baseline: the
-    /// value that it had before an interruption. Another series with the same labels does not
-    /// match.
+    /// Returns the value of `series` in the earlier snapshot, or else its baseline: the value that
+    /// it had before an interruption. The value of an older series that merely had the same labels
+    /// is not used.
     fn earlier_value(
         &self,
         definition: &'a Definition,
         series: &'a SeriesLayout,
     ) -> Option<Value<'a>> {
-        let same = self.earlier.same(&self.later.view(definition, series));
-        let same = same.map(|value| match value {
-            // The family has become a float counter since then, because a float series with the
-            // same name was added.
+        let earlier = self.earlier.same(&self.later.view(definition, series));
+        let earlier = earlier.map(|value| match value {
+            // An integer counter becomes a float counter when a float series with the same name is
+            // added. If that happened between the snapshots, convert the earlier value.
             Value::Counter(count) if definition.kind == Kind::FloatCounter => {
                 Value::FloatCounter(count as f64)
             }
             value => value,
         });
-        // Ignore an earlier value if only one of the two is an integer counter.
-        let same = same.filter(|value| {
+        // Ignore the earlier value if the series is an integer counter in only one snapshot.
+        let earlier = earlier.filter(|value| {
             matches!(value, Value::Counter(_)) == (definition.kind == Kind::Counter)
         });
-        same.or_else(|| match definition.kind {
+        earlier.or_else(|| match definition.kind {
             Kind::Counter => series.baseline_count(definition).map(Value::Counter),
             Kind::FloatCounter => series
                 .baseline_count(definition)

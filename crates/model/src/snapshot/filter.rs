@@ -13,8 +13,8 @@ impl Snapshot {
     /// `tachometer_rejected_records_total` and no labels.
     ///
     /// This calls `keep` for each series and copies those that it selects. Histograms are shared,
-    /// not copied. Use a separate encoder for the result, because encoding it invalidates the
-    /// encoder's cached names and labels.
+    /// not copied. An encoder caches the names and labels of the last snapshot that it encoded, so
+    /// use separate encoders for filtered and unfiltered snapshots.
     ///
     /// ```
     /// use tachometer::{Engine, Registry};
@@ -28,20 +28,21 @@ impl Snapshot {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn filtered(&self, mut keep: impl FnMut(&str, &[(String, String)]) -> bool) -> Snapshot {
-        let all = &self.columns;
+        let unfiltered = &self.columns;
         let mut layout = Layout::unique();
-        let (mut subset, mut buffer) = (Columns::default(), Vec::new());
-        for FamilyLayout { definition, bounds, series } in &all.layout.families {
+        let mut subset = Columns::default();
+        let mut buffer = Vec::new();
+        for FamilyLayout { definition, bounds, series } in &unfiltered.layout.families {
             let mut selected = Vec::new();
             for candidate in series {
                 if !keep(&definition.name, candidate.labels.in_buffer(&mut buffer)) {
                     continue;
                 }
                 let value = if is_histogram(definition.kind) {
-                    subset.push(all.histogram(candidate.value));
+                    subset.push(unfiltered.histogram(candidate.value));
                     subset.histograms.len() - 1
                 } else {
-                    subset.scalars.push(all.scalars[candidate.value]);
+                    subset.scalars.push(unfiltered.scalars[candidate.value]);
                     subset.scalars.len() - 1
                 };
                 selected.push(SeriesLayout { value, ..candidate.clone() });

@@ -12,8 +12,8 @@ pub struct Gain {
     /// The ordinal and the increase of each bucket whose count rose, in ascending order. An
     /// *ordinal* is a bucket's index among all buckets of the histogram.
     pub buckets: Vec<(u32, u64)>,
-    /// The sum of the added values. It wraps modulo 2¹²⁸, because the sum can decrease after an
-    /// incomplete cut.
+    /// The sum of the added values. It wraps modulo 2¹²⁸, because a histogram's sum can decrease
+    /// after an [incomplete](super::Snapshot::is_complete) snapshot.
     pub sum: u128,
 }
 
@@ -41,8 +41,8 @@ impl Gain {
         Gain { buckets: buckets.collect(), sum: counts.sum() }
     }
 
-    /// Sets this to the difference between `later` and `earlier`. If any count decreased, sets it
-    /// to all of `later` instead and returns `false`.
+    /// Sets the gain to the difference between `later` and `earlier`. If any count decreased, sets
+    /// the gain to all of `later` instead and returns `false`.
     pub fn set(&mut self, later: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
         self.buckets.clear();
         let sum = append_increases(later, earlier, &mut self.buckets);
@@ -73,12 +73,12 @@ fn append_increases(
     }
     let later = later.counts().to_counts();
     let earlier = earlier.counts().to_counts();
-    let mut before = earlier.octaves().peekable();
+    let mut earlier_octaves = earlier.octaves().peekable();
     let mut has_decreased = false;
     for now in later.octaves() {
         let first = shape.first_ordinal(now.index);
         let mut push = |index: usize, count| buckets.push(((first + index) as u32, count));
-        match before.next_if(|old| old.index == now.index) {
+        match earlier_octaves.next_if(|old| old.index == now.index) {
             // Counts only rise, so an octave (a power-of-two range of buckets) with the same totals
             // has not changed.
             Some(old) if (old.count, old.sum) == (now.count, now.sum) => {}
@@ -93,8 +93,8 @@ fn append_increases(
             }
         }
     }
-    // An octave that only the earlier histogram has means a reset.
-    let was_reset = has_decreased || before.next().is_some();
+    // If `earlier` has an octave that `later` lacks, the histogram was reset too.
+    let was_reset = has_decreased || earlier_octaves.next().is_some();
     (!was_reset).then(|| later.sum().wrapping_sub(earlier.sum()))
 }
 
@@ -141,8 +141,8 @@ pub struct Gains {
 
 #[derive(Clone, Copy, Debug)]
 struct GainEntry {
-    /// The address of the earlier histogram, or 0 if the gain is unknown. The address is unique
-    /// while a reader holds that histogram.
+    /// The address of the earlier histogram that the gain was computed from, or 0 if the gain is
+    /// unknown. No other histogram can have that address while a reader holds the earlier one.
     since: usize,
     /// The end of this histogram's words in `Gains::words`.
     end: usize,
@@ -151,18 +151,20 @@ struct GainEntry {
 
 impl Gains {
     /// Removes all gains. Keeps or reserves capacity for `histograms` histograms, and for slightly
-    /// more changed buckets than `before` has.
-    pub fn reset(&mut self, histograms: usize, before: &Gains) {
-        clear_for(&mut self.words, before.words.len());
+    /// more changed buckets than the `previous` snapshot's gains have.
+    pub fn reset(&mut self, histograms: usize, previous: &Gains) {
+        clear_for(&mut self.words, previous.words.len());
         clear_for(&mut self.entries, histograms);
     }
 
-    /// Computes and stores the gain of histogram `at`. `at` must increase from call to call.
+    /// Computes and stores the gain from `before` to `now`, which are two states of the histogram
+    /// at index `at`. The index must increase from call to call.
     pub fn push(&mut self, at: usize, now: &HistogramSnapshot, before: &Arc<HistogramSnapshot>) {
         let begin = self.words.len();
         self.buckets.clear();
         self.entries.resize(at, GainEntry { since: 0, end: begin, sum: 0 });
-        // Readers detect unchanged and new histograms without a stored gain.
+        // Skip a histogram that is unchanged or was empty. Readers can work out its gain
+        // themselves: it is nothing, or the whole histogram.
         let should_compute = !std::ptr::eq(now, &**before) && !before.is_empty();
         let sum =
             if should_compute { append_increases(now, before, &mut self.buckets) } else { None };
@@ -204,8 +206,8 @@ impl Gains {
     }
 }
 
-/// Empties `list`, and reallocates it if its capacity is too small or much too large for about
-/// `len` elements.
+/// Empties `list` and prepares it for about `len` elements. The allocation is kept if it has
+/// between 1/16 and 1/2 more capacity than that, and is otherwise replaced by one with 1/8 more.
 fn clear_for<T>(list: &mut Vec<T>, len: usize) {
     list.clear();
     if !(len + len / 16..=len + len / 2).contains(&list.capacity()) {

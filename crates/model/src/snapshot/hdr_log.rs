@@ -9,8 +9,9 @@ use hdrhistogram::serialization::interval_log::{
 use std::io;
 use std::time::{Duration, UNIX_EPOCH};
 
-/// As in HdrHistogram's own reader, a timestamp more than this far before the log's start time is
-/// relative to the start time.
+/// A log may not state whether its timestamps count from the Unix epoch or from its start time. As
+/// in HdrHistogram's own reader, a timestamp counts from the start time if it would otherwise lie
+/// more than a year before that time.
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// One interval of an HdrHistogram log.
@@ -149,8 +150,8 @@ impl<'a> Line<'a> {
             return Self::parse_comment(comment);
         }
         // Fields are separated by commas, semicolons or tabs. A tag can also contain a semicolon,
-        // but the final Base64 field contains none of the three, so the last one in the line is the
-        // separator.
+        // but the final Base64 field contains none of these characters. The last of them in the
+        // line is therefore the separator.
         let separator = line.chars().rfind(|c| matches!(c, ',' | ';' | '\t')).unwrap_or(',');
         let mut fields = Vec::from_iter(line.split(separator).map(unquote));
         while fields.pop_if(|field| field.is_empty()).is_some() {}
@@ -171,7 +172,8 @@ impl<'a> Line<'a> {
         }
     }
 
-    /// Parses what follows `#`. HdrHistogram's Go library writes `Basetime`.
+    /// Parses the text after `#`, which may be a header such as `[BaseTime: 1.5 (seconds)]`. The
+    /// key's case is ignored, because HdrHistogram's Go library writes `Basetime`.
     fn parse_comment(text: &str) -> Result<Self, String> {
         let header = text.trim_start().strip_prefix('[').and_then(|rest| rest.split_once(':'));
         let Some((key, rest)) = header else { return Ok(Line::Ignored) };
@@ -201,6 +203,7 @@ fn parse_seconds(text: &str) -> Result<Duration, String> {
         let text = tachometer_support::input::text::truncate(text, 40);
         format!("{text:?} is not a time; expected seconds, such as 1.5")
     })?;
+    // Pad or truncate the fraction to nine digits, which are the nanoseconds.
     let digits = fraction.bytes().chain(std::iter::repeat(b'0')).take(9);
     Ok(Duration::new(whole, digits.fold(0, |nanos, digit| 10 * nanos + u32::from(digit - b'0'))))
 }

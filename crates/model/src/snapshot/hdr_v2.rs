@@ -33,7 +33,8 @@ pub struct HdrV2 {
 
 impl Default for HdrV2 {
     fn default() -> Self {
-        let compress = Compress::new(Compression::fast(), true);
+        let zlib_header = true;
+        let compress = Compress::new(Compression::fast(), zlib_header);
         HdrV2 { compress, payload: Vec::new(), compressed: Vec::new() }
     }
 }
@@ -47,8 +48,8 @@ impl HdrV2 {
         compressed.extend_from_slice(&COMPRESSED_COOKIE.to_be_bytes());
         // A placeholder for the compressed length.
         compressed.extend_from_slice(&[0; 4]);
-        // Enough even for incompressible data. Using the payload's capacity makes reallocation
-        // rare.
+        // Reserve enough even for incompressible data. The size is based on the payload's capacity,
+        // which changes less often than its length, so that reallocation is rare.
         compressed.reserve(self.payload.capacity() + self.payload.capacity() / 16 + 128);
         self.compress.reset();
         loop {
@@ -60,6 +61,7 @@ impl HdrV2 {
                 break;
             }
         }
+        // Fill in the length, which excludes the four bytes of the cookie and its own four.
         let length = (compressed.len() - 8) as u32;
         compressed[4..8].copy_from_slice(&length.to_be_bytes());
         compressed
@@ -95,6 +97,8 @@ fn write_payload(histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
     out.extend_from_slice(&highest.to_be_bytes());
     // The ratio for converting integers to doubles.
     out.extend_from_slice(&1f64.to_be_bytes());
+    // Write each non-empty bucket after the run of empty buckets that precedes it. An *ordinal* is
+    // a bucket's index among all buckets.
     let mut next_ordinal = 0;
     for (ordinal, count) in histogram.cells().ordinals() {
         match ordinal - next_ordinal {
@@ -133,7 +137,7 @@ pub struct Decoded {
     pub precision: Precision,
     /// The ordinal (the index among all buckets) and the count of each non-empty bucket.
     pub buckets: Vec<(usize, u64)>,
-    /// The size of the decompressed form.
+    /// The size of the decompressed form, in bytes.
     pub inflated_bytes: usize,
 }
 
@@ -183,6 +187,7 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, DecodeError> {
     let lowest = u64::from(header_word(16)) << 32 | u64::from(header_word(20));
     let magnitude = lowest.checked_ilog2().ok_or("the lowest discernible value is 0")?;
     let mut buckets = read_buckets(precision, counts)?;
+    // The encoded buckets count in units of 2^`magnitude`, but tachometer's count in units of 1.
     if magnitude > 0 {
         for (ordinal, _) in &mut buckets {
             *ordinal = rescale(precision, *ordinal, magnitude).ok_or("a value exceeds 64 bits")?;
@@ -203,7 +208,8 @@ fn rescale(precision: Precision, ordinal: usize, magnitude: u32) -> Option<usize
 /// Decodes a histogram from the compressed V2 format.
 pub(super) fn decode(bytes: &[u8], unit: Unit) -> Result<HistogramSnapshot, DecodeError> {
     let Decoded { precision, buckets, .. } = read(bytes)?;
-    let (extremes, sums) = (extremes(precision, &buckets), Sums::Middles);
+    let extremes = extremes(precision, &buckets);
+    let sums = Sums::Middles;
     Ok(Parts { precision, unit, buckets: &buckets, sums, extremes }.assemble())
 }
 
@@ -217,7 +223,8 @@ fn read_u32(bytes: &[u8]) -> Result<(u32, &[u8]), DecodeError> {
 fn inflate(compressed: &[u8]) -> Result<Vec<u8>, DecodeError> {
     let max_len = HEADER_LEN + MAX_INTEGER_LEN * bucket_count_of(Precision::Three);
     let mut out = Vec::with_capacity((compressed.len() * 4).clamp(HEADER_LEN, max_len + 1));
-    let mut decompress = Decompress::new(true);
+    let zlib_header = true;
+    let mut decompress = Decompress::new(zlib_header);
     loop {
         let (consumed, produced) = (decompress.total_in() as usize, out.len());
         let status =
@@ -246,10 +253,11 @@ fn inflate(compressed: &[u8]) -> Result<Vec<u8>, DecodeError> {
 /// Returns the ordinal and count of each non-empty bucket in the encoded counts.
 fn read_buckets(precision: Precision, mut bytes: &[u8]) -> Result<Vec<(usize, u64)>, DecodeError> {
     let max_buckets = bucket_count_of(precision);
-    let (mut all, mut ordinal, mut total) = (Vec::new(), 0usize, 0u64);
+    let (mut buckets, mut ordinal, mut total) = (Vec::new(), 0usize, 0u64);
     while !bytes.is_empty() {
         let (value, rest) = read_integer(bytes)?;
         bytes = rest;
+        // A negative value stands for that many empty buckets.
         let step = if value < 0 { value.unsigned_abs() } else { 1 };
         if step > (max_buckets - ordinal) as u64 {
             return Err(format!("the histogram has more than {max_buckets} buckets"));
@@ -259,14 +267,15 @@ fn read_buckets(precision: Precision, mut bytes: &[u8]) -> Result<Vec<(usize, u6
             if total > MAX_JSON_COUNT {
                 return Err(format!("the histogram has more than {MAX_JSON_COUNT} values"));
             }
-            all.push((ordinal, value as u64));
+            buckets.push((ordinal, value as u64));
         }
         ordinal += step as usize;
     }
-    Ok(all)
+    Ok(buckets)
 }
 
-/// Splits an integer that [`write_integer`] encoded off the start of `bytes`.
+/// Decodes the integer at the start of `bytes`, and returns it with the remaining bytes. This is
+/// the inverse of [`write_integer`].
 fn read_integer(bytes: &[u8]) -> Result<(i64, &[u8]), DecodeError> {
     let mut value = 0u64;
     for (at, &byte) in bytes.iter().enumerate().take(MAX_INTEGER_LEN) {

@@ -25,14 +25,15 @@ use tachometer_kernel::histogram::{Counts, Shape, SharedCounts};
 ///
 /// A float histogram also has [exact counts](HistogramSnapshot::explicit) at its bounds. Its HDR
 /// buckets omit values that are negative or NaN, that do not fit its
-/// [unit](HistogramSnapshot::unit), or that arrived only as bucket counts. If they omit any value,
-/// the minimum and maximum are unknown, and quantiles and buckets come from the explicit bounds.
+/// [unit](HistogramSnapshot::unit), or that arrived only as bucket counts. If any value is omitted,
+/// the minimum and maximum are unknown, and quantiles and buckets come from the exact counts.
 #[derive(Clone, Debug)]
 pub struct HistogramSnapshot {
     precision: Precision,
     unit: Unit,
-    /// The unit of time that [`Unit::Billionths`] subdivides, if the metric's name ends in one. It
-    /// is not serialized.
+    /// For [`Unit::Billionths`], the unit of time that the metric's name ends in, if any. For
+    /// example, a histogram named `*_ms` counts billionths of a millisecond. This field is not
+    /// serialized.
     scale: DurationScale,
     /// For a histogram from another process, the bounds that the sender exports.
     bounds: Option<ReceivedBounds>,
@@ -63,13 +64,13 @@ impl HistogramSnapshot {
         self.explicit.as_ref()
     }
 
-    /// The explicit buckets, if the detail is incomplete: the HDR buckets do not hold all values.
+    /// Returns the explicit buckets, but only if they hold values that the HDR buckets omit.
     fn explicit_without_detail(&self) -> Option<&ExplicitBuckets> {
         self.explicit().filter(|explicit| explicit.count() != self.counts.count())
     }
 
-    /// Returns HDR buckets that hold all values. If the detail is incomplete, each value is placed
-    /// at the upper bound of its explicit bucket.
+    /// Returns HDR buckets that hold all values. If `self.counts` omits any, the result is built
+    /// from the explicit buckets, with each value at the upper bound of its bucket.
     fn all_counts(&self) -> SharedCounts {
         match self.explicit_without_detail() {
             Some(explicit) => explicit.to_counts(self.precision, self.unit).into(),
@@ -253,7 +254,8 @@ pub trait HistogramExt {
     fn from_explicit(definition: &Definition, cumulative: Arc<[u64]>, count: u64, sum: f64)
     -> Self;
 
-    /// Makes this HDR histogram the detail of a float histogram with the given buckets.
+    /// Turns this histogram into a float histogram, by adding exact counts to its HDR buckets.
+    /// `cumulative` has one count for each bound of `definition`.
     fn with_explicit(
         self,
         definition: &Definition,
@@ -289,7 +291,8 @@ pub trait HistogramExt {
     /// Returns the bounds from [`HistogramExt::set_exported_bounds`], or the default ones.
     fn exported_bounds(&self) -> crate::Buckets;
 
-    /// Infers from the metric's `name` which unit of time [`Unit::Billionths`] subdivides.
+    /// For a histogram of [`Unit::Billionths`], takes the unit of time from the suffix of the
+    /// metric's `name`. With `_ms`, for example, values are billionths of a millisecond.
     fn set_time_unit(&mut self, name: &str);
 
     /// Converts a histogram of whole units to `unit`, which must be billionths of those units.

@@ -42,7 +42,7 @@ pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
 /// A snapshot contains every update that happened before the call that took it, for example a call
 /// to `Engine::refresh`. If it [is complete](Snapshot::is_complete), it is also causally
 /// consistent: if one update happened before another, it never has the later one without the
-/// earlier one. That includes gauges, except those that are read from a callback.
+/// earlier one. This guarantee also covers gauges, except those that are read from a callback.
 #[derive(Debug)]
 pub struct Snapshot {
     header: Header,
@@ -66,10 +66,12 @@ impl Snapshot {
         self.header.moment.elapsed
     }
 
-    /// Whether this is a consistent cut. If not, some threads were stuck inside an update or a
-    /// group for longer than the cut timeout. [`Snapshot::moving_shards`] counts them, and
-    /// [`Snapshot::stragglers`] names them. The snapshot still has every finished update, but it
-    /// may have part of an unfinished one, so values may disagree.
+    /// Returns `true` if the snapshot is consistent, as described for [`Snapshot`].
+    ///
+    /// A snapshot is incomplete if a thread was stuck inside an update or a `Group` for longer than
+    /// the engine's `cut_timeout`. [`Snapshot::moving_shards`] counts such threads, and
+    /// [`Snapshot::stragglers`] names them. An incomplete snapshot still has every finished update,
+    /// but it may have part of an unfinished one, so values may disagree.
     pub fn is_complete(&self) -> bool {
         self.header.moving == 0
     }
@@ -82,8 +84,8 @@ impl Snapshot {
     /// contain the sender's group only if this method returns zero.
     ///
     /// A result of zero requires a moment when no group was open. The engine waits for such a
-    /// moment until the cut timeout, and may not find one if some thread is nearly always inside a
-    /// group. To avoid depending on this, send messages after closing the group.
+    /// moment for up to its `cut_timeout`, and may not find one if some thread is nearly always
+    /// inside a group. To avoid the problem, send messages after closing the group.
     pub fn deferred_groups(&self) -> usize {
         self.header.deferred
     }
@@ -95,8 +97,8 @@ impl Snapshot {
     }
 
     /// Returns the slowest operations that were timed with `Stages` since the engine's previous
-    /// snapshot, slowest first. Each operation is in one snapshot only; a history collects them
-    /// all.
+    /// snapshot, slowest first. Each operation is in one snapshot only; a `History` collects the
+    /// operations of all snapshots.
     pub fn slowest(&self) -> &[SlowOperation] {
         &self.header.slowest
     }
@@ -256,8 +258,8 @@ impl Snapshot {
         found.reduce(add).ok_or_else(|| self.no_such_series(name, labels, kind))
     }
 
-    /// Returns a histogram, merged over its series, in the [unit](HistogramSnapshot::unit) that it
-    /// was registered with.
+    /// Returns a histogram, merged over its series. Its values are in the
+    /// [unit](HistogramSnapshot::unit) that the metric was registered with.
     ///
     /// # Errors
     /// Returns an error if there is no histogram with that name.
@@ -282,11 +284,11 @@ impl Snapshot {
         });
         let first =
             found.next().ok_or_else(|| self.no_such_series(name, labels, Kind::Histogram))?;
-        let mut all = first.clone();
+        let mut merged = first.clone();
         for histogram in found {
-            Arc::make_mut(&mut all).merge(histogram)?;
+            Arc::make_mut(&mut merged).merge(histogram)?;
         }
-        Ok(all)
+        Ok(merged)
     }
 
     fn no_such_series(&self, name: &str, labels: &[(&str, &str)], kind: Kind) -> Error {
@@ -311,8 +313,9 @@ impl Snapshot {
         Error::NoSuchSeries { asked, advice }
     }
 
-    /// Returns the name of each `static` handle that could not be registered, with the count that
-    /// was recorded through it. Gauges and up-down counters have no count.
+    /// Returns the metric name of each `static` handle that could not be registered, with the count
+    /// that was recorded through that handle. Updates of gauges and up-down counters are not
+    /// counted.
     pub fn rejected_records(&self) -> &[(String, u64)] {
         &self.header.rejected
     }
@@ -377,8 +380,8 @@ pub trait SnapshotExt {
     /// Returns the time of the snapshot on both clocks.
     fn moment(&self) -> Moment;
 
-    /// Returns this snapshot's value for a series from another snapshot of the same engine. A
-    /// different series with the same labels does not match.
+    /// Looks up `series`, which comes from another snapshot of the same engine, and returns its
+    /// value in this snapshot. A series that was recreated with the same labels does not match.
     fn same(&self, series: &SeriesView<'_>) -> Option<Value<'_>>;
 }
 

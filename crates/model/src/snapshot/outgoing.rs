@@ -57,26 +57,26 @@ impl StoredValue {
         }
     }
 
-    /// Adds the value of a later `series` with the same labels, minus the baseline that it
-    /// inherited from an interrupted series.
+    /// Adds `other`, the value of a later `series` with the same labels. If `series` resumed after
+    /// an interruption, its value from before the interruption (its baseline) is not added again.
     fn add(&mut self, other: &StoredValue, definition: &Definition, series: &SeriesLayout) {
         match (self, other) {
-            (StoredValue::Scalar(count), StoredValue::Scalar(more)) => {
+            (StoredValue::Scalar(count), StoredValue::Scalar(addend)) => {
                 let baseline = series.baseline_count(definition).unwrap_or(0);
                 let float = f64::from_bits;
                 *count = match definition.kind {
-                    Kind::Counter => count.wrapping_add(more.saturating_sub(baseline)),
-                    _ => (float(*count) + (float(*more) - float(baseline))).to_bits(),
+                    Kind::Counter => count.wrapping_add(addend.saturating_sub(baseline)),
+                    _ => (float(*count) + (float(*addend) - float(baseline))).to_bits(),
                 };
             }
-            (StoredValue::Histogram(row), StoredValue::Histogram(more)) => {
+            (StoredValue::Histogram(row), StoredValue::Histogram(addend)) => {
                 let increase = series
                     .baseline_histogram()
-                    .and_then(|baseline| more.histogram.since(baseline).ok());
-                // Cannot fail: callers check that the merge keys are equal.
+                    .and_then(|baseline| addend.histogram.since(baseline).ok());
+                // Cannot fail: callers check that both definitions have the same `merge_key`.
                 let _ = Arc::make_mut(&mut row.histogram)
-                    .merge(increase.as_ref().unwrap_or(&more.histogram));
-                row.exemplars.clone_from(&more.exemplars);
+                    .merge(increase.as_ref().unwrap_or(&addend.histogram));
+                row.exemplars.clone_from(&addend.exemplars);
             }
             _ => {}
         }
@@ -89,9 +89,10 @@ impl FinalValue {
     /// happened after this series was removed.
     fn rescaled(&self, definition: &Arc<Definition>, bounds: &[u64]) -> Option<FinalValue> {
         let StoredValue::Histogram(row) = &self.value else { return None };
-        let is_same =
+        let is_same_metric =
             Definition { unit: definition.unit, ..(*self.definition).clone() } == **definition;
-        let histogram = Arc::new(row.histogram.to_billionths(definition.unit).filter(|_| is_same)?);
+        let converted = row.histogram.to_billionths(definition.unit);
+        let histogram = Arc::new(converted.filter(|_| is_same_metric)?);
         let value = StoredValue::Histogram(HistogramRow {
             histogram,
             version: row.version,
@@ -104,9 +105,9 @@ impl FinalValue {
 }
 
 impl RemovedSeries {
-    /// Adds the series that are in `before` but not in `now`, keeping at most `limit` counters and
-    /// histograms, and as many gauges. Info metrics and external gauges have no final value, unless
-    /// they are part of a summary.
+    /// Adds the series that are in `before` but not in `now`. Keeps at most `limit` counters and
+    /// histograms, and at most `limit` gauges. Info metrics are skipped, and so are gauges from
+    /// other libraries or processes, unless they are part of a summary.
     pub fn add(&mut self, before: &Snapshot, now: &Snapshot, limit: usize) {
         self.add_except(before, now, limit, |_, _, _| false);
     }
@@ -154,8 +155,8 @@ impl RemovedSeries {
 
     /// Removes the gauges whose final value the reader already has, according to the cursor `sent`.
     pub fn omit_sent(&mut self, sent: &Cursor) {
-        self.gauges.retain(|(name, labels), last| match last.value {
-            StoredValue::Scalar(bits) if !is_summary(&last.definition) => {
+        self.gauges.retain(|(name, labels), gauge| match gauge.value {
+            StoredValue::Scalar(bits) if !is_summary(&gauge.definition) => {
                 sent.committed_scalar(name, labels) != Some(bits)
             }
             _ => true,
@@ -166,32 +167,32 @@ impl RemovedSeries {
         self.series.is_empty() && self.gauges.is_empty()
     }
 
-    /// Merges in the series that were removed `later`, within the `limit` of
-    /// [`RemovedSeries::add`].
+    /// Adds the series in `later`, which were removed after those in `self`. `limit` has the same
+    /// meaning as in [`RemovedSeries::add`].
     pub fn join(&mut self, later: RemovedSeries, limit: usize) {
         self.left_out += later.left_out;
-        for (key, last) in later.gauges {
+        for (key, newer) in later.gauges {
             if self.gauges.len() < limit || self.gauges.contains_key(&key) {
-                self.gauges.insert(key, last);
+                self.gauges.insert(key, newer);
             } else {
                 self.left_out += 1;
             }
         }
-        for (key, last) in later.series {
+        for (key, newer) in later.series {
             let is_full = self.series.len() >= limit;
-            if let Some(first) = self.series.get_mut(&key)
-                && let Some(rescaled) = first.rescaled(&last.definition, &last.bounds)
+            if let Some(older) = self.series.get_mut(&key)
+                && let Some(rescaled) = older.rescaled(&newer.definition, &newer.bounds)
             {
-                *first = rescaled;
+                *older = rescaled;
             }
             match self.series.get_mut(&key) {
-                Some(first) if merge_key(&first.definition) != merge_key(&last.definition) => {
+                Some(older) if merge_key(&older.definition) != merge_key(&newer.definition) => {
                     self.left_out += 1;
-                    *first = last;
+                    *older = newer;
                 }
-                Some(first) => first.value.add(&last.value, &last.definition, &last.series),
+                Some(older) => older.value.add(&newer.value, &newer.definition, &newer.series),
                 None if is_full => self.left_out += 1,
-                None => drop(self.series.insert(key, last)),
+                None => drop(self.series.insert(key, newer)),
             }
         }
     }
@@ -205,9 +206,12 @@ impl RemovedSeries {
 #[derive(Debug, Default)]
 pub struct Outgoing {
     constant: Labels,
-    /// The cache: the ID of the source layout (0 if removed series were added), the number of
-    /// internal counters that were zero, and the resulting layout.
-    last: (u64, usize, Arc<Layout>),
+    /// The ID of the layout that `cached_layout` was derived from, or 0 if `cached_layout` includes
+    /// removed series and so cannot be reused.
+    cached_source_id: u64,
+    /// The number of series of internal counters that were zero when `cached_layout` was built.
+    cached_zero_series: usize,
+    cached_layout: Arc<Layout>,
 }
 
 /// A [`FamilyLayout`] that is being edited.
@@ -219,7 +223,8 @@ struct FamilyDraft {
     ended: Vec<SeriesLayout>,
 }
 
-/// Returns the properties that two definitions must share for their values to be added.
+/// Returns the properties that two definitions must share for their values to be added. The last
+/// element holds the bounds of a float histogram, and is empty for other kinds.
 fn merge_key(definition: &Definition) -> (Kind, Unit, Precision, &'static [f64]) {
     let explicit = if definition.kind == Kind::FloatHistogram { definition.bounds() } else { &[] };
     (definition.kind, definition.unit, definition.precision, explicit)
@@ -230,8 +235,9 @@ fn is_internal_counter(definition: &Definition) -> bool {
     definition.kind == Kind::Counter && definition.name.starts_with("tachometer_")
 }
 
-/// Removes the series of an internal counter that are still zero and were registered together with
-/// others. Series that are registered together have the same registration ID.
+/// Removes the series of an internal counter that are still zero, except those that were registered
+/// alone. The series for each reason, status or path are registered together, and so share a
+/// registration ID.
 fn remove_zero_series(family: &mut FamilyDraft, scalars: &[u64]) {
     let mut registration_sizes: BTreeMap<u64, usize> = BTreeMap::new();
     for member in &family.series {
@@ -258,33 +264,33 @@ impl Outgoing {
         removed_series: &RemovedSeries,
         is_final: bool,
     ) -> (Arc<Snapshot>, bool) {
-        let all = &now.columns;
-        let internal = all
+        let source = &now.columns;
+        let internal = source
             .layout
             .families
             .iter()
             .filter(|family| is_internal_counter(&family.definition))
             .flat_map(|family| &family.series);
-        let zero_series = internal.filter(|series| all.scalars[series.value] == 0).count();
+        let zero_series = internal.filter(|series| source.scalars[series.value] == 0).count();
         if removed_series.is_empty() && self.constant.is_empty() && zero_series == 0 {
             return (now.clone(), false);
         }
         let mut columns = Columns {
-            layout: self.last.2.clone(),
-            scalars: all.scalars.clone(),
-            cut_number: all.cut_number,
-            histograms: all.histograms.clone(),
-            cumulative: all.cumulative.clone(),
-            versions: all.versions.clone(),
-            extremes: all.extremes.clone(),
-            exemplars: all.exemplars.clone(),
+            layout: self.cached_layout.clone(),
+            scalars: source.scalars.clone(),
+            cut_number: source.cut_number,
+            histograms: source.histograms.clone(),
+            cumulative: source.cumulative.clone(),
+            versions: source.versions.clone(),
+            extremes: source.extremes.clone(),
+            exemplars: source.exemplars.clone(),
             spare_rows: Default::default(),
-            demand: all.demand.clone(),
+            demand: source.demand.clone(),
             gains: Gains::default(),
         };
         let mut has_deferred = false;
-        let (cached_source_id, cached_zero_series, _) = self.last;
-        let is_cached = (cached_source_id, cached_zero_series) == (all.layout.id, zero_series);
+        let is_cached =
+            self.cached_source_id == source.layout.id && self.cached_zero_series == zero_series;
         if !removed_series.is_empty() || !is_cached {
             let draft = |FamilyLayout { definition, bounds, series }: &FamilyLayout| FamilyDraft {
                 definition: definition.clone(),
@@ -292,15 +298,15 @@ impl Outgoing {
                 series: series.iter().cloned().collect(),
                 ended: Vec::new(),
             };
-            let mut families: Vec<_> = all.layout.families.iter().map(draft).collect();
+            let mut families: Vec<_> = source.layout.families.iter().map(draft).collect();
             let internal =
                 families.iter_mut().filter(|family| is_internal_counter(&family.definition));
             for family in internal {
-                remove_zero_series(family, &all.scalars);
+                remove_zero_series(family, &source.scalars);
             }
             families.retain(|family| !family.series.is_empty());
-            for last in removed_series.series.values().chain(removed_series.gauges.values()) {
-                has_deferred |= last.insert_into(&mut families, &mut columns, is_final);
+            for removed in removed_series.series.values().chain(removed_series.gauges.values()) {
+                has_deferred |= removed.insert_into(&mut families, &mut columns, is_final);
             }
             for family in &mut families {
                 family.series.append(&mut family.ended);
@@ -320,8 +326,9 @@ impl Outgoing {
             let scalars = columns.scalars.len();
             let histograms = columns.histograms.len();
             columns.layout = Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
-            let source_id = if removed_series.is_empty() { all.layout.id } else { 0 };
-            self.last = (source_id, zero_series, columns.layout.clone());
+            self.cached_source_id = if removed_series.is_empty() { source.layout.id } else { 0 };
+            self.cached_zero_series = zero_series;
+            self.cached_layout = columns.layout.clone();
         }
         (Arc::new(now.with_columns(columns)), has_deferred)
     }
@@ -351,13 +358,14 @@ impl FinalValue {
         if let Some(rescaled) = self.rescaled(definition, bounds) {
             return rescaled.insert_into(families, columns, is_final);
         }
-        // The name now has an incompatible definition, so the old values would be exported in the
-        // wrong unit.
+        // Skip the series if its name now has an incompatible definition, because its value would
+        // be exported with the wrong type or unit.
         if merge_key(definition) != merge_key(&self.definition) {
             return false;
         }
         let live = series.binary_search_by(|member| member.labels.cmp(&self.series.labels));
-        // If a new summary has taken the labels, its quantiles are deferred together with its sum
+        // A removed series that accumulates displaces a live series with the same labels. So does a
+        // removed quantile, so that a new summary's quantiles are deferred together with its sum
         // and count.
         let displaces = self.accumulates || is_summary(definition) && !is_final;
         if live.is_ok() && !displaces {
@@ -365,8 +373,8 @@ impl FinalValue {
         }
         let mut value = self.value.clone();
         if let (Ok(live), true) = (live, is_final) {
-            let more = StoredValue::read(columns, definition.kind, series[live].value);
-            value.add(&more, definition, &series[live]);
+            let live_value = StoredValue::read(columns, definition.kind, series[live].value);
+            value.add(&live_value, definition, &series[live]);
         }
         let index = match value {
             StoredValue::Scalar(count) => {

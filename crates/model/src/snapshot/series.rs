@@ -28,8 +28,10 @@ impl<'a> SeriesView<'a> {
     /// Returns the exact smallest and largest value that a histogram recorded since the previous
     /// snapshot.
     ///
-    /// A snapshot that follows an incomplete one may repeat that snapshot's extremes.
+    /// If the previous snapshot was [incomplete](crate::Snapshot::is_complete), the result may also
+    /// cover the values that were new in that snapshot.
     pub fn generation_extremes(&self) -> Option<(u64, u64)> {
+        // `not_min` is the bitwise complement of the minimum.
         self.extremes.filter(|e| !e.is_empty()).map(|e| (!e.not_min, e.max))
     }
 

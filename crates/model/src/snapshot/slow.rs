@@ -5,7 +5,8 @@ use crate::limits::MAX_STAGES;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// An operation that was among the slowest of its metric between two snapshots. See `Stages`.
+/// An operation that was among the slowest of its metric between two snapshots. Operations are
+/// timed with `tachometer::Stages`, which measures each of their stages separately.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SlowOperation(SlowOperationParts);
 
@@ -15,12 +16,12 @@ impl SlowOperation {
         &self.0.metric.name
     }
 
-    /// Returns the labels of that histogram's series, sorted by name.
+    /// Returns the labels of the series in which the duration was recorded, sorted by name.
     pub fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// Returns the ID that the application gave the operation when it finished.
+    /// Returns the ID that the application supplied at the end of the operation.
     pub fn id(&self) -> u64 {
         self.0.id
     }

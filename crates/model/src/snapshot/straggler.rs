@@ -1,5 +1,8 @@
-//! Stragglers: threads that a cut stopped waiting for. A thread's name is looked up only after such
-//! a timeout, so recording does not pay for it.
+//! Identifies the threads that delay snapshots.
+//!
+//! To take a snapshot, the engine waits for the updates in progress and then reads the values of
+//! all threads. This step is called a *cut*. If the wait times out, the threads that have not
+//! finished are *stragglers*. Their names are looked up only then, which keeps recording cheap.
 
 use super::Snapshot;
 use std::fmt;
@@ -14,27 +17,28 @@ pub struct Straggler {
     /// The thread's name when a snapshot first timed out waiting for it. The system truncates names
     /// to 15 bytes.
     pub name: String,
-    /// The system's thread ID, as shown by debuggers and `top -H`, or 0 for a thread without its
-    /// own shard.
+    /// The system's thread ID, as shown by debuggers and `top -H`. It is 0 for a thread that
+    /// records in shared storage, because it has no storage (shard) of its own.
     pub thread: u32,
     /// The time of the first snapshot that timed out waiting for the thread, on the engine's
     /// monotonic clock.
     pub since: Duration,
 }
 
-/// Returns the stragglers of a cut made at `now`, oldest first. `before` holds the stragglers of
-/// the previous cut.
-pub fn stragglers_of(cut: &Cut, now: Duration, before: &[Straggler]) -> Vec<Straggler> {
+/// Returns the stragglers of a cut made at `now`, longest delay first. `previous` holds the
+/// stragglers of the previous cut.
+pub fn stragglers_of(cut: &Cut, now: Duration, previous: &[Straggler]) -> Vec<Straggler> {
+    // `cut.moving` is the number of stragglers. The array entries after them are unused.
     let threads = cut.threads.iter().take(cut.moving);
-    let mut all: Vec<_> = threads
+    let mut stragglers: Vec<_> = threads
         .map(|&thread| {
             // Keep the existing entry, even if the thread has since exited or been renamed.
-            let existing = before.iter().find(|straggler| straggler.thread == thread).cloned();
+            let existing = previous.iter().find(|straggler| straggler.thread == thread).cloned();
             existing.unwrap_or_else(|| Straggler { name: thread_name(thread), thread, since: now })
         })
         .collect();
-    all.sort_by_key(|straggler| straggler.since);
-    all
+    stragglers.sort_by_key(|straggler| straggler.since);
+    stragglers
 }
 
 impl fmt::Display for Straggler {
@@ -66,9 +70,9 @@ impl Snapshot {
 /// or `None` if there are none.
 pub fn delay_message(snapshot: &Snapshot, min_delay: Duration) -> Option<String> {
     let delay = |straggler: &Straggler| snapshot.elapsed().saturating_sub(straggler.since);
-    let all: Vec<_> =
+    let delaying: Vec<_> =
         snapshot.stragglers().iter().filter(|straggler| delay(straggler) >= min_delay).collect();
-    let names: Vec<_> = all.iter().map(|straggler| straggler.to_string()).collect();
+    let names: Vec<_> = delaying.iter().map(|straggler| straggler.to_string()).collect();
     let explanation = "snapshots are incomplete because these threads have not finished an update or closed a group";
     (!names.is_empty()).then(|| format!("{explanation}: {}", names.join(", ")))
 }

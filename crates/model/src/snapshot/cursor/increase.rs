@@ -1,7 +1,7 @@
 //! Computes the difference between two states of a histogram without allocating.
 //!
-//! The *detail* of a histogram is its HDR buckets. A float histogram also has explicit buckets, and
-//! its detail can omit values.
+//! The *detail* of a histogram is its HDR buckets. A float histogram also has exact counts at
+//! explicit bounds, and some of its values may be counted only there.
 
 use super::Change;
 use crate::snapshot::histogram::HistogramExt as _;
@@ -88,7 +88,8 @@ impl HistogramIncrease {
 
     /// Sets the increase to `now` minus `earlier`. Returns `false` if the histogram was reset.
     fn subtract(&mut self, now: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
-        // The histogram's unit changes when it records its first duration.
+        // A histogram switches to a finer unit when it records its first duration. If that happened
+        // since `earlier`, convert `earlier` to the new unit.
         let rescaled = earlier.to_billionths(now.unit());
         let earlier = rescaled.as_ref().unwrap_or(earlier);
         self.earlier_sum = earlier.sum_exported();
@@ -117,8 +118,8 @@ impl HistogramIncrease {
         let pairs = now.cumulative().iter().zip(earlier.cumulative());
         self.cumulative.extend(pairs.map(|(now, earlier)| now.saturating_sub(*earlier)));
         self.count = now.count().saturating_sub(earlier.count());
-        // Without new values, a difference that is NaN or infinite counts as zero. A finite
-        // difference is kept even then, because the sum can lag behind the count.
+        // If no values were added, replace a NaN or infinite difference of the sums by zero. Keep a
+        // finite difference, because a value can reach the sum later than it reaches the count.
         let sum = now.sum() - earlier.sum();
         self.sum = if self.count == 0 && !sum.is_finite() { 0.0 } else { sum };
         true
@@ -134,10 +135,10 @@ impl HistogramIncrease {
             return false;
         }
         self.detail_count = now.counts().count().wrapping_sub(earlier.counts().count());
-        let mut before = earlier.cells().octaves().peekable();
+        let mut earlier_octaves = earlier.cells().octaves().peekable();
         for (octave, cells) in now.cells().octaves() {
             let cells = self.push_octave(octave, cells);
-            let is_monotonic = match before.next_if(|before| before.0 == octave) {
+            let is_monotonic = match earlier_octaves.next_if(|(index, _)| *index == octave) {
                 Some((_, Cells::U8(before))) => subtract(cells, before),
                 Some((_, Cells::U16(before))) => subtract(cells, before),
                 Some((_, Cells::U32(before))) => subtract(cells, before),
@@ -148,8 +149,8 @@ impl HistogramIncrease {
                 return false;
             }
         }
-        // An octave that only the earlier state has means a reset.
-        before.next().is_none()
+        // If `earlier` has an octave that `now` lacks, the counts of that octave have decreased.
+        earlier_octaves.next().is_none()
     }
 
     fn clear_detail(&mut self) {
@@ -158,6 +159,7 @@ impl HistogramIncrease {
         self.cells.clear();
     }
 
+    /// Appends the counts of an octave, and returns the appended copy.
     #[inline]
     fn push_octave(&mut self, octave: usize, cells: Cells<'_>) -> &mut [u64] {
         let from = self.cells.len();
@@ -177,7 +179,8 @@ fn subtract<C: Copy + Into<u64>>(cells: &mut [u64], before: &[C]) -> bool {
         *cell = cell.wrapping_sub(before);
         all_bits |= *cell | before;
     }
-    // A valid count can also have the top bit set, so confirm by adding `before` back.
+    // A valid count can also have the top bit set. In that case, add `before` back: the addition
+    // overflows only if the subtraction underflowed.
     all_bits >> 63 == 0
         || cells.iter().zip(before).all(|(cell, before)| cell.checked_add(before).is_some())
 }

@@ -3,6 +3,9 @@
 //!
 //! If the later layout was derived from the earlier one, the list of changes that it carries is
 //! used. Otherwise both layouts are walked in order.
+//!
+//! A series can resume after an interruption, such as a failed scrape. Its *baseline* is then its
+//! last value before the interruption.
 
 use crate::definition::{is_counter, is_histogram};
 use crate::layout::{FamilyLayout, Layout, Position, SeriesLayout};
@@ -10,7 +13,7 @@ use crate::{Definition, HistogramSnapshot};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-/// A series of the earlier layout that the later one does not have under the same name and labels.
+/// A series of the earlier layout that has been removed, replaced or renamed in the later layout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ended {
     /// The series' position in the earlier layout.
@@ -28,8 +31,7 @@ struct Column<T> {
     /// For each index of the later column, the index in the earlier one, or `None` if the series is
     /// new. This list is not filled in if both layouts are the same.
     earlier: Vec<Option<u32>>,
-    /// For each new series that resumes an interrupted one, the last value of the interrupted
-    /// series.
+    /// The baselines of the new series that have one, by index in the later column.
     baselines: HashMap<usize, T>,
 }
 
@@ -40,6 +42,8 @@ impl<T> Default for Column<T> {
 }
 
 impl<T> Column<T> {
+    /// Starts over with a later column of `len` values. `earlier` maps each later index to its
+    /// earlier index.
     fn reset(&mut self, len: usize, earlier: impl Fn(usize) -> Option<u32>) {
         self.earlier.clear();
         self.earlier.extend((0..len).map(earlier));
@@ -71,11 +75,13 @@ impl Matching {
         let Some(changes) = later.changes.as_ref().filter(|entry| entry.since == earlier.id) else {
             return self.match_by_walking(earlier, later);
         };
+        // Every series that `changes` does not list has kept its index.
         self.scalars.reset(later.scalars, |at| Some(at as u32));
         self.histograms.reset(later.histograms, |at| Some(at as u32));
         for &Position { family, at } in &changes.added {
             let family = &later.families[family];
             let (definition, series) = (&family.definition, &family.series[at]);
+            // An added series is not new if it continues a registration of the earlier layout.
             match series.source.predecessor().and_then(|_| find_same(earlier, definition, series)) {
                 Some(same) => self.link(definition, series, Some(same.value)),
                 None => self.mark_started(definition, series),
@@ -84,7 +90,8 @@ impl Matching {
         for &position in &changes.removed {
             let family = &earlier.families[position.family];
             if find_same(later, &family.definition, &family.series[position.at]).is_none() {
-                self.mark_ended(earlier, later, position, false);
+                let is_renamed = false;
+                self.mark_ended(earlier, later, position, is_renamed);
             }
         }
     }
@@ -95,17 +102,17 @@ impl Matching {
         self.histograms.reset(later.histograms, |_| None);
         let mut unmatched_earlier = Vec::new();
         let mut unmatched_later = Vec::new();
-        let mut rest = later.series().peekable();
+        let mut later_series = later.series().peekable();
         for (family, earlier_family) in earlier.families.iter().enumerate() {
             let definition = &*earlier_family.definition;
             for (at, series) in earlier_family.series.iter().enumerate() {
                 let key = (&definition.name, &series.labels);
                 while let Some(next) =
-                    rest.next_if(|(metric, next)| (&metric.name, &next.labels) < key)
+                    later_series.next_if(|(metric, next)| (&metric.name, &next.labels) < key)
                 {
                     unmatched_later.push(next);
                 }
-                let same = rest.next_if(|(metric, next)| {
+                let same = later_series.next_if(|(metric, next)| {
                     next.identity() == series.identity()
                         && is_same_type(metric, definition)
                         && (&metric.name, &next.labels) == key
@@ -116,7 +123,7 @@ impl Matching {
                 }
             }
         }
-        unmatched_later.extend(rest);
+        unmatched_later.extend(later_series);
 
         // The remaining series have started, ended or changed their labels.
         let mut by_identity = HashMap::new();
@@ -151,6 +158,7 @@ impl Matching {
         column[series.value] = earlier.map(|at| at as u32);
     }
 
+    /// Records that `series` is new, and stores its baseline if it has one.
     fn mark_started(&mut self, definition: &Definition, series: &SeriesLayout) {
         self.link(definition, series, None);
         if let Some(histogram) = series.baseline_histogram() {
@@ -212,8 +220,8 @@ impl Matching {
     }
 }
 
-/// Whether values of one definition can continue those of the other. The units of histograms may
-/// differ, because a histogram's unit can change when it records its first duration.
+/// Whether values of the two definitions can be subtracted from each other. The units of histograms
+/// may differ, because a histogram's unit can change when it records its first duration.
 fn is_same_type(left: &Definition, right: &Definition) -> bool {
     left.kind == right.kind && (left.unit == right.unit || is_histogram(left.kind))
 }

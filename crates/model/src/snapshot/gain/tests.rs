@@ -24,6 +24,7 @@ pub(crate) fn values() -> impl Strategy<Value = Vec<u64>> {
 fn stored_gains_keep_large_counts_and_the_highest_bucket() {
     let before = Arc::new(snapshot(Precision::Three, &[1]));
     let mut hdr = before.to_hdr();
+    // `Gains` stores a count of up to 0xFFFF in one word, and a larger count in three.
     for (value, count) in [(2, 0xFFFF), (3, 0x1_0000), (4, 0x5_0000_0007), (u64::MAX, 1)] {
         hdr.record_n(value, count).unwrap();
     }
@@ -31,7 +32,8 @@ fn stored_gains_keep_large_counts_and_the_highest_bucket() {
     let (mut gains, mut gain) = (Gains::default(), Gain::default());
     gains.push(0, &now, &before);
     assert!(gains.copy_into(0, &before, &mut gain));
-    // 56,319 is the last ordinal at three significant figures.
+    // The bucket of a small value has that value as its index. 56,319 is the index of the last
+    // bucket at three significant figures.
     assert_eq!(gain.buckets, [(2, 0xFFFF), (3, 0x1_0000), (4, 0x5_0000_0007), (56_319, 1)]);
 }
 
@@ -41,27 +43,29 @@ proptest! {
     #[test]
     fn stored_gains_match_a_comparison_of_snapshots(
         precision_index in 0usize..3,
+        // For each of three histograms, a step has the values to add and whether to reset it first.
         steps in vec(vec((values(), any::<bool>()), 3), 1..8),
     ) {
         let precision = [Precision::One, Precision::Two, Precision::Three][precision_index];
         let empty = Arc::new(HistogramSnapshot::empty(precision, Unit::None));
-        let (mut all, mut previous_gains) = ([0; 3].map(|_| empty.clone()), Gains::default());
+        let mut histograms = [0; 3].map(|_| empty.clone());
+        let mut previous_gains = Gains::default();
         let mut gains = Gains::default();
         for step in &steps {
-            let last = all.clone();
-            gains.reset(all.len(), &previous_gains);
-            for (histogram, (values, is_reset)) in all.iter_mut().zip(step) {
-                let more = snapshot(precision, values);
+            let last = histograms.clone();
+            gains.reset(histograms.len(), &previous_gains);
+            for (histogram, (values, is_reset)) in histograms.iter_mut().zip(step) {
+                let added = snapshot(precision, values);
                 if *is_reset {
-                    *histogram = Arc::new(more);
-                } else if !more.is_empty() {
-                    Arc::make_mut(histogram).merge(&more).unwrap();
+                    *histogram = Arc::new(added);
+                } else if !added.is_empty() {
+                    Arc::make_mut(histogram).merge(&added).unwrap();
                 }
             }
-            for (at, (now, last)) in all.iter().zip(&last).enumerate() {
+            for (at, (now, last)) in histograms.iter().zip(&last).enumerate() {
                 gains.push(at, now, last);
             }
-            for (at, (now, last)) in all.iter().zip(&last).enumerate() {
+            for (at, (now, last)) in histograms.iter().zip(&last).enumerate() {
                 let (mut computed, mut stored) = (Gain::default(), Gain::default());
                 let is_monotonic = computed.set(now, last);
                 let is_known = gains.copy_into(at, last, &mut stored);
@@ -87,7 +91,8 @@ proptest! {
 
     #[test]
     fn a_decrease_is_detected(before in values(), after in values()) {
-        let (before, after) = (snapshot(Precision::Two, &before), snapshot(Precision::Two, &after));
+        let before = snapshot(Precision::Two, &before);
+        let after = snapshot(Precision::Two, &after);
         let mut gain = Gain::default();
         let counts: std::collections::HashMap<_, _> = after.cells().ordinals().collect();
         let is_monotonic = before.cells().ordinals().all(|(at, count)| counts.get(&at).is_some_and(|now| *now >= count));

@@ -9,22 +9,24 @@ use tachometer_kernel::histogram::Counts;
 impl HistogramSnapshot {
     /// Adds another histogram's values.
     ///
-    /// The units must be equal, or else have the same [divisor](Unit::divisor), with one of them
-    /// dimensionless. For example, [`Unit::None`] is compatible with [`Unit::Bytes`], but not with
-    /// [`Unit::Nanoseconds`]. An empty histogram of [`Unit::None`] is compatible with any unit and
-    /// adopts the unit of `other`, so it can serve as an accumulator.
+    /// The units must be compatible. Two different units are compatible if they have the same
+    /// [divisor](Unit::divisor) and one of them is dimensionless. For example, [`Unit::None`] is
+    /// compatible with [`Unit::Bytes`], but not with [`Unit::Nanoseconds`]. An empty histogram of
+    /// [`Unit::None`] is compatible with any unit and adopts the unit of `other`, so it can serve
+    /// as an accumulator.
     ///
-    /// If all values are in HDR buckets, the result keeps its [explicit
-    /// buckets](HistogramSnapshot::explicit) only if both histograms have the same bounds. If some
-    /// values are known only by their explicit bucket, the result has no minimum or maximum, and
-    /// keeps only the bounds at which both histograms have a known count. A count that is derived
-    /// from HDR buckets is accurate to their precision.
+    /// The [explicit buckets](HistogramSnapshot::explicit) of float histograms are added if both
+    /// have the same bounds. Otherwise they are dropped, provided that the HDR buckets hold all
+    /// values. If some values are known only by their explicit bucket, the result has no minimum or
+    /// maximum, and keeps only the bounds at which both histograms have a known count. A count that
+    /// is derived from HDR buckets is accurate to their precision.
     ///
     /// # Errors
     /// Returns [`Error::ShapeMismatch`] if the precisions differ, and [`Error::UnitMismatch`] if
     /// the units are incompatible. `self` is then unchanged.
     pub fn merge(&mut self, other: &HistogramSnapshot) -> Result<(), Error> {
-        // A histogram of seconds switches to nanoseconds when it records its first duration.
+        // A histogram of seconds switches to nanoseconds when it records its first duration. An
+        // empty histogram of seconds is therefore compatible with a histogram of nanoseconds.
         match (self.unit, other.unit) {
             _ if self.precision != other.precision => {}
             (Unit::Seconds, Unit::Nanoseconds) if self.is_empty() => self.unit = other.unit,
@@ -106,7 +108,8 @@ impl HistogramSnapshot {
             // Different bounds mean that the series was replaced.
             return self.check_compatible(earlier).map(|()| self.clone());
         }
-        // The unit changes if the series recorded its first duration between the snapshots.
+        // If the series recorded its first duration between the snapshots, it switched to a finer
+        // unit. Convert `earlier` to that unit before subtracting.
         let converted = earlier.to_billionths(self.unit);
         let (added, earlier) = if let Some(converted) = &converted
             && converted.precision == self.precision
@@ -128,7 +131,8 @@ impl HistogramSnapshot {
         &'a self,
         other: &'a Self,
     ) -> Option<(&'a ExplicitBuckets, &'a ExplicitBuckets)> {
-        self.explicit().zip(other.explicit()).filter(|(own, other)| own.bounds() == other.bounds())
+        let pair = self.explicit().zip(other.explicit());
+        pair.filter(|(left, right)| left.bounds() == right.bounds())
     }
 
     /// Whether the histogram has neither values nor a unit.
@@ -142,11 +146,12 @@ impl HistogramSnapshot {
         if left != right {
             return Err(Error::ShapeMismatch { left, right });
         }
-        // `Unit::Billionths` can subdivide different units of time, which are not compatible.
+        // Two histograms of `Unit::Billionths` are still incompatible if, for example, one counts
+        // billionths of a millisecond and the other billionths of an hour.
         let same_time_unit =
             self.is_empty() || other.is_empty() || self.scale.has_time_unit_of(other.scale);
-        let agree = units_agree(self.unit, other.unit) && same_time_unit;
-        if !(self.is_empty_and_unitless() || other.is_empty_and_unitless() || agree) {
+        let are_compatible = units_agree(self.unit, other.unit) && same_time_unit;
+        if !(self.is_empty_and_unitless() || other.is_empty_and_unitless() || are_compatible) {
             return Err(Error::UnitMismatch { left: self.unit, right: other.unit });
         }
         Ok(())

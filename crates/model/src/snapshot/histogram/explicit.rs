@@ -12,7 +12,8 @@ use tachometer_kernel::histogram::Counts;
 /// Returned by [`HistogramSnapshot::explicit`](crate::HistogramSnapshot::explicit).
 #[derive(Clone, Debug)]
 pub struct ExplicitBuckets {
-    /// The list is owned only if it was decoded from input.
+    /// Borrowed from the metric's definition, or owned if the bounds were decoded from input or
+    /// result from a merge.
     bounds: Cow<'static, [f64]>,
     pub(super) cumulative: Arc<[u64]>,
     count: u64,
@@ -66,15 +67,16 @@ impl ExplicitBuckets {
     /// A quantile above the last bound is reported as that bound. Returns `None` if there are no
     /// values or no bounds.
     pub fn quantile(&self, q: f64) -> Option<f64> {
-        let last = *self.bounds.last().filter(|_| self.count > 0 && !q.is_nan())?;
+        let last_bound = *self.bounds.last().filter(|_| self.count > 0 && !q.is_nan())?;
         let rank = q.clamp(0.0, 1.0) * self.count as f64;
-        let at = self.cumulative.partition_point(|&n| n == 0 || (n as f64) < rank);
-        let Some(&high) = self.bounds.get(at) else { return Some(last) };
-        let (low, below) = match at.checked_sub(1) {
+        let bucket = self.cumulative.partition_point(|&n| n == 0 || (n as f64) < rank);
+        let Some(&high) = self.bounds.get(bucket) else { return Some(last_bound) };
+        // As in PromQL, the first bucket starts at zero, unless its upper bound is negative.
+        let (low, count_below) = match bucket.checked_sub(1) {
             Some(before) => (self.bounds[before], self.cumulative[before]),
             None => (high.min(0.0), 0),
         };
-        let fraction = (rank - below as f64) / (self.cumulative[at] - below) as f64;
+        let fraction = (rank - count_below as f64) / (self.cumulative[bucket] - count_below) as f64;
         Some(low + (high - low) * fraction)
     }
 
@@ -129,7 +131,7 @@ impl ExplicitBuckets {
         counts
     }
 
-    /// Adds the counts and sums. Both must have the same bounds.
+    /// Adds the counts and sums. `self` and `other` must have the same bounds.
     pub(super) fn plus(&self, other: &Self) -> Self {
         let pairs = self.cumulative.iter().zip(other.cumulative.iter());
         ExplicitBuckets {
@@ -159,7 +161,8 @@ impl ExplicitBuckets {
             bounds: self.bounds.clone(),
             cumulative: pairs.map(|(now, then)| now.saturating_sub(*then)).collect(),
             count,
-            // A sum that is NaN or infinite would otherwise make every later empty interval NaN.
+            // Once the sum is NaN or infinite, every difference of sums is NaN. Report zero instead
+            // if no values were added.
             sum: if count == 0 { 0.0 } else { self.sum - earlier.sum },
         })
     }

@@ -69,7 +69,8 @@ impl<'a> HistogramCells<'a> {
         })
     }
 
-    /// Returns the size in bytes that the histogram's allocations would have with 64-bit buckets.
+    /// Returns the size in bytes that the histogram's allocations would have if every count were
+    /// stored in 64 bits. Small counts are actually stored in fewer bits.
     pub fn heap_bytes_at_full_width(self) -> usize {
         SHARED_COUNTS_BYTES + self.0.heap_bytes_at_full_width()
     }
@@ -115,6 +116,7 @@ pub fn octaves_of(precision: Precision, buckets: &[(usize, u64)]) -> usize {
 fn distribute_sum(counts: &Counts, total: u128) -> Vec<u128> {
     let shape = counts.shape();
     let mut rest = total;
+    // Removes up to `wanted` from the undistributed rest, and returns the amount removed.
     let mut take = |wanted: u128| {
         let taken = wanted.min(rest);
         rest -= taken;

@@ -7,7 +7,9 @@ use crate::snapshot::histogram::HistogramExt as _;
 use tachometer_kernel::histogram::{Counts, Extremes};
 
 impl HistogramSnapshot {
-    /// See [`HistogramExt::to_billionths`](super::HistogramExt::to_billionths).
+    /// Multiplies all values by a billion, and gives the result `unit`. Returns `None` unless
+    /// `unit` is a billionth of the histogram's unit. This implements
+    /// [`HistogramExt::to_billionths`](super::HistogramExt::to_billionths).
     pub(super) fn scaled_to(&self, unit: Unit) -> Option<HistogramSnapshot> {
         if !matches!(
             (self.unit, unit),
@@ -25,8 +27,9 @@ impl HistogramSnapshot {
                 octave.cells.non_empty().map(|(index, n)| (shape.bounds(octave.index, index), n))
             };
             let minimum_sum: u128 = buckets().map(|((low, _), count)| sum_of(low, count)).sum();
-            // The amount by which the sum of this power-of-two range exceeds `minimum_sum`. It is
-            // distributed over the buckets, so that the total stays exact.
+            // The exact sum is known only for the whole octave (a power-of-two range of buckets).
+            // Each bucket gets its smallest possible sum, and the rest is distributed over the
+            // buckets, so that the total stays exact.
             let mut rest = octave.sum.saturating_sub(minimum_sum);
             for ((low, high), count) in buckets() {
                 let excess = rest.min(sum_of(high - low, count));
