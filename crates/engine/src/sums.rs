@@ -3,7 +3,8 @@
 //!
 //! Two settings do this. [`SumOver`] sums counters and histograms. [`Worst`](crate::Worst) does the
 //! same, and then splits the worst groups out of each sum. A *group* is one value of the label that
-//! `Worst` names.
+//! `Worst` names, and the *remainder* is what is left of the sum. An *ended* series is one that has
+//! expired or was unregistered.
 //!
 //! | Module | Step |
 //! |---|---|
@@ -37,7 +38,9 @@ use tachometer_model::snapshot::{Snapshot, SnapshotExt as _};
 pub struct LabelSums {
     tracker: Arc<SumTracker>,
     plan: Plan,
+    /// `None` if the engine has no `Worst` setting.
     split: Option<Split>,
+    /// The latest result, which is reused until there is a newer snapshot.
     last: Option<Arc<Snapshot>>,
 }
 
@@ -57,7 +60,8 @@ impl LabelSums {
         LabelSums { tracker, plan: Plan::default(), split, last: None }
     }
 
-    /// Returns `now`, or a later snapshot, with the chosen metrics combined.
+    /// Returns `now` with the chosen metrics combined. If the tracker has already seen a later
+    /// snapshot, the result may be based on that snapshot instead.
     pub fn of(&mut self, now: &Arc<Snapshot>) -> Arc<Snapshot> {
         self.cached(now).unwrap_or_else(|| self.of_state(&self.tracker.advance(now.clone())))
     }
@@ -69,7 +73,7 @@ impl LabelSums {
         if let Some(last) = self.cached(now) {
             return last;
         }
-        if self.plan.source != now.columns().layout.id {
+        if self.plan.source_layout_id != now.columns().layout.id {
             self.plan = Plan::new(rules, state);
         }
         let mut columns = self.plan.columns(state);
@@ -79,6 +83,7 @@ impl LabelSums {
         self.last.insert(Arc::new(now.with_columns(columns))).clone()
     }
 
+    /// Returns the latest result, unless it is older than `now`.
     fn cached(&self, now: &Snapshot) -> Option<Arc<Snapshot>> {
         self.last.clone().filter(|last| last.generation() >= now.generation())
     }

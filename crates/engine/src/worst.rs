@@ -13,7 +13,7 @@ use tachometer_support::sync::Mutex;
 pub const DEFAULT_WORST_HOLD: Duration = Duration::from_secs(5 * 60);
 /// The default for [`Worst::handover`].
 pub const DEFAULT_WORST_HANDOVER: Duration = Duration::from_secs(30);
-/// The value of the group's label in the remainder.
+/// The value that the remainder has for the label that [`Worst`] names.
 pub(crate) const OTHER: &str = "(other)";
 /// The label that only the series of the remainder have.
 pub(crate) const REMAINDER: &str = "remainder";
@@ -38,7 +38,7 @@ pub(crate) const REMAINDER: &str = "remainder";
 /// metric. A selected group keeps its worst rank for the [hold](Self::hold) time, and loses its
 /// place only to a group with a more urgent alert, or with a value that is over 25 % worse.
 ///
-/// A firing alert always takes the place of a group whose alerts have resolved.
+/// A group with a firing alert always takes the place of a group whose alerts have resolved.
 ///
 /// # Exported series
 ///
@@ -49,9 +49,9 @@ pub(crate) const REMAINDER: &str = "remainder";
 /// | `group="(other)", remainder="until 1800000000"` | the final values of groups that have left the selection | |
 ///
 /// Every update is counted in exactly one series, so the series add up to the true totals, and so
-/// do their increases. None of them decreases: an `until` series is constant, and is replaced by
-/// one with a later Unix time when another group leaves. A group that is selected again after its
-/// series was removed starts a new series at zero.
+/// do their increases. No counter or histogram decreases. An `until` series is constant: when
+/// another group leaves, a new series with a later Unix time in its label replaces it. A group that
+/// is selected again after its series was removed starts a new series at zero.
 ///
 /// Summaries cannot be combined, and keep the label.
 #[derive(Clone, Debug, PartialEq)]
@@ -65,6 +65,7 @@ pub struct Worst {
     pub(crate) alerts_first: bool,
     pub(crate) hold: Duration,
     pub(crate) handover: Duration,
+    /// The arguments of each call to [`Worst::combine`].
     combined: Vec<(String, Combine)>,
 }
 
@@ -115,10 +116,10 @@ impl Worst {
         /// Sets how long a group's counters and histograms stay at zero after it is selected, and
         /// at their final values after it leaves. Meanwhile its updates count in the remainder.
         ///
-        /// `rate` ignores what happens before the first sample of a series and after the last, so
-        /// every scraper must see both values. If several scrapers use one listener, use at least
-        /// their longest interval. A single scraper or a push target always sees both. The default
-        /// is 30 seconds.
+        /// PromQL's `rate` ignores what happens before the first sample of a series and after the
+        /// last, so every scraper must see both the zero and the final value. A single scraper or a
+        /// push target always does. If several scrapers use one listener, set at least their
+        /// longest scrape interval. The default is 30 seconds.
         handover(time: Duration) => handover;
     }
 
@@ -130,6 +131,7 @@ impl Worst {
         self
     }
 
+    /// Whether the setting applies to the metric `name`; see [`Worst::metrics`].
     pub(crate) fn covers(&self, name: &str) -> bool {
         match &self.metrics[..] {
             [] => !name.starts_with("tachometer_"),
@@ -183,6 +185,7 @@ impl Worst {
     }
 }
 
+/// Returns the declarations of all metrics in `bundles`.
 fn declared(bundles: &[Arc<Bundle>]) -> impl Iterator<Item = &Series> {
     bundles.iter().flat_map(|bundle| bundle.series())
 }
@@ -201,7 +204,7 @@ pub enum Urgency {
 /// Provides the alerts by which [`Worst`] ranks groups.
 pub trait ActiveAlerts: Send + Sync {
     /// Calls `visit` with the value of `label` in each pending or firing alert that has this label.
-    /// It must not wait for an evaluation.
+    /// This method must not wait for the rules to be evaluated.
     fn visit(&self, label: &str, visit: &mut dyn FnMut(&str, Urgency));
 }
 
@@ -210,6 +213,7 @@ pub trait ActiveAlerts: Send + Sync {
 /// # Errors
 /// Returns an error that names the invalid setting.
 pub fn check_worst(worst: &Worst) -> Result<(), Error> {
+    // The label may be on a histogram, so apply the stricter rules for those, which reject `le`.
     check_label_name(&worst.label, Kind::Histogram).map_err(in_setting("label"))?;
     if worst.label == REMAINDER {
         let reason = format!("{REMAINDER:?} marks the combined series; choose another label");
@@ -231,7 +235,7 @@ pub fn check_worst(worst: &Worst) -> Result<(), Error> {
 static CONFIGURED: Mutex<Option<Worst>> = Mutex::new(None);
 
 /// Applies `worst` to all engines that this process starts afterwards, in place of their own
-/// setting.
+/// setting. With `None`, engines use their own setting again.
 pub fn configure_worst(worst: Option<Worst>) {
     *CONFIGURED.lock() = worst;
 }

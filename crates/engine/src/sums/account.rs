@@ -1,6 +1,10 @@
 //! Divides the increases of one sum between the selected groups and the remainder, which stands for
 //! all other groups.
 //!
+//! A *group* is one value of the label that [`Worst`](crate::Worst) names, such as one queue among
+//! thousands. The *sum* is the total of a counter or histogram over all groups. The worst groups
+//! are *selected*, which means that they are exported as series of their own.
+//!
 //! The exported series must never decrease, and must add up to the sum. Their increases must also
 //! add up to the sum's increase, even though a receiver sees no increase before the first sample of
 //! a series or after the last. Three rules achieve this:
@@ -40,7 +44,8 @@ pub(super) struct Share {
     pub(super) entered: Moment,
     /// The reading at the last export, if the group was selected and the series existed.
     pub(super) last: Option<Reading>,
-    /// The time of the first export without a reading.
+    /// The monotonic time of the first export without a reading, which is when the share's value
+    /// became final. `None` while the share has a reading.
     left_at: Option<Duration>,
 }
 
@@ -50,12 +55,12 @@ pub(super) struct Departed {
     pub(super) amount: Amount,
     /// The Unix time of the last change.
     pub(super) changed: Duration,
-    /// The number in the label `remainder="until <stamp>"`: `changed` in seconds, raised if
-    /// necessary to keep it unique.
+    /// The number in the label `remainder="until <stamp>"`. It is `changed` in seconds, or the
+    /// previous stamp plus one if that is larger, so that each change gets a new label.
     pub(super) stamp: u64,
 }
 
-/// The parts of one sum.
+/// How one sum is divided between the remainder, the shares of groups and the departed series.
 #[derive(Debug)]
 pub(super) struct Account {
     definition: Arc<Definition>,
@@ -65,7 +70,7 @@ pub(super) struct Account {
     pub(super) created: Duration,
     pub(super) remainder: Amount,
     pub(super) shares: BTreeMap<Labels, Share>,
-    /// The removal time of each share that was removed within the last handover period.
+    /// The monotonic removal time of each share that was removed within the last handover time.
     removed: BTreeMap<Labels, Duration>,
     pub(super) departed: Departed,
 }
@@ -116,16 +121,17 @@ impl Account {
             return;
         }
         let Account { definition, shares, removed, departed, .. } = self;
-        let has_elapsed = |since: Duration| now.elapsed.saturating_sub(since) >= handover;
-        // The sum falls if an external series is reset. The remainder's increase is then unknown.
+        let is_handover_over = |since: Duration| now.elapsed.saturating_sub(since) >= handover;
+        // The part of the sum's increase that no share has taken, which goes to the remainder. It
+        // is `None` if the sum fell, as it does when a series from another process is reset.
         let mut unassigned = total.since(&self.total);
         let mut has_departures = false;
-        removed.retain(|_, since| !has_elapsed(*since));
+        removed.retain(|_, since| !is_handover_over(*since));
         shares.retain(|labels, share| {
             let reading = readings.remove(labels);
             if let (Some(reading), Some(last)) = (&reading, &share.last)
                 && reading.sources == last.sources
-                && has_elapsed(share.entered.elapsed)
+                && is_handover_over(share.entered.elapsed)
             {
                 let increase = reading.amount.since(&last.amount);
                 // A value that has fallen was reset, so all of it counts as an increase.
@@ -133,7 +139,7 @@ impl Account {
                 share.counted.add(increase, definition);
                 unassigned = unassigned.take().and_then(|rest| rest.since(increase));
             }
-            let departs = reading.is_none() && share.left_at.is_some_and(has_elapsed);
+            let departs = reading.is_none() && share.left_at.is_some_and(is_handover_over);
             if departs && !share.counted.is_zero() {
                 departed.amount.add(&share.counted, definition);
                 removed.insert(labels.clone(), now.elapsed);
@@ -147,6 +153,8 @@ impl Account {
             departed.changed = now.unix;
             departed.stamp = now.unix.as_secs().max(departed.stamp + 1);
         }
+        // The readings that are left have no share yet. Start one for each, unless a share with the
+        // same labels was removed too recently.
         readings.retain(|labels, _| !removed.contains_key(labels));
         for (labels, reading) in readings {
             let counted = Amount::zero(definition);

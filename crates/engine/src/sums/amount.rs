@@ -7,7 +7,7 @@ use tachometer_model::snapshot::Columns;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
 /// A difference of two float sums is a rounding error if it is below this fraction of their size.
-const ROUNDING: f64 = 1e-12;
+const MAX_ROUNDING_ERROR: f64 = 1e-12;
 
 /// Whether values of the metric `first` can be added to those of `second`.
 pub(super) fn can_add(first: &Definition, second: &Definition) -> bool {
@@ -16,8 +16,8 @@ pub(super) fn can_add(first: &Definition, second: &Definition) -> bool {
         && (first.kind != Kind::FloatHistogram || first.buckets == second.buckets)
 }
 
-/// Adds `part` to `sum`, in the unit of `definition`. A histogram changes its unit when it records
-/// its first duration.
+/// Adds `part` to `sum`, after converting both to the unit of `definition`. Their units can differ,
+/// because a histogram switches to a finer unit when it records its first duration.
 pub(super) fn merge(
     sum: &mut HistogramSnapshot,
     part: &HistogramSnapshot,
@@ -114,20 +114,22 @@ impl Amount {
         }
     }
 
-    /// Sets the sum of a float histogram to zero if it is negative only because it was computed by
-    /// subtraction from `total`. A scraper would mistake the decrease for a reset.
+    /// Corrects the increase of a float histogram, which was computed by subtracting from `total`.
+    /// If rounding left its sum slightly negative, sets the sum to zero. Otherwise the exported sum
+    /// would decrease, and a scraper would mistake that for a reset.
     pub(super) fn drop_rounding_error(&mut self, total: &Amount, definition: &Definition) {
-        if let (Amount::Histogram(own), Amount::Histogram(total)) = (self, total)
-            && let Some(explicit) = own.explicit()
-            && (-ROUNDING * total.sum_exported().abs()..0.0).contains(&explicit.sum())
+        if let (Amount::Histogram(increase), Amount::Histogram(total)) = (self, total)
+            && let Some(explicit) = increase.explicit()
+            && (-MAX_ROUNDING_ERROR * total.sum_exported().abs()..0.0).contains(&explicit.sum())
         {
             let counts = explicit.cumulative().into();
             let count = explicit.count();
-            *own = Arc::new(own.detail().with_explicit(definition, counts, count, 0.0));
+            *increase = Arc::new(increase.detail().with_explicit(definition, counts, count, 0.0));
         }
     }
 
-    /// Converts the value after its metric has recorded its first fraction or duration.
+    /// Converts the value after its metric's definition has changed. An integer counter can become
+    /// a float counter, and a histogram switches to a finer unit at its first duration.
     pub(super) fn convert(&mut self, from: &Definition, to: &Definition) {
         match self {
             Amount::Integer(count) if to.kind == Kind::FloatCounter => {

@@ -1,4 +1,8 @@
-//! Computes the sums of a snapshot, including the final values of ended series.
+//! Sums the series of a snapshot over labels.
+//!
+//! The *parts* of a sum are the live series that it adds up. A sum also includes the final values
+//! of *ended* series, which have expired or were unregistered. A series that no rule combines is
+//! treated as a sum of one part.
 
 use super::amount::{Amount, merge};
 use super::rules::Rules;
@@ -16,8 +20,9 @@ use tachometer_model::snapshot::{Columns, SnapshotExt as _};
 /// Maps each series of a layout to its position in the summed layout.
 #[derive(Debug, Default)]
 pub(super) struct Plan {
-    /// The ID of the layout that this was made for.
-    pub(super) source: u64,
+    /// The ID of the recorded layout that the plan was made for.
+    pub(super) source_layout_id: u64,
+    /// The summed layout.
     layout: Arc<Layout>,
     /// For each recorded scalar, the index of its sum.
     pub(super) scalars: Vec<usize>,
@@ -27,12 +32,13 @@ pub(super) struct Plan {
 
 impl Plan {
     pub(super) fn new(rules: &Rules, state: &SumState) -> Plan {
-        let all = &state.latest.columns().layout;
-        let mut plan = Plan { source: all.id, scalars: vec![0; all.scalars], ..Plan::default() };
+        let source = &state.latest.columns().layout;
+        let scalars = vec![0; source.scalars];
+        let mut plan = Plan { source_layout_id: source.id, scalars, ..Plan::default() };
         let mut layout = Layout::unique();
         // A metric whose series have all ended is missing from the layout, but its sums are still
         // exported.
-        let only_ended = state.ended.iter().filter(|(name, _)| all.family(name).is_none());
+        let only_ended = state.ended.iter().filter(|(name, _)| source.family(name).is_none());
         let only_ended: Vec<_> = only_ended
             .map(|(_, Ended { definition, bounds, .. })| FamilyLayout {
                 definition: definition.clone(),
@@ -40,11 +46,11 @@ impl Plan {
                 series: SeriesList::default(),
             })
             .collect();
-        let mut families: Vec<_> = all.families.iter().chain(&only_ended).collect();
+        let mut families: Vec<_> = source.families.iter().chain(&only_ended).collect();
         families.sort_by_key(|family| &family.definition.name);
         for family in families {
             let definition = &family.definition;
-            let rule = rules.of_family(all, family);
+            let rule = rules.of_family(source, family);
             let mut series = Vec::new();
             let mut add_sum = |mut sum: SeriesLayout, parts: &[usize]| {
                 if is_histogram(definition.kind) {
@@ -94,15 +100,16 @@ impl Plan {
     /// Returns the sums. For gauges, the result is only a placeholder, which a
     /// [`Split`](super::split::Split) replaces.
     pub(super) fn columns(&self, state: &SumState) -> Columns {
-        let all = &state.latest.columns();
+        let source = &state.latest.columns();
         let mut columns = Columns::with_capacity_for(self.layout.clone());
         columns.scalars = vec![0; self.layout.scalars];
-        // A scalar that is not summed is added to zero, which copies its bits.
+        // This also copies each scalar that is the only part of its sum, because adding it to zero
+        // leaves its bits unchanged.
         for (definition, series) in
-            all.layout.series().filter(|(definition, _)| !is_histogram(definition.kind))
+            source.layout.series().filter(|(definition, _)| !is_histogram(definition.kind))
         {
             let sum = &mut columns.scalars[self.scalars[series.value]];
-            *sum = add_scalars(definition.kind, *sum, all.scalars[series.value]);
+            *sum = add_scalars(definition.kind, *sum, source.scalars[series.value]);
         }
         for family in &self.layout.families {
             let ended = state.ended_of(&family.definition);
@@ -110,7 +117,7 @@ impl Plan {
                 let ended =
                     ended.and_then(|ended| ended.sums.get(&series.labels)).map(|sum| &sum.total);
                 if is_histogram(family.definition.kind) {
-                    columns.push(sum_of(family, all, &self.histograms[series.value], ended));
+                    columns.push(sum_of(family, source, &self.histograms[series.value], ended));
                 } else if let Some(bits) = ended.and_then(Amount::bits) {
                     let sum = &mut columns.scalars[series.value];
                     *sum = add_scalars(family.definition.kind, *sum, bits);
@@ -121,30 +128,30 @@ impl Plan {
     }
 }
 
-/// Returns the sum of the histograms at `parts` and the total of the ended series. Exemplars come
-/// from the part with the newest exemplar.
+/// Adds up the histograms at the indices `parts` and `ended`, the total of the ended series. The
+/// result has the exemplars of the part with the newest exemplar.
 fn sum_of(
     family: &FamilyLayout,
-    all: &Columns,
+    source: &Columns,
     parts: &[usize],
     ended: Option<&Amount>,
 ) -> HistogramRow {
     if let ([only], None) = (parts, ended) {
-        return all.histogram(*only);
+        return source.histogram(*only);
     }
     let mut sum = HistogramSnapshot::empty_of(&family.definition);
-    let live = parts.iter().map(|part| &*all.histograms[*part]);
+    let live = parts.iter().map(|part| &*source.histograms[*part]);
     for part in live.chain(ended.and_then(Amount::histogram)).filter(|part| !part.is_empty()) {
         merge(&mut sum, part, &family.definition);
     }
     let latest =
         |exemplars: &&Arc<[Exemplar]>| exemplars.iter().map(|exemplar| exemplar.unix_time).max();
     let exemplars =
-        parts.iter().filter_map(|part| all.exemplars[*part].as_ref()).max_by_key(latest);
+        parts.iter().filter_map(|part| source.exemplars[*part].as_ref()).max_by_key(latest);
     HistogramRow {
         histogram: Arc::new(sum),
         // The version can ignore `ended`, which changes only when the layout does.
-        version: parts.iter().fold(0, |sum: u64, part| sum.wrapping_add(all.versions[*part])),
+        version: parts.iter().fold(0, |sum: u64, part| sum.wrapping_add(source.versions[*part])),
         extremes: Extremes::default(),
         exemplars: exemplars.cloned(),
     }

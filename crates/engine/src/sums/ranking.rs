@@ -3,14 +3,13 @@
 //! A *group* is one value of the label that [`Worst`] names, such as one queue among thousands.
 //! Groups are ranked by their most urgent alert, and then by a score computed from a metric.
 //!
-//! A selected group is compared by the worst rank that it had within the hold time, and any other
-//! group by its current rank. A group replaces a selected one only if it is clearly worse (see
-//! `MARGIN`). Within the hold time, each newly selected group therefore ranks clearly worse than
-//! the group that it replaces.
+//! A *candidate* is a group that is not selected. It replaces a selected group only if its current
+//! rank is clearly worse (see `MARGIN`) than the worst rank that the selected group had within the
+//! [hold](Worst::hold) time. This keeps the selection stable when ranks fluctuate.
 //!
-//! There is one exception. When a candidate has a firing alert, the selected groups are ranked by
-//! the alerts that they have now, not by those within the hold time. Otherwise groups whose alerts
-//! have resolved would keep out a group that has not recovered.
+//! There is one exception. A candidate with a firing alert is compared with the alerts that the
+//! selected groups have now, not with their alerts within the hold time. Otherwise groups whose
+//! alerts have resolved would keep out a group whose alert is still firing.
 
 use super::amount::Amount;
 use super::rules::Rules;
@@ -35,7 +34,7 @@ const MARGIN: f64 = 0.25;
 const SHORTEST_WINDOW: Duration = Duration::from_secs(10);
 /// How long an application has to register its first group before a warning about missing groups is
 /// logged.
-const STARTUP: Duration = Duration::from_secs(60);
+const STARTUP_GRACE: Duration = Duration::from_secs(60);
 /// The quantile by which histograms are ranked.
 const QUANTILE: f64 = 0.99;
 
@@ -57,15 +56,19 @@ impl Rank {
     }
 }
 
+/// Compares two values, and treats them as equal if they are unordered.
 fn order<T: PartialOrd>(left: T, right: T) -> Ordering {
     left.partial_cmp(&right).unwrap_or(Ordering::Equal)
 }
 
-/// The selected groups of one reader.
+/// The groups that are selected for one reader, such as a listener or a push target.
 #[derive(Debug)]
 pub(super) struct Ranking {
-    /// The ID of the latest layout, and all groups in that layout.
-    groups: (u64, HashSet<String>),
+    /// The ID of the layout that `groups` was collected from.
+    layout_id: u64,
+    /// All groups, whether selected or not.
+    groups: HashSet<String>,
+    /// The selected groups, each with its worst rank within the hold time.
     selected: BTreeMap<String, RecentMax<Rank>>,
     scores: Scores,
     /// Raised while the configured ranking metric has no series with the label.
@@ -77,7 +80,8 @@ pub(super) struct Ranking {
 impl Ranking {
     pub(super) fn new(engine: &EngineHandle) -> Ranking {
         Ranking {
-            groups: Default::default(),
+            layout_id: 0,
+            groups: HashSet::new(),
             selected: BTreeMap::new(),
             scores: Scores::default(),
             has_warned: false,
@@ -100,11 +104,12 @@ impl Ranking {
         snapshot: &Snapshot,
     ) {
         let layout = &snapshot.columns().layout;
-        if self.groups.0 != layout.id {
-            self.groups = (layout.id, groups_of(layout, rules));
-            self.selected.retain(|group, _| self.groups.1.contains(group));
+        if self.layout_id != layout.id {
+            self.layout_id = layout.id;
+            self.groups = groups_of(layout, rules);
+            self.selected.retain(|group, _| self.groups.contains(group));
         }
-        self.score(worst, bundles, snapshot);
+        self.update_scores(worst, bundles, snapshot);
         let mut alerts: HashMap<String, Urgency> = HashMap::new();
         if worst.alerts_first {
             for source in engine.active_alerts() {
@@ -117,19 +122,20 @@ impl Ranking {
         self.select(worst, &alerts, snapshot.elapsed());
     }
 
-    fn score(&mut self, worst: &Worst, bundles: &[Arc<Bundle>], snapshot: &Snapshot) {
+    /// Scores the groups by the ranking metric, and warns if the setting cannot work as intended.
+    fn update_scores(&mut self, worst: &Worst, bundles: &[Arc<Bundle>], snapshot: &Snapshot) {
         let label = &worst.label;
-        let labelled = |name: &str| {
+        let labelled_family = |name: &str| {
             snapshot.columns().layout.family(name).filter(|family| {
                 family.series.iter().any(|series| series.labels.get(label).is_some())
             })
         };
-        let by = worst.ranked_by(bundles, |name| labelled(name).is_some());
-        let warning = match self.groups.1.len() {
-            0 if snapshot.elapsed() >= STARTUP => Some(
+        let metric = worst.ranked_by(bundles, |name| labelled_family(name).is_some());
+        let warning = match self.groups.len() {
+            0 if snapshot.elapsed() >= STARTUP_GRACE => Some(
                 "are not selected, because no series has that label; check `label` and `metrics`",
             ),
-            groups if groups > worst.count && by.is_none() => {
+            groups if groups > worst.count && metric.is_none() => {
                 Some("are ranked only by alerts, and then by name; set a metric in `by`")
             }
             _ => None,
@@ -138,14 +144,15 @@ impl Ranking {
             self.has_warned = true;
             log_message(Level::Warn, format!("the worst values of {label:?} {warning}"));
         }
-        match by.and_then(|(name, lowest)| Some((labelled(name)?, lowest))) {
-            Some((family, lowest)) => {
+        match metric.and_then(|(name, is_low_worse)| Some((labelled_family(name)?, is_low_worse))) {
+            Some((family, is_low_worse)) => {
                 self.unranked.clear();
-                self.scores.update(family, label, if lowest { -1.0 } else { 1.0 }, snapshot);
+                let sign = if is_low_worse { -1.0 } else { 1.0 };
+                self.scores.update(family, label, sign, snapshot);
             }
-            None if self.groups.1.len() > worst.count => {
+            None if self.groups.len() > worst.count => {
                 self.scores = Scores::default();
-                if let Some((name, _)) = by {
+                if let Some((name, _)) = metric {
                     let description = format!(
                         "the worst values of {label:?} cannot be ranked by {name}, which has no \
                          series with that label; correct the setting `by`"
@@ -157,6 +164,8 @@ impl Ranking {
         }
     }
 
+    /// Updates the selection. Candidates are tried worst first: each fills a free place, or
+    /// replaces the healthiest selected group. Ties are broken by name.
     fn select(&mut self, worst: &Worst, alerts: &HashMap<String, Urgency>, now: Duration) {
         let rank = |group: &str| Rank {
             alert: alerts.get(group).copied(),
@@ -165,10 +174,10 @@ impl Ranking {
         for (group, recent_rank) in &mut self.selected {
             recent_rank.advance(now, worst.hold, [rank(group)]);
         }
-        let others = self.groups.1.iter().filter(|group| !self.selected.contains_key(*group));
-        let mut others: Vec<_> = others.map(|group| (rank(group), group)).collect();
-        others.sort_unstable_by(|a, b| order(b.0, a.0).then_with(|| a.1.cmp(b.1)));
-        for (rank, group) in others {
+        let candidates = self.groups.iter().filter(|group| !self.selected.contains_key(*group));
+        let mut candidates: Vec<_> = candidates.map(|group| (rank(group), group)).collect();
+        candidates.sort_unstable_by(|a, b| order(b.0, a.0).then_with(|| a.1.cmp(b.1)));
+        for (rank, group) in candidates {
             if self.selected.len() >= worst.count {
                 let is_firing = rank.alert >= Some(Urgency::Firing);
                 let selected_ranks = self.selected.iter().filter_map(|(name, recent_rank)| {
@@ -239,7 +248,8 @@ impl Scores {
                 .and_modify(|total| total.add(&amount, definition))
                 .or_insert(amount);
         }
-        // The first window starts with the engine, and may be shorter than the others.
+        // The first window begins when the engine starts, so it may be very short. Compute its
+        // rates as if it had lasted `SHORTEST_WINDOW`.
         let seconds = window.max(SHORTEST_WINDOW).as_secs_f64();
         let divisor = definition.unit.divisor() as f64;
         let score = |(group, total): (&String, &Amount)| {

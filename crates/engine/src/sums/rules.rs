@@ -1,4 +1,8 @@
 //! Decides which series are combined, and which labels their sum has.
+//!
+//! A *group* is one value of the label that [`Worst`] names. The *remainder* is the series that
+//! stands for all groups that are not exported separately. Two labels *mark* it, for example
+//! `queue="(other)"` and `remainder="true"`.
 
 use crate::registry::settings::matches_pattern;
 use crate::worst::{OTHER, REMAINDER, Worst};
@@ -36,7 +40,7 @@ impl SumOver {
 #[derive(Debug)]
 pub(super) struct Rules {
     sum_over: SumOver,
-    /// The setting, and the labels that mark its remainder.
+    /// The [`Worst`] setting, and the labels that mark the remainder.
     worst: Option<(Arc<Worst>, [Pair; 2])>,
 }
 
@@ -83,10 +87,10 @@ impl Rules {
 /// How the series of one metric are combined.
 #[derive(Debug, Default)]
 pub(super) struct Rule<'a> {
-    /// The labels that are removed.
+    /// The names of the labels that the metric is summed over, which its sums do not have.
     summed: Vec<&'a str>,
-    /// The labels of the remainder, if the metric has a remainder. The first of them replaces the
-    /// group's label.
+    /// The labels that mark the remainder, if [`Worst`] applies to the metric. The first has the
+    /// name of the group label.
     marks: Option<&'a [Pair; 2]>,
 }
 
@@ -103,11 +107,11 @@ impl<'a> Rule<'a> {
 
     /// Whether the rule changes any series of `family`.
     pub(super) fn affects(&self, family: &FamilyLayout) -> bool {
-        has_any(family, &self.summed)
-            || self.marks.is_some_and(|[(label, _), _]| has_any(family, &[label.as_str()]))
+        has_any_label(family, &self.summed)
+            || self.marks.is_some_and(|[(label, _), _]| has_any_label(family, &[label.as_str()]))
     }
 
-    /// Whether the final value of a series with `labels` stays in a sum.
+    /// Whether a series with `labels` is part of a sum, which keeps its final value after it ends.
     pub(super) fn keeps_final_value(&self, labels: &Labels) -> bool {
         !self.summed.is_empty() || self.group(labels).is_some()
     }
@@ -130,8 +134,8 @@ impl<'a> Rule<'a> {
 }
 
 /// Whether `counter` holds the counts of a summary, or of a histogram that is exported as separate
-/// series. Such a counter keeps its labels, to match the quantiles and the sum, which cannot be
-/// aggregated.
+/// series. The quantiles and the sum that belong to such a counter cannot be combined, so the
+/// counter must keep its labels to match them.
 fn is_part_of_distribution(layout: &Layout, counter: &FamilyLayout) -> bool {
     let is_external = |family: &FamilyLayout| {
         family.series.iter().any(|series| matches!(series.source, ValueSource::External(_)))
@@ -142,7 +146,7 @@ fn is_part_of_distribution(layout: &Layout, counter: &FamilyLayout) -> bool {
     };
     let sibling =
         |suffix| layout.family(&format!("{stem}{suffix}")).filter(|family| is_external(family));
-    let has_buckets = sibling("_bucket").is_some_and(|family| has_any(family, &["le"]));
+    let has_buckets = sibling("_bucket").is_some_and(|family| has_any_label(family, &["le"]));
     let is_summary = sibling("").is_some_and(|family| family.definition.kind == Kind::Summary)
         || sibling("_sum")
             .is_some_and(|family| family.series.iter().any(SeriesLayout::is_summary_sum));
@@ -151,7 +155,7 @@ fn is_part_of_distribution(layout: &Layout, counter: &FamilyLayout) -> bool {
         && (has_buckets || is_summary && name.ends_with("_count"))
 }
 
-fn has_any(family: &FamilyLayout, labels: &[&str]) -> bool {
+fn has_any_label(family: &FamilyLayout, labels: &[&str]) -> bool {
     let has =
         |series: &SeriesLayout| series.labels.iter().any(|(name, _)| labels.contains(&&**name));
     !labels.is_empty() && family.series.iter().any(has)

@@ -1,4 +1,7 @@
 //! Replaces each sum over groups by the series of the worst groups and of the remainder.
+//!
+//! A *group* is one value of the label that [`Worst`] names. The worst groups are *selected* and
+//! exported separately. The *remainder* is one series that stands for all other groups.
 
 use super::account::{Account, Reading};
 use super::amount::Amount;
@@ -25,7 +28,8 @@ use tachometer_model::snapshot::{Columns, SnapshotExt as _};
 pub(super) struct Split {
     engine: EngineHandle,
     worst: Arc<Worst>,
-    /// A copy of the registry's bundles, for the last export after the engine is dropped.
+    /// The registry's declarations of metrics, which affect how groups are ranked and gauges are
+    /// combined. They are copied here, because the last export may run after the engine is dropped.
     bundles: Vec<Arc<Bundle>>,
     ranking: Ranking,
     /// Keyed by the name of the metric and the labels of its sum.
@@ -43,8 +47,9 @@ struct Metric<'a> {
     definition: &'a Arc<Definition>,
     rule: Rule<'a>,
     snapshot: &'a Snapshot,
-    /// Its series in `snapshot`. There are none if all have ended.
+    /// The metric's series in `snapshot`, or `None` if all of them have been removed.
     recorded: Option<&'a FamilyLayout>,
+    /// The metric's sums over groups, which are to be split.
     sums: Vec<&'a SeriesLayout>,
 }
 
@@ -81,14 +86,14 @@ impl Split {
             self.bundles = registry.bundles();
         }
         self.ranking.update(&self.worst, rules, &self.engine, &self.bundles, snapshot);
-        let all = &snapshot.columns().layout;
+        let recorded_layout = &snapshot.columns().layout;
         let summed = columns.layout.clone();
-        let mut accounts = std::mem::take(&mut self.accounts);
-        let (mut families, mut key) = (Vec::new(), (summed.id, Vec::new()));
+        let mut old_accounts = std::mem::take(&mut self.accounts);
+        let (mut families, mut layout_key) = (Vec::new(), (summed.id, Vec::new()));
         for sums in &summed.families {
             let FamilyLayout { definition, bounds, series } = sums;
-            let recorded = all.family(&definition.name);
-            let rule = rules.of_family(all, recorded.unwrap_or(sums));
+            let recorded = recorded_layout.family(&definition.name);
+            let rule = rules.of_family(recorded_layout, recorded.unwrap_or(sums));
             if !series.iter().any(|entry| rule.is_remainder(&entry.labels)) {
                 families.push(sums.clone());
                 continue;
@@ -97,29 +102,31 @@ impl Split {
                 series.iter().partition(|entry| rule.is_remainder(&entry.labels));
             let metric = Metric { definition, rule, snapshot, recorded, sums };
             let mut series = if is_cumulative(definition.kind) {
-                self.split_totals(&metric, &mut accounts, columns)
+                self.split_totals(&metric, &mut old_accounts, columns)
             } else {
                 self.split_gauges(&metric, plan, columns)
             };
-            key.1.extend(series.iter().map(|entry| (entry.identity(), entry.value)));
+            layout_key.1.extend(series.iter().map(|entry| (entry.identity(), entry.value)));
             series.extend(ungrouped.into_iter().cloned());
             series.sort_by(|a, b| a.labels.cmp(&b.labels));
-            // A recorded series could have the labels of a remainder.
+            // Avoid a duplicate if the application itself uses the labels of a remainder.
             series.dedup_by(|a, b| a.labels == b.labels);
             if !series.is_empty() {
                 let (definition, bounds) = (definition.clone(), bounds.clone());
                 families.push(FamilyLayout { definition, bounds, series: series.into() });
             }
         }
-        if key != self.layout_key {
+        if layout_key != self.layout_key {
             let scalars = columns.scalars.len();
             let histograms = columns.histograms.len();
             self.layout = Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
-            self.layout_key = key;
+            self.layout_key = layout_key;
         }
         columns.layout = self.layout.clone();
     }
 
+    /// Returns the series that replace the sums of a gauge: those of the selected groups, and
+    /// remainders that combine the values of the other groups.
     fn split_gauges(
         &self,
         metric: &Metric<'_>,
@@ -136,7 +143,8 @@ impl Split {
             .filter(|definition| definition.kind == Kind::Gauge);
         let how = self.worst.combination(definition, stem, &self.bundles);
         // `combined` maps the index of each sum to the combined value of the unselected groups.
-        let (mut series, mut combined) = (Vec::new(), BTreeMap::new());
+        let mut combined = BTreeMap::new();
+        let mut series = Vec::new();
         for (group, entry) in metric.grouped() {
             let bits = values[entry.value];
             if self.ranking.is_selected(group) {
@@ -159,19 +167,21 @@ impl Split {
         series
     }
 
-    /// Moves the accounts of a counter or histogram from `accounts` to `self` and updates them.
-    /// Returns the series that replace its sums.
+    /// Returns the series that replace the sums of a counter or histogram. Moves the account of
+    /// each sum from `old_accounts` to `self.accounts`, and updates it.
     fn split_totals(
         &mut self,
         metric: &Metric<'_>,
-        accounts: &mut HashMap<(String, Labels), Account>,
+        old_accounts: &mut HashMap<(String, Labels), Account>,
         columns: &mut Columns,
     ) -> Vec<SeriesLayout> {
-        let (definition, now) = (metric.definition, metric.snapshot.moment());
-        let (mut series, mut readings) = (Vec::new(), self.readings(metric));
+        let definition = metric.definition;
+        let now = metric.snapshot.moment();
+        let mut readings = self.readings(metric);
+        let mut series = Vec::new();
         for sum in &metric.sums {
             let key = (definition.name.clone(), sum.labels.clone());
-            let account = accounts.remove(&key).and_then(|account| account.converted(definition));
+            let account = old_accounts.remove(&key).and_then(|old| old.converted(definition));
             let mut account = account.unwrap_or_else(|| Account::new(definition, sum.created()));
             let readings = readings.remove(&sum.labels).unwrap_or_default();
             let total = Amount::read(definition, columns, sum.value);
@@ -197,7 +207,8 @@ impl Split {
     /// Reads the series of the selected groups, keyed by the labels of their sum, then by their own
     /// labels.
     fn readings(&self, metric: &Metric<'_>) -> HashMap<Labels, BTreeMap<Labels, Reading>> {
-        let (definition, all) = (metric.definition, metric.snapshot.columns());
+        let definition = metric.definition;
+        let columns = metric.snapshot.columns();
         let mut readings: HashMap<Labels, BTreeMap<Labels, Reading>> = HashMap::new();
         for (_, entry) in metric.grouped().filter(|(group, _)| self.ranking.is_selected(group)) {
             let sum = metric.rule.sum_labels(&entry.labels).into_iter().cloned().collect();
@@ -205,10 +216,10 @@ impl Split {
             let reading = readings.entry(sum).or_default().entry(own).or_insert_with(|| Reading {
                 sources: Vec::new(),
                 amount: Amount::zero(definition),
-                exemplars: exemplars_of(definition, all, entry),
+                exemplars: exemplars_of(definition, columns, entry),
             });
             reading.sources.push(entry.identity());
-            reading.amount.add(&Amount::read(definition, all, entry.value), definition);
+            reading.amount.add(&Amount::read(definition, columns, entry.value), definition);
         }
         readings
     }
@@ -235,10 +246,10 @@ fn combine(how: Combine, kind: Kind, left: u64, right: u64) -> u64 {
 
 fn exemplars_of(
     definition: &Definition,
-    all: &Columns,
+    columns: &Columns,
     entry: &SeriesLayout,
 ) -> Option<Arc<[Exemplar]>> {
-    is_histogram(definition.kind).then(|| all.exemplars[entry.value].clone()).flatten()
+    is_histogram(definition.kind).then(|| columns.exemplars[entry.value].clone()).flatten()
 }
 
 /// Returns a series that exists only in exports. Its identity, which delta exporters use to
@@ -246,12 +257,15 @@ fn exemplars_of(
 fn derived_series(definition: &Definition, labels: Labels, created: Duration) -> SeriesLayout {
     let mut hasher = DefaultHasher::new();
     (&definition.name, &labels, created).hash(&mut hasher);
-    // Registration IDs count up from one, so they never have the highest bit.
+    // Set the highest bit to avoid the IDs of real registrations, which count up from one. The
+    // value source is a placeholder: the caller stores the value in the columns.
     SeriesLayout::new(labels, ValueSource::One, hasher.finish() | (1 << 63), created)
 }
 
-/// Returns the series for the final values of departed groups. Its baseline equals its value, so
-/// that delta exporters do not count that value again.
+/// Returns the series that holds the final values of groups that are no longer selected.
+///
+/// Those values have already been exported. Delta exporters compute a new series' first increase
+/// from its *baseline*, so the baseline is set to the series' value to avoid counting it again.
 fn departed_series(
     definition: &Definition,
     sum: &Labels,

@@ -1,7 +1,7 @@
 //! Keeps the final values of ended series, so that a sum does not fall when one of its series ends.
 //!
-//! An ended series is in only one more snapshot, which a reader may never request. A tracker
-//! therefore looks at every snapshot.
+//! A series *ends* when it expires or is unregistered. It is then in only one more snapshot, which
+//! a reader may never request. A tracker therefore looks at every snapshot.
 
 use super::amount::{Amount, can_add};
 use super::rules::{Rule, Rules, SumOver};
@@ -26,6 +26,7 @@ pub(super) struct Ended {
     pub(super) sums: BTreeMap<Labels, EndedSum>,
 }
 
+/// The ended series that belong to one sum.
 #[derive(Clone, Debug)]
 pub(super) struct EndedSum {
     /// The first series of this sum that ended. Its start time is replaced by the earliest start
@@ -43,6 +44,8 @@ impl Ended {
         sum.total.add(&Amount::read(&self.definition, columns, series.value), &self.definition);
     }
 
+    /// Subtracts the baseline of `series` from its sum. The *baseline* is the final value that the
+    /// series had when it ended, before it resumed.
     fn subtract_baseline(&mut self, series: &SeriesLayout, rule: &Rule<'_>) {
         let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
         let Some(sum) = self.sums.get_mut(&labels) else { return };
@@ -66,7 +69,7 @@ impl Ended {
 pub struct SumState {
     pub(super) latest: Arc<Snapshot>,
     pub(super) ended: Arc<BTreeMap<String, Ended>>,
-    /// If `ended` has more sums than this, those without a live series are dropped.
+    /// When `ended` has more sums than this limit, the sums without a live series are dropped.
     limit: usize,
 }
 
@@ -137,23 +140,25 @@ impl SumTracker {
     pub fn advance(&self, now: Arc<Snapshot>) -> SumState {
         let mut state = self.state.lock();
         if now.generation() > state.latest.generation() {
-            let before = std::mem::replace(&mut state.latest, now.clone());
-            if before.columns().layout.id != now.columns().layout.id {
-                self.keep_ended(&mut state, before.columns());
+            let previous = std::mem::replace(&mut state.latest, now.clone());
+            if previous.columns().layout.id != now.columns().layout.id {
+                self.keep_ended(&mut state, previous.columns());
                 widen_ended(&mut state);
-                self.subtract_resumed_baselines(&mut state, before.columns());
+                self.subtract_resumed_baselines(&mut state, previous.columns());
                 self.limit_ended(&mut state);
             }
         }
         state.clone()
     }
 
-    fn keep_ended(&self, state: &mut SumState, before: &Columns) {
+    /// Adds the final values of the series that are in `previous`, but not in the latest snapshot,
+    /// to their sums.
+    fn keep_ended(&self, state: &mut SumState, previous: &Columns) {
         for old in
-            before.layout.families.iter().filter(|family| is_cumulative(family.definition.kind))
+            previous.layout.families.iter().filter(|family| is_cumulative(family.definition.kind))
         {
             let definition = &old.definition;
-            let rule = self.rules.of_family(&before.layout, old);
+            let rule = self.rules.of_family(&previous.layout, old);
             if !state.ended.contains_key(&definition.name) && !rule.affects(old) {
                 continue;
             }
@@ -163,29 +168,29 @@ impl SumTracker {
             if removed.is_empty() {
                 continue;
             }
-            let all = Arc::make_mut(&mut state.ended);
-            let existing = all
+            let ended_metrics = Arc::make_mut(&mut state.ended);
+            let existing = ended_metrics
                 .remove(&definition.name)
                 .filter(|existing| can_add(&existing.definition, definition));
             let sums = existing.map(|existing| existing.sums).unwrap_or_default();
             let mut ended =
                 Ended { definition: definition.clone(), bounds: old.bounds.clone(), sums };
             for series in removed {
-                ended.add(series, &rule, before);
+                ended.add(series, &rule, previous);
             }
-            all.insert(definition.name.clone(), ended);
+            ended_metrics.insert(definition.name.clone(), ended);
         }
     }
 
-    /// Subtracts the baseline of each resumed series from its sum, because the series' own value
-    /// includes that baseline again.
-    fn subtract_resumed_baselines(&self, state: &mut SumState, before: &Columns) {
+    /// Avoids counting a series twice if it ended and has now resumed with its old value. That
+    /// value was added to the sum when the series ended, so it is subtracted again.
+    fn subtract_resumed_baselines(&self, state: &mut SumState, previous: &Columns) {
         for new in &state.latest.columns().layout.families {
             let definition = &new.definition;
             if state.ended_of(definition).is_none() {
                 continue;
             }
-            let old = before.layout.family(&definition.name).into_iter();
+            let old = previous.layout.family(&definition.name).into_iter();
             let started = missing(&new.series, old.flat_map(|old| &old.series));
             for series in started.into_iter().filter(|series| series.baseline().is_some()) {
                 if let Some(ended) = Arc::make_mut(&mut state.ended).get_mut(&definition.name) {
@@ -200,8 +205,8 @@ impl SumTracker {
     fn limit_ended(&self, state: &mut SumState) {
         let count =
             |all: &BTreeMap<_, Ended>| all.values().map(|ended| ended.sums.len()).sum::<usize>();
-        let before = count(&state.ended);
-        if before <= state.limit {
+        let count_before = count(&state.ended);
+        if count_before <= state.limit {
             return;
         }
         Arc::make_mut(&mut state.ended).retain(|name, ended| {
@@ -212,9 +217,9 @@ impl SumTracker {
             ended.sums.retain(|labels, _| live.contains(&labels.iter().collect::<Vec<_>>()));
             !ended.sums.is_empty()
         });
-        let after = count(&state.ended);
-        state.limit = after + MAX_ENDED_SUMS;
-        if after < before {
+        let count_after = count(&state.ended);
+        state.limit = count_after + MAX_ENDED_SUMS;
+        if count_after < count_before {
             let description = format!(
                 "more than {MAX_ENDED_SUMS} sums contain ended series, so those without a live \
                  series are no longer exported; also sum over the labels whose values change"

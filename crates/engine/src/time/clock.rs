@@ -1,12 +1,13 @@
-//! The clock that timers use: the CPU's time-stamp counter (the generic timer on ARM) if it is
-//! invariant and the operating system trusts it, and the system's monotonic clock otherwise.
+//! The clock that timers use. This is the CPU's time-stamp counter (the generic timer on ARM) if
+//! that counter ticks at a constant rate and the operating system trusts it. Otherwise it is the
+//! system's monotonic clock.
 //!
 //! Taking a timestamp is one instruction, and converting a span is one multiplication by the
 //! counter's rate, in nanoseconds per tick as 32.32 fixed point. The first histogram registration
-//! calibrates the rate against the system clock for about two milliseconds. Each snapshot measures
-//! the rate again, over the whole time since the calibration, so the error falls from about 50 ppm
-//! to below 1 ppm within seconds. No serializing instruction is used, so out-of-order execution may
-//! shift a timestamp by a few dozen cycles.
+//! calibrates the rate against the system clock for about two milliseconds. Each periodic snapshot
+//! measures the rate again, over an ever longer time, so the error falls from about 50 ppm to below
+//! 1 ppm within seconds. No serializing instruction is used, so out-of-order execution may shift a
+//! timestamp by a few dozen cycles.
 //!
 //! The two clocks diverge if a machine is suspended or paused, because only the counter keeps
 //! running. The counter may also reset when a machine migrates. Averaging over such an event would
@@ -80,7 +81,7 @@ const MIN_MEASUREMENT: Duration = Duration::from_millis(100);
 pub(crate) fn ticks() -> u64 {
     // Relaxed: the rate publishes no other data.
     match RATE.load(Ordering::Relaxed) {
-        0 => first_ticks(),
+        0 => calibrate_and_read(),
         SYSTEM_CLOCK_RATE => system_ns(),
         _ => counter(),
     }
@@ -107,7 +108,7 @@ fn to_ns(ticks: u64) -> u64 {
 
 #[cold]
 #[inline(never)]
-fn first_ticks() -> u64 {
+fn calibrate_and_read() -> u64 {
     calibrate();
     ticks()
 }
@@ -141,16 +142,17 @@ pub(crate) fn calibrate() {
     let _ = RATE.compare_exchange(0, rate, Ordering::Relaxed, Ordering::Relaxed);
 }
 
-/// Refines the rate over the whole time since the first measurement. Called after each cut.
+/// Refines the rate over the whole time since the first measurement. An engine's thread calls this
+/// after each periodic snapshot.
 pub(crate) fn refine() {
     static CALIBRATION: Mutex<Option<Calibration>> = Mutex::new(None);
     static CALLS: AtomicU64 = AtomicU64::new(1);
     if !counter_is_usable() {
         return;
     }
-    // Relaxed: the count publishes no other data. The operating system may find the counter
-    // unstable at any time, so every 64th call asks it again. Timers that are running during the
-    // switch then measure zero.
+    // The operating system may find the counter unstable at any time, so check again on every 64th
+    // call, and switch to the system clock if necessary. Timers that are running during the switch
+    // measure zero. Relaxed: `CALLS` publishes no other data.
     if CALLS.fetch_add(1, Ordering::Relaxed).is_multiple_of(64) && !os_trusts_counter() {
         return use_system_clock();
     }
@@ -222,8 +224,8 @@ impl Calibration {
 
 /// Returns the rate between two readings, or `None` if the counter did not advance.
 fn rate(from: Reading, to: Reading) -> Option<u64> {
-    let (ticks, span) =
-        (to.tick.wrapping_sub(from.tick), to.instant.saturating_duration_since(from.instant));
+    let ticks = to.tick.wrapping_sub(from.tick);
+    let span = to.instant.saturating_duration_since(from.instant);
     // A huge difference means that the subtraction wrapped, because the counter went backwards.
     let is_forward = ticks > 0 && ticks < 1 << 62;
     let rate = is_forward.then(|| ((span.as_nanos() << 32) / u128::from(ticks)) as u64)?;
@@ -237,14 +239,14 @@ fn reading() -> Reading {
     let sample = |_| {
         let before = counter();
         let instant = Instant::now();
-        let width = counter().wrapping_sub(before);
-        (width, Reading { tick: before.wrapping_add(width / 2), instant })
+        let ticks_taken = counter().wrapping_sub(before);
+        (ticks_taken, Reading { tick: before.wrapping_add(ticks_taken / 2), instant })
     };
-    (0..8).map(sample).min_by_key(|(width, _)| *width).expect("eight readings").1
+    (0..8).map(sample).min_by_key(|(ticks_taken, _)| *ticks_taken).expect("eight readings").1
 }
 
-/// The system's monotonic clock, or the clock that replaces it on this thread. Never zero,
-/// which callers use for "no time".
+/// Reads the system's monotonic clock, or the clock that replaces it on this thread, in
+/// nanoseconds. One is added, because callers use a timestamp of zero to mean "no time".
 #[inline(never)]
 fn system_ns() -> u64 {
     super::manual_time::TimerInstant::now().0.as_nanos() as u64 + 1
@@ -283,7 +285,8 @@ const USABLE: u64 = 2;
 
 /// Whether the CPU has a usable counter, and the operating system trusts it.
 fn counter_is_usable() -> bool {
-    // Relaxed: this is only a cache, because CPUID is slow under a hypervisor.
+    // The result is cached, because CPUID is slow under a hypervisor. Relaxed: the cache publishes
+    // no other data.
     match IS_USABLE.load(Ordering::Relaxed) {
         UNKNOWN => {
             // madsim simulates only the system clock, and calibration against it would never end.
@@ -305,15 +308,16 @@ fn counter_is_invariant() -> bool {
     cpuid(0x8000_0000).eax >= 0x8000_0007 && cpuid(0x8000_0007).edx & 1 << 8 != 0
 }
 
-/// The generic timer of ARM has a fixed rate, and these systems let applications read it.
+/// The generic timer of ARM has a fixed rate, and Linux and macOS let applications read it.
 #[cfg(any(tachometer_portable, not(target_arch = "x86_64")))]
 fn counter_is_invariant() -> bool {
     cfg!(all(target_arch = "aarch64", any(target_os = "linux", target_os = "macos")))
 }
 
-/// Returns whether this thread may read the counter (`PR_SET_TSC`) and Linux still lists it as a
-/// clock source, as Linux does unless it finds the counter unstable. This function must not
-/// allocate, because the application's allocator may use timers.
+/// Returns whether this thread may read the counter (see `PR_SET_TSC`), and the counter is still
+/// among the available clock sources. Linux removes an unstable counter from that list.
+///
+/// This function must not allocate, because the application's allocator may use timers.
 #[cfg(target_os = "linux")]
 fn os_trusts_counter() -> bool {
     use std::io::Read as _;
@@ -323,7 +327,7 @@ fn os_trusts_counter() -> bool {
     unsafe { libc::prctl(libc::PR_GET_TSC, &mut may_read) };
     let mut names = [0; 256];
     let length = std::fs::File::open(NAMES).and_then(|mut file| file.read(&mut names));
-    // If the list cannot be read, trust the CPU's claim.
+    // If the list cannot be read, assume that the counter is stable.
     may_read == libc::PR_TSC_ENABLE && length.map_or(true, |length| has_counter(&names[..length]))
 }
 
@@ -357,8 +361,8 @@ mod tests {
         );
     }
 
-    /// Simulates a 3 GHz counter that is read once per second. Returns whether each rate was
-    /// correct.
+    /// Simulates a 3 GHz counter that is read once per second. Returns, for each second, whether
+    /// the measured rate was a third of a nanosecond per tick.
     fn run(
         calibration: &mut Calibration,
         now: &mut Reading,
@@ -379,8 +383,8 @@ mod tests {
         let mut now = Reading { tick: 5, instant: Instant::now() };
         let (mut calibration, mut rate) = (Calibration::from(now), 0);
         assert_eq!(run(&mut calibration, &mut now, &mut rate, 100), [true; 100]);
-        // The machine was suspended, which the system clock does not count, or migrated to a host
-        // whose counter is much lower or higher.
+        // The counter jumps while the system clock does not. This happens if the machine is
+        // suspended (here for 10 ms, or an hour), or migrates to a host with a different counter.
         for tick in [
             now.tick + 30_000_000,
             now.tick + 3_600 * 3_000_000_000,
@@ -397,7 +401,8 @@ mod tests {
             run(&mut calibration, &mut now, &mut rate, 1);
         }
         assert_eq!(run(&mut calibration, &mut now, &mut rate, 100)[4..], [true; 96]);
-        // A badly wrong initial calibration, or a host whose counter has another rate.
+        // The rate also recovers if it is far off, as after a bad initial calibration or a
+        // migration to a host whose counter has another rate.
         rate *= 2;
         assert_eq!(run(&mut calibration, &mut now, &mut rate, 100)[2..], [true; 98]);
     }

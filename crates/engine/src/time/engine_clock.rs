@@ -45,7 +45,8 @@ fn read_system() -> Reading {
 
 /// Returns the time since the Unix epoch, as seen by engines that use the system clocks.
 pub fn unix_now() -> Duration {
-    // Each simulation has its own clocks, so their readings must not be compared.
+    // Under madsim, each simulation has its own clocks. Bypass the process-wide `SteadyClock`,
+    // which would compare readings from different simulations.
     Duration::from_nanos(if cfg!(madsim) { read_system().wall } else { steady().time(read_system) })
 }
 
@@ -130,6 +131,7 @@ impl Clock for ManualClock {
 #[derive(Debug)]
 pub(crate) enum EngineClock {
     System(SystemClock),
+    /// A manual clock, and the filter that removes the jumps of its wall time.
     Manual(ManualClock, SteadyClock),
 }
 
@@ -138,20 +140,20 @@ impl EngineClock {
         match manual {
             None => EngineClock::System(SystemClock::new()),
             Some(clock) => {
-                let time = SteadyClock::new(clock.read());
-                EngineClock::Manual(clock, time)
+                let steady_clock = SteadyClock::new(clock.read());
+                EngineClock::Manual(clock, steady_clock)
             }
         }
     }
 
-    /// Returns the number of wall clock jumps, and how many seconds the wall clock is ahead of this
-    /// one.
+    /// Returns the number of wall clock jumps, and how many seconds the wall clock is ahead of the
+    /// engine's time.
     pub(crate) fn jumps(&self) -> (u64, f64) {
-        let (jumps, offset) = match self {
+        let (jumps, offset_ns) = match self {
             EngineClock::System(_) => steady().jumps(),
-            EngineClock::Manual(_, time) => time.jumps(),
+            EngineClock::Manual(_, steady_clock) => steady_clock.jumps(),
         };
-        (jumps, offset as f64 / 1e9)
+        (jumps, offset_ns as f64 / 1e9)
     }
 }
 
@@ -159,8 +161,8 @@ impl Clock for EngineClock {
     fn now(&self) -> Moment {
         match self {
             EngineClock::System(clock) => clock.now(),
-            EngineClock::Manual(clock, time) => {
-                let unix = Duration::from_nanos(time.time(|| clock.read()));
+            EngineClock::Manual(clock, steady_clock) => {
+                let unix = Duration::from_nanos(steady_clock.time(|| clock.read()));
                 Moment { unix, ..clock.now() }
             }
         }

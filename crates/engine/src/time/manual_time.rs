@@ -24,7 +24,8 @@ thread_local! {
 
 struct InstalledClock {
     now: Box<dyn Fn() -> Moment>,
-    /// The number of samplers that were created under this clock.
+    /// The number of [samplers](crate::Sampler) that were created while this clock was in use. Each
+    /// sampler's seed is derived from this count.
     samplers: Cell<u64>,
 }
 
@@ -64,7 +65,7 @@ pub struct TimerClock(Rc<InstalledClock>);
 impl TimerClock {
     /// Makes the calling thread's timers read `now`, which returns the time since any fixed origin.
     ///
-    /// An adapter that exports a point in time treats that origin as the Unix epoch.
+    /// If an adapter records a point in time, it treats that origin as the Unix epoch.
     pub fn install(now: impl Fn() -> Duration + 'static) -> TimerClock {
         TimerClock::with_wall_time(move || {
             let elapsed = now();
@@ -119,11 +120,14 @@ impl ManualClock {
     }
 }
 
-/// Clears the countdowns of this thread's sampled timers, so that each of their calls takes the
-/// slow path, which checks for an installed clock.
+/// Makes this thread's sampled timers time every call.
+///
+/// A sampled timer has a countdown of the calls to skip, and checks for an installed clock only
+/// when the countdown is zero. This function therefore clears all countdowns.
 fn reset_sampled_timers() {
-    // Claim a shard before clearing. A shard that is claimed later could still hold the countdowns
-    // of a thread that has exited.
+    // The countdowns are in the thread's shard (its storage for recording), which `enter` claims if
+    // necessary. If the shard were claimed only later, it could still hold the countdowns of a
+    // thread that has exited.
     drop(Access::enter());
     for word in (0..).map_while(sampling_word) {
         // Relaxed: the word belongs to this thread. Checking before the store avoids writing to
@@ -158,8 +162,9 @@ pub(crate) fn sampler_seed() -> u64 {
         hasher.write_u64(number);
         return hasher.finish();
     }
-    // madsim serves this call from the simulation's generator. `RandomState` would also depend on
-    // the number of hash maps that the thread has created, including those of one-time setup.
+    // madsim implements `getentropy` with the simulation's seeded generator. `RandomState` is not
+    // repeatable there, because it also depends on the number of hash maps that the thread has
+    // created, including those of one-time setup.
     #[cfg(all(madsim, unix))]
     #[allow(unsafe_code)]
     {

@@ -7,7 +7,7 @@
 //! | Wall clock | Engine's time |
 //! |---|---|
 //! | Differs by more than [`CLOCK_TOLERANCE`] | Continues, and the jump is counted |
-//! | Has differed for [`CLOCK_PATIENCE`], or was unset (decades behind) until now | Follows it |
+//! | Has differed for [`CLOCK_PATIENCE`], or was unset (decades behind) until now | Follows the wall clock, as in the next two rows |
 //! | Is being followed, and is ahead | Steps forward immediately |
 //! | Is being followed, and is behind | Runs 0.1 % slow until they agree, or steps back if the gap exceeds [`CLOCK_SLEW`] |
 
@@ -37,9 +37,9 @@ pub(super) struct Reading {
 /// A wall clock that ignores short-lived jumps. Reading it also advances it.
 #[derive(Debug)]
 pub(crate) struct SteadyClock {
-    /// The engine's time minus the uptime.
+    /// The engine's time minus the uptime, in nanoseconds.
     uptime_offset: AtomicU64,
-    /// The wall clock minus the engine's time.
+    /// The wall clock minus the engine's time, in nanoseconds.
     wall_offset: AtomicI64,
     jumps: AtomicU64,
     last: Mutex<State>,
@@ -52,7 +52,7 @@ struct State {
     time: u64,
     /// The wall clock minus the engine's time at `reading`, in nanoseconds.
     wall_offset: i64,
-    /// The uptime since which `wall_offset` has been stable.
+    /// The uptime at the wall clock's last jump, or at the first reading, in nanoseconds.
     stable_since: u64,
 }
 
@@ -69,8 +69,8 @@ impl SteadyClock {
 
     /// Returns the current time in nanoseconds since the Unix epoch.
     pub(super) fn time(&self, read: impl Fn() -> Reading) -> u64 {
-        // Relaxed: each value is self-contained. If the lock is held, possibly by a thread that did
-        // not survive a fork, use the last known offset.
+        // Never wait for the lock, because its holder may be a thread that did not survive a fork.
+        // Use the last known offset instead. Relaxed: no atomic here publishes other data.
         let Ok(mut last) = self.last.try_lock() else {
             return read().uptime.wrapping_add(self.uptime_offset.load(Ordering::Relaxed));
         };
@@ -107,6 +107,7 @@ impl State {
             || self.time < MIN_PLAUSIBLE_TIME && MIN_PLAUSIBLE_TIME <= now.wall
         {
             self.time = match wall_offset.unsigned_abs() {
+                // The wall clock is slightly behind, so run slow instead of stepping back.
                 behind @ ..=SLEW_NS if wall_offset < 0 => {
                     self.time - behind.min(elapsed / SLEW_DIVISOR)
                 }
