@@ -23,9 +23,11 @@ static SIZES: Histogram = Histogram::new("alloc_bytes", "Sizes.").unit(Unit::Byt
 static BY_SIZE: EnumFamily<Counter, Size> = EnumFamily::new("alloc_by_size_total", "By size.");
 static BY_TEXT: Family<Counter, 1> = Family::new("alloc_by_text_total", "By text.", ["text"]);
 
+/// Whether the allocator records in the four metrics above, and counts in `ALLOCATIONS`.
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 static ALLOCATIONS: AtomicU64 = AtomicU64::new(0);
-/// Metrics for the test in which the allocator also reads a value.
+/// Metrics for the test in which the allocator also reads a value: a family that gains 0.5 for each
+/// allocation, a count of allocations, and a gauge that is set to that count.
 static READING_METRICS: OnceLock<(FloatFamily<FloatCounter>, UpDownCounter, Gauge)> =
     OnceLock::new();
 
@@ -66,6 +68,7 @@ unsafe impl GlobalAlloc for RecordingAllocator {
 #[global_allocator]
 static GLOBAL: RecordingAllocator = RecordingAllocator;
 
+/// Makes one allocation of each size from 1 to `times` bytes.
 fn allocate(times: usize) {
     for size in 0..times {
         drop(std::hint::black_box(vec![0_u8; size + 1]));
@@ -81,7 +84,9 @@ fn recording_works_in_the_global_allocator() {
         allocate(100);
         std::thread::spawn(|| allocate(100)).join().unwrap();
         let engine = test_support::manual_engine(Registry::global());
-        // While the counts are read, only the test harness can allocate, and at most twice.
+        // Returns the number of allocations according to each of the four metrics, followed by the
+        // allocator's own count. They can differ by two, because the test harness may allocate that
+        // often while they are read.
         let counts = || {
             IS_ENABLED.store(false, Relaxed);
             let now = engine.refresh();
@@ -98,7 +103,6 @@ fn recording_works_in_the_global_allocator() {
             IS_ENABLED.store(true, Relaxed);
             all
         };
-        // The first four counts come from metrics, and the last is the allocator's own count.
         let before = counts();
         assert!(before.iter().all(|count| (200..=before[4]).contains(count)), "{before:?}");
         let threads: Vec<_> = (0..4).map(|_| std::thread::spawn(|| allocate(1_000))).collect();
@@ -120,7 +124,8 @@ static SUMMARY: OnceLock<tachometer::Summary> = OnceLock::new();
 #[test]
 fn a_summary_works_in_the_allocator() {
     own_process(|| {
-        let (registry, settings) = (Registry::new(), tachometer::SummarySettings::new());
+        let registry = Registry::new();
+        let settings = tachometer::SummarySettings::new();
         let engine = manual_engine_with_clock(&registry, &ManualClock::at(Duration::ZERO));
         SUMMARY.set(registry.summary("size", "Sizes.", settings).unwrap()).unwrap();
         allocate(100);
@@ -129,7 +134,8 @@ fn a_summary_works_in_the_allocator() {
 }
 
 static EVERY_KIND_IS_ENABLED: AtomicBool = AtomicBool::new(false);
-static NEXT_POOL: AtomicU64 = AtomicU64::new(0);
+/// Selects the value of the label `pool` that `record_in_every_kind` uses.
+static CURRENT_POOL: AtomicU64 = AtomicU64::new(0);
 
 /// Records one allocation through every kind of handle, in series that are created and expire.
 fn record_in_every_kind(size: u64) {
@@ -149,7 +155,7 @@ fn record_in_every_kind(size: u64) {
     static STATE: StateSet<Size> = StateSet::new("state", "H.");
     static REFUSED: Family<Histogram, 1> = Family::new("not a name", "H.", ["pool"]);
 
-    let pool = [POOLS[NEXT_POOL.load(Relaxed) as usize % POOLS.len()]];
+    let pool = [POOLS[CURRENT_POOL.load(Relaxed) as usize % POOLS.len()]];
     let timer = TIMED.start();
     SIZES.at(pool).record(size);
     TRACED.at(pool).record_with_exemplar(size, [1; 16], [1; 8]);
@@ -180,7 +186,7 @@ fn every_kind_of_handle_works_in_the_allocator() {
         let clock = ManualClock::at(Duration::ZERO);
         let engine = manual_engine_with_clock(registry, &clock);
         for pool in 0..8 {
-            NEXT_POOL.store(pool, Relaxed);
+            CURRENT_POOL.store(pool, Relaxed);
             std::thread::scope(|scope| {
                 for _ in 0..THREADS {
                     scope.spawn(|| allocate(ALLOCATIONS_PER_THREAD as usize));
@@ -201,6 +207,7 @@ fn every_kind_of_handle_works_in_the_allocator() {
             now.histogram_with("sizes", &[("pool", pool)])
                 .map(|sizes_in_pool| sizes_in_pool.count())
         };
+        // Pool "d" was used last, and pool "a" has been idle for three rounds.
         assert!(in_pool("d").unwrap() >= THREADS * ALLOCATIONS_PER_THREAD);
         assert!(in_pool("a").is_err(), "the series has expired");
         assert_eq!(now.histogram("times_seconds").unwrap().mean(), Some(250e6));
@@ -212,7 +219,7 @@ static PANICS: Counter = Counter::new("panics_total", "Panics.");
 static SIGNALS: Counter = Counter::new("signals_total", "Signals.");
 static THREAD_EXITS: Counter = Counter::new("thread_ends_total", "Threads that ended.");
 
-/// Increments a counter when its thread exits.
+/// Adds its value to `THREAD_EXITS` when its thread exits.
 struct CountOnExit(Cell<u64>);
 
 impl Drop for CountOnExit {
@@ -241,8 +248,8 @@ fn recording_works_in_panic_hooks_signal_handlers_and_destructors() {
         let threads = (0..THREADS).map(|_| {
             std::thread::spawn(|| {
                 ON_EXIT.with(|end| end.0.set(2));
-                // SAFETY: the signal has a handler, which runs before `raise` returns. That is this
-                // thread's first update.
+                // The handler runs before `raise` returns, and makes this thread's first update.
+                // SAFETY: the signal has a handler.
                 unsafe { libc::raise(libc::SIGUSR1) };
                 panic!("for the hook");
             })
@@ -262,11 +269,13 @@ fn an_allocator_can_read_a_counter_and_record_in_a_float_family() {
         let registry = Registry::new();
         let metric = |name| registry.metric(name, "Allocations.");
         let floats = metric("halves_total").float_counter_family(&["size"]).unwrap();
-        let (live, peak) = (metric("live").up_down_counter(), metric("peak").gauge());
-        READING_METRICS.set((floats, live.unwrap(), peak.unwrap())).unwrap();
+        let live = metric("live").up_down_counter().unwrap();
+        let peak = metric("peak").gauge().unwrap();
+        READING_METRICS.set((floats, live, peak)).unwrap();
         let engine = test_support::manual_engine(&registry);
         allocate(5_000);
         let now = engine.refresh();
+        // Just over 900 of the allocations have at least 4,096 bytes, and each adds 0.5.
         assert!(now.float_counter_with("halves_total", &[("size", "large")]).unwrap() >= 450.0);
         assert!(now.gauge("peak").unwrap() >= 5_000.0);
     });

@@ -1,9 +1,10 @@
 //! Tests the engine's guarantees on real hardware, with the real kernel barrier and compiler:
 //!
-//! - Snapshots are causal cuts and groups are atomic (`tokens`, `groups`). Unlike the models in
-//!   `loom-tests`, these tests do not assume that the barrier works.
-//! - Nothing is lost or counted twice as threads start and exit (`conservation`, and the tests of
-//!   thread-local destructors).
+//! - Snapshots are causal: one that has an update also has every update that happened before it.
+//!   Groups are atomic. Unlike the models in `loom-tests`, these tests do not assume that the
+//!   barrier works.
+//! - Nothing is lost or counted twice as threads start and exit, even if they record from
+//!   thread-local destructors.
 //! - A thread that is stuck inside an update delays a reader by at most the cut timeout. The
 //!   affected snapshots are marked incomplete, and nothing is lost once the thread resumes.
 //! - Memory is bounded by the number of concurrent threads, however much they record.
@@ -11,8 +12,11 @@
 //! - Float metrics, reads through handles, and totals that pass between series are exact
 //!   (`totals`).
 //!
-//! `TACHOMETER_STRESS_SECONDS` sets the duration of `tokens` and `groups`. The default is three
-//! seconds.
+//! A *shard* is the storage in which one thread records, and a *cut* is the step of taking a
+//! snapshot that reads all shards.
+//!
+//! `TACHOMETER_STRESS_SECONDS` sets the duration of the tests that call `stress_time`. The default
+//! is three seconds.
 
 #[path = "stress/large_groups.rs"]
 mod large_groups;
@@ -30,7 +34,7 @@ use test_support::{causality, conservation, manual_engine, stress_time};
 /// Threads pass tokens to each other. No snapshot may show the receipt of a token without its
 /// sending.
 #[test]
-fn tokens() {
+fn snapshots_are_causal() {
     own_process(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
@@ -39,12 +43,13 @@ fn tokens() {
 }
 
 #[test]
-fn tokens_with_periodic_snapshots() {
+fn snapshots_are_causal_while_two_engines_take_periodic_snapshots() {
     own_process(|| {
         let registry = Registry::new();
         let builder = Engine::builder().registry(&registry).own_metrics(false);
         let engine = builder.interval(Duration::from_millis(1)).start().unwrap();
-        // A second registry's engine advances the same epoch.
+        // All engines of a process share the shards, so a second engine's cuts switch the buffers
+        // that the first engine reads.
         let other = Engine::builder().registry(&Registry::new()).interval(Duration::from_millis(1));
         let other = other.start().unwrap();
         causality::tokens(&engine, &registry, stress_time() / 2);
@@ -53,29 +58,32 @@ fn tokens_with_periodic_snapshots() {
 }
 
 #[test]
-fn groups() {
+fn groups_are_atomic() {
     own_process(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
-        causality::groups(&engine, &registry, 2, stress_time());
+        let threads = 2;
+        causality::groups(&engine, &registry, threads, stress_time());
     });
 }
 
 #[test]
-fn conservation() {
+fn nothing_is_lost_as_threads_start_and_exit() {
     own_process(|| {
         let registry = Registry::new();
         let builder = Engine::builder().registry(&registry).interval(Duration::from_millis(1));
         let engine = builder.start().unwrap();
-        let thread_lifetimes = if cfg!(debug_assertions) { 2_000 } else { 6_000 };
-        conservation::run(&engine, &registry, thread_lifetimes, 8, 150);
+        let total_threads = if cfg!(debug_assertions) { 2_000 } else { 6_000 };
+        let concurrency = 8;
+        let updates_per_thread = 150;
+        conservation::run(&engine, &registry, total_threads, concurrency, updates_per_thread);
     });
 }
 
-/// Repeats `step` on two threads, and meanwhile calls `check` `checks` times, with the number of
-/// steps that have finished.
+/// Repeats `step` on two threads, and meanwhile calls `check` with the number of finished steps.
+/// Returns the final number of steps.
 ///
-/// An optimized build checks ten times as often. Returns the final number of steps.
+/// `checks` is the number of calls to `check`. An optimized build makes ten times as many.
 fn while_running(checks: u32, step: &(dyn Fn() + Sync), mut check: impl FnMut(u64)) -> u64 {
     let (stop, finished) = (AtomicBool::new(false), AtomicU64::new(0));
     std::thread::scope(|scope| {
@@ -119,7 +127,7 @@ fn handles(registry: &Registry) -> Handles {
     }
 }
 
-/// Records when it is dropped, from a thread-local destructor.
+/// Updates every metric when it is dropped, which happens in a thread-local destructor.
 struct RecordOnDrop(Handles);
 
 impl Drop for RecordOnDrop {
@@ -150,8 +158,9 @@ fn destructors_of_thread_locals_still_count() {
         let handles = handles(&registry);
         let thread = std::thread::spawn(move || {
             // Destructors run in reverse order of registration, so this destructor runs after the
-            // engine's in half of the threads and before it in the others. A third of the threads
-            // have not recorded yet.
+            // engine's in the even threads and before it in the odd ones. The engine registers its
+            // destructor at a thread's first update. Every third thread makes no update until
+            // `RecordOnDrop` runs.
             if number % 2 == 0 && number % 3 != 0 {
                 handles.counter.inc();
             }
@@ -164,6 +173,7 @@ fn destructors_of_thread_locals_still_count() {
     }
     let now = engine.refresh();
     assert!(now.is_complete());
+    // Each destructor adds 11, and two thirds of the threads add 1 before they exit.
     assert_eq!(now.counter("count_total").unwrap(), 11 * THREADS + THREADS / 3 * 2);
     assert_eq!(now.up_down_counter("balance").unwrap(), -(THREADS as i64));
     assert_eq!(now.counter("by_place_total").unwrap(), THREADS);
@@ -190,7 +200,7 @@ fn a_group_that_outlives_its_threads_shard_still_counts() {
                 group.add(counter, 3);
                 group.record(histogram, 1 << (number % 50));
                 OPEN_GROUP.with(|cell| *cell.borrow_mut() = Some(group));
-                // Plain updates join the group.
+                // An update through the handle also joins the open group, which then adds 4 in all.
                 counter.inc();
             });
             thread.join().unwrap();
@@ -218,32 +228,34 @@ fn an_open_group_does_not_block_snapshots() {
         let engine = Engine::builder().registry(&registry).start().unwrap();
         let Handles { counter, histogram, .. } = handles(&registry);
         let other_counter = registry.counter("mine_total", "Of a thread that goes on.").unwrap();
-        let (open, opened) = mpsc::sync_channel(0);
-        let (close, closed) = mpsc::sync_channel::<()>(0);
+        // On each request, the holder takes one step: it alternately opens and closes a group.
+        let (report_step, finished_steps) = mpsc::sync_channel(0);
+        let (request_step, requests) = mpsc::sync_channel::<()>(0);
         let holder = std::thread::spawn(move || {
-            while closed.recv().is_ok() {
+            while requests.recv().is_ok() {
                 let group = group();
                 group.add(counter, 1);
-                open.send(()).unwrap();
-                closed.recv().unwrap();
+                report_step.send(()).unwrap();
+                requests.recv().unwrap();
                 group.record(histogram, 7);
                 group.add(counter, 1);
                 drop(group);
-                open.send(()).unwrap();
+                report_step.send(()).unwrap();
             }
         });
-        // Take one to three cuts while the group is open, so that it is opened in either buffer.
+        // Each cut switches between a shard's two buffers. Take one to three cuts per round, so
+        // that groups are opened in both buffers.
         for round in 1..=9 {
-            close.send(()).unwrap();
-            opened.recv().unwrap();
+            request_step.send(()).unwrap();
+            finished_steps.recv().unwrap();
             for cut in 0..1 + round % 3 {
                 other_counter.inc();
                 let now = engine.refresh();
                 assert!(!now.is_complete(), "round {round}, cut {cut}");
                 assert_eq!(now.moving_shards(), 1);
             }
-            close.send(()).unwrap();
-            opened.recv().unwrap();
+            request_step.send(()).unwrap();
+            finished_steps.recv().unwrap();
             // The first complete snapshot has every earlier update.
             let now = first_complete_snapshot(&engine);
             assert_eq!(now.counter("count_total").unwrap(), 2 * round, "the group must be atomic");
@@ -251,20 +263,18 @@ fn an_open_group_does_not_block_snapshots() {
             assert_eq!((values.count(), values.sum()), (round, 7 * u128::from(round)));
             assert_eq!((values.min(), values.max()), (Some(7), Some(7)));
         }
-        drop(close);
+        drop(request_step);
         holder.join().unwrap();
         let now = engine.stop();
-        assert_eq!(
-            now.counter("mine_total").unwrap(),
-            1 + (2..=9).map(|r| 1 + r % 3).sum::<u64>() + 1
-        );
+        let cuts_with_open_group: u64 = (1..=9).map(|round| 1 + round % 3).sum();
+        assert_eq!(now.counter("mine_total").unwrap(), cuts_with_open_group);
         let incomplete = now.counter("tachometer_incomplete_cuts_total").unwrap();
-        assert!(incomplete >= 18, "only {incomplete} incomplete cuts");
+        assert!(incomplete >= cuts_with_open_group, "only {incomplete} incomplete cuts");
     });
 }
 
-/// Returns the first complete snapshot. A thread that has just resumed may still be inside an
-/// update.
+/// Takes snapshots until one is complete. Several may be needed, because a thread that has just
+/// resumed may still be inside an update.
 fn first_complete_snapshot(engine: &Engine) -> std::sync::Arc<tachometer::Snapshot> {
     loop {
         let now = engine.refresh();
@@ -292,17 +302,20 @@ extern "C" fn suspend(_: libc::c_int) {
 fn install_suspend_handler() {
     let handler: extern "C" fn(libc::c_int) = suspend;
     // SAFETY: the handler does only what is async-signal-safe.
-    let before = unsafe { libc::signal(libc::SIGUSR1, handler as libc::sighandler_t) };
-    assert_ne!(before, libc::SIG_ERR);
+    let previous = unsafe { libc::signal(libc::SIGUSR1, handler as libc::sighandler_t) };
+    assert_ne!(previous, libc::SIG_ERR);
 }
 
-/// The interrupted thread's own count of its updates.
+/// The state that a test shares with the thread that it suspends.
 #[derive(Default)]
 struct Progress {
+    /// The thread's `pthread_t`, or 0 until it has started.
     thread: AtomicU64,
+    /// The number of histogram values that the thread has recorded.
     records: AtomicU64,
+    /// The number of groups that the thread has closed.
     groups: AtomicU64,
-    end: AtomicBool,
+    should_stop: AtomicBool,
 }
 
 /// A large value at the lower bound of its bucket. A torn update would make the sum wrong by 2⁶⁴.
@@ -320,7 +333,7 @@ fn a_thread_suspended_inside_an_update_loses_nothing() {
         let thread = std::thread::spawn(move || {
             // SAFETY: `pthread_self` has no preconditions.
             progress.thread.store(unsafe { libc::pthread_self() } as u64, Ordering::Release);
-            while !progress.end.load(Ordering::Relaxed) {
+            while !progress.should_stop.load(Ordering::Relaxed) {
                 for _ in 0..64 {
                     histogram.record(VALUE);
                     progress.records.fetch_add(1, Ordering::Release);
@@ -336,13 +349,13 @@ fn a_thread_suspended_inside_an_update_loses_nothing() {
         for _ in 0..150 {
             incomplete += u32::from(suspend_and_check(&engine, progress));
         }
-        progress.end.store(true, Ordering::Relaxed);
+        progress.should_stop.store(true, Ordering::Relaxed);
         thread.join().unwrap();
         assert!(incomplete > 0, "the thread was never suspended inside an update");
         let now = engine.stop();
         assert!(now.is_complete());
-        let (records, groups) =
-            (progress.records.load(Ordering::Acquire), progress.groups.load(Ordering::Acquire));
+        let records = progress.records.load(Ordering::Acquire);
+        let groups = progress.groups.load(Ordering::Acquire);
         let values = now.histogram("values").unwrap();
         assert_eq!(values.count(), records);
         assert_eq!(values.sum(), u128::from(records) * u128::from(VALUE));
@@ -355,9 +368,10 @@ fn a_thread_suspended_inside_an_update_loses_nothing() {
 /// Suspends the thread, checks the snapshots, and resumes it. Returns whether it was suspended
 /// inside an update.
 fn suspend_and_check(engine: &Engine, progress: &Progress) -> bool {
-    let before = progress.records.load(Ordering::Acquire);
+    // Let the thread run for a while, so that it is suspended at a different point each time.
+    let records_at_start = progress.records.load(Ordering::Acquire);
     while progress.thread.load(Ordering::Acquire) == 0
-        || progress.records.load(Ordering::Acquire) < before + 20_000
+        || progress.records.load(Ordering::Acquire) < records_at_start + 20_000
     {
         std::thread::yield_now();
     }
@@ -380,15 +394,15 @@ fn suspend_and_check(engine: &Engine, progress: &Progress) -> bool {
     while IS_SUSPENDED.load(Ordering::SeqCst) {
         std::thread::yield_now();
     }
-    let (records, groups) =
-        (progress.records.load(Ordering::Acquire), progress.groups.load(Ordering::Acquire));
-    let after = first_complete_snapshot(engine);
-    let values = after.histogram("values").unwrap();
+    let records = progress.records.load(Ordering::Acquire);
+    let groups = progress.groups.load(Ordering::Acquire);
+    let resumed = first_complete_snapshot(engine);
+    let values = resumed.histogram("values").unwrap();
     assert!(values.count() >= records, "{} of at least {records}", values.count());
     assert_eq!(values.sum(), u128::from(values.count()) * u128::from(VALUE));
-    assert!(after.counter("count_total").unwrap() >= groups);
-    let balance = after.up_down_counter("balance").unwrap();
-    assert_eq!(after.counter("count_total").unwrap() as i64, -balance, "groups must be atomic");
+    assert!(resumed.counter("count_total").unwrap() >= groups);
+    let balance = resumed.up_down_counter("balance").unwrap();
+    assert_eq!(resumed.counter("count_total").unwrap() as i64, -balance, "groups must be atomic");
     !first_snapshot.is_complete()
 }
 
@@ -438,7 +452,7 @@ fn short_lived_threads_do_not_accumulate_memory() {
     });
 }
 
-/// An optimized build makes a billion updates, which would take minutes in a debug build.
+/// Only an optimized build makes a billion updates, because a debug build would take minutes.
 #[test]
 #[cfg(target_os = "linux")]
 fn many_records_take_no_memory() {

@@ -1,5 +1,8 @@
 //! Preemption can delay a snapshot, but never makes it inconsistent. Only a stuck thread makes a
 //! snapshot incomplete.
+//!
+//! To take a snapshot, the engine waits for updates in progress and then reads the values of all
+//! threads. This step is called a *cut*. A thread is *stuck* if that wait times out.
 
 mod stress;
 
@@ -29,7 +32,8 @@ fn engine() -> Engine {
 fn snapshots_are_complete_with_more_busy_threads_than_cores() {
     own_process(|| {
         let engine = engine();
-        let (threads, period) = (many_threads(), histogram_period());
+        let threads = many_threads();
+        let period = histogram_period();
         let step: Step = &|number| {
             STARTED.inc();
             IN_FLIGHT.inc();
@@ -44,6 +48,8 @@ fn snapshots_are_complete_with_more_busy_threads_than_cores() {
             let finished = now.counter("finished_total").unwrap();
             let sizes = now.histogram("sizes").unwrap();
             assert_eq!(sizes.sum(), 7 * u128::from(sizes.count()));
+            // Each thread records one size per `period` steps, and may be in the middle of a step
+            // and of a period.
             assert!(sizes.count() * period <= started);
             assert!((sizes.count() + threads as u64) * period > finished);
             assert!(started - finished <= threads as u64);
@@ -59,7 +65,7 @@ fn snapshots_are_complete_with_more_busy_threads_than_cores() {
 }
 
 #[test]
-fn a_stuck_thread_gives_flagged_snapshots_with_all_finished_updates() {
+fn snapshots_with_a_stuck_thread_are_incomplete_but_have_all_finished_updates() {
     own_process(|| {
         let engine = engine();
         let stuck = OpenGroup::new(|group| group.add(&STARTED, 1), |group| group.add(&STARTED, 1));
@@ -113,8 +119,8 @@ fn series_expire_while_a_thread_is_stuck() {
     });
 }
 
-/// Stops the engine while one thread is stuck, after `cuts` snapshots were delayed by another
-/// thread that has since exited.
+/// Lets one thread delay `cuts` snapshots and exit. Then stops the engine while a second thread is
+/// stuck, and checks that the last snapshot has all updates of the first thread.
 fn stop_after_incomplete_cuts(cuts: usize) {
     let engine = engine();
     let exited = OpenGroup::new(

@@ -1,5 +1,8 @@
 //! The cost of a snapshot is proportional to the changes, and memory is released when series expire
 //! and threads exit.
+//!
+//! A *shard* is the storage in which one thread records. A *cut* is the step of taking a snapshot
+//! that reads the shards.
 
 use crate::support::allocator::heap_bytes;
 use std::sync::{Barrier, mpsc};
@@ -39,16 +42,16 @@ fn one_update_on_an_idle_thread_makes_one_cut_read_one_shard() {
     own_process(|| {
         const THREADS: usize = 16;
         let registry = Registry::new();
-        let (series, jobs) =
-            (histograms(&registry, 100), registry.counter("jobs_total", "Jobs.").unwrap());
+        let series = histograms(&registry, 100);
+        let jobs = registry.counter("jobs_total", "Jobs.").unwrap();
         let engine = manual_engine_with_own_metrics(&registry);
-        // A snapshot reports the value for the previous cut.
+        // Takes a snapshot, and returns the number of shards that the previous snapshot read.
         let shards_read = || engine.refresh().gauge("tachometer_shards_read").unwrap();
         thread::scope(|scope| {
             let (done, is_done) = mpsc::channel();
             let spawn = |_| {
-                let ((wake, woken), done, series, jobs) =
-                    (mpsc::channel(), done.clone(), &series, &jobs);
+                let (wake, woken) = mpsc::channel();
+                let (done, series, jobs) = (done.clone(), &series, &jobs);
                 scope.spawn(move || {
                     for histogram in series.iter() {
                         histogram.record(1_000);
@@ -66,11 +69,12 @@ fn one_update_on_an_idle_thread_makes_one_cut_read_one_shard() {
             engine.refresh();
             assert!(shards_read() >= THREADS as f64);
             refresh_until_idle(&engine);
-            // This thread records the engine's own metrics.
+            // This thread's shard is always read, because it records the engine's own metrics.
             assert_eq!(shards_read(), 1.0);
             for thread in &threads[..3] {
                 thread.send(()).unwrap();
                 is_done.recv().unwrap();
+                // Only the first cut reads the woken thread's shard, as the next snapshot reports.
                 assert_eq!([(); 4].map(|()| shards_read()), [1.0, 2.0, 1.0, 1.0]);
             }
         });
@@ -85,7 +89,8 @@ fn a_snapshot_does_not_allocate_for_unchanged_series() {
     own_process(|| {
         let [few, many] = [10, 2_000].map(|count| {
             let registry = Registry::new();
-            let (series, engine) = (histograms(&registry, count), manual_engine(&registry));
+            let series = histograms(&registry, count);
+            let engine = manual_engine(&registry);
             for histogram in series.iter() {
                 histogram.record(1_000);
             }
@@ -137,7 +142,9 @@ fn the_memory_of_ended_threads_is_returned() {
     own_process(|| {
         const THREADS: usize = 32;
         let registry = Registry::new();
-        let (series, engine) = (histograms(&registry, 200), manual_engine(&registry));
+        let series = histograms(&registry, 200);
+        let engine = manual_engine(&registry);
+        // Records 64 values, of eight magnitudes, in each histogram.
         let record = || {
             series
                 .iter()
@@ -145,9 +152,11 @@ fn the_memory_of_ended_threads_is_returned() {
         };
         record();
         refresh_until_idle(&engine);
-        let (before, barrier) = (resident(), Barrier::new(THREADS + 1));
+        let before = resident();
+        let barrier = Barrier::new(THREADS + 1);
         let full = thread::scope(|scope| {
-            // Each thread uses both of its buffers.
+            // A shard has two buffers, and each cut switches between them. Each thread records
+            // twice, with a cut between the two waits, so that it uses both buffers.
             let run = || {
                 for _ in 0..2 {
                     record();
@@ -173,6 +182,7 @@ fn the_memory_of_ended_threads_is_returned() {
         eprintln!("resident bytes: {before} before, {full} with all threads, {after} after");
         assert!(after < before.midpoint(full), "at least half must be returned");
         let count = engine.refresh().histogram("values").unwrap().count();
+        // Each spawned thread called `record` twice, and this thread called it once.
         assert_eq!(count, (2 * THREADS as u64 + 1) * 200 * 64);
     });
 }

@@ -1,4 +1,7 @@
-//! Gauges are part of the cut, and of groups.
+//! Gauges have the same guarantees as other metrics. A snapshot that has an update also has every
+//! update that happened before it, and it has either all updates of a group or none.
+//!
+//! A *cut* is the step of taking a snapshot that reads the recorded values.
 
 use crate::support::{OpenGroup, Step, check_while_busy, snapshot_during};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,7 +17,7 @@ fn engine(registry: &Registry) -> Engine {
     Engine::builder().registry(registry).interval(NEVER).start().unwrap()
 }
 
-/// Gauges that are registered far apart, so that a cut reads them at different times.
+/// Registers gauges with unused gauges between them, so that a cut reads them at different times.
 fn spread_gauges<const N: usize>(registry: &Registry, names: [&str; N]) -> [Gauge; N] {
     names.map(|name| {
         for number in 0..100 {
@@ -25,7 +28,9 @@ fn spread_gauges<const N: usize>(registry: &Registry, names: [&str; N]) -> [Gaug
     })
 }
 
-/// Checks the values of series that one thread raises by one in the given order.
+/// Checks the values of series that one thread repeatedly raises by one, in the given order: no
+/// series may be ahead of an earlier one, or more than one behind. Always returns `true`, so that
+/// `check_while_busy` counts the snapshot as checked.
 fn check_order(values: &[f64]) -> bool {
     assert!(values.is_sorted_by(|a, b| a >= b), "{values:?}");
     assert!(values[0] - values[values.len() - 1] <= 1.0, "{values:?}");
@@ -40,7 +45,8 @@ fn gauges<const N: usize>(now: &Snapshot, names: [&str; N]) -> [f64; N] {
 fn gauges_of_one_thread_keep_their_order() {
     own_process(|| {
         let registry = Registry::new();
-        // One pair is updated in the order of registration, and one in the opposite order.
+        // `committed` is updated after `appended`, which is the opposite of their registration
+        // order, and before `applied`, which matches it.
         let [committed, appended, applied] =
             spread_gauges(&registry, ["committed", "appended", "applied"]);
         let step: Step = &|index| {
@@ -48,7 +54,8 @@ fn gauges_of_one_thread_keep_their_order() {
             committed.add(1.0);
             applied.set(index as f64);
         };
-        let (engine, order) = (engine(&registry), ["appended", "committed", "applied"]);
+        let engine = engine(&registry);
+        let order = ["appended", "committed", "applied"];
         let steps =
             check_while_busy(&engine, &[step], SNAPSHOTS, |now| check_order(&gauges(now, order)));
         assert_eq!(gauges(&engine.stop(), order), [steps[0] as f64; 3]);
@@ -146,7 +153,7 @@ fn register() -> &'static Registry {
     Registry::global()
 }
 
-/// Checks that the series that a group raises together are equal, and returns their value.
+/// Checks that `ENTRIES`, `COMMITTED` and `APPLIED` are equal, and returns their value.
 fn check_equal(now: &Snapshot) -> f64 {
     let entries = now.counter("entries_total").unwrap() as f64;
     assert!(now.is_complete());
@@ -159,7 +166,8 @@ fn gauges_in_the_groups_of_a_busy_thread_change_together() {
     own_process(|| {
         let engine = engine(register());
         let step: Step = &|index| {
-            let (group, set) = (group(), SETTERS[index as usize % 3]);
+            let group = group();
+            let set = SETTERS[index as usize % 3];
             set(&group, &APPLIED, index as f64);
             group.add(&ENTRIES, 1);
             set(&group, &COMMITTED, index as f64);
@@ -175,12 +183,14 @@ fn gauges_in_a_group_that_spans_a_cut_change_together() {
         let engine = manual_engine(register());
         for (set, index) in SETTERS.into_iter().cycle().zip(1..=12) {
             let value = f64::from(index);
-            let last = move |group: &Group| {
+            let before_closing = move |group: &Group| {
                 group.add(&ENTRIES, 1);
                 set(group, &COMMITTED, value);
             };
-            let open = || OpenGroup::new(move |group| set(group, &APPLIED, value), last);
+            let open = || OpenGroup::new(move |group| set(group, &APPLIED, value), before_closing);
             let opens_before_the_cut = index <= 6;
+            // The cut waits for `first`. In the later rounds, `first` is empty, and the group with
+            // the updates opens during that wait.
             let first = if opens_before_the_cut { open() } else { OpenGroup::empty() };
             check_equal(&snapshot_during(&engine, || {
                 let second = (!opens_before_the_cut).then(open);

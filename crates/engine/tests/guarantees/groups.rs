@@ -1,5 +1,7 @@
-//! Groups are causal, for messages that are received inside them and for messages that are sent
-//! inside them.
+//! Snapshots stay causal when a message is sent or received inside a group. Here the messages are
+//! jobs, so a snapshot must never show a job as finished unless it also shows the job as started.
+//!
+//! A *cut* is the step of taking a snapshot that waits for open groups and reads the values.
 
 use crate::support::{OpenGroup, Step, check_while_busy, snapshot_during};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -42,7 +44,8 @@ fn finish_in(group: &Group) {
     group.add(&FINISHED, 1);
 }
 
-/// The ways to finish a job while a group is open.
+/// The ways to finish a job while a group is open: through that group, through the handles, or
+/// through a nested group.
 const FINISHERS: [fn(&Group); 3] = [finish_in, |_| finish(), |_| finish_in(&group())];
 
 /// Checks that no job has finished without having started, and returns the number of finished ones.
@@ -56,7 +59,8 @@ fn check(now: &Snapshot) -> u64 {
     finished
 }
 
-/// Also checks that the updates of a finished job are in the snapshot together.
+/// Like [`check`], and also checks that the snapshot has all or none of the updates that finish a
+/// job.
 fn check_no_partial_job(now: &Snapshot) {
     assert_eq!(check(now), now.histogram("sizes").unwrap().count());
 }
@@ -134,6 +138,7 @@ impl Queue {
         self.0.load(Ordering::Relaxed) == 0
     }
 
+    /// Takes a job. Returns `false` if there is none.
     fn receive(&self) -> bool {
         self.0
             .fetch_update(Ordering::Acquire, Ordering::Relaxed, |jobs| jobs.checked_sub(1))
@@ -142,7 +147,8 @@ impl Queue {
 }
 
 /// Passes jobs from `client` to two workers that receive them inside groups. The queue stays short,
-/// so that a single extra job is detected.
+/// so that a snapshot with even one finished job too many fails the check. Only snapshots for which
+/// `should_check` returns `true` are checked.
 fn check_busy_workers(client: fn(&Queue), should_check: fn(&Snapshot) -> bool) {
     let engine = Engine::builder().registry(register()).interval(NEVER).start().unwrap();
     let queue = Queue::default();
@@ -161,6 +167,7 @@ fn check_busy_workers(client: fn(&Queue), should_check: fn(&Snapshot) -> bool) {
     check_while_busy(&engine, &[client, worker, worker], 40, |now| {
         should_check(now) && {
             check_no_partial_job(now);
+            // Count the snapshot as checked only if more jobs have finished since the last one.
             std::mem::replace(&mut finished, check(now)) < finished
         }
     });

@@ -1,14 +1,16 @@
 //! The guarantees of the recording core, tested through the public API. Each guarantee has its own
 //! module.
 //!
-//! Cuts and shards belong to the process, so every test runs in a process of its own.
+//! All engines of a process read the same per-thread storage, so tests would disturb each other.
+//! Tests that depend on that storage therefore run in a process of their own.
 #![cfg(target_os = "linux")]
 
 mod consistency;
 mod cost;
 mod gauges;
 mod groups;
-// The portable back end allocates pages while it records, and reserves no address space.
+// The next two modules do not apply to the portable back end, which allocates pages while it
+// records and reserves no address space.
 #[cfg(not(tachometer_portable))]
 mod never_waits;
 #[cfg(not(tachometer_portable))]

@@ -1,5 +1,8 @@
-//! Updating an existing series on a prepared thread takes no lock, does not allocate and makes no
-//! system call. Each test checks this in the situation that its name describes.
+//! On a thread that has called `prepare_thread`, updating an existing series takes no lock, does
+//! not allocate and makes no system call.
+//!
+//! Most tests make their updates in *rounds* on a [`Recorder`], a sandboxed thread that fails the
+//! test if it allocates or makes a system call.
 
 use crate::support::allocator::with_allocation_hook;
 use crate::support::sandbox::Recorder;
@@ -17,10 +20,12 @@ use test_support::loopback::NEVER;
 use test_support::{counting, manual_engine, manual_engine_with_clock, own_process};
 
 const IDLE: Duration = Duration::from_secs(60);
+const WITH_ENGINE: bool = true;
+const WITHOUT_ENGINE: bool = false;
 
 tachometer::labels! { enum Role("role") { Follower = "follower", Leader = "leader" } }
 
-/// Returns a family with the series `known`, created on a thread other than the recorder.
+/// Returns a family that already has the series `known`, so that the recorder need not create it.
 fn family<M: Metric>(registry: &Registry, name: &str, limit: usize) -> Family<M, 1> {
     let metric = registry.metric(name, "By client.").limit(limit).expire_after(IDLE);
     let family: Family<M, 1> = metric.family(["client"]).unwrap();
@@ -28,7 +33,8 @@ fn family<M: Metric>(registry: &Registry, name: &str, limit: usize) -> Family<M,
     family
 }
 
-/// Runs at least `rounds` rounds in the sandbox. Returns their number and the last snapshot.
+/// Runs at least `rounds` rounds on a [`Recorder`]. If `with_engine` is set, an engine takes
+/// snapshots meanwhile. Returns the actual number of rounds, and the last snapshot.
 fn record(
     registry: &Registry,
     with_engine: bool,
@@ -46,7 +52,7 @@ fn record(
     (recorder.finish(), engine.unwrap_or_else(|| manual_engine(registry)).stop())
 }
 
-fn every_kind_of_update(with_engine: bool) {
+fn check_every_kind_of_update(with_engine: bool) {
     static STEPS: Counter = Counter::new("steps_total", "Steps.");
     STEPS.register().unwrap();
     let registry = Registry::global();
@@ -89,6 +95,8 @@ fn every_kind_of_update(with_engine: bool) {
         outer.record(&sizes, value);
         group().set(&level, 3.0);
     });
+    // Each round calls `update` twice, which records six sizes and three times per call. The group
+    // adds one more step and one more size.
     assert_eq!(last.counter("steps_total").unwrap(), 3 * rounds);
     assert_eq!(last.up_down_counter("balance").unwrap(), -2 * rounds as i64);
     assert_eq!(last.gauge("level").unwrap(), 3.0);
@@ -103,17 +111,19 @@ fn every_kind_of_update(with_engine: bool) {
 }
 
 #[test]
-fn every_kind_of_update_with_an_engine() {
-    own_process(|| every_kind_of_update(true));
+fn no_kind_of_update_waits_with_an_engine() {
+    own_process(|| check_every_kind_of_update(WITH_ENGINE));
 }
 
 #[test]
-fn every_kind_of_update_without_an_engine() {
-    own_process(|| every_kind_of_update(false));
+fn no_kind_of_update_waits_without_an_engine() {
+    own_process(|| check_every_kind_of_update(WITHOUT_ENGINE));
 }
 
-/// Records enough values to fill the thread's journal, so that they also go to buckets.
-fn every_magnitude(with_engine: bool, histograms: usize, rounds: u64) {
+/// Records one value per round in each histogram, cycling through the 64 powers of two. A thread
+/// first appends values to a buffer, and counts them in buckets once that is full. The callers
+/// record enough values to cover both ways.
+fn check_every_magnitude(with_engine: bool, histograms: usize, rounds: u64) {
     let registry = Registry::new();
     let metric = |id: usize| registry.metric("values", "Values.").label("id", id.to_string());
     let all: Vec<_> = (0..histograms).map(|id| metric(id).histogram().unwrap()).collect();
@@ -128,21 +138,25 @@ fn every_magnitude(with_engine: bool, histograms: usize, rounds: u64) {
 }
 
 #[test]
-fn every_magnitude_in_many_histograms_with_an_engine() {
-    own_process(|| every_magnitude(true, 20, 60 * 64));
+fn values_of_every_magnitude_never_wait_with_an_engine() {
+    let (histograms, rounds) = (20, 60 * 64);
+    own_process(|| check_every_magnitude(WITH_ENGINE, histograms, rounds));
 }
 
 #[test]
-fn every_magnitude_in_many_histograms_without_an_engine() {
-    own_process(|| every_magnitude(false, 400, 4 * 64));
+fn values_of_every_magnitude_never_wait_without_an_engine() {
+    let (histograms, rounds) = (400, 4 * 64);
+    own_process(|| check_every_magnitude(WITHOUT_ENGINE, histograms, rounds));
 }
 
 #[test]
-fn series_that_are_registered_after_the_thread_was_prepared() {
+fn series_that_are_registered_after_the_thread_was_prepared_never_wait() {
     own_process(|| {
         let registry = Registry::new();
         let late = Arc::new(OnceLock::<Vec<(Counter, Histogram)>>::new());
-        let (shared, mut is_done) = (late.clone(), false);
+        let shared = late.clone();
+        let mut is_done = false;
+        // Updates each series once, in the first round after they have been registered.
         let recorder = Recorder::start(move |_| {
             for (counter, histogram) in shared.get().filter(|_| !is_done).into_iter().flatten() {
                 counter.inc();
@@ -167,14 +181,14 @@ fn series_that_are_registered_after_the_thread_was_prepared() {
 }
 
 #[test]
-fn unknown_labels_of_a_full_family() {
+fn unknown_labels_of_a_full_family_never_wait() {
     own_process(|| {
         let registry = Registry::new();
         let requests: Family<Counter, 1> = family(&registry, "requests_total", 1);
         // The first label that does not fit registers the overflow series.
         requests.at(["first"]).add(0);
         let labels: Vec<_> = (0..500).map(|number| format!("client-{number}")).collect();
-        let (rounds, last) = record(&registry, false, 1_000, move |number| {
+        let (rounds, last) = record(&registry, WITHOUT_ENGINE, 1_000, move |number| {
             requests.at([&labels[number as usize % labels.len()]]).inc();
             requests.at(["known"]).inc();
         });
@@ -187,7 +201,7 @@ fn unknown_labels_of_a_full_family() {
 /// The main thread pauses at each of its allocations, inside the registry's locks, until the
 /// recorder has completed a round.
 #[test]
-fn a_known_label_while_other_series_are_added_and_expire() {
+fn a_known_label_never_waits_while_other_series_are_added_and_expire() {
     own_process(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE));
         let engine = manual_engine_with_clock(&registry, &clock);
@@ -200,12 +214,12 @@ fn a_known_label_while_other_series_are_added_and_expire() {
             clock.advance(2 * IDLE);
             engine.refresh()
         };
-        // Enough to make the family's table grow and shrink.
+        // Add enough series to make the family's table grow and shrink.
         (0..200).for_each(update_client);
         assert_eq!(snapshot().len(), 201);
-        let paused = recorder.clone();
+        let hook_recorder = recorder.clone();
         let last = with_allocation_hook(
-            move || paused.wait_for_rounds(1),
+            move || hook_recorder.wait_for_rounds(1),
             || {
                 update_client(200);
                 registry.counter("other_total", "Other.").unwrap();
@@ -223,7 +237,7 @@ fn a_known_label_while_other_series_are_added_and_expire() {
 }
 
 #[test]
-fn a_known_label_that_is_about_to_expire() {
+fn a_known_label_that_is_about_to_expire_never_waits() {
     own_process(|| {
         static SHOULD_UPDATE: AtomicBool = AtomicBool::new(false);
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE));
@@ -252,7 +266,8 @@ static LAST_SIGNAL: Gauge = Gauge::new("last_signal", "The last signal.");
 static HANDLED: AtomicU64 = AtomicU64::new(0);
 static HANDLER_ALLOCATIONS: AtomicU64 = AtomicU64::new(0);
 
-/// Runs `raise_signals` with a handler for `SIGUSR1` that records. No thread is prepared.
+/// Runs `raise_signals` with a handler for `SIGUSR1` that records, and checks that the handler lost
+/// no update and did not allocate. The interrupted threads have not called `prepare_thread`.
 fn check_signal_handler(raise_signals: impl FnOnce()) {
     extern "C" fn handle(signal: i32) {
         let before = counting::count();
@@ -281,12 +296,12 @@ fn check_signal_handler(raise_signals: impl FnOnce()) {
 /// The allocation counter does not see the C library's own allocations, but such an allocation
 /// would deadlock here.
 #[test]
-fn a_first_update_in_a_signal_handler_that_interrupts_malloc() {
-    let interrupt_a_thread = |signal| {
+fn a_first_update_never_waits_in_a_signal_handler_that_interrupts_malloc() {
+    let interrupt_a_thread = |already_handled| {
         static IS_ALLOCATING: AtomicBool = AtomicBool::new(false);
         IS_ALLOCATING.store(false, Ordering::SeqCst);
         let thread = thread::spawn(move || {
-            while HANDLED.load(Ordering::SeqCst) == signal {
+            while HANDLED.load(Ordering::SeqCst) == already_handled {
                 IS_ALLOCATING.store(true, Ordering::SeqCst);
                 black_box(Vec::<u8>::with_capacity(5_000));
             }
@@ -302,8 +317,9 @@ fn a_first_update_in_a_signal_handler_that_interrupts_malloc() {
 }
 
 #[test]
-fn a_first_update_in_a_signal_handler_that_interrupts_a_registration() {
-    // Each thread is interrupted at a different allocation, until all have been covered.
+fn a_first_update_never_waits_in_a_signal_handler_that_interrupts_a_registration() {
+    // Registers a metric on a new thread, and raises a signal at the allocation with the given
+    // index. Returns `false` if the registration made too few allocations to reach that index.
     let interrupt_at = |allocation: u64| {
         let thread = thread::spawn(move || {
             let allocations_so_far = AtomicU64::new(0);

@@ -1,4 +1,5 @@
-//! Reserved memory is excluded from core dumps, and leaves enough of a small address space free.
+//! The memory that the engine reserves is excluded from core dumps. It also leaves the application
+//! enough room in a small address space.
 
 use std::sync::Barrier;
 use std::thread;
@@ -13,6 +14,7 @@ fn mapped_bytes() -> (u64, u64) {
         let mut words = line.split_whitespace();
         match words.next() {
             Some("Size:") => size = 1024 * words.next().unwrap().parse::<u64>().unwrap(),
+            // The flag `dd` means "do not dump".
             Some("VmFlags:") if words.any(|flag| flag == "dd") => excluded += size,
             Some("VmFlags:") => dumped += size,
             _ => {}
@@ -21,14 +23,14 @@ fn mapped_bytes() -> (u64, u64) {
     (dumped, excluded)
 }
 
-/// Checks that `work` reserves address space, and that core dumps grow by less than 4 MiB, which
-/// allows for its heap allocations.
+/// Checks that `work` reserves more than 4 MiB that core dumps exclude. The memory that they
+/// include must grow by less than 4 MiB, which allows for heap allocations.
 fn check_excluded<T>(work: impl FnOnce() -> T) -> T {
-    let before = mapped_bytes();
+    let (dumped_before, excluded_before) = mapped_bytes();
     let result = work();
-    let after = mapped_bytes();
-    assert!(after.0 < before.0 + (4 << 20), "{before:?} before, {after:?} after");
-    assert!(after.1 > before.1 + (4 << 20), "{before:?} before, {after:?} after");
+    let (dumped, excluded) = mapped_bytes();
+    assert!(dumped < dumped_before + (4 << 20), "{dumped_before} before, {dumped} after");
+    assert!(excluded > excluded_before + (4 << 20), "{excluded_before} before, {excluded} after");
     result
 }
 
@@ -43,8 +45,10 @@ fn reserved_memory_is_left_out_of_core_dumps() {
         });
         let record = || (0..64).for_each(|bit| sizes.record(1 << bit));
         thread::scope(|scope| scope.spawn(|| check_excluded(record)).join().unwrap());
-        // The memory of the ended thread stays excluded from core dumps after it is returned.
-        let (engine, excluded) = (manual_engine(&registry), mapped_bytes().1);
+        // After a few snapshots, the engine returns the exited thread's memory to the system. Its
+        // address range must stay excluded from core dumps.
+        let engine = manual_engine(&registry);
+        let (_, excluded) = mapped_bytes();
         for _ in 0..6 {
             drop(engine.refresh());
         }
@@ -62,6 +66,8 @@ fn two_thousand_threads_leave_half_of_a_39_bit_address_space() {
         let sizes = registry.histogram("sizes", "Sizes.").unwrap();
         let shared = virtual_bytes().saturating_sub(before);
         let barrier = Barrier::new(THREADS + 1);
+        // The main thread measures the address space between each pair of waits: before and after
+        // the first update, which gives each thread its own storage (its shard).
         let run = || {
             barrier.wait();
             barrier.wait();
@@ -74,7 +80,7 @@ fn two_thousand_threads_leave_half_of_a_39_bit_address_space() {
             for _ in 0..THREADS {
                 let builder = thread::Builder::new().stack_size(128 << 10);
                 if let Err(error) = builder.spawn_scoped(scope, run) {
-                    // Unwinding would wait for the threads at the barrier.
+                    // A panic would hang: the scope would join threads that wait at the barrier.
                     eprintln!("cannot start {THREADS} threads: {error}");
                     std::process::exit(1);
                 }

@@ -1,4 +1,5 @@
-//! Scopes that register the same bundle share what they have in common.
+//! Many scopes with the same metrics take little memory, because they share their definitions and
+//! labels. The tests use one scope for each of many Raft groups.
 
 use crate::support::allocator::heap_bytes;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use test_support::own_process;
 
 const GROUPS: usize = 200;
 
-fn group(registry: &Registry, id: usize) -> (RaftMetrics, [PeerMetrics; 2]) {
+fn register_group(registry: &Registry, id: usize) -> (RaftMetrics, [PeerMetrics; 2]) {
     let raft =
         RaftMetrics::register(&registry.scope([("group", id.to_string())]).unwrap()).unwrap();
     let peers = ["2", "3"].map(|peer| raft.peer(peer));
@@ -29,13 +30,15 @@ fn start(registry: &Registry) -> Engine {
 #[cfg_attr(tachometer_portable, ignore = "the heap also holds the shared storage")]
 fn a_raft_group_takes_under_50_kb_even_after_it_was_exported() {
     own_process(|| {
-        let (registry, before) = (Registry::new(), heap_bytes());
+        let registry = Registry::new();
+        let before = heap_bytes();
         let engine = start(&registry);
-        let _groups: Vec<_> = (0..GROUPS).map(|id| group(&registry, id)).collect();
+        let _groups: Vec<_> = (0..GROUPS).map(|id| register_group(&registry, id)).collect();
         for _ in 0..3 {
             drop(engine.refresh());
         }
         let now = engine.refresh();
+        // None of these ways to read the labels may leave a copy of them in each series.
         TextEncoder::new().encode(&now, &mut Vec::new());
         OpenMetricsEncoder::new().encode(&now, &mut Vec::new());
         ProtobufEncoder::new().encode(&now, &mut Vec::new());
@@ -51,9 +54,9 @@ fn a_raft_group_takes_under_50_kb_even_after_it_was_exported() {
 fn snapshots_share_the_series_of_the_groups_that_have_not_changed() {
     let registry = Registry::new();
     let engine = start(&registry);
-    let _groups: Vec<_> = (0..GROUPS).map(|id| group(&registry, id)).collect();
+    let _groups: Vec<_> = (0..GROUPS).map(|id| register_group(&registry, id)).collect();
     let before = engine.refresh();
-    group(&registry, GROUPS);
+    register_group(&registry, GROUPS);
     let after = engine.refresh();
     let addresses = |snapshot: &tachometer::Snapshot| -> std::collections::HashSet<usize> {
         let families = &snapshot.columns().layout.families;
@@ -66,8 +69,9 @@ fn snapshots_share_the_series_of_the_groups_that_have_not_changed() {
             .map(|series_entry| std::ptr::from_ref(series_entry).addr())
             .collect()
     };
-    // A layout stores its series in chunks of at most 128, and copies only the chunks that change.
-    // The new series are inserted at four positions, one for each kind of error.
+    // A snapshot lists its series in chunks of at most 64, and copies only the chunks that change.
+    // The new series are inserted at four positions, one for each kind of error. Allow for two
+    // chunks at each position.
     let copied = addresses(&before).difference(&addresses(&after)).count();
     assert!((1..=4 * 128).contains(&copied), "{copied} of {}", addresses(&before).len());
 }

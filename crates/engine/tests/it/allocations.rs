@@ -1,6 +1,9 @@
 //! After a thread's first update of each kind, recording does not allocate. This covers new bucket
-//! ranges, timers, groups, exemplars, family lookups and threads without a shard. Reading the
-//! latest snapshot and encoding with a warm encoder do not allocate either.
+//! ranges, timers, groups, exemplars and family lookups. It also holds if the thread has no storage
+//! of its own (a *shard*), or if the memory reserved for its shard (the *arena*) is full.
+//!
+//! Reading the latest snapshot does not allocate either. Nor does a *warm* encoder, which has
+//! already encoded the same series.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -56,7 +59,7 @@ impl Metrics {
         }
     }
 
-    fn scalars(&self, n: u64) {
+    fn update_scalars(&self, n: u64) {
         self.counter.inc();
         self.counter.add(n);
         self.up_down.add(-(n as i64));
@@ -65,7 +68,7 @@ impl Metrics {
         assert_eq!(self.gauge.value(), (n >> 16) as f64 + 1.0);
     }
 
-    fn values(&self, n: u64) {
+    fn record_values(&self, n: u64) {
         for histogram in &self.histograms {
             histogram.record(n);
             histogram.record_n(n, 3);
@@ -73,14 +76,14 @@ impl Metrics {
         }
     }
 
-    fn batches(&self, n: u64) {
+    fn record_batches(&self, n: u64) {
         for histogram in &self.histograms {
             histogram.record_all(&[n, 1, n / 3]);
             group().record_all(histogram, &[n, n / 2]);
         }
     }
 
-    fn exemplars(&self, n: u64) {
+    fn record_exemplars(&self, n: u64) {
         for histogram in &self.histograms {
             histogram.record_with_exemplar(n, [1; 16], [2; 8]);
             group().record_with_exemplar(histogram, n, [3; 16], [4; 8]);
@@ -89,7 +92,7 @@ impl Metrics {
         self.sizes.at(["node-1"]).record_with_exemplar(n, [7; 16], [8; 8]);
     }
 
-    fn timers(&self) {
+    fn run_timers(&self) {
         let one_in = NonZeroU32::new(3).unwrap();
         for histogram in &self.histograms {
             drop(histogram.start());
@@ -102,7 +105,7 @@ impl Metrics {
         }
     }
 
-    fn families(&self, n: u64) {
+    fn update_families(&self, n: u64) {
         self.colors.at(Color::Red).inc();
         self.colors.at(Color::Blue).add(n);
         self.shades.at((Color::Blue, Background::White)).record(n);
@@ -113,7 +116,7 @@ impl Metrics {
         self.levels.at(["node-1"]).set(n as f64);
     }
 
-    fn groups(&self, n: u64) {
+    fn update_in_groups(&self, n: u64) {
         let outer = group();
         outer.add(&self.counter, n);
         outer.add_signed(&self.up_down, -1);
@@ -122,22 +125,23 @@ impl Metrics {
         let inner = group();
         inner.record(&self.histograms[2], n);
         drop(inner);
-        // Plain calls join the group.
+        // Updates through the handles also join the open group.
         self.counter.inc();
         self.histograms[0].record(n);
         self.peers.at(["node-1", "vote"]).inc();
     }
 
-    /// Checks each kind of update with small values, then with values of every magnitude.
+    /// Makes each kind of update once. Then checks that repeating it does not allocate, with small
+    /// values or with values of every magnitude.
     fn check(&self) {
         let steps: [(&str, &dyn Fn(u64)); 7] = [
-            ("scalars", &|n| self.scalars(n)),
-            ("values", &|n| self.values(n)),
-            ("batches", &|n| self.batches(n)),
-            ("exemplars", &|n| self.exemplars(n)),
-            ("timers", &|_| self.timers()),
-            ("families", &|n| self.families(n)),
-            ("groups", &|n| self.groups(n)),
+            ("scalars", &|n| self.update_scalars(n)),
+            ("values", &|n| self.record_values(n)),
+            ("batches", &|n| self.record_batches(n)),
+            ("exemplars", &|n| self.record_exemplars(n)),
+            ("timers", &|_| self.run_timers()),
+            ("families", &|n| self.update_families(n)),
+            ("groups", &|n| self.update_in_groups(n)),
         ];
         for (name, step) in steps {
             step(1);
@@ -155,7 +159,7 @@ fn recording_does_not_allocate() {
     let engine = manual_engine(&metrics.registry);
     assert!(allocations(|| drop(std::hint::black_box(Box::new(1)))) == 1, "the allocator counts");
     for _ in 0..3 {
-        // Use new threads, which reuse shards, with cuts in between.
+        // Use new threads, which reuse shards, with snapshots in between.
         std::thread::scope(|scope| {
             scope.spawn(|| metrics.check()).join().unwrap();
         });
@@ -222,18 +226,18 @@ fn assert_warm_encoder_does_not_allocate(encoder: &mut dyn Encoder) {
     }
     let engine = manual_engine(&metrics.registry);
     let mut body = Vec::with_capacity(1 << 20);
-    metrics.exemplars(1);
+    metrics.record_exemplars(1);
     // Warm up with the largest number of buckets that the test will use.
     for round in 0..5u64 {
-        metrics.values(round << 40);
+        metrics.record_values(round << 40);
     }
     encoder.encode(&engine.refresh(), &mut body);
     let cold = body.clone();
     assert!(cold.len() > 40_000, "too little output: {} bytes", cold.len());
     for round in 1..5u64 {
-        metrics.values(round << 40);
-        metrics.scalars(round << 40);
-        metrics.exemplars(round << 40);
+        metrics.record_values(round << 40);
+        metrics.update_scalars(round << 40);
+        metrics.record_exemplars(round << 40);
         metrics.gauge.set(1.0 / round as f64);
         let now = engine.refresh();
         body.clear();
@@ -245,7 +249,7 @@ fn assert_warm_encoder_does_not_allocate(encoder: &mut dyn Encoder) {
 #[test]
 fn reading_the_latest_snapshot_does_not_allocate() {
     let metrics = Metrics::new();
-    metrics.scalars(5);
+    metrics.update_scalars(5);
     let engine = manual_engine(&metrics.registry);
     engine.refresh();
     drop(engine.snapshot());

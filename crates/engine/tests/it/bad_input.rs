@@ -1,6 +1,6 @@
-//! Invalid names, conflicting definitions, invalid bounds, panicking callbacks and unusual text.
-//! Each error states the problem, its location and the remedy, and the scrape response always stays
-//! valid.
+//! Tests bad input: invalid names, conflicting definitions, invalid bounds, panicking callbacks and
+//! unusual text. Each error must state the problem, its location and the remedy, and the scrape
+//! response (the *page*) must always stay valid.
 
 use tachometer::limits::{MAX_BUCKETS, MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use tachometer::{Buckets, Counter, Engine, Error, Family, Histogram, Precision, Registry, Unit};
@@ -90,6 +90,7 @@ fn duplicate_labels_are_rejected() {
 #[test]
 fn a_name_must_end_in_the_suffix_of_its_unit() {
     let registry = Registry::new();
+    // Without a unit, a name may end in any suffix, even one that histograms use for their samples.
     for suffix in ["_bucket", "_count", "_sum"] {
         registry.histogram(&format!("size{suffix}"), "Sizes.").unwrap();
         registry.counter(&format!("alone{suffix}"), "Of no histogram.").unwrap();
@@ -164,6 +165,7 @@ fn a_histogram_reserves_its_sample_names() {
         let error =
             registry.histogram("size", "Sizes.").expect_err("one of its sample names is taken");
         assert!(matches!(&error, Error::Conflict { existing, .. } if existing.contains(&name)));
+        // `parse` panics if the page is invalid.
         page::parse(&page_of(&manual_engine(&registry)));
     }
 }
@@ -180,9 +182,9 @@ fn a_series_cannot_be_registered_in_two_ways() {
     let error = metric().enum_family::<Counter, Color>().unwrap_err();
     assert!(matches!(&error, Error::Conflict { .. }), "{error}");
     assert!(error.to_string().contains("some series registered individually"), "{error}");
-    let keys = || registry.metric("by_peer_total", "By peer.");
-    keys().family::<Counter, 1>(["peer"]).unwrap();
-    let error = keys().family::<Counter, 1>(["node"]).unwrap_err();
+    let by_peer = || registry.metric("by_peer_total", "By peer.");
+    by_peer().family::<Counter, 1>(["peer"]).unwrap();
+    let error = by_peer().family::<Counter, 1>(["node"]).unwrap_err();
     let text = error.to_string();
     assert!(text.contains("[\"peer\"]") && text.contains("[\"node\"]"), "{text}");
     // Two variants with the same text would export two series under one name.
@@ -218,8 +220,8 @@ fn invalid_bucket_bounds_are_rejected() {
         let text = error.to_string();
         assert!(text.contains("size") && text.contains(reason), "{text}");
     }
-    let none = registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[]));
-    none.histogram().unwrap().record(3);
+    let without_bounds = registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[]));
+    without_bounds.histogram().unwrap().record(3);
     let samples = page::parse(&page_of(&manual_engine(&registry)));
     assert_eq!(page::value(&samples, "size_bucket", &[("le", "+Inf")]), Some("1"));
 }
@@ -270,6 +272,7 @@ fn unusual_label_values_and_help_texts_are_escaped() {
     for (index, text) in unusual_texts().iter().enumerate() {
         family.at([text, text]).add(index as u64 + 1);
         let help = format!("{text} is a \"help\" \\ with\na new line");
+        // Keep at most 900 characters, to stay within the limit on the length of a help text.
         let short =
             &help[..help.len().min(help.char_indices().nth(900).map_or(usize::MAX, |c| c.0))];
         let name = format!("helped_{index}");
@@ -280,11 +283,11 @@ fn unusual_label_values_and_help_texts_are_escaped() {
     for (index, text) in unusual_texts().iter().enumerate() {
         let labels = [("text", text.as_str()), ("again", text.as_str())];
         // A label with an empty value is not exported.
-        let (both, first) =
+        let (counter_labels, gauge_labels) =
             if text.is_empty() { (&[][..], &[][..]) } else { (&labels[..], &labels[..1]) };
         let count = (index + 1).to_string();
-        assert_eq!(page::value(&samples, "texts_total", both), Some(&*count), "{text:?}");
-        assert_eq!(page::value(&samples, &format!("helped_{index}"), first), Some("0.5"));
+        assert_eq!(page::value(&samples, "texts_total", counter_labels), Some(&*count), "{text:?}");
+        assert_eq!(page::value(&samples, &format!("helped_{index}"), gauge_labels), Some("0.5"));
     }
     assert_eq!(samples.len(), 2 * unusual_texts().len(), "unexpected samples");
     // Label values that differ only in where they are split are different series.
@@ -323,6 +326,8 @@ fn panicking_and_non_finite_callbacks_are_exported_safely() {
     std::panic::set_hook(original_hook);
     assert!(now.gauge("panics").unwrap().is_nan());
     assert_eq!(now.gauge("works").unwrap(), 1.5);
+    // Gauge callbacks run after a snapshot has read the counters, so the fourth snapshot shows the
+    // effects of only three calls.
     assert_eq!(now.counter("tachometer_callback_panics_total").unwrap(), 3);
     assert_eq!(now.counter("from_a_callback_total").unwrap(), 3);
     let mut text = Vec::new();

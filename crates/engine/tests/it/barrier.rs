@@ -1,6 +1,9 @@
-//! The engine stays correct without `membarrier`, and reports which mode it uses. The tests cover a
-//! process that is configured to use fences, a sandbox that forbids `membarrier` from the start,
-//! and one that forbids it later, which makes the engine fall back to fences.
+//! The engine stays correct without `membarrier`, and reports which mode it uses.
+//!
+//! A snapshot normally synchronizes with recording threads through Linux's `membarrier` system
+//! call. In the alternative mode, each update executes a memory fence. The tests cover a process
+//! that is configured to use fences, a sandbox that forbids `membarrier` from the start, and a
+//! sandbox that forbids it later, which makes the engine fall back to fences.
 //!
 //! The mode is process-wide, so each test runs in its own process.
 #![cfg(target_os = "linux")]
@@ -16,13 +19,15 @@ fn fast_engine(registry: &Registry) -> Engine {
     Engine::builder().registry(registry).interval(Duration::from_millis(1)).start().unwrap()
 }
 
-/// Checks all guarantees of a cut, and that the engine reports the fence mode.
+/// Checks that the engine reports the fence mode, and that its guarantees hold: snapshots are
+/// causal, groups are atomic, and no update is lost.
 fn check_fence_mode() {
     let registry = Registry::new();
     let engine = fast_engine(&registry);
     assert_eq!(barrier_mode(), Mode::Fence);
     causality::tokens(&engine, &registry, stress_time() / 3);
-    causality::groups(&engine, &registry, 2, stress_time() / 3);
+    let group_threads = 2;
+    causality::groups(&engine, &registry, group_threads, stress_time() / 3);
     let samples = page::parse(&page_of(&engine));
     let info = page::value(&samples, "tachometer_info", &[("barrier", "fence")]);
     assert_eq!(info, Some("1"), "the mode must be exported");
@@ -33,7 +38,8 @@ fn check_fence_mode() {
     }
     assert!(engine.refresh().histogram("sampled").unwrap().count() > 0);
     let registry = Registry::new();
-    conservation::run(&fast_engine(&registry), &registry, 200, 4, 100);
+    let (threads, concurrency, rounds) = (200, 4, 100);
+    conservation::run(&fast_engine(&registry), &registry, threads, concurrency, rounds);
 }
 
 #[test]
@@ -88,7 +94,8 @@ fn losing_membarrier_after_startup_falls_back_to_fences() {
     let logged = test_support::process::stderr_of(|| {
         let registry = Registry::new();
         let metrics = conservation::Metrics::new(&registry);
-        // The next cut must run on this thread, which is in the sandbox.
+        // A manual engine takes snapshots on this thread, so the first call to `refresh` after
+        // `forbid_membarrier` is the one that finds the system call gone.
         let engine = test_support::manual_engine_with_own_metrics(&registry);
         let mut random = Random::new(1);
         let mut expected_totals = conservation::record(&metrics, &mut random, 1_000);
@@ -97,8 +104,8 @@ fn losing_membarrier_after_startup_falls_back_to_fences() {
         expected_totals.check(&before_sandbox);
         forbid_membarrier(libc::EPERM);
         expected_totals.add(conservation::record(&metrics, &mut random, 10));
-        let after = engine.refresh();
-        assert!(after.is_complete());
+        let in_sandbox = engine.refresh();
+        assert!(in_sandbox.is_complete());
         assert_eq!(barrier_mode(), Mode::Fence);
         std::thread::scope(|scope| {
             let threads: Vec<_> = (0..3)
@@ -131,6 +138,8 @@ fn forbid_membarrier(error: i32) {
     let statement = |code, k| libc::sock_filter { code, jt: 0, jf: 0, k };
     let syscall_number_offset = 0; // in `struct seccomp_data`
     let call = libc::SYS_membarrier as u32;
+    // Load the number of the system call. If it is `membarrier`, return `error`. Otherwise skip one
+    // instruction (`jf: 1`) and allow the call.
     let mut filter = [
         statement((libc::BPF_LD | libc::BPF_W | libc::BPF_ABS) as u16, syscall_number_offset),
         libc::sock_filter {

@@ -1,4 +1,7 @@
 //! A callback that blocks stops neither snapshots nor shutdown.
+//!
+//! A callback either computes a gauge, or is a *collector*, which is registered with
+//! `before_snapshots` and runs before each snapshot.
 
 use crate::degraded::problems;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -7,7 +10,8 @@ use std::time::Duration;
 use tachometer::{Engine, Registry};
 use test_support::loopback::wait_until;
 
-/// An engine with threads that takes snapshots only on request.
+/// Starts an engine that takes snapshots only on request. Unlike a manual engine, it has threads on
+/// which to run callbacks.
 fn engine(registry: &Registry) -> Engine {
     Engine::builder().registry(registry).interval(Duration::from_secs(3_600)).start().unwrap()
 }
@@ -79,6 +83,7 @@ fn many_blocked_callbacks_of_one_metric_leave_threads_for_others() {
     let engine = engine(&registry);
     let _gate_guard = gate.lock.write().unwrap();
     wait_until("the other gauge", || engine.refresh().gauge("z") == Ok(2.0));
+    // Once four callbacks of one metric are blocked, the engine skips the metric's other callbacks.
     wait_until("the calls", || gate.calls.load(SeqCst) >= 4);
     engine.refresh();
     assert_eq!(gate.calls.load(SeqCst), 4);
@@ -87,13 +92,14 @@ fn many_blocked_callbacks_of_one_metric_leave_threads_for_others() {
 #[test]
 fn a_callback_that_is_always_too_slow_shows_its_previous_value() {
     let registry = Registry::new();
-    let (permit, permits) = std::sync::mpsc::channel();
-    let permits = std::sync::Mutex::new(permits);
-    let read = move || permits.lock().unwrap().recv().unwrap_or(0.0);
+    // Each call of the callback blocks until the test sends it a value.
+    let (sender, receiver) = std::sync::mpsc::channel();
+    let receiver = std::sync::Mutex::new(receiver);
+    let read = move || receiver.lock().unwrap().recv().unwrap_or(0.0);
     registry.metric("slow", "Slow.").gauge_from(read).unwrap();
     let engine = engine(&registry);
     assert!(engine.refresh().gauge("slow").unwrap().is_nan());
-    permit.send(3.0).unwrap();
+    sender.send(3.0).unwrap();
     wait_until("the late value", || engine.refresh().gauge("slow") == Ok(3.0));
 }
 

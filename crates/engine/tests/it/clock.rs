@@ -1,4 +1,7 @@
 //! The engine's time ignores short wall clock jumps and follows lasting ones.
+//!
+//! A jump is followed once it has lasted for `CLOCK_PATIENCE`. If the wall clock is then at most
+//! `CLOCK_SLEW` behind, the engine's time runs 0.1 % slow instead of stepping back.
 
 use std::time::Duration;
 use tachometer::limits::{CLOCK_PATIENCE, CLOCK_SLEW};
@@ -30,8 +33,8 @@ impl App {
         self.engine.refresh().unix_time()
     }
 
-    /// Returns the number of jumps and the clock's offset in seconds, as the next snapshot reports
-    /// them.
+    /// Takes a snapshot, and returns the number of jumps and how many seconds the wall clock is
+    /// ahead of the engine's time.
     fn jumps_and_offset(&self) -> (u64, f64) {
         let now = self.engine.refresh();
         let offset = now.gauge("tachometer_clock_off_seconds").unwrap();
@@ -43,6 +46,7 @@ impl App {
 fn a_short_jump_is_ignored_and_counted() {
     let app = start_app(START);
     assert_eq!(app.snapshot_time_after(SECOND), START + SECOND);
+    // Each round makes two jumps: one away from the true time, by at least an hour, and one back.
     for (jumps, wall) in [(1, START + 2 * DAY), (3, START - HOUR)] {
         let before = app.engine.snapshot().unix_time();
         app.clock.set_wall(wall);
@@ -77,12 +81,14 @@ fn a_clock_that_was_never_set_is_followed_at_once() {
 fn a_small_step_back_is_absorbed_without_distorting_rates() {
     let app = start_app(START);
     app.clock.set_wall(START - CLOCK_SLEW);
-    let (mut last, mut elapsed) = (START, 0);
-    while last != START - CLOCK_SLEW + elapsed * SECOND {
+    let (mut last, mut elapsed_secs) = (START, 0);
+    while last != START - CLOCK_SLEW + elapsed_secs * SECOND {
         let now = app.snapshot_time_after(100 * SECOND);
         assert!(now - last >= Duration::from_millis(99_900), "rates are at most 0.1 % off");
-        (last, elapsed) = (now, elapsed + 100);
-        assert!(elapsed * SECOND < 9 * HOUR, "the clocks do not converge");
+        last = now;
+        elapsed_secs += 100;
+        // At 0.1 %, absorbing the 30 seconds of `CLOCK_SLEW` takes 8 hours and 20 minutes.
+        assert!(elapsed_secs * SECOND < 9 * HOUR, "the clocks do not converge");
     }
 }
 

@@ -1,4 +1,5 @@
-//! Reading handles, timers that do not borrow, label slices, and the names that Prometheus allows.
+//! Tests the conveniences of handles: reading their values, owned timers, timed futures, label
+//! values in a slice, and histograms of durations whose names have no unit.
 
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
@@ -6,10 +7,10 @@ use tachometer::{Counter, Family, Histogram, Registry, Unit};
 use test_support::manual_engine;
 
 #[test]
-fn handles_read_back_before_and_after_a_snapshot() {
+fn handles_return_their_totals_before_and_after_a_snapshot() {
     let registry = Registry::new();
-    let (sent, open) =
-        (registry.counter("sent", "S.").unwrap(), registry.up_down_counter("open", "O.").unwrap());
+    let sent = registry.counter("sent", "S.").unwrap();
+    let open = registry.up_down_counter("open", "O.").unwrap();
     let wait = registry.histogram("wait_seconds", "W.").unwrap();
     let record = || {
         sent.add(3);
@@ -52,6 +53,7 @@ fn each_timer_records_once_unless_it_is_discarded() {
 fn a_future_is_timed_from_its_first_poll_until_it_ends() {
     let wait = Registry::new().histogram("wait_seconds", "W.").unwrap();
     let context = &mut Context::from_waker(Waker::noop());
+    // A future that is never polled records nothing. One that is cancelled after a poll does.
     drop(wait.time_future(async {}));
     let mut cancelled = Box::pin(wait.time_future(std::future::pending::<()>()));
     assert!(cancelled.as_mut().poll(context).is_pending());
@@ -63,7 +65,7 @@ fn a_future_is_timed_from_its_first_poll_until_it_ends() {
 }
 
 #[test]
-fn a_timed_future_is_stored_once() {
+fn timing_a_future_adds_only_a_constant_to_its_size() {
     async fn work() {
         let buffer = [0_u8; 10_000];
         std::future::pending::<()>().await;
@@ -72,6 +74,7 @@ fn a_timed_future_is_stored_once() {
     let wait = Registry::new().histogram("wait_seconds", "W.").unwrap();
     let timed = wait.time_future(wait.time_future(wait.time_future(work())));
     let (plain, timed) = (size_of_val(&work()), size_of_val(&timed));
+    // Allow 128 bytes for each of the three wrappers, which is far less than a copy of the future.
     assert!(timed <= plain + 3 * 128, "{plain} bytes became {timed}");
 }
 

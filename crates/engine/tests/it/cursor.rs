@@ -1,4 +1,5 @@
-//! Cursors: what started, changed, reset or ended between two snapshots.
+//! Tests `Cursor`, which tells a reader which series have started, changed, reset or ended since
+//! the last snapshot that the reader delivered.
 
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,11 +30,14 @@ fn series_of(layout: &Layout) -> BTreeMap<(String, Labels), Identity> {
 
 #[derive(Clone, Debug)]
 enum Operation {
+    /// Records a value (the second field) in the counter and the histogram of a key (the first).
     Record(u8, u64),
+    /// Unregisters the counter and the histogram of a key.
     Remove(u8),
     /// A snapshot that the reader does not see.
     Skip,
-    /// The reader gets a snapshot and loses the series whose bit is set. `None` loses all of them.
+    /// The reader sends a snapshot. The series at position `n` is lost on the way if bit `n % 8` is
+    /// set. With `None`, the whole snapshot is lost.
     Send(Option<u8>),
 }
 
@@ -55,8 +59,9 @@ proptest! {
         ..ProptestConfig::default()
     })]
 
-    /// Consecutive snapshots use the layout's list of changes, and the cursor compares the layouts
-    /// otherwise.
+    /// This covers both ways in which a cursor matches series. For consecutive snapshots it uses
+    /// the later one's list of changes, and after a skipped snapshot it may have to compare all
+    /// series.
     #[test]
     fn delivered_increases_add_up_to_the_values(
         operations in prop::collection::vec(operation(), 1..60),
@@ -64,7 +69,8 @@ proptest! {
         let registry = Registry::new();
         let engine = manual_engine(&registry);
         let mut handles = BTreeMap::<u8, (Counter, Histogram)>::new();
-        let (mut cursor, mut increase) = (Cursor::new(Tracked::Values), HistogramIncrease::default());
+        let mut cursor = Cursor::new(Tracked::Values);
+        let mut increase = HistogramIncrease::default();
         // The receiver's total for each series, and the series in the last snapshot that it
         // received.
         let mut totals = std::collections::HashMap::new();
@@ -94,7 +100,8 @@ proptest! {
                 Operation::Send(lost) => lost,
             };
             let snapshot = engine.refresh();
-            let (columns, diff) = (snapshot.columns(), cursor.diff(&snapshot));
+            let columns = snapshot.columns();
+            let diff = cursor.diff(&snapshot);
             let live = series_of(&columns.layout);
 
             let ended = diff.ended().iter().map(|ended| {
@@ -149,7 +156,8 @@ fn a_change_of_constant_labels_does_not_reset_a_series() {
     cursor.advance(&engine.refresh());
     counter.add(4);
     let mut outgoing = Outgoing::new([("a".to_owned(), "b".to_owned())].into());
-    let (labelled, _) = outgoing.of(&engine.refresh(), &Default::default(), false);
+    let is_final = false;
+    let (labelled, _) = outgoing.of(&engine.refresh(), &Default::default(), is_final);
     let diff = cursor.diff(&labelled);
     assert_eq!(diff.counter(0), CounterIncrease { change: Change::Increased, from: 3, to: 7 });
     let flags = diff.ended().iter().map(|ended| (ended.is_replaced, ended.is_renamed));
@@ -159,9 +167,13 @@ fn a_change_of_constant_labels_does_not_reset_a_series() {
 #[test]
 fn a_float_counter_is_counted_once_through_nan_resets_and_interruptions() {
     let registry = Registry::new();
-    let (engine, mut table) = (manual_engine(&registry), Table::new(&registry, Origin::Collected));
-    let (mut deltas, mut series_only) =
-        (Cursor::new(Tracked::Values), Cursor::new(Tracked::Series));
+    let engine = manual_engine(&registry);
+    // A table publishes values that were counted outside the engine.
+    let mut table = Table::new(&registry, Origin::Collected);
+    let mut deltas = Cursor::new(Tracked::Values);
+    let mut series_only = Cursor::new(Tracked::Series);
+    // Sets the counter to `value`. Returns whether its increase counts from the previous value
+    // rather than from zero, and that increase.
     let mut step = |table: &mut Table, value: f64| {
         let (key, kind) = (SeriesKey::new("n_total", &[]), Kind::FloatCounter);
         let describe = || (Definition::new("n_total", "", kind, Unit::None), Vec::new());
@@ -171,6 +183,7 @@ fn a_float_counter_is_counted_once_through_nan_resets_and_interruptions() {
         let snapshot = engine.refresh();
         let at = snapshot.columns().layout.families[0].series[0].value;
         let increase = deltas.diff(&snapshot).float_counter(at);
+        // A cursor that retains no values always reports the whole value.
         assert_eq!(
             series_only.diff(&snapshot).float_counter(at).amount().to_bits(),
             value.to_bits()
@@ -183,6 +196,7 @@ fn a_float_counter_is_counted_once_through_nan_resets_and_interruptions() {
     assert_eq!(step(&mut table, 2.0), (true, 1.5));
     assert_eq!(step(&mut table, f64::NAN), (true, 0.0));
     assert_eq!(step(&mut table, 2.25), (true, 0.25));
+    // Remove the series, as after a failed poll. The next step resumes it.
     table.interrupt(|_| {});
     assert_eq!(step(&mut table, 3.0), (true, 0.75));
     assert_eq!(step(&mut table, 1.0), (false, 1.0));

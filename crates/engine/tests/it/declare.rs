@@ -1,4 +1,5 @@
-//! Bundle declarations: types, labels, sections, panels and alerts.
+//! Tests the declarations that `bundle!` generates. A *bundle* is a struct of related metrics, and
+//! its *declaration* describes their types and labels, their dashboard panels and their alerts.
 
 #![allow(dead_code, reason = "the bundles here are declared, not recorded through")]
 
@@ -68,6 +69,7 @@ fn a_declaration_has_types_labels_and_sections() {
     assert_eq!(tables.panel().unit, PanelUnit::BytesPerSecond);
     assert_eq!((state.panel().kind, state.panel().states.len()), (PanelKind::Timeline, 2));
     let panel = wait.panel();
+    // The panel plots the expression of `StoreSlow`, and then the three defaults for a histogram.
     assert_eq!(
         (panel.kind, panel.unit, panel.targets.len()),
         (PanelKind::Heatmap, PanelUnit::Seconds, 4)
@@ -85,9 +87,10 @@ fn a_declaration_has_types_labels_and_sections() {
 #[test]
 fn an_expression_with_another_unit_gets_a_separate_panel() {
     let orders = StoreMetrics::declaration_as("orders_");
-    let panels = orders.series()[3].panels();
+    let wait = &orders.series()[3];
+    let panels = wait.panels();
     let [main, rates, counts] = panels.as_slice() else { panic!("{panels:?}") };
-    assert_eq!(*main, orders.series()[3].panel());
+    assert_eq!(*main, wait.panel());
     let text = |panel: &Panel| -> Vec<String> {
         panel.targets.iter().map(|target| target.expression("1h")).collect()
     };
@@ -161,6 +164,7 @@ fn a_bundle_is_registered_with_all_settings_and_names_of_its_declaration() {
     }
     assert_eq!(registry.bundles(), [MixedMetrics::declaration_as("other_").into()]);
     let now = test_support::manual_engine(&registry).refresh();
+    // The family is limited to one peer, so the second peer of each of the two groups overflows.
     let overflow = [("kind", "rpc"), ("overflow", "true")];
     assert_eq!(now.counter_with("other_calls_total", &overflow).unwrap(), 2);
     assert_eq!(now.gauge("other:level").unwrap(), 3.0);

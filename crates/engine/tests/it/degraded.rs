@@ -1,5 +1,8 @@
 //! Degraded monitoring: a problem is logged when it starts and when it ends, and is listed while it
 //! lasts.
+//!
+//! Problems are reported through a *condition*, which is created with the message to log when its
+//! problem ends.
 
 use std::time::Duration;
 use tachometer::limits::{DEGRADATION_QUIET, DEGRADATION_RELAPSE};
@@ -11,15 +14,18 @@ use test_support::{manual_engine_with_clock, own_process};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-fn engine() -> (Engine, ManualClock) {
+fn start_engine() -> (Engine, ManualClock) {
     let clock = ManualClock::at(Duration::from_secs(1_000));
     (manual_engine_with_clock(&Registry::new(), &clock), clock)
 }
 
+/// Returns the descriptions of the engine's current problems.
 pub fn problems(engine: &Engine) -> Vec<String> {
     engine.handle().degradations().into_iter().map(|degradation| degradation.what).collect()
 }
 
+/// Runs `body` in a child process, and returns the messages that it logs. Returns `None` in the
+/// child itself.
 fn log_lines_of(body: impl FnOnce()) -> Option<Vec<String>> {
     let text = stderr_of(body)?;
     Some(
@@ -30,7 +36,8 @@ fn log_lines_of(body: impl FnOnce()) -> Option<Vec<String>> {
 #[test]
 fn a_lasting_problem_is_logged_twice_and_listed_in_between() {
     let lines = log_lines_of(|| {
-        let ((engine, clock), (other, _)) = (engine(), engine());
+        let (engine, clock) = start_engine();
+        let (other, _) = start_engine();
         let disk = engine.handle().condition(Part::History, "written again");
         disk.clear();
         for attempt in 1..=100 {
@@ -53,15 +60,17 @@ fn a_lasting_problem_is_logged_twice_and_listed_in_between() {
 #[test]
 fn a_flapping_problem_stays_listed_until_a_quiet_period_has_passed() {
     let lines = log_lines_of(|| {
-        let (engine, clock) = engine();
+        let (engine, clock) = start_engine();
         let target = engine.handle().condition(Part::Push, "up");
         for round in 0..1_000 {
             target.raise(Level::Warn, "down");
             clock.advance(SECOND);
             target.clear();
+            // The first time, the problem ends at once. After it has returned, it stays listed.
             assert_eq!(problems(&engine).len(), usize::from(round > 0));
             clock.advance(SECOND);
         }
+        // It ends `2 * DEGRADATION_QUIET` after the last `clear`, which was one second ago.
         clock.advance(2 * DEGRADATION_QUIET - 2 * SECOND);
         assert_eq!(problems(&engine), ["down"]);
         clock.advance(SECOND);
@@ -79,7 +88,7 @@ fn a_flapping_problem_stays_listed_until_a_quiet_period_has_passed() {
 #[test]
 fn events_that_recur_slowly_become_one_problem() {
     let lines = log_lines_of(|| {
-        let (engine, clock) = engine();
+        let (engine, clock) = start_engine();
         let rows = engine.handle().condition(Part::History, "kept");
         for _ in 0..100 {
             rows.occurred(Level::Error, "dropped");
@@ -88,20 +97,23 @@ fn events_that_recur_slowly_become_one_problem() {
         }
     });
     let Some(lines) = lines else { return };
+    // Each time the problem returns, it must be absent for longer before it ends. The third time,
+    // the required absence exceeds the 100 seconds between events.
     assert_eq!(lines, ["dropped", "kept", "dropped", "kept", "dropped"]);
 }
 
 #[test]
-fn a_problem_ends_with_its_condition_unless_it_persists() {
-    let (engine, _) = engine();
+fn dropping_a_condition_ends_its_problem_unless_it_persists() {
+    let (engine, _) = start_engine();
     let condition = || engine.handle().condition(Part::Rules, "evaluated again");
     condition().raise(Level::Warn, "slow");
     assert_eq!(problems(&engine), [""; 0]);
-    let manager = condition();
-    manager.raise(Level::Warn, "stopped");
-    manager.persist();
-    drop(manager);
+    let persistent = condition();
+    persistent.raise(Level::Warn, "stopped");
+    persistent.persist();
+    drop(persistent);
     assert_eq!(problems(&engine), ["stopped"]);
+    // A new condition with the same part and message replaces the persisted one.
     let _next = condition();
     assert_eq!(problems(&engine), [""; 0]);
 }
@@ -113,14 +125,15 @@ fn an_engine_lists_the_problems_of_its_registry() {
         registry_condition(&registry.scope([("a", "b")]).unwrap(), Part::Engine, "exported again");
     condition.raise(Level::Error, "not exported");
     assert_eq!(problems(&test_support::manual_engine(&registry)), ["not exported"]);
-    assert_eq!(problems(&engine().0), [""; 0]);
+    assert_eq!(problems(&start_engine().0), [""; 0]);
 }
 
 #[test]
 fn a_full_family_degrades_only_its_own_engine() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
     let builder = Engine::builder().registry(&registry).manual(&clock).own_metrics(true);
-    let (full, (other, _)) = (builder.start().unwrap(), engine());
+    let full = builder.start().unwrap();
+    let (other, _) = start_engine();
     let users: Family<Counter, 1> =
         registry.metric("logins_total", "Logins.").limit(2).family(["user"]).unwrap();
     for user in ["a", "b"].iter() {

@@ -1,4 +1,7 @@
 //! Durations are exported in the unit that their histogram's name implies.
+//!
+//! A histogram that counts whole seconds, milliseconds or similar units switches to billionths of
+//! that unit when it records its first duration.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -13,8 +16,9 @@ use test_support::{manual_engine, manual_engine_with_clock, own_process, page, p
 
 tachometer::labels! { enum Side("side") { Left = "left", Right = "right" } }
 
-const QUARTER: Duration = Duration::from_millis(250);
+const QUARTER_SECOND: Duration = Duration::from_millis(250);
 
+/// Returns the count of a histogram, and its sum in the exported unit.
 fn totals(now: &Snapshot, name: &str, labels: &[(&str, &str)]) -> (u64, f64) {
     let histogram = now.histogram_with(name, labels).unwrap();
     (histogram.count(), histogram.sum_exported())
@@ -39,14 +43,14 @@ fn every_handle_converts_to_the_unit_of_the_name() {
             let registry = Registry::new();
             let metric =
                 |by| registry.metric(name, "Wait.").unit(unit).precision(precision).label("by", by);
-            metric("single").histogram().unwrap().record_duration(QUARTER);
+            metric("single").histogram().unwrap().record_duration(QUARTER_SECOND);
             let by_enum = metric("enum").enum_family::<Histogram, Side>().unwrap();
-            by_enum.at(Side::Left).record_duration(QUARTER);
-            by_enum.handle(Side::Right).record_duration(QUARTER);
+            by_enum.at(Side::Left).record_duration(QUARTER_SECOND);
+            by_enum.handle(Side::Right).record_duration(QUARTER_SECOND);
             let by_text = metric("text").limit(2).family::<Histogram, 1>(["side"]).unwrap();
-            by_text.at(["left"]).record_duration(QUARTER);
-            by_text.handle(["right"]).record_duration(QUARTER);
-            by_text.at(["over the limit"]).record_duration(QUARTER);
+            by_text.at(["left"]).record_duration(QUARTER_SECOND);
+            by_text.handle(["right"]).record_duration(QUARTER_SECOND);
+            by_text.at(["over the limit"]).record_duration(QUARTER_SECOND);
 
             let now = manual_engine(&registry).refresh();
             assert_eq!(now.select(name, &[]).count(), 6);
@@ -67,11 +71,11 @@ fn a_quantile_is_read_back_as_the_same_duration() {
             let wait = registry.metric(name, "Wait.").unit(unit).histogram().unwrap();
             let engine = manual_engine(&registry);
             let before = engine.refresh();
-            wait.record_duration(QUARTER);
+            wait.record_duration(QUARTER_SECOND);
             let now = engine.refresh();
             let (all, added) = (now.histogram(name), now.since(&before).histogram(name));
-            assert_eq!(all.unwrap().quantile_duration(0.5), Some(QUARTER), "{name}");
-            assert_eq!(added.unwrap().quantile_duration(0.5), Some(QUARTER), "{name}");
+            assert_eq!(all.unwrap().quantile_duration(0.5), Some(QUARTER_SECOND), "{name}");
+            assert_eq!(added.unwrap().quantile_duration(0.5), Some(QUARTER_SECOND), "{name}");
         }
     }
 }
@@ -88,10 +92,10 @@ fn statics_and_bundles_convert_to_the_unit_of_the_name() {
         }
     }
     own_process(|| {
-        SINGLE.record_duration(QUARTER);
-        BY_ENUM.at(Side::Right).record_duration(QUARTER);
-        BY_TEXT.at(["left"]).record_duration(QUARTER);
-        Bundled::register(Registry::global()).unwrap().wait.record_duration(QUARTER);
+        SINGLE.record_duration(QUARTER_SECOND);
+        BY_ENUM.at(Side::Right).record_duration(QUARTER_SECOND);
+        BY_TEXT.at(["left"]).record_duration(QUARTER_SECOND);
+        Bundled::register(Registry::global()).unwrap().wait.record_duration(QUARTER_SECOND);
         let now = manual_engine(Registry::global()).refresh();
         for name in ["a_seconds", "b_seconds", "c_seconds", "d_seconds"] {
             assert_eq!(totals(&now, name, &[]), (1, 0.25), "{name}");
@@ -103,8 +107,8 @@ fn statics_and_bundles_convert_to_the_unit_of_the_name() {
 fn buckets_and_sums_have_fractional_seconds() {
     let registry = Registry::new();
     let fixed = registry.metric("fixed_seconds", "F.").buckets(Buckets::Fixed(&[0.1, 0.5]));
-    fixed.unit(Unit::Seconds).histogram().unwrap().record_duration(QUARTER);
-    registry.histogram("auto_seconds", "A.").unwrap().record_duration(QUARTER);
+    fixed.unit(Unit::Seconds).histogram().unwrap().record_duration(QUARTER_SECOND);
+    registry.histogram("auto_seconds", "A.").unwrap().record_duration(QUARTER_SECOND);
     let samples = page::parse(&page_of(&manual_engine(&registry)));
     for name in ["fixed_seconds", "auto_seconds"] {
         let at = |part, labels| page::value(&samples, &format!("{name}_{part}"), labels);
@@ -116,9 +120,11 @@ fn buckets_and_sums_have_fractional_seconds() {
 
 #[test]
 fn timers_convert_to_the_unit_of_the_name() {
+    // The stored units are billionths of a second, and billionths of a millisecond.
     for (name, units_per_nanosecond) in [("wait_seconds", 1), ("wait_milliseconds", 1_000)] {
         let registry = Registry::new();
-        let (wait, engine) = (registry.histogram(name, "Wait.").unwrap(), manual_engine(&registry));
+        let wait = registry.histogram(name, "Wait.").unwrap();
+        let engine = manual_engine(&registry);
         let measured = wait.start().stop() + wait.start().stop_with_exemplar([1; 16], [1; 8]);
         let now = engine.refresh();
         assert_eq!(now.histogram(name).unwrap().sum(), measured.as_nanos() * units_per_nanosecond);
@@ -174,9 +180,10 @@ fn integers_and_durations_add_up_in_either_order() {
                 if is_integer {
                     wait.record_with_exemplar(3, [1; 16], [1; 8])
                 } else {
-                    wait.record_duration(QUARTER)
+                    wait.record_duration(QUARTER_SECOND)
                 }
-                (count, sum) = (count + 1, sum + value);
+                count += 1;
+                sum += value;
                 let now = engine.refresh();
                 assert_eq!(totals(&now, "wait_seconds", &[]), (count, sum));
                 let delta = now.since(&before).histogram("wait_seconds").unwrap();
@@ -201,18 +208,20 @@ fn large_integers_keep_their_exact_sum_beside_durations() {
     let wait = registry.histogram("wait_seconds", "Wait.").unwrap();
     let integers: Vec<u64> = (0..2_000).map(|at| at * at + 1).collect();
     wait.record_all(&integers);
-    wait.record_duration(QUARTER);
+    wait.record_duration(QUARTER_SECOND);
     let all = manual_engine(&registry).refresh().histogram("wait_seconds").unwrap();
     assert_eq!(all.sum(), u128::from(integers.iter().sum::<u64>()) * 1_000_000_000 + 250_000_000);
     let median = all.quantile_duration(0.5).unwrap().as_secs_f64();
+    // The median is 999² + 1. It is rounded to a bucket twice: when it is recorded, and when the
+    // unit changes.
     assert!((median / 998_002.0 - 1.0).abs() < 0.012, "{median}");
 }
 
 #[test]
 fn delta_exporters_send_nothing_twice_when_the_unit_changes() {
     let registry = Registry::new();
-    let (wait, engine) =
-        (registry.histogram("wait_seconds", "Wait.").unwrap(), manual_engine(&registry));
+    let wait = registry.histogram("wait_seconds", "Wait.").unwrap();
+    let engine = manual_engine(&registry);
     let mut statsd = StatsdEncoder::new();
     let mut otlp = OtlpEncoder::json().temporality(Temporality::Delta);
     wait.record(3);
@@ -222,7 +231,7 @@ fn delta_exporters_send_nothing_twice_when_the_unit_changes() {
     otlp.to_vec(&first);
     otlp.commit();
 
-    wait.record_duration(QUARTER);
+    wait.record_duration(QUARTER_SECOND);
     let second = engine.refresh();
     let lines = String::from_utf8(statsd.to_vec(&second)).unwrap();
     assert!(lines.lines().count() == 1 && lines.starts_with("wait_seconds:0.25"), "{lines}");
@@ -241,7 +250,7 @@ fn durations_keep_a_series_from_expiring() {
         engine.refresh()
     };
     for count in 1..=10 {
-        wait.at(["left"]).record_duration(QUARTER);
+        wait.at(["left"]).record_duration(QUARTER_SECOND);
         assert_eq!(totals(&tick(), "wait_seconds", &[]), (count, count as f64 / 4.0));
     }
     for _ in 0..10 {
@@ -264,16 +273,20 @@ fn a_removed_series_is_sent_in_the_new_unit() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let wait = registry.metric("wait_seconds", "Wait.").family::<Histogram, 1>(["side"]).unwrap();
+    // The series is removed because its `member` handle is dropped.
     wait.member(["left"]).record(3);
-    let (mut removed, mut last) = (RemovedSeries::default(), engine.refresh());
+    let mut removed = RemovedSeries::default();
+    let mut last = engine.refresh();
+    let max_series = 10;
     for _ in 0..5 {
         let now = engine.refresh();
-        removed.add(&last, &now, 10);
+        removed.add(&last, &now, max_series);
         last = now;
     }
     assert!(last.is_empty());
-    wait.at(["right"]).record_duration(QUARTER);
-    let (sent, _) = Outgoing::default().of(&engine.refresh(), &removed, false);
+    wait.at(["right"]).record_duration(QUARTER_SECOND);
+    let is_final = false;
+    let (sent, _) = Outgoing::default().of(&engine.refresh(), &removed, is_final);
     let text = String::from_utf8(tachometer::TextEncoder::new().to_vec(&sent)).unwrap();
     let samples = page::parse(&text);
     let left = |name, le: &[_]| page::value(&samples, name, &[le, &[("side", "left")]].concat());
@@ -291,11 +304,12 @@ fn conversion_problems_are_logged_once() {
         let [long, mixed, plain] = ["long_microseconds", "mixed_seconds", "plain_seconds"]
             .map(|name| registry.histogram(name, "Wait.").unwrap());
         for _ in 0..2 {
-            sizes.record_duration(QUARTER);
+            sizes.record_duration(QUARTER_SECOND);
+            // In billionths of a microsecond, 64 bits hold only about 5.1 hours.
             long.record_duration(Duration::from_secs(6 * 3_600));
             mixed.record(3);
-            mixed.record_duration(QUARTER);
-            plain.record_duration(QUARTER);
+            mixed.record_duration(QUARTER_SECOND);
+            plain.record_duration(QUARTER_SECOND);
             engine.refresh();
         }
     });
@@ -313,8 +327,9 @@ fn otlp_does_not_end_a_series_at_its_first_duration() {
     let mut encoder = OtlpEncoder::json();
     encoder.to_vec(&engine.refresh());
     encoder.commit();
-    wait.record_duration(QUARTER);
+    wait.record_duration(QUARTER_SECOND);
     let request = String::from_utf8(encoder.to_vec(&engine.refresh())).unwrap();
+    // Ending the series would add a second data point.
     assert_eq!(request.matches("\"timeUnixNano\"").count(), 1, "{request}");
     assert!(request.contains("\"sum\":0.25"), "{request}");
 }
@@ -322,12 +337,12 @@ fn otlp_does_not_end_a_series_at_its_first_duration() {
 #[test]
 fn statsd_and_json_keep_milliseconds() {
     let registry = Registry::new();
-    registry.histogram("wait_ms", "Wait.").unwrap().record_duration(QUARTER);
+    registry.histogram("wait_ms", "Wait.").unwrap().record_duration(QUARTER_SECOND);
     let now = manual_engine(&registry).refresh();
     assert_eq!(StatsdEncoder::plain().to_vec(&now), b"wait_ms:250|ms\n");
     let read = JsonSnapshot::parse(&JsonEncoder::new().to_vec(&now)).unwrap();
     let JsonValue::Histogram(wait) = &read.families[0].series[0].value else { panic!("{read:?}") };
-    assert_eq!(wait.quantile_duration(0.5), Some(QUARTER));
+    assert_eq!(wait.quantile_duration(0.5), Some(QUARTER_SECOND));
 }
 
 #[test]
@@ -335,7 +350,7 @@ fn different_units_of_time_are_not_merged() {
     let registry = Registry::new();
     let names = ["wait_ms", "wait_us"];
     for name in names {
-        registry.histogram(name, "Wait.").unwrap().record_duration(QUARTER);
+        registry.histogram(name, "Wait.").unwrap().record_duration(QUARTER_SECOND);
     }
     let now = manual_engine(&registry).refresh();
     let [millis, micros] = names.map(|name| now.histogram(name).unwrap());
@@ -349,7 +364,8 @@ fn the_sum_of_durations_stays_exact_beyond_64_bits() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let wait = registry.histogram("wait_us", "Wait.").unwrap();
-    // 20 s are 2e16 billionths of a microsecond, so 1,000 of them exceed 64 bits.
+    // 20 s is 2e16 billionths of a microsecond, so the sum of 1,000 values exceeds 64 bits. By the
+    // last round, so does the sum of their distances from the lower bound of their bucket.
     for round in 1..=2_600 {
         for _ in 0..500 {
             wait.record_duration(Duration::from_secs(20));

@@ -10,12 +10,14 @@ tachometer::labels! {
     enum User("user") { Anonymous = "", Root = "root" }
 }
 
+/// Returns the sample lines of a scrape response, without the comments.
 fn lines(engine: &Engine) -> Vec<String> {
     page_of(engine).lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
 }
 
 #[test]
 fn builders_scopes_and_families_record_into_one_series() {
+    // Each recorder adds a different power of two, so the total is 63 only if all of them count.
     let recorders: [fn(&Registry); 6] = [
         |registry| registry.counter("calls_total", "Calls.").unwrap().add(1),
         |registry| {
@@ -50,7 +52,7 @@ fn builders_scopes_and_families_record_into_one_series() {
         assert_eq!(
             lines(&manual_engine(&registry)),
             ["calls_total 63"],
-            "starting with route {first}"
+            "starting with recorder {first}"
         );
     }
 }
@@ -70,7 +72,8 @@ fn lookups_match_an_empty_value_against_a_missing_label() {
     let sizes: Family<Histogram, 1> = registry.metric("size", "Sizes.").family(["user"]).unwrap();
     sizes.at([""]).record(20);
     sizes.at(["root"]).record(40);
-    let (now, anonymous) = (engine.refresh(), [("user", "")]);
+    let now = engine.refresh();
+    let anonymous = [("user", "")];
     assert_eq!(now.counter_with("calls_total", &anonymous), Ok(5));
     assert_eq!(now.since(&before).counter_with("calls_total", &anonymous), Ok(5));
     assert_eq!(now.select("size", &anonymous).count(), 1);
@@ -91,11 +94,12 @@ fn a_gauge_family_shares_an_existing_gauge_and_leaves_its_neighbours_alone() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
     let level = registry.gauge("level", "Level.").unwrap();
+    // This counter is stored next to the gauge, so a misplaced write would change it.
     registry.counter("next_total", "Next.").unwrap();
     let family = registry.metric("level", "Level.").limit(1).expire_after(Duration::from_secs(1));
     let family: Family<Gauge, 1> = family.family(["tank"]).unwrap();
     level.set(1.5);
-    // The first update adopts the series, and the second finds it.
+    // The first update adds the existing gauge to the family, and the second looks it up there.
     for _ in 0..2 {
         family.at([""]).add(2.0);
     }
@@ -114,6 +118,8 @@ fn a_callback_gauge_does_not_make_a_family_full() {
     let registry = Registry::new();
     registry.metric("level", "Level.").gauge_from(|| 1.0).unwrap();
     let family: Family<Gauge, 1> = registry.metric("level", "Level.").family(["tank"]).unwrap();
+    // The callback gauge already has the empty label set and cannot be set, so this update goes to
+    // the overflow series.
     family.at([""]).set(2.0);
     family.at(["a"]).set(3.0);
     let expected = ["level 1", "level{overflow=\"true\"} 2", "level{tank=\"a\"} 3"];
@@ -121,7 +127,7 @@ fn a_callback_gauge_does_not_make_a_family_full() {
 }
 
 #[test]
-fn constant_labels_of_the_engine_fill_empty_ones_and_may_be_empty() {
+fn a_constant_label_replaces_an_empty_label_and_is_omitted_if_empty_itself() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
     registry.metric("calls_total", "Calls.").label("node", "").counter().unwrap().inc();
     let engine = Engine::builder().registry(&registry).manual(&clock);

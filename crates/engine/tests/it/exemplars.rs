@@ -1,6 +1,9 @@
 //! Every exemplar in a snapshot is intact and belongs to an observation in that snapshot. A
 //! histogram has one exemplar per power-of-two range, which stays until it is replaced or its
 //! series is removed. If an exemplar cannot be stored, its value is still counted.
+//!
+//! Each thread records in its own *shard*, which has two buffers in a reserved *arena* of memory. A
+//! *cut* is the step of taking a snapshot that switches the buffers and collects their contents.
 
 use std::collections::BTreeMap;
 use std::sync::Barrier;
@@ -19,9 +22,13 @@ use test_support::{
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 
-/// Returns trace and span IDs that encode `value` and `seed`.
+/// An arbitrary odd number. Multiplying by it spreads a value over all 64 bits.
+const MIXER: u64 = 0x9E37_79B9_7F4A_7C15;
+
+/// Returns trace and span IDs that encode `value` and `seed`, so that [`assert_intact`] can check
+/// that they belong together. The trace ID is never zero.
 fn ids(value: u64, seed: u64) -> ([u8; 16], [u8; 8]) {
-    let mixed = value.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ seed;
+    let mixed = value.wrapping_mul(MIXER) ^ seed;
     let trace = u128::from(mixed) << 64 | u128::from(value.rotate_left(17) | 1);
     (trace.to_be_bytes(), (!mixed).to_be_bytes())
 }
@@ -35,7 +42,7 @@ fn record(histogram: &Histogram, value: u64, seed: u64) {
 fn assert_intact(exemplar: &Exemplar) {
     let trace = u128::from_be_bytes(exemplar.trace_id);
     let mixed = (trace >> 64) as u64;
-    let seed = exemplar.value.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ mixed;
+    let seed = exemplar.value.wrapping_mul(MIXER) ^ mixed;
     let expected = ids(exemplar.value, seed);
     assert_eq!((exemplar.trace_id, exemplar.span_id), expected, "torn: {exemplar:?}");
 }
@@ -48,8 +55,8 @@ fn values_of(now: &Snapshot, name: &str) -> Vec<u64> {
     exemplars_of(now, name).iter().map(|exemplar| exemplar.value).collect()
 }
 
-/// Runs in its own process, because another test's cut between two updates would collect the first
-/// exemplar.
+/// Runs in its own process, because another test's cut could collect an exemplar before this test
+/// has replaced it.
 #[test]
 fn the_last_exemplar_of_each_power_of_two_is_kept() {
     own_process(|| {
@@ -58,6 +65,7 @@ fn the_last_exemplar_of_each_power_of_two_is_kept() {
         let engine = manual_engine_with_clock(&registry, &clock);
         let histogram = registry.histogram("values", "Values.").unwrap();
         assert!(exemplars_of(&engine.refresh(), "values").is_empty());
+        // These values fall in the ranges 0 to 1, 2 to 3, 512 to 1,023, and the highest range.
         for value in [0, 1, 2, 3, 1_000, 700, 513, u64::MAX] {
             record(&histogram, value, 0);
         }
@@ -69,7 +77,7 @@ fn the_last_exemplar_of_each_power_of_two_is_kept() {
             assert_intact(exemplar);
             assert_eq!(exemplar.unix_time, START);
         }
-        // Exemplars keep the time at which they were found until they are replaced.
+        // An exemplar keeps the time of the snapshot that first collected it.
         clock.advance(Duration::from_secs(5));
         let later = engine.refresh();
         assert_eq!(exemplars_of(&later, "values"), exemplars_of(&now, "values"));
@@ -94,7 +102,7 @@ fn a_zero_trace_id_records_only_the_value() {
 }
 
 #[test]
-fn a_timer_keeps_the_trace_that_it_timed() {
+fn a_timer_records_its_duration_as_an_exemplar() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let wait = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
@@ -113,7 +121,7 @@ fn a_timer_keeps_the_trace_that_it_timed() {
 labels! { enum Color("color") { Red = "red", Blue = "blue" } }
 
 #[test]
-fn every_way_to_record_takes_exemplars() {
+fn families_and_groups_record_exemplars() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let plain = registry.histogram("plain", "Values.").unwrap();
@@ -144,8 +152,8 @@ fn every_way_to_record_takes_exemplars() {
     }
 }
 
-/// Runs in its own process, because another test's cut between two updates would collect the first
-/// exemplar.
+/// Runs in its own process, because another test's cut could collect an exemplar before this test
+/// has replaced it.
 #[test]
 fn the_largest_exemplar_wins_among_threads() {
     own_process(|| {
@@ -158,6 +166,7 @@ fn the_largest_exemplar_wins_among_threads() {
             for thread in 0..8 {
                 let (histogram, all_recorded) = (&histogram, &all_recorded);
                 scope.spawn(move || {
+                    // Both values are in the same range, so the second replaces the first.
                     record(histogram, 2_000, thread);
                     record(histogram, 1_100 + thread, thread);
                     all_recorded.wait();
@@ -261,7 +270,7 @@ fn an_incomplete_cut_defers_new_exemplars() {
 }
 
 #[test]
-fn a_reused_slot_has_no_old_exemplars() {
+fn a_series_that_reuses_expired_storage_has_no_old_exemplars() {
     const IDLE: Duration = Duration::from_secs(60);
     let registry = Registry::new();
     let clock = ManualClock::at(START);
@@ -288,7 +297,7 @@ fn a_reused_slot_has_no_old_exemplars() {
             clock.advance(IDLE);
             engine.refresh();
         }
-        // The buffers are cleared one after the other.
+        // Take two more snapshots, because each clears the expired series from only one buffer.
         engine.refresh();
         assert_eq!(engine.refresh().select("values", &[]).count(), 0);
     }
@@ -308,7 +317,8 @@ fn a_new_engine_keeps_existing_exemplars() {
     assert_eq!(exemplars_of(&second.refresh(), "values"), exemplars_of(&before, "values"));
 }
 
-/// Returns the number of dropped exemplars and the number of recorded values.
+/// Records `records` values with exemplars, and one more in a group. Checks that no exemplar is
+/// kept, and returns the number of dropped exemplars and the number of counted values.
 fn dropped_and_counted(records: u64) -> (u64, u64) {
     let registry = Registry::new();
     let engine = manual_engine_with_own_metrics(&registry);

@@ -1,25 +1,26 @@
-//! Snapshots stay complete, and groups atomic, even if threads are always inside large groups.
+//! Snapshots stay complete and groups stay atomic, even if threads are always inside large groups.
 
 use super::while_running;
 use tachometer::{Engine, Group, Registry, Snapshot, group};
 use test_support::loopback::NEVER;
 use test_support::own_process;
 
-/// Repeats `record` in groups on two threads. `groups_in` checks a snapshot, and returns the number
-/// of groups in it.
+/// Calls `record` repeatedly on two threads, each time in a new group, and takes snapshots
+/// meanwhile. `check_and_count` must assert that a snapshot has only whole groups, and return their
+/// number.
 fn check_groups_are_atomic(
     registry: &Registry,
     record: impl Fn(&Group) + Sync,
-    groups_in: impl Fn(&Snapshot) -> u64,
+    check_and_count: impl Fn(&Snapshot) -> u64,
 ) {
     let engine = Engine::builder().registry(registry).interval(NEVER).cut_timeout(NEVER);
     let engine = engine.start().unwrap();
     let groups_recorded = while_running(3, &|| record(&group()), |_| {
         let now = engine.refresh();
         assert!(now.is_complete(), "{:?}", now.stragglers());
-        groups_in(&now);
+        check_and_count(&now);
     });
-    assert_eq!(groups_in(&engine.refresh()), groups_recorded);
+    assert_eq!(check_and_count(&engine.refresh()), groups_recorded);
 }
 
 #[test]
@@ -65,6 +66,7 @@ fn groups_with_many_updates_of_every_kind_are_atomic() {
         check_groups_are_atomic(&registry, record, |now| {
             let jobs = now.counter("jobs_total").unwrap();
             let sizes = now.histogram("sizes").unwrap();
+            // Each job records the sizes 7, 8 and 8.
             assert_eq!((sizes.count(), sizes.sum()), (3 * jobs, u128::from(23 * jobs)));
             assert_eq!(jobs % COUNTERS, 0);
             jobs / COUNTERS

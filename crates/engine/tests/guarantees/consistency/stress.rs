@@ -1,6 +1,7 @@
-//! Eight threads per core, with label churn and thread churn. Every published snapshot is checked.
+//! Checks every published snapshot while eight threads per core record. The threads keep being
+//! replaced by new ones, and series keep expiring and being recreated.
 //!
-//! `STRESS_SEED` sets the seed, and `TACHOMETER_STRESS_SECONDS` the shortest duration.
+//! `STRESS_SEED` sets the seed, and `TACHOMETER_STRESS_SECONDS` sets the minimum duration.
 
 use crate::support::{histogram_period, many_threads};
 use std::collections::HashMap;
@@ -16,7 +17,9 @@ use test_support::loopback::NEVER;
 use test_support::random::Random;
 use test_support::{own_process, stress_time};
 
+/// The test runs until it has checked at least this many snapshots.
 const MIN_SNAPSHOTS: u64 = 15;
+/// The test runs until at least this many series have expired.
 const MIN_EXPIRED: usize = 10;
 /// The number of client labels, shared by all threads. Only a few are in use at a time, so each
 /// expires and is recreated.
@@ -58,6 +61,8 @@ impl Lane {
         }
     }
 
+    /// Updates the lane's series in a fixed order, which `check_lane` relies on. Each update inside
+    /// the group is made in one of several equivalent ways, chosen at random.
     fn step(&self, random: &mut Random, totals: &mut Totals) {
         totals.steps += 1;
         let has_size = totals.steps.is_multiple_of(self.period);
@@ -107,12 +112,14 @@ struct CheckerState {
     lanes: Vec<(u64, u64)>,
     /// The last count of each client's series, by client and creation time.
     requests: HashMap<(String, Duration), u64>,
+    /// The number of series in `requests` that the latest snapshot no longer has.
     expired: usize,
 }
 
 /// Checks each published snapshot. A failed check poisons the lock, which fails the test.
 struct Checker {
     state: Mutex<CheckerState>,
+    /// The number of the last checked snapshot, which recording threads read without the lock.
     generation: AtomicU64,
 }
 
@@ -123,10 +130,10 @@ impl Subscriber for Checker {
         state.generation += 1;
         assert!(now.is_complete(), "snapshot {}: {:?}", now.generation(), now.stragglers());
         let period = histogram_period();
-        for (number, before) in state.lanes.iter_mut().enumerate() {
-            let lane = check_lane(now, number, period);
-            assert!(lane.0 >= before.0 && lane.1 >= before.1, "lane {number} went backwards");
-            *before = lane;
+        for (number, (last_steps, last_bytes)) in state.lanes.iter_mut().enumerate() {
+            let (steps, bytes) = check_lane(now, number, period);
+            assert!(steps >= *last_steps && bytes >= *last_bytes, "lane {number} went backwards");
+            (*last_steps, *last_bytes) = (steps, bytes);
         }
         let mut present = 0;
         for series in now.select("requests_total", &[]) {
@@ -163,10 +170,11 @@ fn every_snapshot_is_consistent_under_churn() {
             for _ in 0..=random.below(4_000) {
                 lane.step(random, totals);
                 if random.below(64) == 0 {
-                    // Usually a current client, and occasionally one that may be about to expire.
-                    let recent = 4 * checker.generation.load(Ordering::Relaxed) + CLIENTS;
+                    // Each snapshot brings four new clients. Usually pick one of those, and
+                    // occasionally an older client whose series may be about to expire.
+                    let newest = 4 * checker.generation.load(Ordering::Relaxed) + CLIENTS;
                     let range = if random.below(512) == 0 { 24 } else { 4 };
-                    let client = (recent - random.below(range)) % CLIENTS;
+                    let client = (newest - random.below(range)) % CLIENTS;
                     requests.at([&client.to_string()]).inc();
                     totals.requests += 1;
                 }

@@ -1,4 +1,5 @@
-//! An allocator that also tracks the bytes in use, and can pause a thread wherever it allocates.
+//! An allocator that counts allocations, tracks the bytes in use, and can run a hook wherever a
+//! thread allocates.
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
@@ -16,18 +17,19 @@ pub struct TrackingAllocator;
 // SAFETY: `Counting` does the allocating, and no hook unwinds.
 unsafe impl GlobalAlloc for TrackingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // Remove the hook while it runs, so that its own allocations do not call it again.
         if let Some(hook) = HOOK.take() {
             hook();
             HOOK.set(Some(hook));
         }
         BYTES.fetch_add(layout.size(), Ordering::Relaxed);
-        // SAFETY: the caller's contract.
+        // SAFETY: the caller upholds the `GlobalAlloc` contract.
         unsafe { Counting.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
         BYTES.fetch_sub(layout.size(), Ordering::Relaxed);
-        // SAFETY: the caller's contract.
+        // SAFETY: the caller upholds the `GlobalAlloc` contract.
         unsafe { Counting.dealloc(pointer, layout) }
     }
 }
@@ -37,8 +39,8 @@ pub fn heap_bytes() -> usize {
     BYTES.load(Ordering::Relaxed)
 }
 
-/// Runs `work`, and calls `hook` before each of its allocations, with whatever locks it then holds.
-/// `hook` must not panic.
+/// Runs `work`, and calls `hook` before each allocation that `work` makes on this thread. `hook`
+/// therefore runs under any locks that `work` holds at that point. It must not panic.
 pub fn with_allocation_hook<T>(hook: impl Fn() + 'static, work: impl FnOnce() -> T) -> T {
     HOOK.set(Some(Box::leak(Box::new(hook))));
     let result = work();

@@ -18,8 +18,8 @@ pub fn many_threads() -> usize {
 
 /// Returns the number of steps between histogram updates on each of the [`many_threads`].
 ///
-/// The aggregator gets no more CPU time than any one of these threads. Without optimization, it
-/// would take seconds to read their journals if every step recorded a value.
+/// The thread that takes a snapshot gets no more CPU time than any one of the busy threads. If
+/// every step recorded a value, an unoptimized build would take seconds to read all those values.
 pub fn histogram_period() -> u64 {
     2 * many_threads() as u64
 }
@@ -37,11 +37,13 @@ impl OpenGroup {
         first: impl FnOnce(&Group) + Send + 'static,
         last: impl FnOnce(&Group) + Send + 'static,
     ) -> Self {
-        let ((resume, resumed), (opened, is_open)) = (mpsc::channel(), mpsc::channel());
+        let (resume, resumed) = mpsc::channel();
+        let (opened, is_open) = mpsc::channel();
         let thread = thread::spawn(move || {
             let group = group();
             first(&group);
             opened.send(()).unwrap();
+            // Nothing is ever sent, so this blocks until `close` drops the sender.
             resumed.recv().unwrap_err();
             last(&group);
         });
@@ -49,7 +51,7 @@ impl OpenGroup {
         OpenGroup { resume, thread }
     }
 
-    /// A group without updates, which only keeps a cut waiting.
+    /// Opens a group without updates, which only keeps snapshots waiting.
     pub fn empty() -> Self {
         OpenGroup::new(|_| (), |_| ())
     }
@@ -61,7 +63,7 @@ impl OpenGroup {
     }
 }
 
-/// Takes a snapshot, and runs `action` while the cut waits for an [`OpenGroup`]. `action` must
+/// Takes a snapshot, and runs `action` while the engine waits for an [`OpenGroup`]. `action` must
 /// close all open groups.
 pub fn snapshot_during(engine: &Engine, action: impl FnOnce()) -> Arc<Snapshot> {
     thread::scope(|scope| {
@@ -76,11 +78,11 @@ pub fn snapshot_during(engine: &Engine, action: impl FnOnce()) -> Arc<Snapshot> 
     })
 }
 
-/// One step of a busy thread. The argument counts its steps from one.
+/// One step of a busy thread. The argument is the number of the step, starting at 1.
 pub type Step<'a> = &'a (dyn Fn(u64) + Sync);
 
-/// Repeats each of `steps` on a thread of its own until `check` has returned `true` for `snapshots`
-/// snapshots.
+/// Repeats each of `steps` on a thread of its own, and meanwhile takes snapshots and passes them to
+/// `check`. Stops once `check` has returned `true` as many times as `snapshots` specifies.
 ///
 /// Every snapshot must be complete. Returns the number of steps that each thread made.
 pub fn check_while_busy(
@@ -105,6 +107,7 @@ pub fn check_while_busy(
         }
         let (mut checked, mut last_progress) = (0, 0);
         while checked < snapshots {
+            // Wait until all threads have started, and a step was made since the last snapshot.
             while progress().any(|count| count == 0) || progress().sum::<u64>() == last_progress {
                 thread::yield_now();
             }

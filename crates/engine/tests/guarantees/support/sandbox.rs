@@ -1,7 +1,7 @@
 //! A recording thread that may neither allocate nor make a system call.
 //!
-//! A seccomp filter applies to that thread alone. Waiting for a lock is a system call, so it is
-//! caught too.
+//! A seccomp filter, which applies to that thread alone, catches its system calls. Waiting for a
+//! lock takes a system call, so the filter catches that too.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
@@ -10,7 +10,7 @@ use std::{hint::black_box, mem, thread};
 use test_support::counting;
 
 const NO_CALL: i64 = -1;
-/// The forbidden system call that ended a thread.
+/// The number of the forbidden system call that ended a thread, or [`NO_CALL`].
 static TRAPPED: AtomicI64 = AtomicI64::new(NO_CALL);
 
 #[derive(Default)]
@@ -21,7 +21,9 @@ struct State {
     has_stopped: AtomicBool,
 }
 
-/// A prepared thread that repeats a round of updates. A violation ends the process, because the
+/// A thread that calls `prepare_thread` and then repeats a round of updates.
+///
+/// A forbidden system call ends the thread on the spot. The whole process then exits, because the
 /// thread may have held a lock.
 #[derive(Clone)]
 pub struct Recorder(Arc<State>);
@@ -29,7 +31,8 @@ pub struct Recorder(Arc<State>);
 impl Recorder {
     /// Starts the thread. The argument of `round` is the number of completed rounds.
     pub fn start(mut round: impl FnMut(u64) + Send + 'static) -> Self {
-        let (recorder, allowed) = (Recorder(Arc::default()), allowed_calls());
+        let recorder = Recorder(Arc::default());
+        let allowed = allowed_calls();
         let state = recorder.0.clone();
         let (prepared, is_prepared) = mpsc::channel();
         thread::spawn(move || {
@@ -64,6 +67,7 @@ impl Recorder {
     }
 }
 
+/// Waits until `is_done` returns `true`. Exits the process if a thread makes a forbidden call.
 fn wait(is_done: impl Fn() -> bool) {
     while !is_done() {
         let call = TRAPPED.load(Ordering::SeqCst);
@@ -75,7 +79,8 @@ fn wait(is_done: impl Fn() -> bool) {
     }
 }
 
-/// The system calls that a recorder may make, or `None` if seccomp is unavailable.
+/// Installs the handler for forbidden system calls. Returns the calls that a recorder may make, or
+/// `None` if seccomp is unavailable.
 fn allowed_calls() -> Option<Vec<i64>> {
     // SAFETY: all zeros is a valid `sigaction`, and the handler is async-signal-safe.
     unsafe {
@@ -89,12 +94,13 @@ fn allowed_calls() -> Option<Vec<i64>> {
         return None;
     };
     assert_eq!(call, libc::SYS_sched_yield, "the filter must catch a system call");
-    // Some virtual machines have no clock that can be read in user space.
+    // On some virtual machines, reading the clock takes a system call. If so, allow that call.
     let clock = first_call_of(|| _ = black_box((Instant::now(), SystemTime::now())))?;
     Some([libc::SYS_exit, clock].into_iter().filter(|&call| call != NO_CALL).collect())
 }
 
-/// The first system call of `work`, or [`NO_CALL`]. `None` if seccomp is unavailable.
+/// Returns the first system call that `work` makes, or [`NO_CALL`] if it makes none. Returns `None`
+/// if seccomp is unavailable.
 fn first_call_of(work: fn()) -> Option<i64> {
     let flags = Arc::new([false; 2].map(AtomicBool::new));
     let shared = flags.clone();
@@ -118,6 +124,7 @@ fn allow_only(calls: &[i64]) -> bool {
     let instruction = |code: u32, jf, k| libc::sock_filter { code: code as u16, jt: 0, jf, k };
     // The number of the call is at offset zero of `struct seccomp_data`.
     let mut filter = vec![instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, 0)];
+    // For each allowed call: if the number differs, skip one instruction, and otherwise allow it.
     for &call in calls {
         filter.push(instruction(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, 1, call as u32));
         filter.push(instruction(libc::BPF_RET, 0, libc::SECCOMP_RET_ALLOW));
