@@ -1,7 +1,7 @@
-//! A thread that repeatedly calls application code, such as a source's poll or a health check.
+//! A thread that repeatedly calls application code, such as a health check.
 //!
-//! That code may be slow or never return. On a dedicated thread, it blocks no other call, and the
-//! owner detaches the thread instead of waiting for it.
+//! Application code may be slow or never return. It gets a dedicated thread so that it blocks
+//! nothing else. If the [`Caller`] is stopped during a call, it does not wait for the thread.
 
 use std::time::{Duration, Instant};
 use tachometer_engine::Error;
@@ -26,11 +26,11 @@ struct State {
 }
 
 impl Caller {
-    /// Starts a thread that calls `call`, waits for the delay that it returns, and repeats until it
-    /// returns `None`.
+    /// Starts a thread called `name` that calls `call` repeatedly. Each call returns the delay
+    /// before the next call, or `None` to end the thread.
     ///
-    /// If the thread cannot be spawned, the error quotes `attempt` as the operation that failed. It
-    /// has the form "start the thread that …".
+    /// If the thread cannot be spawned, the error quotes `attempt` as the operation that failed.
+    /// `attempt` has the form "start the thread that …".
     pub fn start(
         name: &str,
         attempt: &str,
@@ -48,10 +48,10 @@ impl Caller {
 
     /// Schedules the next call to begin within `delay`.
     pub fn call_within(&self, delay: Duration) {
-        let at = Instant::now() + delay.min(MAX_DELAY);
+        let requested = Instant::now() + delay.min(MAX_DELAY);
         let mut state = self.worker.mailbox().lock();
-        if state.due.is_none_or(|due| due > at) {
-            state.due = Some(at);
+        if state.due.is_none_or(|due| due > requested) {
+            state.due = Some(requested);
             self.worker.mailbox().wake();
         }
     }
@@ -84,12 +84,13 @@ fn begin_call(mailbox: &Mailbox<State>) -> bool {
     state.is_calling
 }
 
-/// Waits until the next call is due or the thread must exit.
+/// Marks the end of a call, and waits until the next call is due or the thread must exit. The next
+/// call is due after `delay`, unless [`Caller::call_within`] requests an earlier time.
 fn wait_for_next_call(mailbox: &Mailbox<State>, delay: Duration) {
-    let at = Instant::now() + delay.min(MAX_DELAY);
+    let after_delay = Instant::now() + delay.min(MAX_DELAY);
     let mut state = mailbox.lock();
     state.is_calling = false;
-    state.due = Some(state.due.map_or(at, |requested| requested.min(at)));
+    state.due = Some(state.due.map_or(after_delay, |requested| requested.min(after_delay)));
     while let Some(due) = state.due.filter(|due| !mailbox.is_stopping() && Instant::now() < *due) {
         state = mailbox.wait(state, Some(due));
     }

@@ -23,7 +23,9 @@ fn hostname() -> String {
 }
 
 /// Adds the `instance` label to `labels`, unless it is already in `labels` or `engine_labels`.
-/// Other labels do not make it redundant, because several processes may share their values.
+///
+/// The label is added even if there are other labels, because those may have the same values in
+/// several processes.
 pub fn add_instance(labels: &mut Vec<(String, String)>, engine_labels: &[(String, String)]) {
     if !labels.iter().chain(engine_labels).any(|(name, _)| name == INSTANCE) {
         labels.push((INSTANCE.to_owned(), instance()));

@@ -1,4 +1,4 @@
-//! Values that are built from files and rebuilt when those change.
+//! Values that are built from files and rebuilt when the files change.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::{Path, PathBuf};
@@ -18,10 +18,11 @@ const TIMESTAMP_RESOLUTION: Duration = Duration::from_secs(2);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A value that is reloaded when its files change. The last valid value is kept while the files are
-/// missing or invalid, which can happen halfway through a rotation.
+/// missing or invalid, which can happen while they are being replaced.
 ///
-/// Each access compares the files' metadata. After a change, each access also reads their contents,
-/// until the metadata has been stable for long enough that any further write would change it.
+/// Each access checks whether the files' metadata has changed. Timestamps are coarse, so a second
+/// write soon after a change may leave the metadata the same. For two seconds after a change, each
+/// access therefore also reads the files' contents.
 pub struct Reloading<T> {
     paths: Vec<PathBuf>,
     load: Box<dyn Fn() -> Result<T, Error> + Send + Sync>,
@@ -30,19 +31,20 @@ pub struct Reloading<T> {
 
 struct State<T> {
     value: T,
-    /// The fingerprint of the files when they were last loaded, successfully or not.
+    /// The hash of the files' contents when they were last loaded, successfully or not.
     fingerprint: u64,
     /// When the last load was attempted, if it failed.
     failed_at: Option<Instant>,
+    /// The metadata of each file at the last access. `None` if it is not an existing regular file.
     stamps: Vec<Option<Stamp>>,
-    /// When the current `stamps` were first seen. `None` once they have been stable for
-    /// [`TIMESTAMP_RESOLUTION`] and the files have loaded, so that the contents need not be read
-    /// again.
+    /// When the current `stamps` were first seen. While this is `Some`, each access reads the
+    /// files' contents. It becomes `None` once the stamps have been stable for
+    /// [`TIMESTAMP_RESOLUTION`] and the last load has succeeded.
     changed_at: Option<Instant>,
 }
 
 impl<T: Clone> Reloading<T> {
-    /// Calls `load`, which reads the files at `paths`.
+    /// Builds the first value by calling `load`, which must read the files at `paths`.
     ///
     /// # Errors
     /// Returns the error of `load`.
@@ -66,6 +68,8 @@ impl<T: Clone> Reloading<T> {
         self.get_with(stamps(&self.paths), Instant::now)
     }
 
+    /// Like [`get`](Self::get), but takes the files' metadata and the clock as arguments, so that
+    /// tests can control them.
     fn get_with(&self, stamps: Vec<Option<Stamp>>, now: impl Fn() -> Instant) -> T {
         let mut state = self.state.lock();
         if state.stamps != stamps {
@@ -127,7 +131,7 @@ struct Stamp {
     length: u64,
     modified: Option<SystemTime>,
     /// The device, the inode number and the `ctime` in seconds and nanoseconds. A copy of a file
-    /// can preserve its modification time, but not these.
+    /// can preserve its modification time, but not these values.
     #[cfg(unix)]
     inode: (u64, u64, i64, i64),
     #[cfg(not(unix))]
@@ -135,7 +139,8 @@ struct Stamp {
 }
 
 impl Stamp {
-    /// Follows symbolic links, so that pointing one at another file changes the stamp.
+    /// Returns the stamp of the regular file at `path`, if there is one. Follows symbolic links, so
+    /// that pointing a link at another file changes the stamp.
     fn from_path(path: &Path) -> Option<Stamp> {
         #[cfg(unix)]
         use std::os::unix::fs::MetadataExt as _;
@@ -183,14 +188,14 @@ mod tests {
     }
 
     /// Simulates that the metadata has been stable for longer than `TIMESTAMP_RESOLUTION`.
-    fn settle(value: &Reloading<String>) {
+    fn mark_stable(value: &Reloading<String>) {
         value.get();
         value.get_with(stamps(&value.paths), || Instant::now() + 2 * TIMESTAMP_RESOLUTION);
         assert_eq!(value.state.lock().changed_at, None);
     }
 
     #[test]
-    fn contents_are_not_read_again_once_the_metadata_has_settled() {
+    fn contents_are_not_read_again_once_the_metadata_is_stable() {
         let (directory, value) = token_file("settled");
         let start = value.state.lock().changed_at.unwrap();
         // Simulates a write that leaves the metadata unchanged.
@@ -242,7 +247,7 @@ mod tests {
         for text in ["two", "six", "ten"] {
             swap(text);
             assert_eq!(value.get(), text);
-            settle(&value);
+            mark_stable(&value);
         }
         fs::remove_dir_all(directory).unwrap();
     }
@@ -251,7 +256,7 @@ mod tests {
     fn each_rotation_and_the_first_failure_are_logged() {
         let Some(log) = stderr_of(|| {
             let (directory, value) = token_file("log");
-            settle(&value);
+            mark_stable(&value);
             for (text, expected) in
                 [("second", "second"), ("", "second"), (" ", "second"), ("third", "third")]
             {

@@ -67,7 +67,8 @@ impl Credential {
     /// changes. `convert` also validates the secret.
     ///
     /// # Errors
-    /// Returns an error for `setting` if the file cannot be read or is empty, or `convert` fails.
+    /// Returns an error that names `setting` if the file cannot be read or is empty, or if
+    /// `convert` fails.
     pub fn follow<T: Clone>(
         &self,
         setting: &'static str,
@@ -104,8 +105,8 @@ pub fn read_secret(path: &Path) -> Result<String, String> {
 pub struct Redactor(Vec<Secret>);
 
 impl Redactor {
-    /// Secrets shorter than this are only replaced as whole words, so that the secret `a` is not
-    /// redacted from every word that contains that letter.
+    /// The length from which a secret is redacted even inside a word. A shorter secret is redacted
+    /// only as a whole word, so that the secret `a` does not affect every word with that letter.
     const MIN_SUBSTRING_BYTES: usize = 6;
 
     /// Adds a secret.
@@ -129,23 +130,24 @@ impl Redactor {
 
     /// Returns `text` with each secret replaced by `[redacted]`.
     pub fn redact(&self, text: &str) -> String {
-        let (mut out, mut at) = (String::with_capacity(text.len()), 0);
-        while let Some(next) = text[at..].chars().next() {
+        let mut out = String::with_capacity(text.len());
+        let mut offset = 0;
+        while let Some(next) = text[offset..].chars().next() {
             let starts_here = |Secret(secret): &&Secret| {
-                text[at..].strip_prefix(secret.as_str()).is_some_and(|rest| {
+                text[offset..].strip_prefix(secret.as_str()).is_some_and(|rest| {
                     secret.len() >= Self::MIN_SUBSTRING_BYTES
-                        || !text[..at].ends_with(char::is_alphanumeric)
+                        || !text[..offset].ends_with(char::is_alphanumeric)
                             && !rest.starts_with(char::is_alphanumeric)
                 })
             };
             match self.0.iter().find(starts_here) {
                 Some(Secret(secret)) => {
                     out.push_str("[redacted]");
-                    at += secret.len();
+                    offset += secret.len();
                 }
                 None => {
                     out.push(next);
-                    at += next.len_utf8();
+                    offset += next.len_utf8();
                 }
             }
         }

@@ -1,4 +1,4 @@
-//! The connection settings that push targets, sources, notifiers and the query backend share.
+//! The connection settings that all of tachometer's HTTP clients share.
 
 use crate::secret::{Credential, Secret};
 use std::path::PathBuf;
@@ -13,7 +13,8 @@ pub struct Settings {
     pub ca: Option<PathBuf>,
     /// The PEM files of the client certificate and its key.
     pub identity: Option<(PathBuf, PathBuf)>,
-    /// The URL of a proxy, or an empty string for none. By default, the environment decides.
+    /// The URL of a proxy, or an empty string for a direct connection. With `None`, environment
+    /// variables such as `HTTP_PROXY` select the proxy.
     pub proxy: Option<Secret>,
 }
 
@@ -56,7 +57,7 @@ impl Settings {
         self.headers.push(Header { name: "Authorization".to_owned(), scheme, secret });
     }
 
-    /// Returns the name of one of the TLS settings that are set, or `None` if none is.
+    /// Returns the name of the first TLS setting that has a value, for use in an error message.
     pub fn tls_setting(&self) -> Option<&'static str> {
         let ca = self.ca.is_some().then_some("ca_file");
         ca.or_else(|| self.identity.is_some().then_some("client_certificate"))
@@ -72,7 +73,8 @@ pub fn with_name(mut error: Error, kind: &str, name: &str) -> Error {
     error
 }
 
-/// Returns the reason why the names of `endpoints` of this `kind` are invalid, if they are.
+/// Checks that each of `endpoints` has a unique, non-empty name. `kind` is the word for an endpoint
+/// in the error message, such as "target".
 pub fn check_names<T>(kind: &str, endpoints: &[(String, T)]) -> Result<(), String> {
     for (index, (name, _)) in endpoints.iter().enumerate() {
         if name.is_empty() || endpoints[..index].iter().any(|(other, _)| other == name) {

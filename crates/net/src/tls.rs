@@ -22,8 +22,10 @@ pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// Reads a PEM file and puts each `BEGIN` marker on its own line, because `cat` may have joined
-/// files that lack a final newline. `what` is "certificate" or "key", for error messages.
+/// Reads a PEM file. `what` is "certificate" or "key", for error messages.
+///
+/// If files without a final newline were joined with `cat`, an `END` marker and the next `BEGIN`
+/// marker share a line. This function inserts the missing newline.
 fn read_pem(what: &str, path: &Path) -> Result<Vec<u8>, Error> {
     let bytes = read_file(path, MAX_PEM_BYTES)
         .map_err(|error| read_error(what, path, &pem::Error::Io(error)))?;
@@ -38,6 +40,7 @@ pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> 
     let all: Result<Vec<CertificateDer<'static>>, _> =
         CertificateDer::pem_slice_iter(&text).collect();
     let all = all.map_err(|error| read_error("certificate", path, &error))?;
+    // The parser can silently skip a malformed certificate, so compare with the number of markers.
     let marker_count = String::from_utf8_lossy(&text).matches(BEGIN).count();
     if marker_count > all.len() {
         let reason = format!(

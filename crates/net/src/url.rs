@@ -1,4 +1,4 @@
-//! Target addresses: `http[s]://host[:port][/path][?query]`, or `host:port` for plain TCP and UDP.
+//! Server addresses: `http[s]://host[:port][/path][?query]`, or `host:port` for plain TCP and UDP.
 //!
 //! URLs are sent as they are given: nothing is normalized, decoded or guessed. Errors do not show
 //! parts that may be secret.
@@ -51,7 +51,7 @@ impl Url {
         if text.contains('#') {
             return Err("a fragment (#…) is never sent to a server; remove it".to_owned());
         }
-        // The parser tolerates some of these characters, but servers and proxies do not.
+        // `Uri` accepts some of these characters, but servers and proxies do not.
         if let Some(at) = text.find(|c: char| !c.is_ascii_graphic() || r#""<>\^`{|}"#.contains(c)) {
             let at = at + 1;
             return Err(format!(
@@ -80,12 +80,14 @@ impl Url {
         format!("http{}://{}", if self.encrypted { "s" } else { "" }, self.authority)
     }
 
-    /// Returns the URL without its port if that is the scheme's default. Some proxies select a
-    /// virtual host by the exact text of the `Host` header.
+    /// Returns the URL as text, and omits the port if it is the scheme's default.
+    ///
+    /// Requests use this form, which keeps a default port out of the `Host` header. Some proxies
+    /// select a virtual host by the exact text of that header.
     pub fn without_default_port(&self) -> String {
-        let (origin, whole) = (self.origin(), self.to_string());
+        let (origin, url) = (self.origin(), self.to_string());
         let port = if self.encrypted { ":443" } else { ":80" };
-        format!("{}{}", origin.strip_suffix(port).unwrap_or(&origin), &whole[origin.len()..])
+        format!("{}{}", origin.strip_suffix(port).unwrap_or(&origin), &url[origin.len()..])
     }
 }
 
@@ -117,13 +119,16 @@ impl Authority {
         Self::validate(&text.parse().map_err(|_| hint)?, None)
     }
 
+    /// Checks the host and port of `parsed`. Without a `default_port`, the port is required.
     fn validate(parsed: &uri::Authority, default_port: Option<u16>) -> Result<Authority, String> {
         if parsed.as_str().contains('@') {
             return Err("it contains credentials; remove them and use `basic_auth` or `header`, \
                         which keep them out of messages"
                 .to_owned());
         }
-        let (host, port) = (parsed.host(), &parsed.as_str()[parsed.host().len()..]);
+        let host = parsed.host();
+        // The text after the host, which should be empty or `:port`.
+        let port = &parsed.as_str()[host.len()..];
         let ipv6 = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
         let is_hostname_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
         let is_valid = match ipv6 {

@@ -24,13 +24,13 @@ use tachometer_support::limits::DEFAULT_NOTIFY_RESEND_DELAY;
 /// evaluation intervals, whichever is longer.
 ///
 /// For a cluster, list every member. Each member has its own queue and thread and receives every
-/// alert, because the members coordinate among themselves which one notifies. Alerts stay queued
-/// while a member is down, and a resent alert replaces its queued copy.
+/// alert. The members agree among themselves on which of them sends a notification. Alerts stay
+/// queued while a member is down, and a resent alert replaces its queued copy.
 ///
-/// `$externalLabels` and `$externalURL` come from [`RuleSettings`](tachometer_rules::RuleSettings).
-/// The labels are added to each alert that lacks them, as are those that [identify the
-/// process](super::NotifierBuilder::external_label). The URL is the prefix of the alert's
-/// `generatorURL`. That link contains the rule's expression as written, whereas Prometheus
+/// The external labels of [`RuleSettings`](tachometer_rules::RuleSettings) are added to each alert
+/// that lacks them, as are the labels that [identify the
+/// process](super::NotifierBuilder::external_label). An alert's `generatorURL` begins with the
+/// external URL of `RuleSettings`. It contains the rule's expression as written, whereas Prometheus
 /// reformats the expression.
 ///
 /// ```
@@ -96,7 +96,8 @@ pub(super) fn deliver_with(client: Client) -> Deliver {
             Notification::Alert(alert) => Some(&**alert),
             _ => None,
         });
-        post(&client, &alerts.collect::<Vec<_>>(), entries.len() > 1, timeout)
+        let is_batch = entries.len() > 1;
+        post(&client, &alerts.collect::<Vec<_>>(), is_batch, timeout)
     })
 }
 

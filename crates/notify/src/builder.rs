@@ -69,7 +69,8 @@ pub fn check_files(handler: &Handler) -> Result<(), Error> {
 }
 
 impl Handler {
-    /// Creates a client for each of the handler's URLs, which reads the files in its settings.
+    /// Creates a client for each of the handler's URLs. This reads the files that the handler's
+    /// settings name.
     fn clients(&self) -> Result<Vec<Client>, Error> {
         let (urls, http) = match &self.kind {
             Kind::Alertmanager(handler) => (handler.endpoints()?, &handler.http),
@@ -79,6 +80,7 @@ impl Handler {
         urls.iter().map(|url| Client::new(url, http, Options::redacting_query(url))).collect()
     }
 
+    /// Returns the number of endpoints. An endpoint is a destination with its own queue and thread.
     fn endpoint_count(&self) -> usize {
         match &self.kind {
             Kind::Alertmanager(handler) => handler.urls.len(),
@@ -118,7 +120,7 @@ impl NotifierBuilder {
     }
 
     /// Adds a label to each alert that is sent to Alertmanager or a webhook and has no label of
-    /// that name. An empty value omits a label that would be added by default.
+    /// that name. To turn off a label that is added by default, give it an empty value.
     ///
     /// By default, alerts get the engine's [labels](tachometer_engine::EngineBuilder::label) and an
     /// `instance` label with the hostname and process ID. Without `instance`, Alertmanager would
@@ -131,7 +133,8 @@ impl NotifierBuilder {
         self
     }
 
-    /// Sets the timeout for the final flush when the notifier is dropped. The default is 5 s.
+    /// Sets how long dropping the notifier waits for queued notifications to be delivered. The
+    /// default is 5 s.
     pub fn flush_within(mut self, limit: Duration) -> Self {
         self.flush_timeout = limit;
         self
@@ -201,7 +204,8 @@ fn external_labels(
 }
 
 impl Notifier {
-    /// Starts a handler's endpoints, and subscribes to the notifications that they need.
+    /// Starts a handler's endpoints, and configures the tracker to produce the kinds of
+    /// notification that they need.
     fn start_handler(
         &mut self,
         registry: &Registry,
@@ -213,13 +217,13 @@ impl Notifier {
         let settings = &handler.delivery;
         let mut start = |kind, address: &str, deliver: Deliver| {
             let reporter = metrics::reporter(&self.engine, registry, name, address)?;
-            let queue = Queue::new(name, address, settings.queue, reporter);
+            let queue = Queue::new(name, address, settings.queue_capacity, reporter);
             self.endpoints.push(Endpoint::start(kind, queue, settings, deliver)?);
             Ok::<_, Error>(())
         };
         let subscriptions = &mut self.tracker.get_mut().subscriptions;
-        subscriptions.pending |= settings.pending;
-        let notices = NotificationKind::Notices { pending: settings.pending };
+        subscriptions.needs_pending |= settings.sends_pending;
+        let notices = NotificationKind::Notices { pending: settings.sends_pending };
         match handler.kind {
             Kind::Log(mut log) => {
                 start(notices, "log", Box::new(move |entries, _| log.deliver(entries)))?;
@@ -244,8 +248,8 @@ impl Notifier {
                 }
             }
             Kind::Webhook(_) => {
-                subscriptions.groups = true;
-                let groups = NotificationKind::Groups { max_alerts: settings.queue };
+                subscriptions.needs_groups = true;
+                let groups = NotificationKind::Groups { max_alerts: settings.queue_capacity };
                 for client in clients {
                     let origin = client.origin().to_owned();
                     start(groups, &origin, webhook::deliver_with(client, name.to_owned()))?;

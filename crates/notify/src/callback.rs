@@ -17,8 +17,8 @@ use tachometer_support::limits::DEFAULT_NOTIFY_TIME_LIMIT;
 ///
 /// A call cannot be interrupted. [`Notifier::shutdown`](super::Notifier::shutdown) stops waiting
 /// for it when the timeout expires. A call that lasts longer than
-/// [`DEFAULT_NOTIFY_TIME_LIMIT`](tachometer_support::limits::DEFAULT_NOTIFY_TIME_LIMIT) degrades monitoring,
-/// because later alerts wait for it.
+/// [`DEFAULT_NOTIFY_TIME_LIMIT`](tachometer_support::limits::DEFAULT_NOTIFY_TIME_LIMIT) is logged
+/// and marks monitoring as degraded, because later alerts wait for the call to return.
 ///
 /// ```
 /// use tachometer::notify::Callback;
@@ -42,7 +42,8 @@ impl Callback {
         Callback { function: Box::new(function), delivery: DeliverySettings::default() }
     }
 
-    /// Returns the function that makes the calls, and reports to `engine` if one takes too long.
+    /// Returns a function that passes each notice to the callback. If a call takes too long, the
+    /// function reports the handler `name` to `engine` as blocked.
     pub(super) fn into_deliver(self, name: &str, engine: &EngineHandle) -> Deliver {
         let recovery = format!("handler {name:?}: the callback is no longer blocked");
         let blocked = engine.condition(Part::Notify, recovery);
@@ -57,7 +58,7 @@ impl Callback {
             if is_timed {
                 blocked.raise_after(DEFAULT_NOTIFY_TIME_LIMIT, &message);
             }
-            // A panic is caught only to clear the condition. The endpoint's thread counts it.
+            // A panic is caught only to clear `blocked`. It then resumes, and the caller counts it.
             let result = catch_unwind(AssertUnwindSafe(|| (self.function)(notice)));
             blocked.clear();
             result.unwrap_or_else(|panic| resume_unwind(panic));

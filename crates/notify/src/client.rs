@@ -6,8 +6,10 @@ use tachometer_engine::runtime::unix_now;
 use tachometer_net::client::{Client, Failure, Method};
 use tachometer_net::delivery::{Outcome, Reason, retry_after};
 
-/// Posts `body` and waits up to `timeout` for the response. `is_batch` means that the body has
-/// several notifications, which can also be sent one at a time.
+/// Posts `body` and waits up to `timeout` for the response.
+///
+/// `is_batch` means that the body has several notifications. If the server rejects such a body, the
+/// outcome may be [`Outcome::Resend`], after which the notifications are sent one at a time.
 pub(super) fn post(
     client: &Client,
     body: &impl Serialize,
@@ -43,7 +45,8 @@ pub(super) fn post(
         _ => "the receiver rejected the message",
     };
     let message = format!("{message}; {advice}");
-    // These statuses may be caused by a single alert, or by the size of the batch.
+    // These statuses may be caused by a single alert or by the size of the batch, so the alerts may
+    // be accepted if they are sent separately.
     if is_batch && matches!(status, 400 | 413 | 422) {
         return Outcome::Resend { message };
     }

@@ -11,22 +11,23 @@ use tachometer_support::limits::{
 #[derive(Clone, Debug)]
 pub(super) struct DeliverySettings {
     /// The queue's capacity, in alerts.
-    pub(super) queue: usize,
+    pub(super) queue_capacity: usize,
+    /// The timeout for one attempt.
     pub(super) timeout: Duration,
     pub(super) min_backoff: Duration,
     pub(super) max_backoff: Duration,
     /// Whether to send pending alerts, if the handler supports them.
-    pub(super) pending: bool,
+    pub(super) sends_pending: bool,
 }
 
 impl Default for DeliverySettings {
     fn default() -> DeliverySettings {
         DeliverySettings {
-            queue: DEFAULT_NOTIFY_QUEUE,
+            queue_capacity: DEFAULT_NOTIFY_QUEUE,
             timeout: DEFAULT_NOTIFY_TIME_LIMIT,
             min_backoff: DEFAULT_NOTIFY_RETRY_FIRST,
             max_backoff: DEFAULT_NOTIFY_RETRY_LONGEST,
-            pending: false,
+            sends_pending: false,
         }
     }
 }
@@ -34,8 +35,9 @@ impl Default for DeliverySettings {
 impl DeliverySettings {
     pub(super) fn check(&self) -> Result<(), Error> {
         let invalid = |setting, reason| Err(Error::InvalidSetting { setting, reason });
-        if !(1..=MAX_NOTIFY_QUEUE).contains(&self.queue) {
-            let reason = format!("{} is outside the range 1 to {MAX_NOTIFY_QUEUE}", self.queue);
+        if !(1..=MAX_NOTIFY_QUEUE).contains(&self.queue_capacity) {
+            let reason =
+                format!("{} is outside the range 1 to {MAX_NOTIFY_QUEUE}", self.queue_capacity);
             return invalid("queue", reason);
         }
         check_duration("time_limit", self.timeout)?;
@@ -71,7 +73,7 @@ macro_rules! queue_setters {
             /// are dropped first, then the oldest of the rest. Dropped notifications are counted.
             #[must_use]
             pub fn queue(mut self, alerts: usize) -> Self {
-                self.delivery.queue = alerts;
+                self.delivery.queue_capacity = alerts;
                 self
             }
 
@@ -110,7 +112,7 @@ macro_rules! pending_setter {
             /// pending alert ends without firing. The default is `false`.
             #[must_use]
             pub fn pending(mut self, wanted: bool) -> Self {
-                self.delivery.pending = wanted;
+                self.delivery.sends_pending = wanted;
                 self
             }
         }

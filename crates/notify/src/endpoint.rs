@@ -1,4 +1,5 @@
-//! One endpoint of a handler: its queue, and the thread that delivers from it.
+//! An endpoint is one destination of a handler, such as one URL. It has a queue, and a thread that
+//! delivers the queued notifications.
 
 use super::delivery::DeliverySettings;
 use super::notice::Notification;
@@ -15,18 +16,19 @@ use tachometer_rules::AlertState;
 use tachometer_support::limits::MAX_NOTIFY_RETRY_AFTER;
 use tachometer_support::worker::{Mailbox, Worker};
 
-/// Makes one attempt to deliver notifications, which should end within the given timeout.
+/// Makes one attempt to deliver notifications. The attempt should end within the given timeout.
 pub(super) type Deliver = Box<dyn FnMut(&[Notification], Duration) -> Outcome + Send>;
 
 /// The kind of notification that an endpoint receives.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum NotificationKind {
-    /// Individual alerts, for the Alertmanager handler at this index in
-    /// `Subscriptions::resend_delays_ms`.
+    /// Individual alerts for an Alertmanager handler. The number is the handler's index in
+    /// [`DueNotifications::postable_alerts`].
     Alerts(usize),
-    /// Messages of at most `max_alerts` alerts about each rule group that changed.
+    /// Webhook messages about each rule group that changed, with at most `max_alerts` alerts each.
     Groups { max_alerts: usize },
-    /// State changes, including those of pending alerts if `pending` is set.
+    /// State changes of single alerts. Alerts that have not fired are included only if `pending` is
+    /// set.
     Notices { pending: bool },
 }
 
@@ -66,7 +68,7 @@ impl Endpoint {
         Ok(Endpoint { kind, worker: worker.map_err(spawn_error)? })
     }
 
-    /// Queues those of the `due` notifications that this endpoint receives.
+    /// Queues the notifications in `due` that are of this endpoint's kind.
     pub(super) fn enqueue(&self, due: &DueNotifications) {
         let mut entries = Vec::new();
         match self.kind {

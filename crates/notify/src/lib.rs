@@ -43,12 +43,12 @@ use tracker::Tracker;
 /// Delivers alerts to handlers. See the documentation of `tachometer::notify`.
 ///
 /// `Notifier` implements [`RuleObserver`], so the code that evaluates the rules passes each
-/// evaluation to it. On the evaluating thread, the notifier inspects every firing or recently
-/// resolved alert. If a notification is due and the alert is not silenced, the notifier queues a
-/// copy. It does not send anything or wait for a handler on that thread.
+/// evaluation to the notifier. On the evaluating thread, the notifier inspects every firing or
+/// recently resolved alert. If a notification is due and the alert is not silenced, the notifier
+/// queues a copy of the alert. It does not send anything or wait for a handler on that thread.
 ///
-/// If the engine records its own metrics, the notifier adds these to the same registry, with the
-/// labels `handler` and `endpoint`:
+/// If the engine records its own metrics, the notifier adds the following metrics to the same
+/// registry, with the labels `handler` and `endpoint`:
 ///
 /// - `tachometer_notify_sent_total`
 /// - `tachometer_notify_failures_total`, by `reason`
@@ -75,7 +75,7 @@ impl Notifier {
     }
 
     /// Returns the status of each endpoint, in the order in which the handlers were added. An
-    /// [`Alertmanager`] has one endpoint per URL.
+    /// [`Alertmanager`] has one endpoint per URL, and every other handler has exactly one.
     pub fn status(&self) -> Vec<HandlerStatus> {
         if self.engine.is_foreign() {
             return Vec::new();
@@ -117,11 +117,12 @@ impl RuleObserver for Notifier {
         }
         // The lock is held throughout, so that the queues stay in evaluation order.
         let mut tracker = self.tracker.lock();
+        // Collect the firing alerts that full queues have dropped, so that they are reported again.
         let mut missed = HashSet::new();
         for endpoint in &self.endpoints {
             endpoint.worker.mailbox().lock().queue.take_missed(&mut missed);
         }
-        let due = tracker.evaluated(now_ms, evaluation, rules, &missed);
+        let due = tracker.process_evaluation(now_ms, evaluation, rules, &missed);
         for endpoint in &self.endpoints {
             endpoint.enqueue(&due);
         }

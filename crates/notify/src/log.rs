@@ -27,8 +27,9 @@ pub struct Log {
     pub(super) delivery: DeliverySettings,
     /// The notice that `line` was formatted from.
     current: Option<Arc<Notice>>,
-    /// The current line. Only its first `written` bytes have been output.
+    /// The line that is being written, or was written last.
     line: Vec<u8>,
+    /// The number of bytes of `line` that the writer has accepted.
     written: usize,
 }
 
@@ -61,6 +62,8 @@ impl Log {
         Log { writer, delivery, current: None, line: Vec::new(), written: 0 }
     }
 
+    /// Writes the line for `notice`. If an earlier call failed for the same notice, continues where
+    /// that call stopped.
     fn write_notice(&mut self, notice: &Arc<Notice>) -> io::Result<()> {
         if !self.current.as_ref().is_some_and(|current| Arc::ptr_eq(current, notice)) {
             // The previous notice may have been dropped after a partial write. Finish its line.
@@ -74,6 +77,7 @@ impl Log {
         self.finish_line()
     }
 
+    /// Writes the rest of `line`, and flushes the writer.
     fn finish_line(&mut self) -> io::Result<()> {
         while let Some(rest) = self.line.get(self.written..).filter(|rest| !rest.is_empty()) {
             match self.writer.write(rest) {
@@ -86,6 +90,7 @@ impl Log {
         self.writer.flush()
     }
 
+    /// Makes one attempt to write `entries`, which for a log is always a single notice.
     pub(super) fn deliver(&mut self, entries: &[Notification]) -> Outcome {
         if let [Notification::Notice(notice)] = entries
             && let Err(error) = self.write_notice(notice)
@@ -96,7 +101,8 @@ impl Log {
     }
 }
 
-/// Formats a notice as a line, including the newline.
+/// Formats a notice as a line, including the newline. If the line would be too long, its last
+/// fields are replaced by `cut=true`.
 fn format_line(notice: &Notice) -> String {
     let alert = &notice.alert;
     let since = match notice.to {
@@ -105,7 +111,8 @@ fn format_line(notice: &Notice) -> String {
     };
     let name = alert.labels.get("alertname").unwrap_or(&notice.rule);
     let since = since.map(rfc3339_millis);
-    let (time, value) = (rfc3339_millis(notice.time_ms), number_text(alert.value));
+    let time = rfc3339_millis(notice.time_ms);
+    let value = number_text(alert.value);
     let fields = [
         ("time", Some(&*time)),
         ("alert", Some(name)),
@@ -121,10 +128,10 @@ fn format_line(notice: &Notice) -> String {
     let annotations = alert.annotations.iter().map(|(name, value)| ("annotations.", name, value));
     let mut line = String::new();
     for (prefix, name, value) in fields.chain(labels).chain(annotations) {
-        let before = line.len();
+        let previous_len = line.len();
         push_pair(&mut line, prefix, name, value);
         if line.len() > MAX_NOTIFY_LINE_BYTES {
-            line.truncate(before);
+            line.truncate(previous_len);
             line.push_str(" cut=true");
             break;
         }
@@ -133,6 +140,7 @@ fn format_line(notice: &Notice) -> String {
     line
 }
 
+/// Appends `{prefix}{name}={value}`, with the value quoted and escaped if necessary.
 fn push_pair(line: &mut String, prefix: &str, name: &str, value: &str) {
     let separator = if line.is_empty() { "" } else { " " };
     let _ = write!(line, "{separator}{prefix}{}=", escape(name));

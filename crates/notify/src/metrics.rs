@@ -1,4 +1,5 @@
-//! The notifier's log messages, and the metrics that it registers if the engine records its own.
+//! The notifier's log messages, and its metrics about itself. The metrics are registered only if
+//! the engine's `own_metrics` setting is on.
 
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::Part;

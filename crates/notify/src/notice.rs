@@ -25,19 +25,23 @@ pub struct Notice {
     pub rule: String,
     /// The alert's previous state.
     pub from: AlertState,
-    /// The alert's new state: firing, resolved, or inactive if its rule was removed. Handlers that
-    /// opt in to pending alerts also see pending, and inactive when a pending alert ends without
-    /// firing.
+    /// The alert's new state. It is `Firing` or `Resolved`, or `Inactive` if the rule was removed.
+    ///
+    /// Handlers that opt in to pending alerts also receive `Pending`, and receive `Inactive` when a
+    /// pending alert ends without firing.
     pub to: AlertState,
     /// The alert, after the change.
     pub alert: Alert,
 }
 
-/// An entry in an endpoint's queue.
+/// An entry in a delivery queue.
 #[derive(Clone, Debug)]
 pub(super) enum Notification {
+    /// An alert for Alertmanager.
     Alert(Arc<PostableAlert>),
+    /// A webhook message about a rule group.
     Group(Arc<Message>),
+    /// A state change for a log or a callback.
     Notice(Arc<Notice>),
 }
 
@@ -47,20 +51,20 @@ pub(super) struct Message {
     pub(super) change: Arc<GroupChange>,
     /// The range of `change.changed` that this message includes.
     pub(super) changed: Range<usize>,
-    /// The number of alerts from `change.others` that this message includes.
-    pub(super) others: usize,
+    /// The number of alerts from the start of `change.still_firing` that this message includes.
+    pub(super) still_firing_count: usize,
 }
 
 impl Message {
     /// Returns the number of alerts in the message.
     pub(super) fn len(&self) -> usize {
-        self.changed.len() + self.others
+        self.changed.len() + self.still_firing_count
     }
 
     /// Returns `true` if any alert in the group is firing, even one outside this message.
     pub(super) fn is_firing(&self) -> bool {
         let is_firing = |reported: &ReportedAlert| reported.alert.resolved_at_ms.is_none();
-        !self.change.others.is_empty() || self.change.changed.iter().any(is_firing)
+        !self.change.still_firing.is_empty() || self.change.changed.iter().any(is_firing)
     }
 }
 
@@ -69,6 +73,7 @@ impl Message {
 pub(super) type Key = (Labels, i64, bool);
 
 impl Notification {
+    /// Returns the key of an Alertmanager alert, or `None` for other notifications.
     pub(super) fn key(&self) -> Option<Key> {
         match self {
             Notification::Alert(alert) => {
@@ -86,9 +91,9 @@ impl Notification {
         }
     }
 
-    /// Returns the alerts that would never be reported if this notification were dropped, and
-    /// whether each is firing. Alerts for Alertmanager are excluded, because they are resent
-    /// periodically.
+    /// Returns the alerts whose change is reported only by this notification. Each is given by its
+    /// labels and whether it is firing. Alerts for Alertmanager are excluded, because they are
+    /// resent periodically.
     pub(super) fn alerts_sent_once(&self) -> Vec<(&Labels, bool)> {
         match self {
             Notification::Alert(_) => Vec::new(),
@@ -121,7 +126,7 @@ pub(super) struct ReportedAlert {
 }
 
 impl ReportedAlert {
-    /// Returns what distinguishes the alert from the others in its group.
+    /// Returns the alert's labels and link, which together identify it within its rule group.
     pub(super) fn identity(&self) -> (&Labels, &str) {
         (&self.alert.labels, &self.generator_url)
     }
@@ -135,7 +140,7 @@ pub(super) struct GroupChange {
     /// The alerts that started firing or resolved in this evaluation.
     pub(super) changed: Vec<ReportedAlert>,
     /// The alerts that were already firing and still are.
-    pub(super) others: Vec<ReportedAlert>,
+    pub(super) still_firing: Vec<ReportedAlert>,
     pub(super) external_url: Arc<str>,
     pub(super) external_labels: Labels,
 }
@@ -166,7 +171,8 @@ pub(super) fn starts_ms(alert: &Alert) -> i64 {
     alert.fired_at_ms.unwrap_or(alert.active_at_ms)
 }
 
-/// Adds the `external` labels that `labels` does not already have.
+/// Returns `labels` together with the `external` labels, which identify the sender of an alert. If
+/// both have a label of the same name, the value in `labels` is kept.
 pub(super) fn with_external(labels: &Labels, external: &Labels) -> Labels {
     let missing = external.iter().filter(|(name, _)| labels.get(name).is_none());
     missing.fold(labels.clone(), |labels, (name, value)| labels.with(name, value))

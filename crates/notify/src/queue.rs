@@ -1,13 +1,15 @@
-//! The bounded queue of one endpoint. The thread that evaluates rules fills it, and the endpoint's
-//! worker drains it.
+//! The bounded queue of notifications for one endpoint, such as a webhook's URL. The thread that
+//! evaluates rules fills the queue, and the endpoint's thread drains it.
 //!
 //! Notifications stay queued while they are in flight, so that they keep their position after a
-//! failure. Those in flight are always at the front, up to `last_in_flight`. A resent alert
-//! replaces its queued copy.
+//! failure. The notifications in flight are always at the front, up to `last_in_flight`. Alerts for
+//! Alertmanager are resent periodically, and a resent alert replaces its queued copy.
 //!
-//! A full queue drops the oldest notification that reports only resolved alerts, or else the oldest
-//! of all, but never one in flight. A dropped firing alert is remembered until it is queued again
-//! or resolves. Otherwise the receiver would never learn that it is firing.
+//! A full queue drops the oldest notification that reports only resolved alerts. If there is none,
+//! it drops the oldest notification. A notification in flight is never dropped.
+//!
+//! If a dropped notification was the only report that an alert is firing, the queue remembers the
+//! alert so that it can be reported later. See [`Queue::take_missed`].
 
 use super::metrics::{DropReason, Reporter};
 use super::notice::{Key, Notification};
@@ -24,7 +26,8 @@ pub(super) struct Queue {
     /// The maximum number of alerts in `entries`.
     capacity: usize,
     entries: Entries,
-    /// Firing alerts whose notifications were dropped.
+    /// The labels of firing alerts whose notifications were dropped. An alert is removed when a
+    /// newer notification about it is queued.
     missed: HashSet<Labels>,
     /// Entries up to this position are sent one at a time, because their batch was rejected.
     unbatched_until: Option<u64>,
@@ -64,7 +67,7 @@ impl Queue {
         }
     }
 
-    /// Appends entries in order.
+    /// Appends `entries` in order, and drops notifications whenever the capacity is exceeded.
     pub(super) fn push_all(&mut self, entries: Vec<Notification>) {
         if self.is_closed {
             return self.drop_at_shutdown(entries.len());
@@ -91,7 +94,7 @@ impl Queue {
     }
 
     /// Moves the firing alerts whose notifications were dropped to `missed`, so that they can be
-    /// queued again. Does nothing until the queue has drained.
+    /// queued again. Does nothing until the queue is empty and therefore has room for them.
     pub(super) fn take_missed(&mut self, missed: &mut HashSet<Labels>) {
         if self.entries.by_position.is_empty() {
             missed.extend(std::mem::take(&mut self.missed));
@@ -152,17 +155,18 @@ impl delivery::Queue for Queue {
     }
 
     /// Marks the first entries as in flight and returns them. Only Alertmanager alerts are batched.
-    /// A batch never contains the same alert twice, so that its updates arrive in order.
+    /// A batch ends before a second entry for the same alert, so that the alert's updates arrive in
+    /// order.
     fn next_batch(&mut self) -> Option<Vec<Notification>> {
         let (first_position, first) = self.entries.by_position.first_key_value()?;
         let is_batched = matches!(first, Notification::Alert(_))
             && self.unbatched_until.is_none_or(|last| *first_position > last);
         let max_len = if is_batched { MAX_NOTIFY_BATCH } else { 1 };
-        let mut alerts = HashSet::new();
+        let mut labels_in_batch = HashSet::new();
         let mut batch = Vec::new();
         for (position, entry) in self.entries.by_position.iter().take(max_len) {
             if let Notification::Alert(alert) = entry
-                && !alerts.insert(&alert.labels)
+                && !labels_in_batch.insert(&alert.labels)
             {
                 break;
             }
@@ -221,8 +225,8 @@ impl Entries {
         self.remove(position)
     }
 
-    /// Removes the entries in flight, and returns how many it removed. If they are to be retried,
-    /// removes only those for which a newer copy is queued.
+    /// Removes the entries in flight, and returns the number removed. If `is_retried`, an entry
+    /// stays queued for the next attempt, unless a newer copy of it is queued.
     fn remove_in_flight(&mut self, is_retried: bool) -> u64 {
         let Some(last_in_flight) = self.last_in_flight.take() else { return 0 };
         let mut finished = Vec::new();

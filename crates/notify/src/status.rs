@@ -24,7 +24,7 @@ pub struct HandlerStatus {
     pub last_error: Option<String>,
 }
 
-/// The result of the final flush.
+/// The result of the final flush, which delivers the queued notifications at shutdown.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Flush {

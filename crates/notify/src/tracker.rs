@@ -1,10 +1,11 @@
 //! Tracks which alerts have been reported, and determines the notifications that are due after an
-//! evaluation. It runs on the thread that evaluates rules, so it only inspects and copies alerts.
+//! evaluation. The tracker runs on the thread that evaluates rules and must not delay it, so it
+//! only inspects and copies alerts.
 //!
 //! Alertmanager handlers follow Prometheus's `rules/alerting.go`: an alert is sent as soon as it
 //! fires or resolves, and again after each resend delay until the rule manager discards it. Other
-//! handlers receive only state changes. Silenced alerts are not sent. An alert that is still firing
-//! when its silence ends is sent to every handler then.
+//! handlers receive only state changes. Silenced alerts are not sent. When a silence ends, the
+//! alerts that it held back are sent to every handler if they are still firing.
 
 use super::notice::{GroupChange, Notice, PostableAlert, ReportedAlert, starts_ms, with_external};
 use std::cell::OnceCell;
@@ -21,11 +22,11 @@ pub(super) struct Subscriptions {
     /// The resend delay of each Alertmanager handler, in milliseconds.
     pub(super) resend_delays_ms: Vec<i64>,
     /// Whether any handler needs one message per rule group, as a webhook does.
-    pub(super) groups: bool,
+    pub(super) needs_groups: bool,
     /// Whether any handler needs pending alerts.
-    pub(super) pending: bool,
-    /// The default external labels. A label of the same name in the rules' settings takes
-    /// precedence.
+    pub(super) needs_pending: bool,
+    /// The default external labels, which are added to alerts to identify their sender. A label of
+    /// the same name in the rules' settings takes precedence.
     pub(super) labels: Labels,
 }
 
@@ -35,7 +36,9 @@ pub(super) struct DueNotifications {
     /// The alerts for each Alertmanager handler, in the order of
     /// [`Subscriptions::resend_delays_ms`].
     pub(super) postable_alerts: Vec<Vec<Arc<PostableAlert>>>,
+    /// The state changes for logs and callbacks.
     pub(super) notices: Vec<Arc<Notice>>,
+    /// The changes to each rule group, for webhooks.
     pub(super) changes: Vec<Arc<GroupChange>>,
 }
 
@@ -43,16 +46,17 @@ pub(super) struct DueNotifications {
 pub(super) struct Tracker {
     pub(super) subscriptions: Subscriptions,
     alerts: BTreeMap<RuleId, HashMap<Labels, TrackedAlert>>,
+    /// The number of the current evaluation. The first is 1.
     evaluation_number: u64,
 }
 
-/// Identifies a rule across reloads. `occurrence` is the number of earlier rules in the group that
-/// have the same name. Unlike an index, it does not change when rules with other names are added or
-/// removed.
+/// Identifies a rule, even after the rule files have been reloaded.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct RuleId {
     file: String,
     group: String,
+    /// The number of earlier rules in the group that have the same name. Unlike the rule's index,
+    /// this number does not change when rules with other names are added or removed.
     occurrence: usize,
     rule: String,
 }
@@ -62,8 +66,10 @@ struct RuleId {
 struct TrackedAlert {
     /// The number of the last evaluation that included the alert.
     last_seen: u64,
+    /// When the alert started firing. A different time means that it has resolved and fired again.
     fired_at_ms: Option<i64>,
-    /// The alert as it was when reported as firing. `None` before that, and after it resolves.
+    /// A copy of the alert from when it was reported as firing. `None` until then, and again once
+    /// the alert has resolved.
     reported: Option<ReportedAlert>,
     /// When the alert was last queued for each Alertmanager handler.
     sent_ms: Vec<Option<i64>>,
@@ -75,7 +81,7 @@ type ChangesByGroup = BTreeMap<(String, String), Vec<ReportedAlert>>;
 impl Tracker {
     /// Returns the notifications that are due after this evaluation. `missed` holds the firing
     /// alerts whose notifications were dropped.
-    pub(super) fn evaluated(
+    pub(super) fn process_evaluation(
         &mut self,
         now_ms: i64,
         evaluation: &Evaluation,
@@ -85,7 +91,7 @@ impl Tracker {
         self.evaluation_number += 1;
         let mut due = DueNotifications::default();
         due.postable_alerts.resize_with(self.subscriptions.resend_delays_ms.len(), Vec::new);
-        if self.subscriptions.pending {
+        if self.subscriptions.needs_pending {
             due.notices = pending_notices(evaluation, rules);
         }
         let mut changed = ChangesByGroup::new();
@@ -122,10 +128,10 @@ impl Tracker {
             }
         }
         self.remove_absent(now_ms, rules, &mut due);
-        if self.subscriptions.groups {
+        if self.subscriptions.needs_groups {
             for ((file, group), changed) in changed {
                 due.changes.push(Arc::new(GroupChange {
-                    others: self.other_firing_alerts(&file, &group, &changed, rules, now_ms),
+                    still_firing: self.other_firing_alerts(&file, &group, &changed, rules, now_ms),
                     file: file.into(),
                     group: group.into(),
                     changed,
@@ -197,7 +203,7 @@ struct RuleContext<'a> {
     now_ms: i64,
     rules: &'a Rules,
     missed: &'a HashSet<Labels>,
-    /// The external labels.
+    /// The external labels, which are added to each alert for Alertmanager.
     external: &'a Labels,
     /// The evaluation interval of the rule's group.
     interval_ms: i64,
@@ -251,14 +257,15 @@ impl RuleContext<'_> {
         }
         let silenced = OnceCell::new();
         let is_silenced = || *silenced.get_or_init(|| self.rules.is_silenced(alert, self.now_ms));
-        // After a restart, it is unknown whether the previous process reported this alert. The
-        // first evaluation therefore reports it, because a duplicate is better than a lost
-        // notification.
+        // A resolved alert is normally reported only if it was reported as firing. After a restart,
+        // it is unknown what the previous process reported. The first evaluation therefore reports
+        // resolved alerts too, because a duplicate is better than a lost notification.
         let is_first_evaluation = self.evaluation_number == 1;
         let to_reported =
             || ReportedAlert { alert: alert.clone(), generator_url: self.generator_url() };
         let was_reported = tracked.reported.is_some();
         let should_notify = if is_firing && was_reported {
+            // Repeat the report only if a full queue dropped it.
             self.missed.contains(&alert.labels) && !is_silenced()
         } else if is_firing {
             tracked.reported = (!is_silenced()).then(to_reported);
@@ -275,11 +282,13 @@ impl RuleContext<'_> {
             let group = (self.rule_id.file.clone(), self.rule_id.group.clone());
             changed.entry(group).or_default().push(to_reported());
         }
+        // Queue the alert for each Alertmanager handler that is due to receive it.
         for (index, sent) in tracked.sent_ms.iter_mut().enumerate() {
             let resend_ms = self.subscriptions.resend_delays_ms[index];
             let is_due = match *sent {
                 None => is_firing || is_first_evaluation,
-                // If the clock went backwards, the time since the last send is unknown, so resend.
+                // Resend if the alert has resolved since it was last sent, if the clock went
+                // backwards so that the elapsed time is unknown, or if the delay has passed.
                 Some(sent) => {
                     alert.resolved_at_ms.is_some_and(|resolved| resolved > sent)
                         || self.now_ms < sent
@@ -316,6 +325,7 @@ fn pending_notices(evaluation: &Evaluation, rules: &Rules) -> Vec<Arc<Notice>> {
         if matches!(change.to, AlertState::Pending | AlertState::Inactive) && !change.is_silenced {
             let file = file_of(change, rules);
             let (group, rule) = (change.group.clone(), change.rule.clone());
+            // A notice does not include the occurrence, so any value will do.
             let rule_id = RuleId { file, group, occurrence: 0, rule };
             notices.push(rule_id.notice(change.time_ms, change.from, &change.alert));
         }
@@ -326,8 +336,9 @@ fn pending_notices(evaluation: &Evaluation, rules: &Rules) -> Vec<Arc<Notice>> {
 /// Returns the file of the rule whose alert became pending or inactive, or an empty string if its
 /// group no longer exists.
 ///
-/// A transition does not name its file, and several files can have a group of the same name. This
-/// prefers a group that has the rule, and then one whose alerts reflect the change.
+/// A transition does not include its file, and several files can have a group of the same name.
+/// Among those groups, this function prefers a group that has the rule. If several do, it prefers a
+/// group whose alerts are consistent with the transition.
 fn file_of(change: &Transition, rules: &Rules) -> String {
     let candidates = groups(rules).iter().filter(|state| state.group.name() == change.group);
     let best = candidates.min_by_key(|group_state| {
@@ -340,6 +351,7 @@ fn file_of(change: &Transition, rules: &Rules) -> String {
         }
         // A rule discards an alert that becomes inactive.
         let should_have_alert = change.to == AlertState::Pending;
+        // The lowest key wins, and `false` sorts before `true`.
         (!has_rule, has_alert != should_have_alert)
     });
     best.map(|group_state| group_state.file.clone()).unwrap_or_default()

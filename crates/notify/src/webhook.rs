@@ -29,8 +29,8 @@ use tachometer_support::limits::MAX_WEBHOOK_ALERTS;
 /// - `externalURL` comes from [`RuleSettings`](tachometer_rules::RuleSettings), as do the external
 ///   labels that are added to each alert.
 /// - `truncatedAlerts` is the number of unchanged firing alerts that did not fit in the message.
-/// - `text` is a summary for people. It is not part of Alertmanager's format, and lets you use the
-///   URL of a Slack or Mattermost incoming webhook.
+/// - `text` is a human-readable summary. It is not part of Alertmanager's format. Slack and
+///   Mattermost display this field, so you can use their incoming webhooks directly.
 ///
 /// If more than [`MAX_WEBHOOK_ALERTS`] alerts changed, they are split across several messages.
 ///
@@ -74,8 +74,8 @@ pub(super) fn messages(
     let max_len = capacity.clamp(1, MAX_WEBHOOK_ALERTS);
     (0..change.changed.len()).step_by(max_len).map(move |from| {
         let to = change.changed.len().min(from + max_len);
-        let others = change.others.len().min(max_len - (to - from));
-        Message { change: change.clone(), changed: from..to, others }
+        let still_firing_count = change.still_firing.len().min(max_len - (to - from));
+        Message { change: change.clone(), changed: from..to, still_firing_count }
     })
 }
 
@@ -83,7 +83,8 @@ pub(super) fn messages(
 pub(super) fn deliver_with(client: Client, receiver: String) -> Deliver {
     Box::new(move |entries, timeout| {
         let [Notification::Group(message)] = entries else { return Outcome::Delivered };
-        post(&client, &Body::new(message, &receiver), false, timeout)
+        let is_batch = false;
+        post(&client, &Body::new(message, &receiver), is_batch, timeout)
     })
 }
 
@@ -131,10 +132,10 @@ impl<'a> Body<'a> {
     fn new(message: &'a Message, receiver: &'a str) -> Body<'a> {
         let change = &message.change;
         let changed = change.changed.get(message.changed.clone()).unwrap_or_default();
-        let others = change.others.get(..message.others).unwrap_or_default();
+        let unchanged = change.still_firing.get(..message.still_firing_count).unwrap_or_default();
         let item =
             |reported: &'a ReportedAlert| WebhookAlert::new(reported, &change.external_labels);
-        let alerts: Vec<WebhookAlert<'_>> = changed.iter().chain(others).map(item).collect();
+        let alerts: Vec<WebhookAlert<'_>> = changed.iter().chain(unchanged).map(item).collect();
         let group_labels =
             Labels::new([("rule_file", &*change.file), ("rule_group", &*change.group)]);
         Body {
@@ -144,9 +145,10 @@ impl<'a> Body<'a> {
             common_annotations: common_labels_of(alerts.iter().map(|item| item.annotations)),
             external_url: &change.external_url,
             version: "4",
+            // Alertmanager's format is `ROUTE:LABELS`, in which the root route is `{}`.
             group_key: format!("{{}}:{group_labels}"),
             group_labels,
-            truncated_alerts: change.others.len() - others.len(),
+            truncated_alerts: change.still_firing.len() - unchanged.len(),
             text: summary(&alerts),
             alerts,
         }
@@ -172,21 +174,21 @@ impl<'a> WebhookAlert<'a> {
 
 /// Returns a summary in Slack's message format, with one line per alert, up to a fixed limit.
 fn summary(alerts: &[WebhookAlert<'_>]) -> String {
-    // Slack truncates messages at 40,000 characters. These limits stay below that, even if escaping
-    // makes each line five times as long.
+    // Slack truncates messages at 40,000 characters. These limits keep the summary shorter, even if
+    // escaping makes each line five times as long (`&` becomes `&amp;`).
     const MAX_LINES: usize = 20;
     const MAX_LINE_BYTES: usize = 380;
     let format_line = |item: &WebhookAlert<'_>| {
         let name = item.labels.get("alertname").unwrap_or_default();
         let description =
             ["summary", "description"].into_iter().find_map(|key| item.annotations.get(key));
-        let others = item.labels.iter().filter(|(label, _)| *label != "alertname");
-        let labels: Vec<_> = others.map(|(label, value)| format!("{label}={value}")).collect();
+        let labels = item.labels.iter().filter(|(label, _)| *label != "alertname");
+        let labels: Vec<_> = labels.map(|(label, value)| format!("{label}={value}")).collect();
         let description =
             description.map_or(String::new(), |description| format!(": {description}"));
         let line =
             format!("[{}] {name}{description} ({})", item.status.to_uppercase(), labels.join(", "));
-        // Unescaped, a label could mention a whole channel or forge a link.
+        // Escape Slack's markup, so that a label cannot notify a whole channel or forge a link.
         let line = truncate(&line, MAX_LINE_BYTES).replace(char::is_control, " ");
         line.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
     };

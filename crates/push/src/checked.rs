@@ -14,6 +14,7 @@ use tachometer_net::identity::add_instance;
 use tachometer_net::settings::{self, with_name};
 use tachometer_net::url::{Authority, Url};
 
+/// A [`Target`] whose address has been parsed and whose protocol has been created.
 pub(super) struct CheckedTarget {
     pub(super) name: String,
     pub(super) route: Route,
@@ -39,7 +40,7 @@ impl CheckedTarget {
     /// Creates the target's client and reads its files. This does not connect.
     pub(super) fn transport(&self, lookup: Option<Arc<Lookup>>) -> Result<Transport, Error> {
         let describe =
-            |error| with_name(self.environment.attribute(error), "push target", &self.name);
+            |error| with_name(self.environment.add_variable_name(error), "push target", &self.name);
         Ok(match &self.route {
             Route::Http { url, options } => {
                 let options = Options { lookup, ..options.clone() };
@@ -77,7 +78,8 @@ pub(super) enum Route {
     },
     #[cfg(feature = "grpc")]
     Grpc(Url),
+    /// Lines of text over TCP.
     Lines(Authority),
-    /// The address and the maximum datagram size.
+    /// Lines of text over UDP, with the maximum datagram size in bytes.
     Datagrams(Authority, usize),
 }

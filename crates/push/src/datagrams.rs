@@ -8,10 +8,11 @@ use tachometer_net::client::{Deadline, Dialer, Failure, FailureKind};
 use tachometer_net::delivery::{Outcome, Reason};
 use tachometer_support::limits::{PUSH_DATAGRAMS_AT_ONCE, PUSH_DATAGRAMS_PAUSE};
 
-/// Sends `lines` in datagrams of at most `max_bytes`. They are sent in short bursts with pauses in
-/// between, because a receiver whose buffer is full drops them silently.
+/// Sends `lines` in datagrams of at most `max_bytes`. The datagrams are sent in short bursts with
+/// pauses in between, because a receiver silently drops datagrams when its buffer is full.
 ///
-/// `sent_bytes` starts at zero and counts the progress, so that a retry can skip what was sent.
+/// `sent_bytes` must be zero. It is advanced after each datagram, so that the caller can skip those
+/// bytes when it retries after a failure.
 pub(super) fn send(
     dialer: &Dialer,
     lines: &[u8],
@@ -68,7 +69,7 @@ pub(super) fn whole_lines_len(lines: &[u8], max_bytes: usize) -> usize {
     if lines.len() <= max_bytes {
         return lines.len();
     }
-    // Include the final newline.
+    // `end_of_lines` returns the index of a newline. Leave room for that byte, and include it.
     (end_of_lines(lines, max_bytes - 1) + 1).min(lines.len())
 }
 

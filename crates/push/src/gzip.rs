@@ -22,7 +22,7 @@ pub(super) fn compress(payload: &mut Payload) {
     payload.headers.push(("Content-Encoding".to_owned(), "gzip".to_owned()));
 }
 
-/// Returns the body as it was before [`compress`], or `None` if it is corrupt.
+/// Returns the body as it was before [`compress`], or `None` if it is corrupt or too large.
 pub(super) fn decompress(payload: &Payload) -> Option<Vec<u8>> {
     if !payload.headers.iter().any(|header| header.0.eq_ignore_ascii_case("Content-Encoding")) {
         return Some(payload.body.clone());

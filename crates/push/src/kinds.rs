@@ -22,7 +22,7 @@ const INFLUX_V2_PATH: &str = "/api/v2/write";
 /// A target's format. It becomes a [`Protocol`] once all settings are known.
 #[derive(Debug)]
 pub(super) enum Format {
-    /// A protocol supplied by the target's constructor.
+    /// A finished protocol, which has no options that could still be set.
     Custom(Box<dyn Protocol>),
     Otlp(OtlpOptions),
     Statsd(StatsdOptions),
@@ -42,7 +42,9 @@ pub(super) struct OtlpOptions {
 /// Settings of a [`StatsdEncoder`].
 #[derive(Debug, Default)]
 pub(super) struct StatsdOptions {
+    /// Whether to send plain StatsD instead of DogStatsD, which has tags.
     plain: bool,
+    /// Whether to send counters as whole numbers.
     whole_counters: bool,
 }
 
@@ -51,7 +53,9 @@ pub(super) struct StatsdOptions {
 #[derive(Debug)]
 pub(super) struct RemoteWriteOptions {
     version: RemoteWriteVersion,
+    /// Whether to send classic histograms instead of native histograms.
     classic: bool,
+    /// Whether to mark all series as stale when the pusher stops.
     end_series: bool,
 }
 
@@ -61,7 +65,8 @@ impl Format {
         Format::Custom(Box::new(Page::new(encoder)))
     }
 
-    /// Creates the protocol.
+    /// Creates the protocol. Fails if an option is invalid, or conflicts with the target's `gzip`
+    /// setting or `address`.
     pub(super) fn protocol(
         self,
         #[cfg_attr(not(feature = "remote-write"), expect(unused_variables))] gzip: bool,
@@ -171,7 +176,7 @@ impl Target {
     /// target switches to [explicit buckets](Target::classic_histograms) and converts the queued
     /// payloads.
     ///
-    /// If the receiver accepts a request but rejects some of its points, they are counted in
+    /// If the receiver accepts a request but rejects some points, those points are counted in
     /// `tachometer_push_rejected_points_total`, and [`TargetStatus`](super::TargetStatus) holds the
     /// receiver's message.
     ///
@@ -209,12 +214,12 @@ impl Target {
     /// `--enable-feature=native-histograms`. VictoriaMetrics gives no such response, so set
     /// [`classic_histograms`](Target::classic_histograms) explicitly.
     ///
-    /// A series that disappears is ended with a staleness marker, as are all series when the pusher
-    /// stops (see [`end_series`](Target::end_series)). If a request is dropped, its staleness
-    /// markers and metadata are sent again with the next snapshot.
+    /// When a series disappears, the target sends a staleness marker to end it. When the pusher
+    /// stops, all series are ended this way (see [`end_series`](Target::end_series)). If a request
+    /// is dropped, its staleness markers and metadata are sent again with the next snapshot.
     ///
     /// A snapshot with more than 2,000 series is split into several requests. Each counts as one
-    /// payload in the [spool](Target::spool).
+    /// payload in the target's queue, the [spool](Target::spool).
     ///
     /// ```
     /// use tachometer::{RemoteWriteVersion, Target};
@@ -325,15 +330,15 @@ impl Target {
     }
 }
 
-/// Defines setters for options of one format. Calling such a setter on a target of another format
-/// is an error when the pusher starts, and `$only` is the message of that error.
+/// Defines setters for the options of one format. If such a setter is called on a target of another
+/// format, starting the pusher fails with `$message`.
 macro_rules! options {
-    ($format:ident, $only:literal: $($(#[$doc:meta])* $name:ident($($value:ident: $type:ty),*) => |$options:ident| $set:expr;)+) => { $(
+    ($format:ident, $message:literal: $($(#[$doc:meta])* $name:ident($($value:ident: $type:ty),*) => |$options:ident| $set:expr;)+) => { $(
         $(#[$doc])*
         pub fn $name(mut self, $($value: $type),*) -> Target {
             match &mut self.format {
                 Format::$format($options) => $set,
-                _ => return self.unsupported(stringify!($name), $only),
+                _ => return self.unsupported(stringify!($name), $message),
             }
             self
         }

@@ -1,7 +1,12 @@
-//! The state of one target on the pusher's thread: its schedule, protocol, spool and status.
+//! A *lane* is the state of one target on the pusher's thread: its schedule, its [`Protocol`], its
+//! status, and its *spool*, which is the queue of payloads to send.
 //!
-//! This state is called a lane. The scheduler drives each lane and passes in the current time. A
-//! lane never blocks and is independent of the others.
+//! The scheduler calls into each lane and passes in the current time. A lane never waits for the
+//! network or for another lane.
+//!
+//! To *prepare* a snapshot is to encode it as payloads. A payload is *settled* once it has been
+//! delivered or dropped. An *ended* series is one that was removed from the registry. Its final
+//! value is added to the next prepared snapshot, so that its last updates are not lost.
 
 mod responses;
 
@@ -33,15 +38,14 @@ pub(super) struct Lane {
     /// `None` if the engine does not record its own metrics.
     metrics: Option<TargetMetrics>,
     reporter: Reporter,
-    /// When to *prepare* the next snapshot, that is, to encode it as payloads. `None` once the
-    /// pusher is stopping.
-    pub(super) due: Option<Instant>,
-    /// A snapshot to encode once the earlier payloads are *settled*, that is, delivered or dropped.
+    /// When to prepare the next snapshot. `None` once the pusher is stopping.
+    pub(super) next_push_at: Option<Instant>,
+    /// A snapshot to prepare once the earlier payloads are settled.
     deferred: Option<DueSnapshot>,
     /// The final snapshot, until it has been passed to [`Protocol::finish`].
     final_snapshot: Option<DueSnapshot>,
-    /// Selects and sums series as the `export_worst` setting specifies. `None` without that
-    /// setting.
+    /// Implements the engine's `export_worst` setting, which exports only the worst values of a
+    /// label and combines the rest. `None` without that setting.
     sums: Option<LabelSums>,
     /// Adds the target's labels and the ended series to each snapshot before it is encoded.
     outgoing: Outgoing,
@@ -49,21 +53,21 @@ pub(super) struct Lane {
     ended: RemovedSeries,
     /// The maximum number of series in `ended`. It grows to the size of the largest snapshot.
     max_ended: usize,
-    /// The gauge values of the last prepared snapshot, so that a final value that was already sent
-    /// is not sent again. Reset when a payload is lost.
+    /// The gauge values of the last prepared snapshot. If a gauge ends with the same value, that
+    /// value is not sent again. Reset when a payload is lost.
     sent_gauges: Cursor,
     /// Ended series in payloads that await a response, with one entry per prepared snapshot.
     ended_in_flight: VecDeque<RemovedSeries>,
-    /// Whether a series was withheld from the last prepared snapshot, and must be sent with the
-    /// next.
+    /// Whether a live series was left out of the last prepared snapshot, because an ended series
+    /// had the same labels. The next push must then happen even if there is no newer snapshot.
     has_withheld_series: bool,
-    /// The generation of the last prepared snapshot. Initially, that of the engine's latest
-    /// snapshot.
+    /// The generation (sequence number) of the last prepared snapshot. It starts at
+    /// [`StartContext::generation`].
     prepared_generation: u64,
-    /// The number of payloads made from that snapshot.
+    /// The number of payloads made from the last prepared snapshot.
     prepared_parts: usize,
     /// Whether a fallback to another format has been logged.
-    logged_fallback: bool,
+    has_logged_fallback: bool,
     /// See [`TargetStatus::rejected`].
     rejected: u64,
     /// See [`TargetStatus::last_rejection`].
@@ -74,8 +78,8 @@ pub(super) struct Lane {
 #[derive(Clone)]
 pub(super) struct DueSnapshot {
     pub(super) snapshot: Arc<Snapshot>,
-    /// With `export_worst`, the input for the sums: this snapshot and the series that ended before
-    /// it.
+    /// The input for `Lane::sums`, which is this snapshot and the series that ended before it.
+    /// `None` without the `export_worst` setting.
     pub(super) sum_state: Option<SumState>,
 }
 
@@ -87,6 +91,7 @@ pub(super) struct StartContext<'a> {
     pub(super) labels: &'a Labels,
     /// The generation of the latest snapshot. Only later ones are pushed.
     pub(super) generation: u64,
+    /// Tracks ended series for the `export_worst` setting. `None` without that setting.
     pub(super) tracker: Option<&'a Arc<SumTracker>>,
     pub(super) now: Instant,
 }
@@ -100,7 +105,7 @@ impl Lane {
     ) -> Lane {
         let mut lane = Lane {
             reporter: metrics::reporter(start.engine, &target.name, metrics.as_ref()),
-            due: start.now.checked_add(target.settings.interval),
+            next_push_at: start.now.checked_add(target.settings.interval),
             outgoing: Outgoing::new(target.labels(start.labels)),
             target,
             spool,
@@ -115,38 +120,39 @@ impl Lane {
             has_withheld_series: false,
             prepared_generation: start.generation,
             prepared_parts: 0,
-            logged_fallback: false,
+            has_logged_fallback: false,
             rejected: 0,
             last_rejection: None,
         };
+        // A spool file from an earlier process may hold more than the current limits allow.
         for (_, reason) in lane.spool.shrink() {
             lane.count_drop(reason);
         }
         lane
     }
 
-    /// Prepares the push that is due, from the latest snapshot and the series that `ended` since
-    /// the previous push.
-    pub(super) fn tick(&mut self, now: Instant, latest: DueSnapshot, ended: RemovedSeries) {
-        let Some(due) = self.due else { return };
+    /// Schedules the next push, and prepares the current one from the latest snapshot and the
+    /// series that `ended` since the previous push.
+    pub(super) fn start_push(&mut self, now: Instant, latest: DueSnapshot, ended: RemovedSeries) {
+        let Some(due) = self.next_push_at else { return };
         let interval = self.target.settings.interval;
-        // Missed ticks are skipped.
+        // If this push is late by whole intervals, skip them instead of catching up.
         let missed = now.saturating_duration_since(due).as_nanos() / interval.as_nanos();
         let steps = u32::try_from(missed).unwrap_or(u32::MAX).saturating_add(1);
-        self.due = interval.checked_mul(steps).and_then(|delay| due.checked_add(delay));
+        self.next_push_at = interval.checked_mul(steps).and_then(|delay| due.checked_add(delay));
         self.prepare_or_defer(latest, ended);
     }
 
     /// Queues the final snapshot.
     pub(super) fn finish(&mut self, final_snapshot: DueSnapshot, ended: RemovedSeries) {
-        self.due = None;
+        self.next_push_at = None;
         self.final_snapshot = Some(final_snapshot.clone());
         self.prepare_or_defer(final_snapshot, ended);
         self.prepare_deferred();
     }
 
-    /// Prepares the deferred snapshot and the final payloads, unless earlier payloads must be
-    /// settled first.
+    /// Prepares the deferred snapshot if the earlier payloads are settled. If the pusher is
+    /// stopping and no snapshot remains deferred, also queues the payloads of [`Protocol::finish`].
     fn prepare_deferred(&mut self) {
         if !self.spool.has_entries_from_this_process()
             && let Some(deferred) = self.deferred.take()
@@ -164,8 +170,9 @@ impl Lane {
     /// Returns the series to export.
     ///
     /// With the `export_worst` setting, only the worst groups of series are exported individually.
-    /// That selection changes only in this call, so the target receives the first value of a
-    /// group's series when the group is selected, and the last value when it is deselected.
+    /// The selection changes only in this method, so the target sees every change to it. The target
+    /// receives a group's first values when the group is selected, and its last values when the
+    /// group is deselected.
     fn select_series(&mut self, due_snapshot: &DueSnapshot) -> Arc<Snapshot> {
         match (&mut self.sums, &due_snapshot.sum_state) {
             (Some(sums), Some(sum_state)) => sums.of_state(sum_state),
@@ -180,6 +187,7 @@ impl Lane {
         let snapshot = &due_snapshot.snapshot;
         self.max_ended = self.max_ended.max(snapshot.len()).max(ended.required_limit());
         self.ended.join(ended, self.max_ended);
+        // Count the ended series that did not fit within `max_ended`.
         let left_out = std::mem::take(&mut self.ended.left_out);
         for _ in 0..left_out {
             self.count_drop(DropReason::TooManyEnded);
@@ -194,14 +202,17 @@ impl Lane {
         }
     }
 
+    /// Encodes a snapshot together with the ended series, and queues the payloads.
     fn prepare(&mut self, due_snapshot: &DueSnapshot) {
         let snapshot = &self.select_series(due_snapshot);
         self.prepared_generation = snapshot.generation();
         self.prepared_parts = 0;
         let supersedes = self.target.settings.supersedes;
-        // With `supersedes`, the new payload replaces the queued ones that are not being sent, so
-        // it must carry their ended series too. Otherwise, the remaining entries of
-        // `ended_in_flight` belong to settled payloads and are discarded.
+        // With `supersedes`, the new payload replaces all queued payloads except the one that is
+        // being sent. It must therefore include the ended series of the replaced payloads.
+        //
+        // Without `supersedes`, any entries of `ended_in_flight` belong to payloads that are
+        // already settled, so they are discarded.
         let in_flight = usize::from(supersedes && self.spool.is_sending_entry_from_this_process());
         let superseded = self.ended_in_flight.split_off(in_flight.min(self.ended_in_flight.len()));
         if supersedes {
@@ -215,15 +226,17 @@ impl Lane {
         self.sent_gauges.advance(snapshot);
         let (snapshot, has_withheld_series) = self.outgoing.of(snapshot, &ended, is_final);
         self.has_withheld_series = has_withheld_series;
-        // Remember the ended series, to resend them if the payload is lost. That applies only if
-        // the protocol waits for each delivery or newer payloads replace older ones. Other
-        // protocols send ended series once, with the time of this snapshot.
+        // If the protocol waits for each delivery, or newer payloads replace older ones, remember
+        // the ended series so that they can be resent if the payload is lost. Other targets get the
+        // ended series only once, with the time of this snapshot.
         if self.target.protocol.waits() || supersedes {
             self.ended_in_flight.push_back(ended);
         }
         self.enqueue_payloads(|protocol, payloads| protocol.prepare(&snapshot, payloads));
     }
 
+    /// Calls `make` to get payloads from the protocol, and adds them to the spool. If `make`
+    /// panics, nothing is added.
     fn enqueue_payloads(&mut self, make: impl FnOnce(&mut dyn Protocol, &mut Vec<Payload>)) {
         let mut payloads = Vec::new();
         let protocol = &mut *self.target.protocol;
@@ -248,13 +261,14 @@ impl Lane {
         }
     }
 
-    /// Accounts for a lost payload. `part` is `None` if an earlier process prepared it.
+    /// Counts a lost payload, requeues its ended series, and notifies the protocol. If an earlier
+    /// process prepared the payload, `part` is `None` and the payload is only counted.
     fn discard(&mut self, part: Option<Part>, reason: DropReason) {
         self.count_drop(reason);
         let Some(part) = part else { return };
         self.sent_gauges = Cursor::new(Tracked::Scalars);
-        // Requeue all of the snapshot's ended series. Those in parts that were already delivered
-        // are not counted twice.
+        // Requeue all of the snapshot's ended series. Some may have been delivered in another of
+        // its payloads, but encoding their final values again does not count them twice.
         let lost = self.ended_in_flight.pop_front().unwrap_or_default();
         self.requeue_ended(lost);
         let protocol = &mut self.target.protocol;
@@ -311,11 +325,12 @@ impl Lane {
         }
     }
 
-    /// Closes the spool. The returned status counts what the final flush left in it.
+    /// Closes the spool. The returned status counts the payloads that were not delivered before the
+    /// pusher stopped.
     pub(super) fn close(mut self) -> TargetStatus {
         let waiting = self.spool.len() + usize::from(self.deferred.is_some());
         let waiting_bytes = self.spool.bytes();
-        self.spool.sending = false;
+        self.spool.is_sending = false;
         for entry in self.spool.close() {
             self.discard(entry.part, DropReason::Shutdown);
         }

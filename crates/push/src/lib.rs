@@ -68,26 +68,29 @@ use target::invalid;
 
 /// Pushes an engine's snapshots to targets in the background. Requires the `push` feature.
 ///
-/// Each [`Target`] has its own interval, timeout, retry backoff and bounded spool. A target cannot
-/// delay the aggregator or a recording thread. Targets that share a server connect in turn, so one
-/// that cannot connect delays the next by up to two seconds.
+/// The pusher encodes each snapshot as messages, called *payloads*. Each [`Target`] has a bounded
+/// queue of payloads, called its *spool*, and its own interval, timeout and retry backoff.
 ///
-/// The pusher sends the engine's latest snapshot, and does not send it again if the engine's
-/// interval is longer than the target's.
+/// A target cannot delay the engine's snapshots or a thread that records metrics. Targets that
+/// share a server connect in turn, so a target that cannot connect delays the next target by up to
+/// two seconds.
+///
+/// At each of a target's intervals, the pusher sends the engine's latest snapshot. If the engine
+/// has taken no new snapshot since the previous push, the push is normally skipped.
 ///
 /// # Shutdown
 ///
 /// Calling [`Pusher::stop`] or dropping the pusher sends one final snapshot to every target, and
 /// waits for delivery up to the timeout set with [`flush_within`](PusherBuilder::flush_within). If
 /// the engine has already stopped, the final snapshot is the one that [`Engine::stop`] took.
-/// Otherwise, the pusher takes a fresh one. Either way, it includes every update that
-/// happened-before the call, except updates made after the engine stopped. The pusher does not keep
-/// the engine running.
+/// Otherwise, the pusher takes a new snapshot. Either way, the final snapshot includes every update
+/// that happened-before the call, except updates made after the engine stopped. The pusher does not
+/// keep the engine running.
 ///
 /// # Metrics
 ///
-/// If the engine records its own metrics, the pusher adds these to the same registry, labeled with
-/// the target's name:
+/// If the engine records its own metrics, the pusher adds the following metrics to the same
+/// registry, labeled with the target's name:
 ///
 /// - `tachometer_push_sent_total`
 /// - `tachometer_push_failures_total`, by `reason`
@@ -147,7 +150,7 @@ struct Inner {
     events: mpsc::Sender<Event>,
     shared: Arc<Shared>,
     thread: Worker<(), Flush>,
-    /// Set by the first call to `stop`.
+    /// The result of the final flush. The first call to `stop` sets it.
     flush: OnceLock<Flush>,
 }
 
@@ -196,8 +199,8 @@ impl Inner {
     /// See [`Pusher::stop`].
     fn stop(&self) -> Flush {
         if self.thread.is_forked() || self.thread.is_current() {
-            // A forked child does not have the pusher's thread. A protocol that calls `stop` runs
-            // on that thread, which cannot wait for itself.
+            // The pusher's thread cannot be joined in either case. It does not exist in a forked
+            // child. If a `Protocol` calls `stop`, it is the current thread.
             return Flush::default();
         }
         let stop = || {
@@ -246,7 +249,7 @@ impl PusherBuilder {
     /// application's service discovery.
     ///
     /// `find` may block. It runs on a separate thread, with at most one call in progress per
-    /// target. It is called again after any failure, or when its result is 30 s old. Proxy
+    /// target. `find` is called again after a push fails, or when its result is 30 s old. Proxy
     /// environment variables are ignored if a resolver is set.
     pub fn resolver(
         mut self,
@@ -289,7 +292,8 @@ impl PusherBuilder {
             });
         }
         check_names("target", &self.targets).map_err(|reason| invalid("target's name", reason))?;
-        let (latest, labels) = (self.engine.latest(), self.engine.labels());
+        let latest = self.engine.latest();
+        let labels = self.engine.labels();
         let part = tachometer_engine::diagnostics::Part::Push;
         let tracker = SumTracker::new(&self.engine, latest.clone(), &SumOver::new(), part);
         let start = StartContext {
@@ -300,6 +304,8 @@ impl PusherBuilder {
             now: Instant::now(),
         };
         let (events, event_receiver) = mpsc::channel();
+        // Each target has a lane, which is its state on the pusher's thread, and a sender, which is
+        // the thread that connects to its server.
         let mut lanes = Vec::new();
         let mut senders = Vec::new();
         let mut connect_orders = HashMap::<_, ConnectOrder>::new();
@@ -322,6 +328,7 @@ impl PusherBuilder {
             let metrics = register_own_metrics(&self.registry, |registry| {
                 metrics::TargetMetrics::register(&registry.scope([("target", &*name)])?)
             })?;
+            // HTTP targets with the same host and port take turns to connect.
             let order = match &target.route {
                 Route::Http { url, .. } => {
                     connect_orders.entry(url.authority.to_string()).or_default().clone()
@@ -330,8 +337,8 @@ impl PusherBuilder {
             };
             let (index, events) = (lanes.len(), events.clone());
             // Sending fails only once the pusher has stopped.
-            let finished = move |attempt| drop(events.send(Event::Finished(index, attempt)));
-            senders.push(Sender::start(transport, order, &target.settings, finished)?);
+            let on_finished = move |attempt| drop(events.send(Event::Finished(index, attempt)));
+            senders.push(Sender::start(transport, order, &target.settings, on_finished)?);
             lanes.push(Lane::new(target, spool, metrics, start));
         }
         let status = lanes.iter_mut().map(Lane::update_status).collect();

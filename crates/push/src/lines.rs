@@ -15,6 +15,7 @@ pub(super) fn send(dialer: &Dialer, lines: &[u8], deadline: Deadline) -> SendRes
     let written =
         written.and_then(|()| socket.tcp().map_or(Ok(()), |tcp| tcp.shutdown(Shutdown::Write)));
     written.map_err(|error| Failure::of_io(&error, "while sending"))?;
+    // Discard whatever the peer sends, until it closes its side or has sent more than `limit`.
     let limit = MAX_PUSH_RESPONSE_BYTES as u64;
     let received = io::copy(&mut socket.take(limit + 1), &mut io::sink())
         .map_err(|error| Failure::of_io(&error, "while waiting for the server to finish"))?;

@@ -1,4 +1,7 @@
-//! The pusher's log messages, and the metrics that it registers if the engine records its own.
+//! The pusher's log messages, and its metrics about itself. The metrics are registered only if the
+//! engine's `own_metrics` setting is on.
+//!
+//! A *payload* is one message to a target, and the *spool* is a target's queue of payloads.
 
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::Part;

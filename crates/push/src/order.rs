@@ -1,4 +1,5 @@
-//! Makes targets that share a server connect in the order in which they became due.
+//! Orders the connections of push targets that share a server. Their requests connect in the order
+//! in which they took their [`Ticket`]s.
 //!
 //! A request waits only until the previous one has connected, so it does not wait for a server that
 //! is slow to read or to respond.
@@ -12,8 +13,10 @@ use tachometer_support::sync::Mutex;
 /// the same time, so the delays do not add up.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
-/// The queue of requests to one server. Each request has a channel that closes once it has
-/// connected or failed, and the next request waits for that. Only the newest channel is stored.
+/// The queue of requests to one server.
+///
+/// Each request has a channel that closes once the request has connected or failed. The next
+/// request waits for that channel to close. This type stores the receiver of the newest channel.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ConnectOrder(Arc<Mutex<Option<Receiver<()>>>>);
 
@@ -27,6 +30,7 @@ pub(super) struct Ticket {
 }
 
 impl ConnectOrder {
+    /// Takes the next place in the queue.
     pub(super) fn ticket(&self) -> Ticket {
         let (next, receiver) = channel();
         let previous = self.0.lock().replace(receiver);
@@ -35,8 +39,8 @@ impl ConnectOrder {
 }
 
 impl Ticket {
-    /// Waits for this request's turn, for no longer than its own `timeout`. Dropping the returned
-    /// sender lets the next request start.
+    /// Waits for this request's turn, but no longer than `timeout` or [`MAX_WAIT`]. Dropping the
+    /// returned sender lets the next request start.
     pub(super) fn wait(self, timeout: Duration) -> Sender<()> {
         if let Some(previous) = self.previous {
             let _ = previous.recv_timeout(timeout.min(MAX_WAIT));

@@ -16,8 +16,8 @@ pub struct Payload {
     pub body: Vec<u8>,
     /// HTTP headers that describe the body, such as `Content-Type` and `Content-Encoding`.
     ///
-    /// They are stored in the spool with the body, so they must not contain secrets. Set secret
-    /// headers on the [`Target`](super::Target) instead.
+    /// They may be written to a [spool file](super::Target::spool_file) with the body, so they must
+    /// not contain secrets. Set secret headers on the [`Target`](super::Target) instead.
     pub headers: Vec<(String, String)>,
     /// Parameters to append to the query string of an HTTP target's URL, such as
     /// `timestamp=1700000000000`. Empty if there are none.
@@ -81,8 +81,10 @@ pub enum Verdict {
         /// The target's explanation.
         message: String,
     },
-    /// Send this payload in place of the original. It is normally not replaced a second time. Use
-    /// this to fall back when the server supports only an older version of the format.
+    /// Send this payload in place of the original. Use this to fall back when the server supports
+    /// only an older version of the format.
+    ///
+    /// A payload can be replaced once, or twice if the second response has a 5xx status.
     Instead(Payload),
     /// The target permanently rejected the payload.
     Refused,
@@ -126,8 +128,11 @@ pub enum Verdict {
 /// # tachometer::Target::datagrams_with("127.0.0.1:8125", Deltas::default());
 /// ```
 pub trait Protocol: Send + fmt::Debug {
-    /// Appends the payloads for `snapshot` to `payloads`. The snapshot is newer than that of the
-    /// previous call.
+    /// Appends the payloads for `snapshot` to `payloads`.
+    ///
+    /// The snapshot is normally newer than that of the previous call. It can have the same
+    /// generation if a series was removed and created again: the first call then has the removed
+    /// series' final value, and the second has the new series.
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>);
 
     /// Returns whether the pusher should delay [`prepare`](Protocol::prepare) until every payload
@@ -135,8 +140,8 @@ pub trait Protocol: Send + fmt::Debug {
     ///
     /// Return `true` for formats that send deltas. The next payload can then include whatever a
     /// lost payload contained, so no data is lost however long the target is down. With the
-    /// default, `false`, payloads are prepared at every interval and queue in the spool, each with
-    /// its own timestamp.
+    /// default, `false`, payloads are prepared at every interval, each with its own timestamp. They
+    /// wait in the target's queue, the [spool](super::Target::spool), until they can be sent.
     fn waits(&self) -> bool {
         false
     }
@@ -218,12 +223,12 @@ impl fmt::Debug for Payload {
 
 /// A protocol that sends the output of an [`Encoder`].
 ///
-/// The output is one payload, unless it consists of
-/// [independent lines](Encoder::has_independent_lines). These are split into payloads of at most
+/// The output for a snapshot is normally one payload. Output that consists of
+/// [independent lines](Encoder::has_independent_lines) is split into payloads of at most
 /// [`MAX_PUSH_LINES_BYTES`].
 ///
-/// With a [delta encoder](Encoder::is_delta), each payload holds the changes since the last one
-/// that was delivered, so it includes those of any payload that was dropped.
+/// With a [delta encoder](Encoder::is_delta), each payload holds the changes since the last
+/// delivered payload. The changes in a dropped payload are therefore included in the next.
 ///
 /// ```
 /// use tachometer::TextEncoder;
@@ -245,6 +250,7 @@ pub struct Page<E> {
     time_parameter: Option<&'static str>,
     /// The size of the previous output, used to preallocate the next.
     last_len: usize,
+    /// Whether large output may be split into several payloads between lines.
     splits_at_lines: bool,
     /// The snapshot whose delta awaits delivery. `AssertUnwindSafe` keeps `Page` `UnwindSafe`.
     unacknowledged: AssertUnwindSafe<Option<Arc<Snapshot>>>,

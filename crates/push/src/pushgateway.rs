@@ -47,6 +47,7 @@ impl Group {
             base.path.push('/');
             base.path.push_str(name);
             if value.is_empty() {
+                // A path segment cannot be empty, so an empty value is written as a lone `=`.
                 base.path.push_str("@base64/=");
             } else if value.contains('/') || matches!(value.as_str(), "." | "..") {
                 // These values need Base64. A slash ends the segment even if it is percent-encoded,

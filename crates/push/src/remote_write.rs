@@ -13,7 +13,8 @@ use tachometer_export::{RemoteWriteAnswer, RemoteWriteEncoder, RemoteWriteVersio
 ///
 /// Staleness markers, exemplars and (in 1.0) metadata are normally sent only once, so they are kept
 /// until the receiver has acknowledged them. If a request is dropped, they are sent again with the
-/// next snapshot. A series may therefore get two staleness markers, but always gets at least one.
+/// next snapshot. A series that ends may therefore get two staleness markers, but always gets at
+/// least one.
 #[derive(Debug)]
 pub(super) struct RemoteWrite {
     encoder: RemoteWriteEncoder,
@@ -23,8 +24,10 @@ pub(super) struct RemoteWrite {
     pending: VecDeque<Pending>,
 }
 
+/// A snapshot whose requests include data that is sent only once.
 #[derive(Debug)]
 struct Pending {
+    /// The snapshot's sequence number.
     generation: u64,
     /// The number of requests that were neither acknowledged nor dropped.
     unacknowledged: usize,
@@ -55,8 +58,10 @@ fn version_of(payload: &Payload) -> RemoteWriteVersion {
     if is_v2 { RemoteWriteVersion::V2 } else { RemoteWriteVersion::V1 }
 }
 
-/// Returns the number of rejected samples and histograms after a partial write in version 2.0. The
-/// response then has status 400, and reports how many were written.
+/// Returns the number of rejected samples and histograms if `answer` reports a partial write.
+///
+/// Only version 2.0 reports partial writes. The response then has status 400, and its headers give
+/// the number of points that were written. The payload's remaining points were rejected.
 fn rejected_points(payload: &Payload, answer: &Answer<'_>) -> Option<u64> {
     let [samples, histograms, _] = RemoteWriteVersion::COUNTED;
     let count = |name| answer.header(name)?.parse::<u64>().ok();
@@ -102,6 +107,7 @@ impl Protocol for RemoteWrite {
                 Verdict::Taken
             }
             RemoteWriteAnswer::FallBack => {
+                // The receiver does not support 2.0. Use 1.0 from now on, and convert this payload.
                 self.encoder.set_version(RemoteWriteVersion::V1);
                 let v1_body = downgrade::body(&payload.body);
                 let fallback = v1_body.map(|body| self::payload(RemoteWriteVersion::V1, body));

@@ -1,5 +1,8 @@
-//! The pusher's thread: encodes snapshots, maintains the spools, and hands payloads to the targets'
-//! senders. It never waits for the network.
+//! The pusher's thread, which encodes snapshots as payloads and queues them for each target.
+//!
+//! Each target has a [`Lane`], which holds its schedule and its queue of payloads (the *spool*).
+//! The target also has a [`Sender`], a separate thread that sends the first payload in the spool.
+//! The pusher's thread therefore never waits for the network.
 
 use super::lane::{DueSnapshot, Lane};
 use super::sender::{Attempt, Sender, SpoolHead};
@@ -22,15 +25,17 @@ pub(super) struct Shared {
     pub(super) latest_snapshot: Mutex<LatestSnapshot>,
 }
 
-/// The latest snapshot, and for each target the series that ended since its last push was due.
+/// The latest snapshot, and the final values of series that have ended and are no longer in it.
 #[derive(Debug)]
 pub(super) struct LatestSnapshot {
     latest: Arc<Snapshot>,
+    /// For each target, the series that ended since its last push was due.
     ended: Vec<RemovedSeries>,
     /// The maximum number of series in each [`RemovedSeries`]. It grows to the size of the largest
     /// snapshot, so that all series can end at once.
     limit: usize,
-    /// `None` unless the engine has the `export_worst` setting.
+    /// Tracks the ended series that the engine's `export_worst` setting combines into sums. `None`
+    /// without that setting.
     tracker: Option<Arc<SumTracker>>,
 }
 
@@ -52,6 +57,7 @@ impl Shared {
         let LatestSnapshot { latest, ended, limit, tracker } = &mut *self.latest_snapshot.lock();
         if snapshot.generation() > latest.generation() {
             *limit = latest.len().max(*limit);
+            // Skip the series that are exported as part of a sum, because `tracker` keeps those.
             for ended in ended.iter_mut() {
                 ended.add_except(latest, &snapshot, *limit, |layout, family, series| {
                     tracker.as_ref().is_some_and(|tracker| tracker.combines(layout, family, series))
@@ -64,8 +70,9 @@ impl Shared {
         }
     }
 
-    /// Returns the latest snapshot, and the series that ended since the last call for this target.
-    fn take(&self, target: usize) -> (DueSnapshot, RemovedSeries) {
+    /// Returns the latest snapshot, and takes the series that ended since the last call for the
+    /// target at index `target`.
+    fn take_push_input(&self, target: usize) -> (DueSnapshot, RemovedSeries) {
         let LatestSnapshot { latest, ended, tracker, .. } = &mut *self.latest_snapshot.lock();
         let sum_state = tracker.as_ref().map(|tracker| tracker.advance(latest.clone()));
         (DueSnapshot { snapshot: latest.clone(), sum_state }, std::mem::take(&mut ended[target]))
@@ -93,19 +100,20 @@ pub(super) struct Scheduler {
 
 impl Scheduler {
     pub(super) fn run(mut self) -> Flush {
-        // A spool file may have payloads from an earlier process.
+        // Start sending any payloads that an earlier process left in a spool file.
         for index in 0..self.lanes.len() {
             self.update(index, |_, _, _| {});
         }
         let mut flush_deadline = None;
         loop {
-            let wake_at = self.lanes.iter().filter_map(|lane| lane.due).chain(flush_deadline).min();
+            let push_times = self.lanes.iter().filter_map(|lane| lane.next_push_at);
+            let wake_at = push_times.chain(flush_deadline).min();
             let timeout =
                 wake_at.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
             let event = self.events.recv_timeout(timeout);
             let _working = Working::begin(Work::Pushes);
             match event {
-                Ok(Event::Finished(index, attempt)) => self.settle(index, attempt),
+                Ok(Event::Finished(index, attempt)) => self.finish_attempt(index, attempt),
                 Ok(Event::Stop) => flush_deadline = Some(self.begin_flush()),
                 Err(_) => {}
             }
@@ -117,7 +125,8 @@ impl Scheduler {
         }
     }
 
-    /// Changes a lane, then offers its first payload to its sender and publishes its status.
+    /// Applies `change` to the lane at `index`. Then offers the lane's first payload to its sender,
+    /// and publishes the lane's status.
     ///
     /// The sender's lock is held throughout, so no attempt starts while the spool changes.
     fn update(
@@ -127,10 +136,11 @@ impl Scheduler {
     ) {
         let lane = &mut self.lanes[index];
         let status = self.senders[index].mailbox.update(|delivery| {
-            lane.spool.sending = delivery.is_attempting();
+            lane.spool.is_sending = delivery.is_attempting();
             change(lane, delivery, &self.shared);
             delivery.queue.payload = lane.spool.first().map(|entry| entry.payload.clone());
-            // Starting here makes targets that share a server connect in the order of their lanes.
+            // Start the attempt here instead of on the sender's thread, so that targets that share
+            // a server connect in the order of their lanes.
             delivery.start_attempt_if_due(Instant::now());
             lane.update_status()
         });
@@ -140,30 +150,30 @@ impl Scheduler {
     fn prepare_due_pushes(&mut self) {
         let now = Instant::now();
         for index in 0..self.lanes.len() {
-            if self.lanes[index].due.is_some_and(|due| due <= now) {
+            if self.lanes[index].next_push_at.is_some_and(|due| due <= now) {
                 self.update(index, |lane, _, shared| {
-                    let (latest, ended) = shared.take(index);
-                    lane.tick(now, latest, ended);
+                    let (latest, ended) = shared.take_push_input(index);
+                    lane.start_push(now, latest, ended);
                 });
             }
         }
     }
 
-    fn settle(&mut self, index: usize, attempt: Attempt) {
+    fn finish_attempt(&mut self, index: usize, attempt: Attempt) {
         self.update(index, |lane, delivery, _| {
-            if attempt.datagram_bytes > 0 {
+            if attempt.udp_bytes_sent > 0 {
                 delivery.record_progress();
             }
-            delivery.finish_attempt(&lane.settle(attempt));
+            delivery.finish_attempt(&lane.finish_attempt(attempt));
         });
     }
 
-    /// Queues the final snapshot for each target, and returns the end of the final flush.
+    /// Queues the final snapshot for each target, and returns the deadline for delivering it.
     fn begin_flush(&mut self) -> Instant {
         let deadline = Deadline::after(self.flush_timeout);
         for index in 0..self.lanes.len() {
             self.update(index, |lane, delivery, shared| {
-                let (latest, ended) = shared.take(index);
+                let (latest, ended) = shared.take_push_input(index);
                 lane.finish(latest, ended);
                 delivery.begin_flush(deadline);
             });
@@ -172,11 +182,12 @@ impl Scheduler {
     }
 
     fn close(mut self) -> Flush {
-        // A payload that was just acknowledged must not stay in a spool file.
+        // Process the attempts that have just ended. Otherwise a delivered payload could stay in a
+        // spool file, and the next process would send it again.
         while let Ok(Event::Finished(index, attempt)) = self.events.try_recv() {
-            self.settle(index, attempt);
+            self.finish_attempt(index, attempt);
         }
-        // Abort the attempts in progress.
+        // Dropping the senders aborts the attempts in progress.
         self.senders.clear();
         let targets: Vec<TargetStatus> = self.lanes.into_iter().map(Lane::close).collect();
         *self.shared.status.lock() = targets.clone();

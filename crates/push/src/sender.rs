@@ -1,6 +1,6 @@
 //! Runs the retry loop of one target on a dedicated thread, so that a slow server delays no other
-//! target. The spool and the protocol stay on the pusher's thread, which offers the first payload
-//! to the loop and interprets each response.
+//! target. The target's queue of payloads (its *spool*) stays on the pusher's thread. That thread
+//! passes the first payload to the loop, and interprets each response.
 
 use super::order::{ConnectOrder, Ticket};
 use super::protocol::Payload;
@@ -16,7 +16,7 @@ use tachometer_net::delivery::{self, Backoff, Delivery, Outcome, Queue, Reason};
 use tachometer_support::limits::MAX_PUSH_RETRY_AFTER;
 use tachometer_support::worker::{Mailbox, Worker};
 
-/// The part of a spool that the retry loop sees.
+/// The retry loop's view of a spool, which is only the next payload to send.
 pub(super) struct SpoolHead {
     /// The first payload in the spool.
     pub(super) payload: Option<Arc<Payload>>,
@@ -39,8 +39,8 @@ impl Queue for SpoolHead {
 #[derive(Debug)]
 pub(super) struct Attempt {
     pub(super) result: SendResult,
-    /// The length of the datagrams that the operating system accepted.
-    pub(super) datagram_bytes: usize,
+    /// The total size of the datagrams that the operating system accepted, if the target uses UDP.
+    pub(super) udp_bytes_sent: usize,
     pub(super) duration: Duration,
 }
 
@@ -51,12 +51,12 @@ pub(super) struct Sender {
 }
 
 impl Sender {
-    /// Starts the thread, which passes each attempt to `finished`.
+    /// Starts the thread, which calls `on_finished` after each attempt.
     pub(super) fn start(
         transport: Transport,
         order: ConnectOrder,
         settings: &Settings,
-        finished: impl Fn(Attempt) + Send + 'static,
+        on_finished: impl Fn(Attempt) + Send + 'static,
     ) -> Result<Sender, Error> {
         let backoff =
             Backoff::new(settings.min_backoff, settings.max_backoff, MAX_PUSH_RETRY_AFTER);
@@ -65,9 +65,10 @@ impl Sender {
         let sender = Sender { mailbox: mailbox.clone(), transport: transport.clone() };
         let timeout = settings.time_limit;
         let run = move |mailbox: &Mailbox<Delivery<SpoolHead>>| {
-            // The end of the final flush aborts an attempt, so its timeout need not be shortened.
+            // Ignore the time that remains until the shutdown deadline. At that deadline, the
+            // `Sender` is dropped, which aborts the attempt.
             delivery::run(mailbox, |(payload, ticket), _| {
-                finished(attempt(&transport, &payload, ticket, timeout));
+                on_finished(make_attempt(&transport, &payload, ticket, timeout));
             });
         };
         // The thread is not joined, because connecting cannot be interrupted.
@@ -78,7 +79,7 @@ impl Sender {
 }
 
 /// Waits for the turn of `ticket`, and sends `payload`.
-fn attempt(
+fn make_attempt(
     transport: &Transport,
     payload: &Arc<Payload>,
     ticket: Ticket,
@@ -86,15 +87,16 @@ fn attempt(
 ) -> Attempt {
     let started = Instant::now();
     let release_next = ticket.wait(timeout);
+    // The next request to this server may start as soon as this one has connected.
     transport.dialer().inspect(|dialer| dialer.drop_on_connect(Some(release_next)));
     let _working = Working::begin(Work::Pushes);
-    let mut datagram_bytes = 0;
-    let send = AssertUnwindSafe(|| transport.send(payload, timeout, &mut datagram_bytes));
+    let mut udp_bytes_sent = 0;
+    let send = AssertUnwindSafe(|| transport.send(payload, timeout, &mut udp_bytes_sent));
     let result = catch_unwind(send)
         .unwrap_or_else(|_| Err(Outcome::failed(Reason::Panic, "the client panicked")));
     // Let the next request start, even if this attempt failed before it connected.
     transport.dialer().inspect(|dialer| dialer.drop_on_connect(None));
-    Attempt { result, datagram_bytes, duration: started.elapsed() }
+    Attempt { result, udp_bytes_sent, duration: started.elapsed() }
 }
 
 impl Drop for Sender {

@@ -1,4 +1,4 @@
-//! The delivery status of targets.
+//! The delivery status of push targets. A *payload* is one message to a target.
 
 use std::time::Duration;
 
@@ -26,11 +26,12 @@ pub struct TargetStatus {
     pub last_success: Option<Duration>,
     /// The most recent error, if no payload has been delivered since.
     pub last_error: Option<String>,
-    /// The reason why payloads are queued only in memory although the target has a spool file.
+    /// The reason why the target's [spool file](crate::Target::spool_file) cannot be used. Payloads
+    /// are queued only in memory while this is `Some`.
     pub spool_error: Option<String>,
 }
 
-/// The result of the final flush.
+/// The result of the final flush, which delivers the queued payloads when the pusher stops.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Flush {

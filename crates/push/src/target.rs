@@ -35,6 +35,9 @@ pub enum Method {
 
 /// A push destination, with its format, interval, timeout and retry settings.
 ///
+/// Each snapshot is encoded as one or more messages, called *payloads*. Payloads wait in a queue,
+/// called the [*spool*](Target::spool), until they are delivered or dropped.
+///
 /// # Delivery guarantees
 ///
 /// | Target | Delivered when | Guarantee | Effect of a duplicate |
@@ -55,8 +58,8 @@ pub enum Method {
 ///
 /// A 3xx response, or a 4xx response other than 429, is permanent: the payload is dropped and
 /// counted. However, 401 and 403 are retried if credentials come from a file, so that no data is
-/// lost while they are rotated. OTLP also treats 5xx responses other than 502, 503 and 504 as
-/// permanent. Other failures are retried with exponential backoff, or after the delay in the
+/// lost while the credentials are rotated. OTLP also treats 5xx responses other than 502, 503 and
+/// 504 as permanent. Other failures are retried with exponential backoff, or after the delay in the
 /// `Retry-After` header of a 429 or 503 response.
 ///
 /// # Examples
@@ -106,6 +109,7 @@ pub struct Target {
     pub(super) settings: Settings,
     /// The name of a setting that this kind of target does not support, and the error message.
     unsupported_setting: Option<(&'static str, &'static str)>,
+    /// The settings that came from `OTEL_*` environment variables.
     pub(super) environment: Environment,
 }
 
@@ -131,11 +135,14 @@ pub(super) struct Settings {
     pub(super) method: Method,
 }
 
+/// A target's address as it was configured, before it is parsed.
 #[derive(Debug)]
 pub(super) enum Address {
+    /// A URL, which may contain a token.
     Url(Secret, UrlKind),
+    /// The `host:port` of a TCP server.
     Lines(String),
-    /// The address and the maximum datagram size in bytes.
+    /// The `host:port` of a UDP server, and the maximum datagram size in bytes.
     Datagrams(String, usize),
 }
 
@@ -144,10 +151,11 @@ pub(super) enum Address {
 pub(super) enum UrlKind {
     /// The URL is used as given.
     Exact,
-    /// An endpoint's path is appended.
+    /// The path of an API, such as `/v1/metrics`, is appended.
     Endpoint(Endpoint),
     /// A Pushgateway group's path is appended.
     Group(Group),
+    /// The path of the gRPC export method is appended.
     #[cfg(feature = "grpc")]
     Grpc,
 }
@@ -325,9 +333,11 @@ impl Target {
     /// checksums: reading stops at the first corrupt record, the rest of the file is discarded, and
     /// the loss is counted.
     ///
-    /// Only one process at a time can write the file, and `PATH.lock` contains its process ID. If
-    /// another process holds the lock, or the disk is full, read-only or unavailable, payloads are
-    /// queued in memory only. This is reported on standard error, in `/stats` and in
+    /// Only one process at a time can write the file. Its process ID is in a lock file, whose name
+    /// is `path` followed by `.lock`.
+    ///
+    /// If another process holds the lock, or the disk is full, read-only or unavailable, payloads
+    /// are queued in memory only. This is reported on standard error, in `/stats` and in
     /// [`TargetStatus::spool_error`](crate::TargetStatus::spool_error), and counted in
     /// `tachometer_push_failures_total{reason="spool"}`. The pusher tries the file again with each
     /// new payload.
@@ -362,7 +372,8 @@ impl Target {
             self.settings.spool.entries = 1;
         }
         let Target { address, format, http, settings, environment, .. } = self;
-        let route = address.route(&http).map_err(|error| named(environment.attribute(error)))?;
+        let route =
+            address.route(&http).map_err(|error| named(environment.add_variable_name(error)))?;
         let protocol = format.protocol(settings.gzip, &address).map_err(named)?;
         Ok(CheckedTarget { name: name.to_owned(), route, http, environment, protocol, settings })
     }
@@ -396,6 +407,7 @@ impl Settings {
             );
             return Err(invalid("spool", reason));
         }
+        // Use the rules for histograms, which reserve `le`, because the labels go on every series.
         let labels = checked_labels(self.labels.clone(), Kind::Histogram);
         labels.map(drop).map_err(|error| invalid("grouping", error))
     }
@@ -422,7 +434,8 @@ fn url_route(url: &str, url_kind: &UrlKind, http: &settings::Settings) -> Result
     let url = Url::parse(url).map_err(bad_url)?;
     Dialer::check(&url, http)?;
     check_headers(&http.headers, url_kind)?;
-    // Only the configured query is secret, not the parameters that an endpoint adds to it.
+    // Collect the secrets of the configured query now. The parameters that are added below are not
+    // secret.
     let options = Options::redacting_query(&url);
     let url = match url_kind {
         UrlKind::Exact => url,
@@ -456,6 +469,8 @@ pub(super) fn check_headers(headers: &[Header], url_kind: &UrlKind) -> Result<()
             Credential::Text(text) => text.reveal(),
             Credential::File(_) => "",
         };
+        // `Headers::new` validates the name and the value. It would also read a file, so pass it an
+        // empty value instead.
         let without_file = Header { secret: Credential::text(text), ..header.clone() };
         Headers::new(&[without_file], Redactor::default())?;
         let name = header.name.to_ascii_lowercase();

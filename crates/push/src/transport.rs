@@ -11,7 +11,8 @@ use tachometer_net::client::{self, Client, Deadline, Dialer};
 use tachometer_net::delivery::{Outcome, Reason};
 use tachometer_net::secret::Redactor;
 
-/// A response for the protocol to interpret, or the outcome of an attempt that has none.
+/// The result of sending a payload. `Ok` is a response that the target's
+/// [`Protocol`](super::Protocol) must still interpret. `Err` is a failure whose outcome is known.
 pub(super) type SendResult = Result<Response, Outcome>;
 
 #[derive(Debug, Default)]
@@ -25,7 +26,7 @@ pub(super) struct Response {
 }
 
 impl Response {
-    /// Returns the response that stands for success with a target that has no status codes.
+    /// Returns an empty 200 response. Transports without HTTP statuses use it to report success.
     pub(super) fn ok() -> Response {
         Response { status: 200, ..Response::default() }
     }
@@ -40,13 +41,15 @@ pub(super) enum Transport {
     Http {
         client: Client,
         method: Method,
-        /// The character that joins a payload's query to the URL.
+        /// The character that joins a payload's query to the URL: `&` if the URL already has a
+        /// query, and `?` otherwise.
         separator: char,
     },
     #[cfg(feature = "grpc")]
     Grpc(grpc::Client),
+    /// Lines of text over TCP.
     Lines(Dialer),
-    /// The dialer and the maximum datagram size.
+    /// Lines of text over UDP, with the maximum datagram size in bytes.
     Datagrams(Dialer, usize),
 }
 
@@ -60,12 +63,12 @@ impl Transport {
         }
     }
 
-    /// Makes one attempt. Adds the bytes that were sent as datagrams to `datagram_bytes`.
+    /// Makes one attempt. Adds the bytes that were sent as datagrams to `udp_bytes_sent`.
     pub(super) fn send(
         &self,
         payload: &Arc<Payload>,
         timeout: Duration,
-        datagram_bytes: &mut usize,
+        udp_bytes_sent: &mut usize,
     ) -> SendResult {
         let deadline = Deadline::after(timeout);
         let (dialer, result) = match self {
@@ -77,13 +80,14 @@ impl Transport {
             Transport::Lines(dialer) => (dialer, lines::send(dialer, &payload.body, deadline)),
             Transport::Datagrams(dialer, max_bytes) => {
                 let body = &payload.body;
-                (dialer, datagrams::send(dialer, body, *max_bytes, deadline, datagram_bytes))
+                (dialer, datagrams::send(dialer, body, *max_bytes, deadline, udp_bytes_sent))
             }
         };
         if !result.as_ref().is_ok_and(|response| response.answer().is_success()) {
             let timed_out = matches!(result, Err(Outcome::Failed { reason: Reason::Timeout, .. }));
-            // The rest of a partly sent payload goes to the same address.
-            dialer.failed(timed_out && *datagram_bytes == 0);
+            // After a timeout, the dialer switches to another address. Prevent that if some
+            // datagrams were sent, so that the rest of the payload goes to the same address.
+            dialer.failed(timed_out && *udp_bytes_sent == 0);
         }
         result
     }

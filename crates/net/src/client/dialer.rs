@@ -21,7 +21,7 @@ pub struct Dialer {
     pub(super) proxy: Option<Proxy>,
     /// Whether to open a tunnel through the proxy, instead of sending it the requests.
     uses_tunnel: bool,
-    /// Resolves the proxy if there is one, and otherwise the server.
+    /// Resolves the hostname of the proxy if there is one, and otherwise that of the server.
     resolver: Resolver,
     #[cfg(feature = "tls")]
     tls: Option<TlsClient>,
@@ -30,8 +30,7 @@ pub struct Dialer {
     /// The most recent connection, which `abort` shuts down.
     latest_stream: Mutex<Weak<TcpStream>>,
     is_aborted: AtomicBool,
-    /// Dropped when the next connection is established, which wakes its receiver. It is set by
-    /// `drop_on_connect`.
+    /// The sender that was passed to [`Dialer::drop_on_connect`].
     on_connect: Mutex<Option<mpsc::Sender<()>>>,
 }
 
@@ -66,7 +65,7 @@ impl Dialer {
     /// Creates a dialer for the server at `url`, and reads the TLS files in `settings`.
     ///
     /// With a `lookup`, proxy environment variables are ignored, because a proxy could not resolve
-    /// names that only `lookup` knows.
+    /// names that only `lookup` can resolve.
     ///
     /// # Errors
     /// Returns an error if a setting or a file is invalid.
@@ -153,8 +152,10 @@ impl Dialer {
         Err(Failure::new(FailureKind::Connect, format!("cannot connect to {peer}{last_error}")))
     }
 
-    /// Holds `sender` until the next TCP connection is established, and then drops it, which wakes
-    /// its receiver. Any earlier sender is dropped now.
+    /// Stores `sender`, and drops it when the next TCP connection is established. Another thread
+    /// can therefore wait for the connection by blocking on the channel's receiver.
+    ///
+    /// A sender that was stored earlier is dropped now.
     pub fn drop_on_connect(&self, sender: Option<mpsc::Sender<()>>) {
         *self.on_connect.lock() = sender;
     }
@@ -183,13 +184,14 @@ impl Dialer {
         self.proxy.as_ref().filter(|_| !self.uses_tunnel)
     }
 
-    /// Records a failed request. The next request resolves the name again and uses a new
-    /// connection.
+    /// Records a failed request. The next request resolves the hostname again and uses a new
+    /// connection. If the request `timed_out`, the next request also tries another address first.
     pub fn failed(&self, timed_out: bool) {
         self.resolver.invalidate(timed_out);
         self.failures.fetch_add(1, Ordering::Relaxed);
     }
 
+    /// Returns the number of failed requests so far.
     pub(super) fn failures(&self) -> u64 {
         self.failures.load(Ordering::Relaxed)
     }

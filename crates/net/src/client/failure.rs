@@ -43,6 +43,7 @@ impl Failure {
     /// "while connecting".
     pub fn of_io(error: &io::Error, during: &str) -> Failure {
         let inner = error.get_ref();
+        // The connector passes a `Failure` through `ureq` by wrapping it in an `io::Error`.
         if let Some(failure) = inner.and_then(|inner| inner.downcast_ref::<Failure>()) {
             return failure.clone();
         }
@@ -62,7 +63,8 @@ impl Failure {
         Failure { kind, message }
     }
 
-    /// Classifies an error of `ureq`. Its message is replaced, because it may contain the URL.
+    /// Classifies an error of `ureq`. The error's own message is not used, because it may contain
+    /// the URL.
     pub(super) fn from_ureq(error: &ureq::Error) -> Failure {
         const DURING: &str = "before the response was complete";
         let message = match error {

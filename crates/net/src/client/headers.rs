@@ -12,6 +12,7 @@ pub struct Headers {
     values: Vec<(HeaderName, Reloading<Value>)>,
     /// The secrets that do not come from headers.
     redactor: Redactor,
+    /// Whether the secret of any header is read from a file.
     has_files: bool,
 }
 
@@ -44,12 +45,14 @@ impl Headers {
         Ok(Headers { values, redactor, has_files })
     }
 
-    /// Returns `true` if a secret comes from a file, so that a rejected request may succeed later.
+    /// Returns `true` if a secret comes from a file. The file can change, so a request whose
+    /// credentials were rejected may succeed later.
     pub fn can_change(&self) -> bool {
         self.has_files
     }
 
-    /// Puts the current values into `request`, and returns a redactor for its response.
+    /// Inserts the headers into `request` with their current values. Returns a redactor that
+    /// removes the request's secrets from the response.
     pub fn apply(&self, request: &mut HeaderMap) -> Redactor {
         let mut redactor = self.redactor.clone();
         for (name, value) in &self.values {
@@ -63,6 +66,7 @@ impl Headers {
     }
 }
 
+/// Builds the value of the header `name` from `secret`. The error is a message for the user.
 fn header_value(name: &HeaderName, scheme: &Scheme, secret: &str) -> Result<Value, String> {
     let mut secrets = vec![Secret::new(secret)];
     let text = match scheme {

@@ -1,5 +1,5 @@
-//! The blocking HTTP client that is used by push targets, sources, notifications and the query
-//! backend.
+//! The blocking HTTP client with which tachometer pushes metrics, polls other processes, sends
+//! alert notifications and queries other servers.
 //!
 //! The client does not follow redirects, because they could send credentials to another server or
 //! turn a `POST` into a `GET`.
@@ -42,8 +42,8 @@ const RESERVED_HEADERS: [&str; 5] =
 /// How a client treats its connections.
 #[derive(Clone, Default)]
 pub struct Options {
-    /// Whether connections are reused. A request is then repeated once if its connection turns out
-    /// to be closed, so it must be idempotent.
+    /// Whether connections are reused. If so, requests must be idempotent, because a request is
+    /// repeated once if its connection turns out to be closed.
     pub keep_alive: bool,
     /// Replaces the system resolver.
     pub lookup: Option<Arc<Lookup>>,
@@ -59,8 +59,8 @@ impl Options {
         Options { keep_alive: true, ..Options::default() }
     }
 
-    /// Options for a client that keeps the query of `url` out of messages, because it may contain
-    /// a token.
+    /// Options for a client that keeps the query of `url` out of error messages, because the query
+    /// may contain a token.
     pub fn redacting_query(url: &Url) -> Options {
         let mut options = Options::default();
         options.secrets.add_query(url.query.as_deref().unwrap_or_default());
@@ -74,6 +74,7 @@ pub struct Client {
     route: Route,
     /// The prefix of each request's URL.
     base: String,
+    /// See [`Client::origin`].
     origin: String,
     headers: Headers,
     keep_alive: bool,
@@ -98,8 +99,8 @@ impl Client {
     /// Returns an error if a header is invalid.
     #[cfg(unix)]
     pub fn at_socket(socket: &Path, path: &str, settings: &Settings) -> Result<Client, Error> {
-        let (base, origin) =
-            (format!("http://localhost{path}"), format!("unix:{}", socket.display()));
+        let base = format!("http://localhost{path}");
+        let origin = format!("unix:{}", socket.display());
         let route = Route::Unix(socket.to_owned());
         Client::with_route(route, base, origin, settings, Options::keep_alive())
     }
@@ -147,7 +148,8 @@ impl Client {
         Ok(Client { agent, route, base, origin, headers, keep_alive })
     }
 
-    /// Returns the scheme, host and port, which are the parts of the URL that may be shown.
+    /// Returns the scheme, host and port, or `unix:PATH` for a Unix socket. Unlike the rest of the
+    /// URL, these parts contain no secrets.
     pub fn origin(&self) -> &str {
         &self.origin
     }
@@ -178,9 +180,9 @@ impl Client {
         *request.method_mut() = method;
         let redactor = self.fill_headers(request.headers_mut(), headers);
         let deadline = Deadline::after(timeout);
-        let mut result = self.run(request.clone(), body, deadline);
+        let mut result = self.send_once(request.clone(), body, deadline);
         if self.keep_alive && result.as_ref().is_err_and(is_closed) {
-            result = self.run(request, body, deadline);
+            result = self.send_once(request, body, deadline);
         }
         let result = result.map_err(|error| Failure::from_ureq(&error));
         if !result.as_ref().is_ok_and(|response| response.status().is_success()) {
@@ -195,7 +197,8 @@ impl Client {
         })
     }
 
-    /// Puts all of the request's headers into `map`, and returns a redactor for the response.
+    /// Puts `headers`, the proxy's credentials and the configured headers into `map`. Returns a
+    /// redactor that removes their secrets from the response.
     fn fill_headers(&self, map: &mut HeaderMap, headers: &[(&str, &str)]) -> Redactor {
         let proxy = self.dialer().and_then(Dialer::forwarding_proxy);
         let proxy_auth = proxy.and_then(|proxy| proxy.authorization.as_ref());
@@ -213,7 +216,7 @@ impl Client {
         redactor
     }
 
-    fn run(
+    fn send_once(
         &self,
         head: Request<()>,
         body: &[u8],
@@ -229,6 +232,7 @@ impl Client {
     }
 }
 
+/// Returns `true` if `error` means that the connection was closed.
 fn is_closed(error: &ureq::Error) -> bool {
     use ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
     let ureq::Error::Io(error) = error else { return false };
@@ -249,8 +253,8 @@ impl ClientResponse {
         self.response.status().as_u16()
     }
 
-    /// Returns `true` if the server rejected credentials that come from a file. They may be in the
-    /// middle of a rotation, so the request may succeed later.
+    /// Returns `true` if the server rejected credentials that come from a file. The file may be
+    /// about to get new credentials, so the request may succeed later.
     pub fn awaits_credentials(&self) -> bool {
         self.credentials_can_change && matches!(self.status(), 401 | 403)
     }

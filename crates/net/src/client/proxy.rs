@@ -20,7 +20,8 @@ pub(super) struct Proxy {
 }
 
 impl Proxy {
-    /// Returns the proxy in `setting`, or else the one that the environment selects for `url`.
+    /// Returns the proxy whose URL is in `setting`. An empty URL means no proxy. Without a
+    /// `setting`, returns the proxy that the environment variables select for `url`.
     pub(super) fn select(url: &Url, setting: Option<&Secret>) -> Result<Option<Proxy>, Error> {
         let invalid = |reason| Error::InvalidSetting { setting: "proxy", reason };
         match setting.map(Secret::reveal) {
@@ -30,6 +31,7 @@ impl Proxy {
         }
     }
 
+    /// Selects the proxy for `url`. `variable` returns the value of an environment variable.
     fn from_environment(url: &Url, variable: impl Fn(&str) -> Option<String>) -> Option<Proxy> {
         let read_either_case = |name: &str| {
             let names = [name.to_ascii_lowercase(), name.to_owned()];
@@ -37,7 +39,7 @@ impl Proxy {
         };
         let name = if url.encrypted { "HTTPS_PROXY" } else { "HTTP_PROXY" };
         let text = read_either_case(name)?;
-        if bypasses(&url.authority, &read_either_case("NO_PROXY").unwrap_or_default()) {
+        if bypasses_proxy(&url.authority, &read_either_case("NO_PROXY").unwrap_or_default()) {
             return None;
         }
         let warn = |reason| log_message(Level::Warn, format_args!("{name} is ignored: {reason}"));
@@ -91,7 +93,7 @@ impl Proxy {
 }
 
 /// Returns `true` if `target` is on this machine or matches an entry of the `NO_PROXY` list.
-fn bypasses(target: &Authority, list: &str) -> bool {
+fn bypasses_proxy(target: &Authority, list: &str) -> bool {
     let host = target.host.trim_end_matches('.').to_ascii_lowercase();
     let address = host.parse::<IpAddr>().ok();
     let matches = |entry: &str| {
@@ -101,6 +103,7 @@ fn bypasses(target: &Authority, list: &str) -> bool {
         }
         let name = entry.strip_suffix(&format!(":{}", target.port)).unwrap_or(entry);
         let name = name.trim_matches(['*', '.', '[', ']']).to_ascii_lowercase();
+        // A name matches itself and its subdomains: `b.com` matches `a.b.com`, but not `ab.com`.
         let subdomain = host.strip_suffix(&name).filter(|_| !name.is_empty());
         entry == "*" || subdomain.is_some_and(|text| text.is_empty() || text.ends_with('.'))
     };
@@ -126,6 +129,7 @@ mod tests {
         }
         let secure = select("https://store").unwrap();
         assert_eq!(secure.authority.to_string(), "secure:8080");
+        // `u:p@ss` in Base64.
         assert_eq!(secure.authorization.unwrap().reveal(), "Basic dTpwQHNz");
         for host in [
             "example.com",

@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 use tachometer_engine::runtime::spawn_thread;
 use tachometer_support::worker::Mailbox;
 
-/// How long addresses are cached if nothing fails. They must expire, because sending UDP to a
-/// host's old address does not fail.
+/// How long addresses are cached if no request fails. Failures alone do not reveal that a host has
+/// moved, because sending UDP to its old address still succeeds.
 const MAX_AGE: Duration = Duration::from_secs(30);
 
 /// Returns the addresses of a hostname and port.
@@ -31,11 +31,13 @@ pub(super) struct Resolver {
 }
 
 struct State {
+    /// The addresses from the last lookup, or the reason why it failed.
     result: Result<Vec<SocketAddr>, String>,
     /// The time until which `result` may be reused.
     expires: Option<Instant>,
+    /// Whether a lookup is in progress.
     is_running: bool,
-    /// The index of the address to try first.
+    /// The index of the address to try first, modulo the number of addresses.
     first: usize,
 }
 
@@ -57,7 +59,7 @@ impl Resolver {
         let mut state = self.state.lock();
         if state.expires.is_none_or(|expires| expires <= Instant::now()) {
             if !state.is_running {
-                self.spawn().map_err(|error| to_failure(&error))?;
+                self.start_lookup().map_err(|error| to_failure(&error))?;
                 state.is_running = true;
             }
             state = self.state.wait_while(state, Some(deadline.0), |state| state.is_running);
@@ -79,7 +81,8 @@ impl Resolver {
         state.first += usize::from(timed_out);
     }
 
-    fn spawn(&self) -> io::Result<()> {
+    /// Starts a thread that looks up the hostname and stores the result in `state`.
+    fn start_lookup(&self) -> io::Result<()> {
         let lookup = self.lookup.clone();
         let state = self.state.clone();
         let Authority { host, port } = self.authority.clone();

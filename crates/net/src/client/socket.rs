@@ -37,7 +37,7 @@ pub struct Socket {
 
 #[derive(Debug)]
 pub(super) enum Stream {
-    /// Shared with the dialer, which can abort it.
+    /// The stream is shared so that [`Dialer::abort`](super::Dialer::abort) can shut it down.
     Tcp(Arc<TcpStream>),
     #[cfg(unix)]
     Unix(UnixStream),
@@ -70,8 +70,10 @@ impl Socket {
         }
     }
 
-    /// Returns `true` if the peer has neither closed this connection nor sent any data that is
-    /// still unread. Otherwise a byte may be consumed, so the connection must be discarded.
+    /// Returns `true` if the connection is still open and has no unread data.
+    ///
+    /// The check tries to read a byte. If it returns `false`, that byte may be lost, so the
+    /// connection must be discarded.
     pub(super) fn is_idle(&self) -> bool {
         with_stream!(self, |stream| {
             let read = stream.set_nonblocking(true).and_then(|()| stream.read(&mut [0]));
@@ -80,7 +82,8 @@ impl Socket {
         })
     }
 
-    /// Repeats `operation` with the remaining time until it completes or the deadline passes.
+    /// Repeats `operation` until it completes or the deadline passes. Its argument is the remaining
+    /// time, for use as the socket's timeout.
     fn retry_until_deadline(
         &self,
         mut operation: impl FnMut(Option<Duration>) -> io::Result<usize>,

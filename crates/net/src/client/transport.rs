@@ -1,5 +1,5 @@
-//! A connector for `ureq`. The built-in connectors cannot reload certificates, trust a
-//! self-signed one, use a Unix socket, or send a plain request to a proxy.
+//! A connector for `ureq`. The built-in connectors cannot reload certificates, trust a self-signed
+//! certificate, use a Unix socket, or send a request to a proxy without a tunnel.
 
 use super::Failure;
 use super::dialer::Dialer;
@@ -52,6 +52,7 @@ impl Route {
     }
 }
 
+/// Converts a timeout of `ureq` to a deadline.
 fn deadline(timeout: NextTimeout) -> Deadline {
     let is_unlimited = timeout.after.is_not_happening();
     Deadline::after(if is_unlimited { Duration::MAX } else { *timeout.after })
@@ -133,21 +134,24 @@ impl ByteStream for rustls::StreamOwned<rustls::ClientConnection, Socket> {
     }
 }
 
+/// An open connection, through which `ureq` sends requests and reads responses.
 pub(super) struct Connection {
     stream: Box<dyn ByteStream>,
     route: Route,
-    /// The dialer's number of failures when this connection was opened.
+    /// The dialer's number of failed requests when this connection was opened. The connection is
+    /// not reused once that number has changed.
     failures_at_open: u64,
     buffers: LazyBuffers,
     is_tls: bool,
-    /// The text to insert before the request's path, because a proxy needs the absolute URL.
+    /// If the request goes to a proxy, the `http://host:port` to insert before the request's path,
+    /// because a proxy needs the absolute URL. `None` once it has been inserted.
     origin: Option<String>,
     /// `false` if requests are sent to a proxy, because `origin` is inserted only into the first
     /// request on a connection.
     is_reusable: bool,
-    /// Whether a write has failed. A server may reject a request and close the connection before it
-    /// has read the body. The rest of the request is then discarded, so that the response can still
-    /// be read.
+    /// Whether a write has failed. This happens if a server rejects a request and closes the
+    /// connection without reading the body. The error is not reported and later writes are skipped,
+    /// so that `ureq` goes on to read the server's response.
     has_write_failed: bool,
 }
 

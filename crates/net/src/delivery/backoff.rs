@@ -12,6 +12,7 @@ pub struct Backoff {
     initial_delay: Duration,
     max_delay: Duration,
     max_retry_after: Duration,
+    /// The number of failed attempts since the last reset.
     failures: u32,
     /// The end of the exponential backoff.
     backoff_until: Option<Instant>,
@@ -33,7 +34,7 @@ impl Backoff {
         }
     }
 
-    /// Records a failed attempt. The next one is due after the backoff, or after the server's
+    /// Records a failed attempt. The next attempt is due after the backoff, or after the server's
     /// `retry_after` if that is longer.
     pub(super) fn record_failure(&mut self, retry_after: Option<Duration>, now: Instant) {
         let doubled = self.initial_delay.saturating_mul(1 << self.failures.min(30));
@@ -132,6 +133,7 @@ mod tests {
 
     #[test]
     fn retry_after_accepts_seconds_and_dates() {
+        // Sun, 06 Nov 1994 08:49:37 GMT, which is 23 seconds before `date`.
         let now = Duration::from_secs(784_111_777);
         assert_eq!(retry_after("120", now), Some(Duration::from_secs(120)));
         let date = "Sun, 06 Nov 1994 08:50:00 GMT";

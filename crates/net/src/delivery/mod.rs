@@ -1,9 +1,12 @@
 //! The retry loop of push targets and notification handlers.
 //!
-//! Each endpoint has a thread that calls [`run`]. The loop decides *when* to send: one attempt at a
-//! time, with a backoff after each failure, until the final flush ends. The endpoint's [`Queue`]
-//! decides *what* to send and what to drop. A [`Reporter`] turns each [`Outcome`] into status,
-//! metrics and log messages.
+//! Each destination, or *endpoint*, has a thread that calls [`run`]. The loop decides *when* to
+//! send: one attempt at a time, with a backoff after each failure. The endpoint's [`Queue`] decides
+//! *what* to send and what to drop. A [`Reporter`] turns each [`Outcome`] into status, metrics and
+//! log messages.
+//!
+//! At shutdown, the loop keeps sending until the queue is empty or a deadline passes. This last
+//! phase is the *final flush*.
 
 mod backoff;
 mod outcome;
@@ -37,12 +40,12 @@ pub struct Delivery<Q: Queue> {
     backoff: Backoff,
     /// Whether an attempt has started and not finished.
     is_attempting: bool,
-    /// The batch of that attempt, until the loop takes it.
+    /// The batch of the attempt in progress, until [`run`] takes it to send it.
     batch: Option<Q::Batch>,
-    /// The end of the final flush, once that has begun.
+    /// The deadline of the final flush. `None` until the flush begins.
     flush_deadline: Option<Instant>,
-    /// Whether the attempt in progress started before the final flush. If it fails, the flush
-    /// cancels its backoff.
+    /// Whether the attempt in progress started before the final flush. If such an attempt fails, it
+    /// is retried without a backoff, so that the flush makes at least one attempt of its own.
     predates_flush: bool,
 }
 
@@ -64,8 +67,8 @@ impl<Q: Queue> Delivery<Q> {
         self.is_attempting
     }
 
-    /// Starts an attempt if one is due. The loop does this itself, so other threads need to call it
-    /// only if the order of attempts across endpoints matters.
+    /// Starts an attempt if one is due. [`run`] calls this method itself. Another thread needs to
+    /// call it only to control the order in which the attempts of several endpoints start.
     pub fn start_attempt_if_due(&mut self, now: Instant) {
         if self.is_attempting || self.backoff.retry_at().is_some_and(|at| now < at) {
             return;
@@ -95,8 +98,8 @@ impl<Q: Queue> Delivery<Q> {
         self.backoff.reset();
     }
 
-    /// Begins the final flush, or moves its deadline forward. The flush cancels the backoff, but
-    /// not a delay that the server requested.
+    /// Begins the final flush, which cancels the backoff but not a delay that the server requested.
+    /// If the flush has already begun, only keeps the earlier of the two deadlines.
     pub fn begin_flush(&mut self, Deadline(deadline): Deadline) {
         if let Some(previous) = self.flush_deadline {
             self.flush_deadline = Some(previous.min(deadline));
@@ -115,8 +118,9 @@ impl<Q: Queue> Delivery<Q> {
 
 /// Makes attempts until the final flush is over or `mailbox` is stopped.
 ///
-/// `attempt` is called without the lock, with a batch and the time that remains of the final flush.
-/// No further attempt starts until it, or another thread, has called [`Delivery::finish_attempt`].
+/// `attempt` is called while `mailbox` is unlocked. Its arguments are a batch and the time until
+/// the deadline of the final flush, which is `Duration::MAX` before the flush begins. No further
+/// attempt starts until `attempt`, or another thread, has called [`Delivery::finish_attempt`].
 pub fn run<Q: Queue>(mailbox: &Mailbox<Delivery<Q>>, mut attempt: impl FnMut(Q::Batch, Duration)) {
     let mut delivery = mailbox.lock();
     loop {
@@ -175,6 +179,7 @@ mod tests {
     fn the_final_flush_cancels_one_backoff() {
         let mut delivery = Delivery::new(vec![7], Backoff::new(HOUR, HOUR, HOUR));
         assert_eq!(start(&mut delivery), Some(7));
+        // Only the first failure is retried at once, because its attempt started before the flush.
         for expected in [Some(7), None] {
             delivery.begin_flush(Deadline::after(HOUR));
             delivery.finish_attempt(&Outcome::failed(Reason::Closed, ""));

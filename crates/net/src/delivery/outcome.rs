@@ -1,4 +1,4 @@
-//! The result of one attempt.
+//! The result of one attempt to deliver a batch of items to an endpoint.
 
 use crate::client::{Failure, FailureKind};
 use std::time::Duration;
@@ -32,7 +32,8 @@ pub enum Outcome {
 }
 
 tachometer_engine::labels! {
-    /// The kind of a failure. Each user of the loop declares the subset that it can report.
+    /// The kind of a failure. The push and notify crates each declare the subset of these values
+    /// that they can report in their metrics.
     pub enum Reason("reason") {
         /// The hostname did not resolve.
         Resolve = "resolve",
@@ -52,9 +53,9 @@ tachometer_engine::labels! {
         Refused = "refused",
         /// Only some of the datagrams were sent.
         Partial = "partial",
-        /// A spool file could not be written.
+        /// The file that stores a push target's queue could not be written.
         Spool = "spool",
-        /// A log's writer failed.
+        /// An alert notification could not be written to a log.
         Write = "write",
         /// The code that encodes or sends a batch panicked.
         Panic = "panic",

@@ -1,5 +1,5 @@
-//! Reports the deliveries to one endpoint: in its status, in metrics, and through the engine's
-//! conditions, which log problems and show that monitoring is degraded.
+//! Reports how delivery to one endpoint is going: in a [`Status`], in [`Metrics`], and through
+//! [`Condition`]s, which log problems and mark monitoring as degraded.
 
 use super::{Outcome, Reason};
 use std::fmt::Display;
@@ -23,7 +23,10 @@ pub struct Status {
     pub last_error: Option<String>,
 }
 
-/// The metrics of an endpoint. `F` is a subset of [`Reason`], and `D` says why items are dropped.
+/// The metrics of an endpoint.
+///
+/// `F` lists the reasons for failures, which are a subset of [`Reason`]. `D` lists the reasons for
+/// dropping items.
 #[derive(Debug)]
 pub struct Metrics<F: LabelEnum, D: LabelEnum> {
     /// Queued items.
@@ -38,14 +41,15 @@ pub struct Metrics<F: LabelEnum, D: LabelEnum> {
     pub last_success: Gauge,
 }
 
-/// The phrases of log messages. Each follows the name of the endpoint.
+/// The phrases from which a [`Reporter`] builds its log messages.
 #[derive(Debug)]
 pub struct Wording {
-    /// Precedes the error of an attempt that is retried.
+    /// Describes the problem in `{endpoint}{failing}: {error}; {retrying}`, which is logged when an
+    /// attempt fails. It must be empty or begin with a space.
     pub failing: &'static str,
-    /// Follows that error.
+    /// Ends the message about a failed attempt, and explains that the items will be retried.
     pub retrying: &'static str,
-    /// Logged when an attempt succeeds again.
+    /// Follows the endpoint's name in the message that is logged when an attempt succeeds again.
     pub recovered: &'static str,
     /// The subject and verb for dropped items, such as "data is".
     pub items_are: &'static str,
@@ -68,7 +72,8 @@ pub struct Reporter<F: LabelEnum, D: LabelEnum> {
 }
 
 impl<F: LabelEnum, D: LabelEnum> Reporter<F, D> {
-    /// Creates the reporter of the endpoint that log messages call `endpoint`.
+    /// Creates a reporter. `endpoint` is the endpoint's name in log messages, and `part` is the
+    /// part of tachometer that is marked as degraded when delivery fails.
     pub fn new(
         engine: &EngineHandle,
         part: Part,
@@ -82,8 +87,8 @@ impl<F: LabelEnum, D: LabelEnum> Reporter<F, D> {
         Reporter { status: Status::default(), metrics, endpoint, wording, failing, loss }
     }
 
-    /// Reports the outcome of an attempt to send `items` items. If they are dropped, the queue must
-    /// also [count](Self::count_dropped) them.
+    /// Reports the outcome of an attempt to send `items` items. If the items are dropped, the
+    /// caller must also call [`count_dropped`](Self::count_dropped).
     pub fn report(&mut self, outcome: &Outcome, items: u64) {
         match outcome {
             Outcome::Delivered => {
@@ -114,6 +119,7 @@ impl<F: LabelEnum, D: LabelEnum> Reporter<F, D> {
     /// Counts a failure and makes it the last error, without logging it.
     pub fn count_failure(&mut self, reason: Reason, message: &str) {
         self.status.last_error = Some(message.to_owned());
+        // Find the variant of `F` that has the same label value as `reason`.
         let label = Reason::VALUES[reason.index()];
         if let Some(metrics) = &self.metrics
             && let Some(index) = F::VALUES.iter().position(|value| *value == label)

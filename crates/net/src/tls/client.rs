@@ -1,4 +1,4 @@
-//! TLS for clients: what to trust, the client certificate, and errors with advice.
+//! The client side of TLS: verifies servers, presents a client certificate, and explains errors.
 
 use super::{certificates, key, provider, unusable};
 use crate::client::{Failure, FailureKind, Protocol, Socket};
@@ -35,8 +35,8 @@ impl TlsClient {
             Error::InvalidSetting { setting: "url", reason }
         })?;
         let (ca, identity) = (settings.ca.clone(), settings.identity.clone());
-        let pair = identity.iter().flat_map(|(certificate, key)| [certificate, key]);
-        let paths = ca.iter().chain(pair).cloned().collect();
+        let identity_paths = identity.iter().flat_map(|(certificate, key)| [certificate, key]);
+        let paths = ca.iter().chain(identity_paths).cloned().collect();
         let load = move || config(ca.as_deref(), identity.as_ref(), protocol).map(Arc::new);
         Ok(TlsClient { config: Reloading::new(paths, load)?, server })
     }
@@ -70,6 +70,8 @@ impl TlsClient {
     }
 }
 
+/// Builds a configuration from PEM files. `ca` has the trusted authorities, which replace the
+/// system's. `identity` has the paths of the client certificate and its key.
 fn config(
     ca: Option<&Path>,
     identity: Option<&(PathBuf, PathBuf)>,
@@ -102,7 +104,7 @@ fn config(
 fn system_roots() -> Result<RootCertStore, Error> {
     let found = rustls_native_certs::load_native_certs();
     let mut roots = RootCertStore::empty();
-    // Systems include old certificates that cannot be parsed.
+    // Skip certificates that cannot be parsed, because some systems include very old ones.
     roots.add_parsable_certificates(found.certs);
     if roots.is_empty() {
         let reason = found.errors.first().map_or(String::new(), |error| format!(" ({error})"));
@@ -115,6 +117,7 @@ fn system_roots() -> Result<RootCertStore, Error> {
     Ok(roots)
 }
 
+/// Returns a store that trusts the `listed` certificates, which were read from `path`.
 fn listed_roots(listed: &[CertificateDer<'static>], path: &Path) -> Result<RootCertStore, Error> {
     let mut roots = RootCertStore::empty();
     for certificate in listed {
@@ -136,6 +139,8 @@ struct Verifier {
     listed: Vec<CertificateDer<'static>>,
 }
 
+/// Returns `true` if a server's certificate was rejected because it is marked as an authority.
+/// rustls has no variant for this error of webpki, so it is recognized by its `Debug` output.
 fn is_ca_used_as_end_entity(error: &rustls::Error) -> bool {
     matches!(error, rustls::Error::InvalidCertificate(CertificateError::Other(other))
         if format!("{other:?}").contains("CaUsedAsEndEntity"))
@@ -151,8 +156,8 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         match self.webpki.verify_server_cert(certificate, intermediates, name, ocsp, now) {
-            // webpki has already checked the validity period when it returns this error, but not
-            // the name.
+            // When webpki returns this error, it has checked the validity period but not yet the
+            // server's name, so check the name here.
             Err(error) if is_ca_used_as_end_entity(&error) && self.listed.contains(certificate) => {
                 verify_server_name(&certificate.try_into()?, name)?;
                 Ok(ServerCertVerified::assertion())
@@ -231,6 +236,7 @@ pub fn describe_error(error: &rustls::Error) -> String {
         AlertReceived(_) => "the server ended the TLS session",
         _ => "the server violated the TLS protocol",
     };
+    // Shorten and escape the error, because it can quote names from the server's certificate.
     let error: String = error.to_string().chars().take(300).collect();
     format!("{}; {advice}", error.escape_debug())
 }

@@ -24,8 +24,8 @@ fn alertmanager(name: &str, address: SocketAddr, hook: &FakeServer) -> Real {
     alertmanager_with(name, address, hook, &[], "/am/-/ready")
 }
 
-/// Like [`alertmanager`], with extra arguments. Waits until `ready_path` responds, unless it is
-/// empty.
+/// Like [`alertmanager`], with extra arguments. If `ready_path` is not empty, waits until the
+/// server responds to a request for that path.
 pub fn alertmanager_with(
     name: &str,
     address: SocketAddr,
@@ -68,7 +68,8 @@ fn handler_for(address: SocketAddr) -> Alertmanager {
     Alertmanager::new([format!("http://{address}/am")]).retry(10 * MS, 100 * MS)
 }
 
-/// Waits for the message about `group` that has this status.
+/// Waits until `hook` has received a message whose first alert has the given `group` label and
+/// `status`, and returns that message.
 pub fn wait_for_message(hook: &FakeServer, group: &str, status: &str) -> Value {
     wait(|| {
         let requests = hook.requests();
@@ -81,7 +82,7 @@ pub fn wait_for_message(hook: &FakeServer, group: &str, status: &str) -> Value {
     })
 }
 
-/// Returns the groups of the alerts that Alertmanager lists as active.
+/// Returns the `group` labels of the alerts that Alertmanager lists as active.
 fn active_groups(address: SocketAddr) -> Vec<String> {
     let alerts: Vec<Value> = serde_json::from_str(&get(address, "/am/api/v2/alerts")).unwrap();
     let group = |alert: &Value| alert["labels"]["group"].as_str().unwrap().to_owned();
@@ -103,8 +104,9 @@ pub fn step_to_now(node: &mut Node, notifier: &Notifier, without_leader: &[&str]
 #[test]
 #[ignore = "needs Alertmanager"]
 fn alertmanager_forwards_alerts_to_a_webhook() {
-    let (hook, direct_hook) =
-        (FakeServer::always_ok("127.0.0.1:0"), FakeServer::always_ok("127.0.0.1:0"));
+    // Alertmanager posts to `hook`, and our webhook handler posts to `direct_hook`.
+    let hook = FakeServer::always_ok("127.0.0.1:0");
+    let direct_hook = FakeServer::always_ok("127.0.0.1:0");
     let address = free_address();
     let _real = alertmanager("forwarding", address, &hook);
     let mut node = node_with(crate::node::RULES, settings());
@@ -151,6 +153,7 @@ fn alertmanager_forwards_alerts_to_a_webhook() {
         for field in ["startsAt", "endsAt"] {
             let [theirs, ours] =
                 [theirs, ours].map(|body| body["alerts"][0][field].as_str().unwrap().to_owned());
+            // The year 1 stands for an unknown time, which `parse_time_ms` cannot parse.
             if theirs.starts_with("0001") {
                 assert_eq!(theirs, ours);
             } else {
@@ -171,7 +174,7 @@ fn no_alert_is_lost_during_an_alertmanager_outage() {
     let both = addresses.iter().map(|address| format!("http://{address}/am"));
     let both = Alertmanager::new(both).retry(10 * MS, 100 * MS);
     let notifier = node.notifier().handler("am", both).start().unwrap();
-    // Only one of the two Alertmanagers is up. The other does not delay delivery to it.
+    // The second Alertmanager is down, which does not delay delivery to the first.
     step_to_now(&mut node, &notifier, &["a", "b"]);
     wait_for_message(&hook, "a", "firing");
     drop(running);
@@ -186,12 +189,13 @@ fn no_alert_is_lost_during_an_alertmanager_outage() {
     let hook_after_outage = FakeServer::always_ok("127.0.0.1:0");
     let _both = [("first-restarted", addresses[0]), ("second", addresses[1])]
         .map(|(name, address)| alertmanager(name, address, &hook_after_outage));
-    // The first Alertmanager has lost alert b, which is only resent after the resend delay.
+    // The first Alertmanager lost alert b in the restart, and b is not yet due to be resent.
     wait_until("c to reach the first Alertmanager", || active_groups(addresses[0]) == ["c"]);
     wait_until("b and c to reach the second Alertmanager", || {
         active_groups(addresses[1]) == ["b", "c"]
     });
     wait_for_message(&hook_after_outage, "c", "firing");
     assert!(notifier.shutdown(PATIENCE).is_complete());
+    // Each endpoint received four alerts: a, b and c firing, and a resolved.
     assert!(notifier.status().iter().all(|status| status.dropped == 0 && status.sent == 4));
 }

@@ -1,4 +1,6 @@
 //! Queues are bounded, and a full queue drops the least important notifications.
+//!
+//! `node.step(&notifier, &["a", "b"])` evaluates the rules so that exactly alerts a and b fire.
 
 use crate::changes::parse_time_ms;
 use crate::node::node;
@@ -30,8 +32,8 @@ fn full_queue_drops_resolved_alerts_first_then_the_oldest() {
     assert_eq!(waiting_and_dropped(), (3, 1), "a fires, b fires, c fires");
     node.step(&notifier, &["b", "c", "d"]);
     assert_eq!(waiting_and_dropped(), (3, 2), "b fires, c fires, d fires");
-    // Resent alerts replace their queued copies. The resent resolution of alert `a` is dropped at
-    // once.
+    // After the resend delay of one minute, all alerts are resent. Alerts b, c and d replace their
+    // queued copies. The resolved alert a has no queued copy and does not fit, so it is dropped.
     node.step_by(61_000, &notifier, &["b", "c", "d"]);
     assert_eq!(waiting_and_dropped(), (3, 3));
     let metric =
@@ -55,8 +57,8 @@ fn full_queue_drops_resolved_alerts_first_then_the_oldest() {
     assert!(metric("last_success_timestamp_seconds", None) > 1e9);
 }
 
-/// If a full queue drops the notification that an alert is firing again, the handler receives it
-/// once the queue has drained.
+/// An alert fires, resolves and fires again. If a full queue drops the last of these notifications,
+/// the handler receives it once the queue has drained.
 #[test]
 fn dropped_firing_alerts_are_resent() {
     let mut node = node();
@@ -88,10 +90,10 @@ fn dropped_firing_alerts_are_resent() {
             last.is_some_and(|(_, state)| state == AlertState::Firing)
         })
     });
-    let before = delivered().len();
+    let delivered_count = delivered().len();
     node.step(&notifier, &["a", "b", "c"]);
     assert!(notifier.shutdown(PATIENCE).is_complete());
-    assert_eq!(delivered().len(), before, "each alert is resent only once");
+    assert_eq!(delivered().len(), delivered_count, "each alert is resent only once");
 }
 
 #[test]
@@ -118,9 +120,10 @@ fn each_alert_in_a_message_counts_against_the_capacity() {
     assert!(notifier.shutdown(PATIENCE).is_complete());
     let [request] = &server.requests()[..] else { panic!("one request") };
     let body: Value = serde_json::from_str(&request.body).unwrap();
-    let groups: Vec<_> = body["alerts"].as_array().unwrap().iter().collect();
-    assert_eq!(groups[0]["labels"]["group"], "i");
-    assert_eq!((groups.len(), &body["truncatedAlerts"]), (4, &Value::from(1)));
+    let alerts: Vec<_> = body["alerts"].as_array().unwrap().iter().collect();
+    assert_eq!(alerts[0]["labels"]["group"], "i");
+    // Besides alert i, the message has room for three of the four alerts that were already firing.
+    assert_eq!((alerts.len(), &body["truncatedAlerts"]), (4, &Value::from(1)));
 }
 
 #[test]
@@ -140,6 +143,7 @@ fn alertmanager_batches_preserve_event_order() {
     assert!(notifier.shutdown(PATIENCE).is_complete());
     let bodies: Vec<Vec<Value>> =
         server.requests().iter().map(|r| serde_json::from_str(&r.body).unwrap()).collect();
+    // A batch has at most 64 alerts (`MAX_NOTIFY_BATCH`).
     assert!(bodies.iter().all(|body| (1..=64).contains(&body.len())));
     let is_resolved =
         |alert: &Value| parse_time_ms(alert["endsAt"].as_str().unwrap()) == node.now_ms;
@@ -153,6 +157,7 @@ fn alertmanager_batches_preserve_event_order() {
         .flatten()
         .map(|alert| (alert["labels"]["group"].as_str().unwrap(), is_resolved(alert)))
         .collect();
+    // Each of the 150 alerts fired and resolved, and `first` only fired.
     assert_eq!(delivered.len(), 301);
     let resolved_flags = |group: &str| {
         delivered.iter().filter(|(g, _)| *g == group).map(|(_, r)| *r).collect::<Vec<_>>()

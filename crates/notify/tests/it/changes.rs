@@ -1,5 +1,8 @@
 //! When notifications are sent: on state changes, after silences, on rule removal and after
 //! restarts.
+//!
+//! `node.step(&notifier, &["a", "b"])` advances one second and evaluates the rules. The alert's
+//! condition then holds for exactly the series whose `group` label is `a` or `b`.
 
 use crate::node::{Node, RULES, Received, node, recording_callback, rules};
 use serde_json::Value;
@@ -10,6 +13,7 @@ use tachometer::rules::{RuleFile, RuleSettings, Rules, Silence};
 use test_support::loopback::PATIENCE;
 use test_support::push::fake::FakeServer;
 
+/// Silences the alerts with the given `group` label for the next `seconds`.
 fn silence(node: &mut Node, group: &str, seconds: i64) {
     let silence = Silence {
         matchers: vec![Matcher::new("group", MatchOp::Equal, group).unwrap()],
@@ -56,8 +60,8 @@ fn pending_alerts_are_reported_only_on_request() {
         &RULES.replace("expr:", "for: 2s\n    expr:"),
         RuleSettings::default(),
     );
-    let ((plain, received), (pending, received_with_pending)) =
-        (recording_callback(), recording_callback());
+    let (plain, received) = recording_callback();
+    let (pending, received_with_pending) = recording_callback();
     let notifier = node.notifier().handler("plain", plain);
     let notifier = notifier.handler("pending", pending.pending(true)).start().unwrap();
     for without_leader in [&["a"][..], &[], &["a"], &["a"], &["a"], &[]] {
@@ -71,9 +75,11 @@ fn pending_alerts_are_reported_only_on_request() {
 #[test]
 fn pending_notices_name_the_right_file_when_groups_share_a_name() {
     let other = "groups:\n- name: raft\n  rules:\n  - {alert: Other, expr: leader > 7}\n";
-    let held = RULES.replace("expr:", "for: 2s\n    expr:");
-    let files =
-        [RuleFile::parse("other.yml", other).unwrap(), RuleFile::parse("raft.yml", &held).unwrap()];
+    let with_delay = RULES.replace("expr:", "for: 2s\n    expr:");
+    let files = [
+        RuleFile::parse("other.yml", other).unwrap(),
+        RuleFile::parse("raft.yml", &with_delay).unwrap(),
+    ];
     let mut node = node();
     node.rules = Rules::new(files, RuleSettings::default());
     let received = Received::default();
@@ -124,7 +130,7 @@ fn alert_of_a_removed_rule_becomes_inactive_not_resolved() {
     let (callback, received) = recording_callback();
     let notifier = node.notifier().handler("mine", callback).start().unwrap();
     node.step(&notifier, &["a"]);
-    // A reload that inserts another rule before this one keeps the alert's identity.
+    // Reload with another group ahead of the alert's rule. The alert is not reported a second time.
     let state = node.rules.state(node.now_ms);
     let other_group = "groups:\n- name: other\n  rules:\n  - {alert: Other, expr: leader > 7}\n";
     node.rules = rules(&RULES.replace("groups:\n", other_group), RuleSettings::default());
@@ -141,15 +147,16 @@ fn alert_of_a_removed_rule_becomes_inactive_not_resolved() {
 #[test]
 fn alerts_are_reported_again_after_a_restart() {
     let mut node = node();
-    let ((callback, _), (after, received)) = (recording_callback(), recording_callback());
-    let before = node.notifier().handler("before", callback).start().unwrap();
-    node.step(&before, &["a", "b"]);
+    let (old_callback, _) = recording_callback();
+    let (new_callback, received) = recording_callback();
+    let old_notifier = node.notifier().handler("before", old_callback).start().unwrap();
+    node.step(&old_notifier, &["a", "b"]);
     let state = node.rules.state(node.now_ms);
     node.rules = rules(RULES, RuleSettings::default());
     node.rules.restore(state, node.now_ms);
-    let notifier = node.notifier().handler("after", after).start().unwrap();
-    // Alert a is still firing. Alert b resolved, and the old notifier may have reported it as
-    // firing.
+    let notifier = node.notifier().handler("after", new_callback).start().unwrap();
+    // Alert a is still firing, so it is reported again. Alert b is reported as resolved, because
+    // the old notifier may have reported it as firing.
     node.step(&notifier, &["a"]);
     node.step(&notifier, &["a"]);
     assert_eq!(flush(&notifier, &received), owned(&[("a", Firing), ("b", Resolved)]));
@@ -187,7 +194,8 @@ fn alerts_are_resent_to_alertmanager_after_the_delay() {
     node.step_by(61_000, &notifier, &[]);
     node.step_by(61_000, &notifier, &["z"]);
     record_request(&node, 5);
-    // The send time, `startsAt` and `endsAt` of each request, relative to the start.
+    // The send time, `startsAt` and `endsAt` of each request, in milliseconds since the start. A
+    // firing alert ends four resend delays (240 s) after it is sent.
     let expected = [
         (1_000, 1_000, 241_000),
         (62_000, 1_000, 302_000),
@@ -204,8 +212,8 @@ pub fn parse_time_ms(text: &str) -> i64 {
     (parse_time_seconds(text) * 1_000.0).round() as i64
 }
 
-/// Parses a time such as `2026-11-21T16:47:01.250Z` as Unix seconds. It counts the days directly,
-/// to be independent of the library's algorithm.
+/// Parses a time such as `2026-11-21T16:47:01.250Z` as Unix seconds. The days are simply added up,
+/// so that the result does not depend on the calendar code under test.
 fn parse_time_seconds(text: &str) -> f64 {
     let number = |from: usize, to: usize| text[from..to].parse::<u32>().unwrap();
     assert!(text.ends_with('Z'), "{text}");
@@ -215,9 +223,9 @@ fn parse_time_seconds(text: &str) -> f64 {
     let (year, month) = (number(0, 4), number(5, 7));
     let month_lengths =
         [31, if is_leap_year(year) { 29 } else { 28 }, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
-    let years: u32 = (1970..year).map(|year| if is_leap_year(year) { 366 } else { 365 }).sum();
-    let months: u32 = month_lengths[..month as usize - 1].iter().sum();
-    let days = years + months + number(8, 10) - 1;
+    let year_days: u32 = (1970..year).map(|year| if is_leap_year(year) { 366 } else { 365 }).sum();
+    let month_days: u32 = month_lengths[..month as usize - 1].iter().sum();
+    let days = year_days + month_days + number(8, 10) - 1;
     let seconds_of_day = number(11, 13) * 3_600 + number(14, 16) * 60 + number(17, 19);
     let fraction: f64 = format!("0{}", &text[19..text.len() - 1]).parse().unwrap();
     f64::from(days) * 86_400.0 + f64::from(seconds_of_day) + fraction

@@ -1,4 +1,6 @@
 //! Retries and isolation for endpoints that are down, slow, unresponsive or misbehaving.
+//!
+//! `node.step(&notifier, &["a", "b"])` evaluates the rules so that exactly alerts a and b fire.
 
 use crate::node::{Received, node, recording_callback};
 use serde_json::Value;
@@ -32,7 +34,7 @@ fn wait_for_failure(notifier: &Notifier, handler: &str) -> String {
     failed().unwrap_or_default()
 }
 
-/// Returns a server that does not respond until the sender is dropped.
+/// Returns a server that never responds. It keeps connections open until the sender is dropped.
 fn unresponsive_server() -> (FakeServer, mpsc::Sender<()>) {
     let (end, ended) = mpsc::channel::<()>();
     let ended = std::sync::Mutex::new(ended);
@@ -59,9 +61,9 @@ fn failing_handlers_do_not_delay_others() {
     });
     let good = FakeServer::always_ok("127.0.0.1:0");
     let unreachable = Webhook::new(format!("http://{}/", nobody())).retry(10 * MS, 20 * MS);
-    let (release, held) = mpsc::channel::<()>();
+    let (release, released) = mpsc::channel::<()>();
     let stuck = Callback::new(move |_| {
-        let _ = held.recv();
+        let _ = released.recv();
     });
     let panicking = Callback::new(|notice| assert_ne!(notice.to, Firing, "deliberate panic"));
     let (callback, received) = recording_callback();
@@ -81,6 +83,7 @@ fn failing_handlers_do_not_delay_others() {
         .handler("callback", callback)
         .start()
         .unwrap();
+    // The alert fires and resolves ten times, so each handler has 20 notifications.
     for _ in 0..10 {
         node.step(&notifier, &["a"]);
         node.step(&notifier, &[]);
@@ -119,8 +122,8 @@ fn failing_handlers_do_not_delay_others() {
     // Shutdown abandons the handlers that hang.
     let flush = notifier.shutdown(50 * MS);
     assert!(!flush.is_complete());
-    let dropped = flush.handlers.iter().find(|status| status.handler == "stuck").unwrap();
-    assert_eq!((dropped.waiting, dropped.dropped), (20, 20));
+    let stuck_status = flush.handlers.iter().find(|status| status.handler == "stuck").unwrap();
+    assert_eq!((stuck_status.waiting, stuck_status.dropped), (20, 20));
     drop((release, end));
 }
 
@@ -136,6 +139,7 @@ fn failed_deliveries_are_retried_in_order() {
     node.step(&notifier, &["a"]);
     node.step(&notifier, &["a", "b"]);
     node.step(&notifier, &["b"]);
+    // Three failed attempts, and then three messages.
     server.wait_for(6);
     assert!(notifier.shutdown(PATIENCE).is_complete());
     let requests = server.requests();
@@ -211,6 +215,7 @@ fn validating_server() -> ValidatingServer {
             let mut stream = stream.unwrap();
             let mut text = String::new();
             let mut buffer = [0; 4096];
+            // The body is a JSON array of objects, so `}]` ends the request.
             while !text.ends_with("}]") {
                 let len = stream.read(&mut buffer).unwrap();
                 text += std::str::from_utf8(&buffer[..len]).unwrap();
@@ -256,6 +261,7 @@ fn delivery_does_not_wait_for_a_timer() {
     for round in 1..=5 {
         node.step(&notifier, &["a"]);
         node.step(&notifier, &[]);
+        // Each round has two changes, and the server receives both from each of two handlers.
         server.wait_for(4 * round);
         wait_for_changes(&received, 2 * round);
     }
@@ -288,6 +294,7 @@ fn attempt_that_fails_as_the_final_flush_begins_is_retried() {
             about_to_flush.send(thread_id()).unwrap();
             notifier.shutdown(PATIENCE)
         });
+        // Let the first attempt fail only once `shutdown` has begun and is waiting for delivery.
         wait_until_blocked(thread.recv().unwrap());
         fail.send(()).unwrap();
         assert!(flush.join().unwrap().is_complete());
@@ -332,7 +339,7 @@ fn final_flush_respects_retry_after() {
 fn callback_can_shut_down_its_own_notifier() {
     use std::sync::{Arc, Mutex};
     let slot: Arc<Mutex<Option<Arc<Notifier>>>> = Arc::default();
-    let (done, is_done) = mpsc::channel();
+    let (done, handler_counts) = mpsc::channel();
     let callback_slot = slot.clone();
     let callback = Callback::new(move |_| {
         let notifier = callback_slot.lock().unwrap().take().unwrap();
@@ -342,12 +349,13 @@ fn callback_can_shut_down_its_own_notifier() {
     let notifier = Arc::new(node.notifier().handler("mine", callback).start().unwrap());
     *slot.lock().unwrap() = Some(notifier.clone());
     node.step(&notifier, &["a"]);
-    assert_eq!(is_done.recv_timeout(PATIENCE), Ok(1));
+    assert_eq!(handler_counts.recv_timeout(PATIENCE), Ok(1));
 }
 
 #[test]
 fn a_blocked_callback_degrades_monitoring() {
     let mut node = node();
+    // Calls are not timed with the fixture's manual engine, so use an engine that has a thread.
     node.engine =
         tachometer::Engine::builder().registry(&tachometer::Registry::new()).start().unwrap();
     let (release, released) = mpsc::channel::<()>();

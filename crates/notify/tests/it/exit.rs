@@ -13,8 +13,9 @@ use test_support::manual_engine;
 use test_support::push::fake::FakeServer;
 
 const HOUR: Duration = Duration::from_secs(3_600);
-/// The child's exit codes. They differ from those of the test harness.
+/// The child's exit code if its shutdown completed. The test harness never uses this code.
 const FLUSHED: i32 = 7;
+/// The child's exit code if its shutdown timed out.
 const NOT_FLUSHED: i32 = 8;
 const RULES: &str = "groups: [{name: g, rules: [{alert: High, expr: level > 5}]}]";
 
@@ -26,7 +27,8 @@ fn run_child(server: &FakeServer, folder: &Path) -> Option<i32> {
 }
 
 /// In the child process, starts a pusher and an engine that takes no periodic snapshot during the
-/// test. Returns `None` in the parent.
+/// test. Returns the directory and the server's URL that the parent passed, followed by the started
+/// components. Returns `None` in the parent.
 fn child_setup() -> Option<(PathBuf, String, Registry, Engine, Pusher)> {
     let url = std::env::var("TACHOMETER_TEST_URL").ok()?;
     let folder = std::env::var("TACHOMETER_TEST_FOLDER").unwrap().into();
@@ -38,7 +40,7 @@ fn child_setup() -> Option<(PathBuf, String, Registry, Engine, Pusher)> {
 }
 
 #[test]
-fn last_interval_reaches_every_destination() {
+fn updates_just_before_exit_reach_every_destination() {
     if let Some((folder, url, registry, engine, _pusher)) = child_setup() {
         let history = History::builder().directory(folder.join("history")).start(&engine).unwrap();
         let hook = Webhook::new(url);

@@ -22,8 +22,8 @@ groups:
       equal: a=b
 "#;
 
-/// A writer that accepts at most `max_write` bytes per call, and fails the calls that `fails`
-/// selects.
+/// A writer that accepts at most `max_write` bytes per call. A call fails if `fails` returns `true`
+/// for its number, counted from 1.
 #[derive(Clone)]
 struct MockWriter {
     written: Arc<Mutex<Vec<u8>>>,
@@ -64,6 +64,7 @@ impl Write for MockWriter {
 #[test]
 fn each_change_is_one_escaped_line() {
     let mut node = node_with(RULES, RuleSettings::default());
+    // 2023-11-14T22:13:20.250Z. Each step adds one second.
     node.now_ms = 1_700_000_000_250;
     let writer = mock_writer(usize::MAX, |_| false);
     let notifier = node.notifier().handler("log", Log::to(writer.clone())).start().unwrap();
@@ -87,6 +88,7 @@ fn failed_write_resumes_where_it_stopped() {
     let log = Log::to(writer.clone()).retry(Duration::from_millis(10), Duration::from_millis(10));
     let notifier = node.notifier().handler("log", log).start().unwrap();
     let (callback, _) = recording_callback();
+    // A second notifier writes the same alert to a writer that never fails, for comparison.
     let reference = mock_writer(usize::MAX, |_| false);
     let reference_notifier =
         node.notifier().handler("log", Log::to(reference.clone())).handler("x", callback);
@@ -101,8 +103,8 @@ fn failed_write_resumes_where_it_stopped() {
     );
     assert!(reference_notifier.shutdown(PATIENCE).is_complete());
     wait_until("the whole line", || writer.text() == reference.text());
-    let failed = notifier.status()[0].clone();
-    assert_eq!((failed.dropped, failed.sent <= 1), (0, true));
+    let status = notifier.status()[0].clone();
+    assert_eq!((status.dropped, status.sent <= 1), (0, true));
     assert!(node.metric("tachometer_notify_failures_total", "log", Some("write")) > 10.0);
 }
 
@@ -111,6 +113,7 @@ fn blocked_writer_does_not_delay_other_handlers() {
     let mut node = node_with(RULES, RuleSettings::default());
     let (release, released) = mpsc::channel::<()>();
     let released = Mutex::new(released);
+    // Each write blocks until the test sends on `release`.
     let blocking = mock_writer(usize::MAX, move |_| released.lock().unwrap().recv().is_err());
     let (callback, received) = recording_callback();
     let notifier = node.notifier().handler("log", Log::to(blocking.clone()));

@@ -22,6 +22,7 @@ groups:
     annotations: {summary: 'no leader in {{ $labels.group }}'}
 ";
 
+/// A series that has the same value at every timestamp.
 struct ConstantSeries(Labels, f64);
 
 impl Series for ConstantSeries {
@@ -61,13 +62,16 @@ pub struct Node {
     pub engine: Engine,
     values: Values,
     pub rules: Rules,
+    /// The simulated time of the last evaluation, in Unix milliseconds.
     pub now_ms: i64,
 }
 
+/// Returns a node that evaluates [`RULES`].
 pub fn node() -> Node {
     node_with(RULES, RuleSettings::default())
 }
 
+/// Returns a node that evaluates the rule file `text`.
 pub fn node_with(text: &str, settings: RuleSettings) -> Node {
     Node {
         engine: manual_engine_with_own_metrics(&Registry::new()),
@@ -81,6 +85,7 @@ pub fn rules(text: &str, settings: RuleSettings) -> Rules {
     Rules::new([RuleFile::parse("raft.yml", text).unwrap()], settings)
 }
 
+/// Returns the system's time in Unix milliseconds.
 pub fn wall_ms() -> i64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as i64
 }
@@ -91,8 +96,8 @@ impl Node {
         Notifier::builder(&self.engine).external_label("instance", "").flush_within(Duration::ZERO)
     }
 
-    /// Advances one second and evaluates the rules. The given groups have no leader, and all groups
-    /// from earlier calls have one.
+    /// Advances one second, evaluates the rules, and passes the result to `notifier`. The groups in
+    /// `without_leader` have no leader. Every other group from earlier calls has a leader.
     pub fn step(&mut self, notifier: &Notifier, without_leader: &[&str]) {
         self.step_by(1_000, notifier, without_leader);
     }

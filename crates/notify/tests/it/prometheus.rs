@@ -13,8 +13,8 @@ use test_support::loopback::{PATIENCE, wait, wait_until};
 use test_support::push::fake::FakeServer;
 use test_support::servers::Server;
 
-/// Returns two alerting rules. The condition of the second stops holding at `ends`, in Unix
-/// seconds.
+/// Returns two alerting rules. The condition of `Always` is always true. The condition of `Ends` is
+/// true until the time `ends`, in Unix seconds.
 fn rules(ends: i64) -> String {
     format!(
         r#"
@@ -58,10 +58,11 @@ fn ends(alert: &Map<String, Value>) -> i64 {
 }
 
 /// Returns the first `Always` alert, its first resend, the first `Ends` alert and its resolution.
+/// Fails if `server` has not yet received all four.
 fn sample_alerts(server: &FakeServer) -> Result<[Map<String, Value>; 4], String> {
     let (always, ending) = (alerts(server, "Always"), alerts(server, "Ends"));
-    // While an alert is firing, each resend has a later end time, so an earlier one marks the
-    // resolution.
+    // While an alert is firing, its end time increases with each resend. The end time decreases
+    // only when the alert resolves.
     let resolved = ending.windows(2).find(|pair| ends(&pair[1]) < ends(&pair[0]));
     match (&always[..], resolved) {
         ([first, resent, ..], Some([_, resolved])) => {
@@ -71,6 +72,7 @@ fn sample_alerts(server: &FakeServer) -> Result<[Map<String, Value>; 4], String>
     }
 }
 
+/// Starts a Prometheus that evaluates `rules(end)` and sends its alerts to `target`.
 fn prometheus(target: SocketAddr, end: i64) -> Server {
     Server::start_with("prometheus", 1, "/-/ready", |folder, ports| {
         let file = folder.join("prometheus.yml");
@@ -149,8 +151,9 @@ fn alerts_match_those_of_prometheus() {
         }
     }
     for [first, resent, firing, resolved] in [&theirs, &ours] {
-        // An alert expires four resend delays (which exceed the interval) after the evaluation that
-        // sent it. Prometheus only sends after discovery, several evaluations after the first.
+        // An alert expires four resend delays (4 s) after the evaluation that sent it. Prometheus
+        // sends nothing until it has discovered its Alertmanagers, so that evaluation may come
+        // several 500 ms intervals after the alert started.
         for sent in [first, firing] {
             let extra_ms = ends(sent) - starts(sent) - 4_000;
             assert!(extra_ms >= 0 && extra_ms % 500 == 0, "{extra_ms}");

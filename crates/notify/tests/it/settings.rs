@@ -1,4 +1,6 @@
 //! Invalid settings are rejected with advice, and without revealing secrets.
+//!
+//! `hunter2` stands for a secret throughout.
 
 use crate::node::node;
 use std::time::Duration;

@@ -21,7 +21,7 @@ fn delivery_requires_a_trusted_certificate_and_valid_credentials() {
     let authority = Authority::new(&folder, "ca");
     let other_authority = Authority::new(&folder, "other");
     let identity = authority.issue("server", "IP:127.0.0.1", CURRENTLY_VALID);
-    let web = folder.join("web.yml");
+    let web_config = folder.join("web.yml");
     // The bcrypt hash of the password `hunter2`.
     let users = "{node: $2y$04$abcdefghijklmnopqrstuuV3duMsC0HpUex6N9qapiuOHHWkwRXVm}";
     let config = format!(
@@ -29,16 +29,17 @@ fn delivery_requires_a_trusted_certificate_and_valid_credentials() {
         identity.certificate.display(),
         identity.key.display()
     );
-    std::fs::write(&web, config).unwrap();
+    std::fs::write(&web_config, config).unwrap();
     let (webhook, address) = (FakeServer::always_ok("127.0.0.1:0"), free_address());
-    let web = format!("--web.config.file={}", web.display());
-    let _real = alertmanager_with("tls", address, &webhook, &[&web], "");
+    let web_argument = format!("--web.config.file={}", web_config.display());
+    let _real = alertmanager_with("tls", address, &webhook, &[&web_argument], "");
 
     let handler_for = |scheme: &str, password: &str| {
         let url = format!("{scheme}://{address}/am");
         Alertmanager::new([url]).basic_auth("node", password).retry(10 * MS, 100 * MS)
     };
     let mut node = node();
+    // Start one second in the past, so that the first `step_to_now` need not wait.
     node.now_ms -= 1_000;
     let notifier = node
         .notifier()

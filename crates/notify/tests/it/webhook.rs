@@ -1,4 +1,7 @@
 //! Webhook messages use Alertmanager's format and include every firing alert of the group.
+//!
+//! `node.step(&notifier, &["a", "b"])` advances one second and evaluates the rules, so that alerts
+//! fire for exactly the series whose `group` label is `a` or `b`. That label is not the rule group.
 
 use crate::node::{RULES, node, node_with};
 use serde_json::{Value, json};
@@ -28,6 +31,7 @@ fn message_contains_changed_and_firing_alerts() {
     let mut node = node_with(&rules, settings);
     let hook = Webhook::new(format!("{}?key=1", server.url()));
     let notifier = node.notifier().handler("pager", hook).start().unwrap();
+    // 2023-11-14T22:13:20.250Z.
     node.now_ms = 1_700_000_000_250;
     node.step(&notifier, &["a"]);
     node.step(&notifier, &["a", "b"]);
@@ -120,13 +124,16 @@ fn large_changes_are_split_into_several_messages() {
         .iter()
         .map(|body| (body["alerts"].as_array().unwrap().len(), body["truncatedAlerts"].clone()))
         .collect();
+    // The first 1,200 alerts need two messages. The third message has the new alert and 999 of the
+    // 1,200 unchanged alerts, which leaves 201 truncated.
     assert_eq!(lengths, [(1_000, json!(0)), (200, json!(0)), (1_000, json!(201))]);
     assert_eq!(bodies(&server)[2]["alerts"][0]["labels"]["group"], "one more");
 }
 
 #[test]
 fn the_text_for_slack_is_escaped_and_short() {
-    let (server, mut node) = (FakeServer::always_ok("127.0.0.1:0"), node());
+    let server = FakeServer::always_ok("127.0.0.1:0");
+    let mut node = node();
     let notifier = node.notifier().handler("slack", Webhook::new(server.url())).start().unwrap();
     let groups: Vec<_> = (0..25).map(|index| format!("<!channel> & {index}")).collect();
     node.step(&notifier, &groups.iter().map(String::as_str).collect::<Vec<_>>());
@@ -134,6 +141,7 @@ fn the_text_for_slack_is_escaped_and_short() {
     let body = bodies(&server).remove(0);
     let text = body["text"].as_str().unwrap();
     assert!(text.contains("&lt;!channel&gt; &amp; ") && !text.contains('<'), "{text}");
+    // The text lists 20 of the 25 alerts.
     assert_eq!((text.lines().count(), text.lines().last()), (21, Some("and 5 more")));
 }
 

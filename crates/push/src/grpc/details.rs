@@ -8,7 +8,7 @@ use std::time::Duration;
 use tachometer_export::fields::Fields;
 use tachometer_net::secret::Redactor;
 
-/// Returns the prefix of a message of `len` bytes: a compression flag and the length.
+/// Returns the prefix of a message of `len` bytes: a compression flag and the big-endian length.
 pub(crate) fn prefix(compressed: bool, len: u32) -> [u8; 5] {
     let [a, b, c, d] = len.to_be_bytes();
     [u8::from(compressed), a, b, c, d]
@@ -23,8 +23,8 @@ pub fn message(bytes: &[u8]) -> Option<&[u8]> {
     (message.len() == len).then_some(message)
 }
 
-/// Decodes up to `max_chars` characters of a `grpc-message`, without secrets and with control
-/// characters escaped.
+/// Decodes up to `max_chars` characters of a `grpc-message` header. Secrets are redacted, and
+/// control characters are escaped.
 pub(crate) fn text(encoded: &[u8], redactor: &Redactor, max_chars: usize) -> String {
     let text = percent_encoding::percent_decode(encoded).decode_utf8_lossy();
     // Redact first, because a truncated or escaped secret would no longer be recognized.
@@ -47,7 +47,8 @@ fn retry_delay_of_status(status: &[u8]) -> Option<Duration> {
     details.filter_map(delay_of_detail).next()
 }
 
-/// Parses an `Any { type_url = 1, value = 2 }`, and returns its delay if it is a `RetryInfo`.
+/// Parses a protobuf `Any`, and returns its delay if it is a `RetryInfo`. The fields of `Any` are
+/// 1 `type_url` and 2 `value`.
 fn delay_of_detail(detail: &[u8]) -> Option<Duration> {
     let (mut type_url, mut value) = (&[][..], &[][..]);
     for field in Fields::of(detail) {
@@ -57,7 +58,7 @@ fn delay_of_detail(detail: &[u8]) -> Option<Duration> {
     if !type_url.ends_with(b"/google.rpc.RetryInfo") {
         return None;
     }
-    // `RetryInfo { retry_delay = 1 }`, `Duration { seconds = 1, nanos = 2 }`.
+    // Field 1 of `RetryInfo` is a `Duration`, whose fields are 1 `seconds` and 2 `nanos`.
     let (mut seconds, mut nanos) = (0, 0);
     for field in Fields::of(value).filter_map(|field| field.bytes(1)).flat_map(Fields::of) {
         seconds = field.uint(1).unwrap_or(seconds);

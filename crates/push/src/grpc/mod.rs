@@ -3,8 +3,9 @@
 //! `h2` runs on a single-threaded runtime that exists for the duration of the call.
 //!
 //! The memory for a response is bounded. [`MAX_PUSH_RESPONSE_HEAD_BYTES`] limits the headers.
-//! [`MAX_PUSH_RESPONSE_BYTES`] limits the stored part of the message, and the flow-control windows
-//! of the stream and the connection. `h2` itself closes connections that flood it with frames.
+//! [`MAX_PUSH_RESPONSE_BYTES`] limits the stored part of the message. It is also the size of the
+//! flow-control windows of the stream and the connection. If a server floods the connection with
+//! frames, `h2` closes it.
 
 pub(crate) mod details;
 mod status;
@@ -30,8 +31,8 @@ use tachometer_support::limits::{MAX_PUSH_RESPONSE_BYTES, MAX_PUSH_RESPONSE_HEAD
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-/// The default message size limit of gRPC clients. A longer response is an error. Shorter responses
-/// are read to the end, but only their first [`MAX_PUSH_RESPONSE_BYTES`] are stored.
+/// The maximum size of a response, which is the default limit of other gRPC clients. A response
+/// within this limit is read to the end, but only its first [`MAX_PUSH_RESPONSE_BYTES`] are stored.
 const MAX_MESSAGE_BYTES: usize = 4 << 20;
 
 const METHOD: &str = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
@@ -95,6 +96,7 @@ impl Client {
         runtime.block_on(call).map_err(|_| io_failure(&ErrorKind::TimedOut.into()))?
     }
 
+    /// Starts TLS on `socket` if the URL requires it, and makes the call.
     async fn call(
         &self,
         socket: &Socket,
@@ -155,6 +157,7 @@ fn request(uri: &Uri, payload: &Payload, remaining: Duration) -> http::Request<(
     request
 }
 
+/// Performs the HTTP/2 handshake on `stream`, and drives the connection until the call has ended.
 async fn connect_and_call(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     request: http::Request<()>,
@@ -168,8 +171,8 @@ async fn connect_and_call(
     let (sender, mut connection) = builder.handshake(stream).await.map_err(h2_failure)?;
     let mut exchange = pin!(send_request(sender, request, payload, call));
     let finished = poll_fn(|cx| {
-        // The call is polled twice. The first poll queues its frames for the connection to send,
-        // and the second reads the response that the connection has received.
+        // `exchange` is polled before and after the connection. The first poll queues frames for
+        // the connection to send. The second reads whatever the connection has received.
         if let Poll::Ready(result) = exchange.as_mut().poll(cx) {
             return Poll::Ready(result);
         }
@@ -205,6 +208,7 @@ impl AsRef<[u8]> for Body {
     }
 }
 
+/// Sends the request and reads the response. The outer error is a failure of HTTP/2 itself.
 async fn send_request(
     sender: SendRequest<Bytes>,
     request: http::Request<()>,
@@ -215,12 +219,13 @@ async fn send_request(
     let mut sender = sender.ready().await?;
     let compressed = request.headers().contains_key("grpc-encoding");
     let (response, mut stream) = sender.send_request(request, false)?;
-    // The spool's size limit keeps payloads below 4 GiB.
+    // The length always fits, because the target's queue accepts no payload of 4 GiB or more.
     let len = u32::try_from(payload.body.len()).unwrap_or(u32::MAX);
     stream.send_data(Bytes::copy_from_slice(&details::prefix(compressed, len)), false)?;
     stream.send_data(Bytes::from_owner(Body(payload)), true)?;
 
     let (head, mut body) = response.await?.into_parts();
+    // A "trailers-only" response has the gRPC status in its headers, and no message.
     if let Some(result) = status::result(&head.headers, &[], &call) {
         return Ok(result);
     }
@@ -241,12 +246,12 @@ async fn send_request(
     if status != 200 || !content_type.starts_with(b"application/grpc") {
         return malformed(format!("the response ({status}) is not gRPC"));
     }
-    let (mut message, mut received) = (Vec::new(), 0);
+    let (mut message, mut received_bytes) = (Vec::new(), 0);
     while let Some(chunk) = body.data().await {
         let chunk = chunk?;
         body.flow_control().release_capacity(chunk.len())?;
-        received += chunk.len();
-        if received > MAX_MESSAGE_BYTES {
+        received_bytes += chunk.len();
+        if received_bytes > MAX_MESSAGE_BYTES {
             return malformed(format!("the response is longer than {MAX_MESSAGE_BYTES} bytes"));
         }
         // Keep reading past the storage limit, because the status is in the trailers.

@@ -15,7 +15,7 @@ const STATUS_NAMES: &str = "OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEE
     INTERNAL UNAVAILABLE DATA_LOSS UNAUTHENTICATED";
 
 /// Returns the result of a call whose response has `headers` and `message`, or `None` if the
-/// headers have no status.
+/// headers have no `grpc-status`. `headers` may also be the response's trailers.
 pub(super) fn result(headers: &HeaderMap, message: &[u8], call: &Call) -> Option<SendResult> {
     let status = headers.get("grpc-status")?.as_bytes();
     let code = std::str::from_utf8(status).ok().and_then(|text| text.parse::<usize>().ok());
@@ -26,7 +26,7 @@ pub(super) fn result(headers: &HeaderMap, message: &[u8], call: &Call) -> Option
     if code != 0 {
         return Some(Err(failure(code, headers, call)));
     }
-    // The payload was accepted, even if the response message is invalid.
+    // The status `OK` means that the request was accepted, so treat an invalid message as empty.
     let body = details::message(message).unwrap_or_default().to_vec();
     Some(Ok(Response { body, redactor: call.redactor.clone(), ..Response::ok() }))
 }
@@ -46,9 +46,9 @@ fn failure(code: usize, headers: &HeaderMap, call: &Call) -> Outcome {
     let retryable = match code {
         // CANCELLED, DEADLINE_EXCEEDED, ABORTED, OUT_OF_RANGE, UNAVAILABLE and DATA_LOSS.
         1 | 4 | 10 | 11 | 14 | 15 => true,
-        // PERMISSION_DENIED and UNAUTHENTICATED.
+        // PERMISSION_DENIED and UNAUTHENTICATED. Credentials from a file may be replaced soon.
         7 | 16 => call.credentials_can_change,
-        // RESOURCE_EXHAUSTED.
+        // RESOURCE_EXHAUSTED is temporary only if the server specifies a delay.
         8 => delay.is_some(),
         _ => false,
     };
@@ -56,9 +56,11 @@ fn failure(code: usize, headers: &HeaderMap, call: &Call) -> Outcome {
         return Outcome::Failed { reason: Reason::Status, message, retry_after: delay };
     }
     let advice = match code {
+        // PERMISSION_DENIED and UNAUTHENTICATED.
         7 | 16 => "check the target's credentials",
         // UNIMPLEMENTED.
         12 => "check the target's port: the server does not accept OTLP metrics there",
+        // RESOURCE_EXHAUSTED.
         8 => "it specified no retry delay, so the error is permanent",
         _ => "it rejected the payload as invalid",
     };

@@ -1,4 +1,5 @@
-//! Applies the result of an attempt: the payload is delivered, retried, replaced or dropped.
+//! Handles the result of an attempt to send the first payload in a target's queue (its *spool*).
+//! The payload is counted as delivered, kept for a retry, replaced or dropped.
 
 use super::{Lane, PROTOCOL_PANICKED};
 use crate::gzip;
@@ -14,17 +15,17 @@ use tachometer_support::input::text::truncate;
 use tachometer_support::limits::MAX_PUSH_MESSAGE_BYTES;
 
 impl Lane {
-    /// Applies an attempt to the first payload, and returns its outcome.
-    pub(crate) fn settle(&mut self, attempt: Attempt) -> Outcome {
+    /// Updates the spool and the status after an attempt has ended, and returns its outcome.
+    pub(crate) fn finish_attempt(&mut self, attempt: Attempt) -> Outcome {
         if let Some(metrics) = &self.metrics {
             metrics.duration.record_duration(attempt.duration);
         }
-        self.spool.sending = false;
+        self.spool.is_sending = false;
         let outcome = match attempt.result {
             Ok(response) => self.apply_response(&response),
             Err(outcome) => {
                 // Datagrams that the operating system accepted must not be sent twice.
-                self.spool.trim_first(attempt.datagram_bytes);
+                self.spool.trim_first(attempt.udp_bytes_sent);
                 self.apply(outcome)
             }
         };
@@ -38,6 +39,8 @@ impl Lane {
         match outcome {
             Outcome::Delivered => {
                 let part = self.spool.pop().and_then(|entry| entry.part);
+                // The ended series in this payload have arrived, so the next payload need not
+                // repeat them.
                 if part.is_some() && self.target.settings.supersedes {
                     self.ended_in_flight.pop_front();
                 }
@@ -55,9 +58,9 @@ impl Lane {
     fn apply_response(&mut self, response: &Response) -> Outcome {
         let entry = self.spool.first().expect("a payload in flight stays in the spool");
         let answer = response.answer();
-        // A payload is normally replaced only once. A 5xx response allows a second replacement,
-        // because a server may first reject the remote write version, and then reject the
-        // replacement's native histograms with a 5xx status.
+        // The protocol may replace a rejected payload with one in another format, normally only
+        // once. A 5xx response allows a second replacement, because a server may first reject the
+        // remote write version, and then reject the replacement's native histograms with a 5xx.
         let can_replace = entry.replacements < if response.status < 500 { 1 } else { 2 };
         let protocol = &mut self.target.protocol;
         let interpret = AssertUnwindSafe(|| match response.status {
@@ -74,12 +77,13 @@ impl Lane {
             }
             Ok(Some(Verdict::Instead(payload))) if can_replace => self.replace(payload, response),
             Ok(Some(Verdict::Instead(_))) if answer.is_success() => {
+                // The payload cannot be replaced again, so trust the success status.
                 self.report_fallback(response);
                 self.apply(Outcome::Delivered)
             }
             Ok(Some(Verdict::Instead(_) | Verdict::Refused)) => self.apply(refusal(response)),
             Err(_) => {
-                // Without a verdict, the status decides.
+                // The protocol panicked, so derive the outcome from the status alone.
                 let by_status =
                     if answer.is_success() { Outcome::Delivered } else { refusal(response) };
                 let outcome = self.apply(by_status);
@@ -89,7 +93,8 @@ impl Lane {
         }
     }
 
-    /// Counts the first payload as delivered. An error status is reported too.
+    /// Counts the first payload as delivered. A protocol can accept a response that has an error
+    /// status, as after a partial write. That error is then reported too.
     fn accept(&mut self, response: &Response) -> Outcome {
         if !response.answer().is_success() {
             self.reporter.report(&refusal(response), 1);
@@ -122,7 +127,7 @@ impl Lane {
     fn report_fallback(&mut self, response: &Response) -> Outcome {
         let advice = "the payload is sent again in a format that the server accepts";
         let message = format!("{}; {advice}", describe(response));
-        if !std::mem::replace(&mut self.logged_fallback, true) {
+        if !std::mem::replace(&mut self.has_logged_fallback, true) {
             log_message(Level::Warn, format_args!("push target {:?}: {message}", self.target.name));
         }
         self.apply(Outcome::Resend { message })

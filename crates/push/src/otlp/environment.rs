@@ -13,24 +13,24 @@ use tachometer_support::limits::MIN_PUSH_INTERVAL;
 /// The settings of a target that came from environment variables.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Environment {
-    /// The variable and value that turn the target off.
+    /// The variable and value that turn the target off, such as `OTEL_SDK_DISABLED=true`.
     pub(crate) disabled_by: Option<&'static str>,
-    /// The variable that the URL comes from.
-    endpoint: Option<String>,
-    /// The variables that name TLS files, and those files.
+    /// The name of the variable that the URL comes from.
+    endpoint_variable: Option<String>,
+    /// The name and value of each variable that gives the path of a TLS file.
     files: Vec<(String, PathBuf)>,
 }
 
 impl Environment {
     /// If `error` is about a URL or file that came from a variable, adds the name of that variable.
-    pub(crate) fn attribute(&self, error: Error) -> Error {
+    pub(crate) fn add_variable_name(&self, error: Error) -> Error {
         let (is_url, reason) = match &error {
             Error::InvalidSetting { setting, reason } => (*setting == "url", reason.clone()),
             other => (false, other.to_string()),
         };
         let mut files = self.files.iter();
         let file = files.find(|(_, path)| reason.contains(&*path.to_string_lossy()));
-        let endpoint = self.endpoint.as_ref().filter(|_| is_url);
+        let endpoint = self.endpoint_variable.as_ref().filter(|_| is_url);
         match endpoint.or(file.map(|(name, _)| name)) {
             Some(name) => {
                 let reason = format!("the variable {name}: {reason}");
@@ -45,16 +45,16 @@ impl Target {
     /// Creates an OTLP target from the standard OpenTelemetry environment variables.
     ///
     /// `OTEL_EXPORTER_OTLP_PROTOCOL` selects `http/protobuf` (the default), `http/json` or `grpc`.
-    /// `OTEL_EXPORTER_OTLP_ENDPOINT` is the receiver, by default port 4318 on `localhost`, or 4317
-    /// for gRPC. An empty `url` in [`Target::otlp`] or `Target::otlp_grpc` selects the same
-    /// endpoint. A gRPC endpoint may be a plain `host:port`, which uses TLS unless
-    /// `OTEL_EXPORTER_OTLP_INSECURE` is `true`.
+    /// `OTEL_EXPORTER_OTLP_ENDPOINT` is the receiver's URL. The default is port 4318 on
+    /// `localhost`, or port 4317 for gRPC. An empty `url` in [`Target::otlp`] or
+    /// `Target::otlp_grpc` selects the same endpoint. A gRPC endpoint may be a plain `host:port`,
+    /// which uses TLS unless `OTEL_EXPORTER_OTLP_INSECURE` is `true`.
     ///
     /// `OTEL_SDK_DISABLED=true` and `OTEL_METRICS_EXPORTER=none` turn off a target that takes its
     /// endpoint from the environment. The pusher then logs a message and omits the target.
     ///
-    /// All OTLP targets take their defaults from these variables. Methods of `Target` override
-    /// them:
+    /// All OTLP targets take their defaults from the following variables, which the methods of
+    /// `Target` can override:
     ///
     /// - `OTEL_SERVICE_NAME` and `OTEL_RESOURCE_ATTRIBUTES`;
     /// - `OTEL_METRIC_EXPORT_INTERVAL` and `OTEL_METRIC_EXPORT_TIMEOUT`;
@@ -63,10 +63,10 @@ impl Target {
     /// - `OTEL_EXPORTER_OTLP_METRICS_` followed by `TEMPORALITY_PREFERENCE` or
     ///   `DEFAULT_HISTOGRAM_AGGREGATION`.
     ///
-    /// A variable that starts with `OTEL_EXPORTER_OTLP_METRICS_` takes precedence over the general
-    /// one. As the specification requires, enum values are case-insensitive, and an invalid value
-    /// is ignored with a warning. An unusable endpoint or TLS file is an error that names its
-    /// variable.
+    /// A variable that starts with `OTEL_EXPORTER_OTLP_METRICS_` takes precedence over the same
+    /// variable without `METRICS_`. As the specification requires, enum values are
+    /// case-insensitive, and an invalid value is ignored with a warning. An unusable endpoint or
+    /// TLS file is an error that names its variable.
     pub fn otlp_from_env() -> Target {
         match choice(&exporter_variable("PROTOCOL"), &["grpc", "http/json", "http/protobuf"]) {
             #[cfg(feature = "grpc")]
@@ -80,12 +80,14 @@ impl Target {
         }
     }
 
+    /// Applies the `OTEL_*` variables to a new OTLP target. The endpoint variables apply only if
+    /// the target's URL is empty.
     pub(crate) fn with_otel_defaults(mut self) -> Target {
         let Address::Url(url, url_kind) = &mut self.address else { return self };
         if url.reveal().is_empty() {
             let (variable_name, endpoint) = endpoint(url_kind);
             *url = tachometer_net::secret::Secret::new(endpoint);
-            self.environment.endpoint = variable_name;
+            self.environment.endpoint_variable = variable_name;
             self.environment.disabled_by = disabled_by();
         }
         if url.reveal().to_ascii_lowercase().starts_with("https://") {
@@ -138,8 +140,9 @@ impl Target {
 }
 
 /// Returns the name of the variable that sets the receiver's URL, if any, and the URL.
-/// `OTEL_EXPORTER_OTLP_METRICS_ENDPOINT` includes the path, so in that case `url_kind` is changed
-/// to append none.
+///
+/// An HTTP URL from `OTEL_EXPORTER_OTLP_METRICS_ENDPOINT` already includes the path. In that case,
+/// `url_kind` is changed so that no path is appended.
 fn endpoint(url_kind: &mut UrlKind) -> (Option<String>, String) {
     let is_http = matches!(url_kind, UrlKind::Endpoint(_));
     let name = exporter_variable("ENDPOINT");
@@ -184,6 +187,7 @@ fn warn_invalid(name: &str) {
     log_message(Level::Warn, format_args!("{name} has an invalid value and is ignored"));
 }
 
+/// Reads and parses a variable. Logs a warning and returns `None` if its value is invalid.
 fn parse_variable<T>(name: &str, parse: impl FnOnce(&str) -> Option<T>) -> Option<T> {
     let value = parse(&variable(name)?);
     if value.is_none() {
@@ -205,7 +209,8 @@ fn choice(name: &str, values: &[&'static str]) -> Option<&'static str> {
     })
 }
 
-/// Reads a variable whose value is `off` or `on`. The default is `off`.
+/// Reads a variable that has two valid values, given as `off` and `on`. Returns `true` only if the
+/// variable has the value `on`.
 fn is_enabled(name: &str, off: &'static str, on: &'static str) -> bool {
     choice(name, &[off, on]) == Some(on)
 }

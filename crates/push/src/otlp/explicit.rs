@@ -12,24 +12,28 @@ use tachometer_export::wire::Wire as _;
 /// The explicit bucket bounds of each histogram, by metric name.
 #[derive(Debug, Default)]
 pub(super) struct Bounds {
-    /// The ID of the snapshot layout that `by_name` was built from.
-    layout: u64,
+    /// The ID of the layout (a snapshot's list of metrics) that `by_name` was built from.
+    layout_id: u64,
     by_name: HashMap<String, &'static [f64]>,
 }
 
 /// The buckets of an exponential histogram's data point.
+///
+/// The bucket with index `i` covers `(base^i, base^(i + 1)]`, where `base` is `2^(2^-scale)`.
 #[derive(Default)]
 struct Exponential {
     scale: i64,
     zero_count: u64,
+    /// The index of the bucket whose count is `counts[0]`.
     offset: i64,
     counts: Vec<u64>,
 }
 
 impl Bounds {
+    /// Rebuilds the bounds if the layout of `snapshot` differs from that of the previous call.
     pub(super) fn update(&mut self, snapshot: &Snapshot) {
         let layout = &snapshot.columns().layout;
-        if std::mem::replace(&mut self.layout, layout.id) != layout.id {
+        if std::mem::replace(&mut self.layout_id, layout.id) != layout.id {
             let definitions = layout.families.iter().map(|family| &family.definition);
             let histograms = definitions.filter(|definition| definition.kind == Kind::Histogram);
             self.by_name = histograms
@@ -39,7 +43,7 @@ impl Bounds {
     }
 
     /// Returns the converted request, or `None` if it is invalid. `is_exact` means that the
-    /// request's buckets are as fine as the recorded ones.
+    /// request has the histograms' full resolution, because no buckets were merged to encode it.
     pub(super) fn convert(&self, request: &[u8], is_json: bool, is_exact: bool) -> Option<Vec<u8>> {
         let converter = Converter { bounds: self, is_exact };
         if is_json {
@@ -47,12 +51,13 @@ impl Bounds {
             converter.json(&mut request)?;
             return serde_json::to_vec(&request).ok();
         }
-        // The nesting is resource metrics, then scope metrics, then metrics.
+        // The metrics are at `resource_metrics` (field 1), `scope_metrics` (2), `metrics` (2).
         let in_scope = |scope: &[u8]| map_field(scope, 2, |metric| converter.metric(metric));
         map_field(request, 1, |resource| map_field(resource, 2, in_scope))
     }
 }
 
+/// The settings of one call to [`Bounds::convert`].
 struct Converter<'a> {
     bounds: &'a Bounds,
     is_exact: bool,
@@ -73,10 +78,10 @@ impl Converter<'_> {
 
     /// Returns one count for each bound, and one for larger values.
     ///
-    /// A bound can fall inside an exponential bucket. With `is_exact`, that whole bucket counts as
-    /// below the bound, so that values equal to the bound are counted below it. Otherwise the
-    /// bucket counts as above the bound, so that no cumulative count decreases when later requests
-    /// have finer buckets.
+    /// A bound can fall inside an exponential bucket, whose count must then go to one side of it.
+    /// With `is_exact`, the count goes below the bound, where values equal to the bound belong.
+    /// Otherwise the count goes above the bound. Later requests with finer buckets can then only
+    /// move counts below the bound, so its cumulative count never decreases.
     fn counts(&self, point: &Exponential, bounds: &[f64]) -> Vec<u64> {
         let mut counts = vec![0; bounds.len() + 1];
         counts[bounds.partition_point(|bound| *bound < 0.0)] = point.zero_count;
@@ -114,6 +119,7 @@ impl Converter<'_> {
         let (mut out, mut buckets) = (Vec::new(), Exponential::default());
         for field in Fields::of(point) {
             let value = field.value;
+            // Collect the buckets, and copy each other field to its number in the new message.
             match field.number {
                 // `attributes`
                 1 => write_message(&mut out, 9, value.bytes().ok()?),

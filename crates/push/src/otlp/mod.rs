@@ -29,6 +29,7 @@ use tachometer_support::limits::MAX_OTLP_REQUEST_BYTES;
 #[derive(Debug)]
 pub struct OtlpProtocol {
     requests: OtlpRequests,
+    /// The bucket bounds with which histograms are converted to explicit buckets.
     bounds: Bounds,
     /// Whether histograms are sent with explicit buckets.
     is_explicit: bool,
@@ -45,6 +46,7 @@ impl OtlpProtocol {
         }
     }
 
+    /// Converts the histograms of all later requests to explicit buckets.
     pub(super) fn use_explicit_buckets(&mut self) {
         if !std::mem::replace(&mut self.is_explicit, true) {
             self.requests.keep_all_buckets();
@@ -60,25 +62,28 @@ impl OtlpProtocol {
         self.use_explicit_buckets();
         let is_json = is_json(payload);
         let content_type = if is_json { OtlpEncoder::JSON } else { OtlpEncoder::PROTOBUF };
-        let body =
-            gzip::decompress(payload).and_then(|body| self.bounds.convert(&body, is_json, false));
+        // The payload may have been encoded with buckets that are coarser than the recorded ones.
+        let is_exact = false;
+        let body = gzip::decompress(payload)
+            .and_then(|body| self.bounds.convert(&body, is_json, is_exact));
         body.map_or(Verdict::Refused, |body| Verdict::Instead(Payload::new(body, content_type)))
     }
 }
 
 impl Protocol for OtlpProtocol {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
-        // A snapshot without metrics produces no request. The size limit is applied before the
-        // conversion to explicit buckets. Those can take several times as many bytes as exponential
-        // ones, so the limit is divided to leave a margin.
+        // The size limit applies before the conversion to explicit buckets, which can make a
+        // request several times as large. Divide the limit to leave room for that growth.
         let limit = MAX_OTLP_REQUEST_BYTES / if self.is_explicit { 16 } else { 1 };
+        // A snapshot without metrics produces no request.
         let bodies = self.requests.encode(snapshot, limit);
         self.bounds.update(snapshot);
         let content_type = self.requests.content_type();
         for mut body in bodies {
             let is_json = content_type == OtlpEncoder::JSON;
             if self.is_explicit {
-                body = self.bounds.convert(&body, is_json, true).unwrap_or(body);
+                let is_exact = true;
+                body = self.bounds.convert(&body, is_json, is_exact).unwrap_or(body);
             }
             payloads.push(Payload::new(body, content_type));
         }
@@ -89,7 +94,8 @@ impl Protocol for OtlpProtocol {
     }
 
     fn acknowledged(&mut self, part: Part, _answer: &[u8]) {
-        self.requests.settle(part.index, true);
+        let is_delivered = true;
+        self.requests.settle(part.index, is_delivered);
     }
 
     /// Retries only 429, 502, 503 and 504, as the specification requires
@@ -119,7 +125,8 @@ impl Protocol for OtlpProtocol {
     }
 
     fn lost(&mut self, part: Part) {
-        self.requests.settle(part.index, false);
+        let is_delivered = false;
+        self.requests.settle(part.index, is_delivered);
     }
 }
 
@@ -168,7 +175,8 @@ fn clamp_to_zero(number: i64) -> u64 {
     u64::try_from(number).unwrap_or(0)
 }
 
-/// Returns the number of points that a receiver rejected from an accepted request, and its message.
+/// Parses the response body `answer` as JSON or protobuf. Returns the number of points that the
+/// receiver rejected from an accepted request, and the receiver's message.
 pub fn partial_success(json: bool, answer: &[u8]) -> Option<(u64, String)> {
     if json { parse_json(answer) } else { parse_protobuf(answer) }
 }

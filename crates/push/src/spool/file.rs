@@ -1,10 +1,13 @@
-//! The spool file. It is appended to, truncated when the queue is empty, and compacted when most of
-//! its payloads are *settled*, that is, delivered or dropped.
+//! The spool file, which keeps a push target's queued payloads across restarts.
+//!
+//! A record is appended when a payload is queued, and another when the payload is *settled*, that
+//! is, delivered or dropped. The file is truncated when the queue is empty, and compacted when most
+//! of its payloads are settled.
 //!
 //! Each record is written immediately, with one write and no sync, so it survives any kind of
 //! process exit. The file is synced once, when the pusher stops. A power failure may lose or tear
-//! the last records. The next process truncates the file at the first torn record, and payloads
-//! whose acknowledgments were lost are sent again.
+//! the last records. The next process truncates the file at the first torn record. If the record
+//! that settled a payload was lost, the payload is sent again.
 
 use super::record::{self, Contents, MAGIC};
 use crate::protocol::Payload;
@@ -17,19 +20,20 @@ use tachometer_support::limits::{MAX_PUSH_SPOOL_BYTES, PUSH_SPOOL_SLACK_BYTES};
 pub(super) struct SpoolFile {
     pub(super) log: LogFile,
     path: PathBuf,
-    /// A lock on the spool file itself. It keeps out processes that run earlier releases, which do
-    /// not check `PATH.lock`. Fields are dropped in order, so this lock is released before
-    /// `_owner`.
+    /// A lock on the spool file itself. It excludes processes that run earlier releases, which do
+    /// not check the separate lock file. Fields are dropped in order, so this lock is released
+    /// before `_owner`.
     lock: LockedFile,
-    /// The lock on `PATH.lock`.
+    /// The lock on the separate lock file, whose name is `path` followed by `.lock`.
     _owner: WriteLock,
-    /// `SETTLED` records whose write failed. They are written before any other record.
+    /// The records of settled payloads that could not be written yet. They are written before any
+    /// other record.
     unwritten: Vec<u8>,
 }
 
 impl SpoolFile {
-    /// Opens or creates the file, locks it and reads it. A corrupt tail is truncated, and the
-    /// returned flag reports whether there was one.
+    /// Opens or creates the file, locks it and reads it. If the end of the file is corrupt, that
+    /// part is truncated and the returned flag is `true`.
     ///
     /// # Errors
     ///
@@ -40,9 +44,11 @@ impl SpoolFile {
         let lock = LockedFile::new(file.try_clone()?)?;
         // A valid file is smaller than `max_len`, because it is compacted at about twice the size
         // of its queued payloads.
-        let (mut bytes, max_len) = (Vec::new(), 4 * MAX_PUSH_SPOOL_BYTES as u64);
+        let max_len = 4 * MAX_PUSH_SPOOL_BYTES as u64;
+        let mut bytes = Vec::new();
         (&file).take(MAGIC.len() as u64).read_to_end(&mut bytes)?;
-        // Another program's file, or a device, is refused without reading the rest.
+        // Read the rest only if the magic number matches. The path could be that of a large
+        // unrelated file or an endless device, which `record::read` rejects below.
         if bytes == MAGIC {
             (&file).take(max_len).read_to_end(&mut bytes)?;
         }

@@ -1,14 +1,14 @@
-//! The queue of payloads for one target. It is first in, first out, bounded in entries and bytes,
-//! and optionally backed by a file.
+//! The *spool*, which is the queue of payloads for one push target. It is first in, first out,
+//! bounded in entries and bytes, and optionally backed by a file.
 //!
 //! Only the first entry is sent. While it is in flight, it cannot be dropped and does not count
-//! towards the bounds: the server may already have it, and it must not be both delivered and
-//! counted as lost.
+//! towards the bounds. The server may already have received the entry, so dropping it could count a
+//! delivered payload as lost.
 //!
 //! If the file is unusable (locked by another process, or on a full, read-only or missing disk),
 //! payloads are queued in memory only. The spool tries the file again whenever a payload is added.
-//! Once the file opens, the payloads in it are queued ahead of those in memory, and those in memory
-//! are written to it.
+//! Once the file opens, its payloads are queued ahead of the payloads in memory, which are then
+//! written to the file too.
 
 mod file;
 pub mod record;
@@ -31,9 +31,9 @@ pub(super) struct Entry {
     /// Identifies the entry's records in the file.
     number: u64,
     pub(super) payload: Arc<Payload>,
-    /// `None` if an earlier process prepared it.
+    /// The payload's snapshot and position. `None` if an earlier process prepared the payload.
     pub(super) part: Option<Part>,
-    /// How many times the protocol has replaced the payload.
+    /// How many times [`Spool::replace`] has replaced the payload.
     pub(super) replacements: u8,
     /// The size of the entry's record in the file, which is also used as its size in memory.
     bytes: usize,
@@ -51,10 +51,11 @@ pub(super) struct Bounds {
 #[derive(Debug)]
 pub(super) struct Spool {
     entries: VecDeque<Entry>,
+    /// The total size of `entries`.
     bytes: usize,
     bounds: Bounds,
-    /// The spool's share of the memory budget. It is twice `bounds.bytes`, because the entry in
-    /// flight does not count towards the bounds.
+    /// The spool's share of the process's memory budget. The spool requests twice `bounds.bytes`,
+    /// because the entry in flight does not count towards the bounds. It may be granted less.
     claim: Claim,
     /// The number of the next entry.
     next_number: u64,
@@ -62,7 +63,7 @@ pub(super) struct Spool {
     /// The path of the file, and the tracker that reports whether it is usable.
     location: Option<(PathBuf, Arc<WriteStatus>)>,
     /// Whether the first entry is being sent.
-    pub(super) sending: bool,
+    pub(super) is_sending: bool,
     /// The number of failed file operations since `Lane::update_status` last reported them.
     pub(super) file_failures: u64,
     /// Whether the file had a corrupt part. `Lane::update_status` reports this and resets it.
@@ -80,13 +81,14 @@ impl Spool {
             next_number: 0,
             file: None,
             location: None,
-            sending: false,
+            is_sending: false,
             file_failures: 0,
             is_damaged: false,
         }
     }
 
-    /// Resumes from the file at `path` as soon as that is usable.
+    /// Backs the spool with the file at `path`, and queues the payloads that the file contains. If
+    /// the file cannot be opened now, the spool tries again later.
     ///
     /// # Errors
     ///
@@ -120,7 +122,8 @@ impl Spool {
                 self.next_number += 1;
             }
             // The file's payloads go to the front of the queue, but behind an entry in flight.
-            for (index, (number, payload)) in (usize::from(self.sending)..).zip(contents.waiting) {
+            let first_index = usize::from(self.is_sending);
+            for (index, (number, payload)) in (first_index..).zip(contents.waiting) {
                 let bytes = record::entry_bytes(&payload);
                 self.bytes += bytes;
                 let (payload, part, replacements) = (Arc::new(payload), None, 0);
@@ -139,7 +142,7 @@ impl Spool {
         Ok(())
     }
 
-    /// Writes a payload to the file, if there is one.
+    /// Writes a payload to the file. Fails with `NotFound` if no file is open.
     fn write(&mut self, number: u64, payload: &Payload) -> io::Result<()> {
         let (Some(file), Some((_, write_status))) = (&mut self.file, &self.location) else {
             return Err(ErrorKind::NotFound.into());
@@ -168,7 +171,8 @@ impl Spool {
         self.entries.front()
     }
 
-    /// Returns the maximum size of the queued entries.
+    /// Returns the maximum size of the queued entries, excluding the entry in flight. It is less
+    /// than `bounds.bytes` if the memory budget is tight.
     fn max_bytes(&self) -> usize {
         self.claim.limit() / 2
     }
@@ -180,7 +184,7 @@ impl Spool {
 
     /// Returns whether a payload prepared by this process is in flight.
     pub(super) fn is_sending_entry_from_this_process(&self) -> bool {
-        self.sending && self.first().is_some_and(|entry| entry.part.is_some())
+        self.is_sending && self.first().is_some_and(|entry| entry.part.is_some())
     }
 
     /// Appends a payload. Returns the payloads that were dropped, with the reasons.
@@ -204,16 +208,16 @@ impl Spool {
         Entry { number, payload: Arc::new(payload), part, replacements, bytes, is_written }
     }
 
-    /// Drops the oldest entries until the rest fit.
+    /// Drops the oldest entries until the rest fit. Returns the dropped payloads, with the reasons.
     pub(super) fn shrink(&mut self) -> Vec<(Option<Part>, DropReason)> {
         let mut dropped = Vec::new();
-        let in_flight = usize::from(self.sending);
-        let in_flight_bytes = if self.sending { self.entries[0].bytes } else { 0 };
+        let in_flight = usize::from(self.is_sending);
+        let in_flight_bytes = if self.is_sending { self.entries[0].bytes } else { 0 };
         while self.entries.len() - in_flight > self.bounds.entries
             || self.bytes - in_flight_bytes > self.max_bytes()
         {
             let Some(entry) = self.entries.remove(in_flight) else { break };
-            self.settle(&entry);
+            self.release(&entry);
             dropped.push((entry.part, DropReason::Full));
         }
         self.claim.hold(self.bytes);
@@ -222,21 +226,21 @@ impl Spool {
 
     /// Removes the first entry after it was delivered or dropped.
     pub(super) fn pop(&mut self) -> Option<Entry> {
-        self.sending = false;
+        self.is_sending = false;
         let entry = self.entries.pop_front()?;
-        self.settle(&entry);
+        self.release(&entry);
         Some(entry)
     }
 
     /// Replaces the payload of the first entry.
     pub(super) fn replace(&mut self, payload: Payload) {
-        self.sending = false;
+        self.is_sending = false;
         let Some(old) = self.entries.pop_front() else { return };
         // Write the new entry first, so that a crash cannot lose both. The new entry stays first in
         // memory, but comes after the other entries in the file.
         let new = self.new_entry(payload, old.part, old.replacements.saturating_add(1));
         self.entries.push_front(new);
-        self.settle(&old);
+        self.release(&old);
     }
 
     /// Removes `bytes` that were already delivered from the start of the first entry's body.
@@ -247,8 +251,9 @@ impl Spool {
         self.replace(payload);
     }
 
-    /// Accounts for an entry that has left the queue, in the memory budget and in the file.
-    fn settle(&mut self, entry: &Entry) {
+    /// Releases the memory budget of an entry that has left the queue, and records its removal in
+    /// the file.
+    fn release(&mut self, entry: &Entry) {
         self.bytes -= entry.bytes;
         self.claim.hold(self.bytes);
         if let Some(file) = &mut self.file {

@@ -1,5 +1,5 @@
-//! The format of a spool file: a magic number, then records in the frames of
-//! [`tachometer_records`].
+//! The format of a spool file, which stores a push target's queue of payloads. The file has a magic
+//! number, followed by records that [`tachometer_records`] frames with a length and a checksum.
 //!
 //! A record starts with one byte for its kind, followed by the payload's number as a little-endian
 //! `u64`. An `ENTRY` record queues a payload. A `SETTLED` record with the same number removes that
@@ -18,7 +18,7 @@ const SETTLED: u8 = 2;
 /// The state that the records of a file describe.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Contents {
-    /// Payloads that are not settled, by number.
+    /// The payloads that are still queued, by number.
     pub waiting: BTreeMap<u64, Payload>,
     /// The next unused payload number.
     pub next: u64,
@@ -42,7 +42,7 @@ pub fn entry(number: u64, payload: &Payload, out: &mut Vec<u8>) {
 }
 
 /// Returns the size of the record that [`entry`] writes: the frame, kind, number, query, header
-/// count, headers and body. Each text has a four-byte length.
+/// count, headers and body. A four-byte length precedes the query and each header name and value.
 pub(super) fn entry_bytes(payload: &Payload) -> usize {
     let headers: usize = payload.headers.iter().map(|(n, v)| n.len() + v.len() + 8).sum();
     FRAME + 1 + 8 + 4 + payload.query.len() + 4 + headers + payload.body.len()

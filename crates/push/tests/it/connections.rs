@@ -1,4 +1,6 @@
 //! Tests of connections with rotated credentials, moved hosts and proxies.
+//!
+//! `node.step(&pusher)` increments the counter `n_total` and queues a snapshot for each target.
 
 use crate::node::{Node, OK, SHORT_DELAY, start, text_target, with_short_delays};
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -16,6 +18,7 @@ use test_support::push::fake::{FakeServer, say, wait_until};
 /// An HTTPS server whose certificate and accepted token can be replaced.
 struct RotatingServer {
     address: SocketAddr,
+    /// The current TLS configuration, and the bearer token that the server accepts.
     state: Arc<Mutex<(Arc<rustls::ServerConfig>, &'static str)>>,
     /// The value of `n_total` in each accepted request.
     accepted: Arc<Mutex<Vec<u64>>>,
@@ -137,6 +140,8 @@ fn listener_reloads_its_certificate_and_secrets() {
     let builder = builder.bearer_token_file(&token).basic_auth_file("u", &password);
     let listener = builder.bind(&node.engine, "127.0.0.1:0").unwrap();
     let url = format!("https://{}/metrics", listener.local_addr());
+    // Returns whether a client that trusts `authority` is accepted with `secret` as its token, and
+    // with `secret` as its password.
     let accepts = |authority: &Authority, secret: &str| {
         let ca = authority.certificate.to_str().unwrap();
         [["--oauth2-bearer", secret], ["--user", &format!("u:{secret}")]].map(|[flag, value]| {
@@ -248,6 +253,7 @@ fn a_plain_request_goes_to_the_proxy_with_an_absolute_url() {
         "{}",
         request.head
     );
+    // `u:p` in Base64.
     assert_eq!(request.header("proxy-authorization"), Some("Basic dTpw"));
     assert_eq!(request.value("n_total"), Some(1));
 }
@@ -260,6 +266,7 @@ fn an_encrypted_request_goes_through_a_tunnel() {
     let server =
         RotatingServer::start(&authority.issue("store", "DNS:store.invalid", CURRENTLY_VALID), "t");
     let address = server.address;
+    // Acts as the proxy. It returns `false` so that `FakeServer` does not read a request itself.
     let tunnel = move |_, client: &mut TcpStream| {
         let head: Vec<_> = BufReader::new(&*client)
             .lines()
@@ -286,7 +293,8 @@ fn an_encrypted_request_goes_through_a_tunnel() {
 
 #[test]
 fn otlp_targets_and_proxies_follow_the_environment() {
-    // The parent chooses the proxy's address, and the child reads it from `HTTP_PROXY`.
+    // This test reruns itself in a child process that has the variables below. The parent chooses
+    // the proxy's address, and the child reads it from `HTTP_PROXY`.
     let address =
         std::env::var("HTTP_PROXY").ok().filter(|_| std::env::var("OTEL_SERVICE_NAME").is_ok());
     let address = address.unwrap_or_else(|| test_support::push::fake::free_address().to_string());
@@ -318,6 +326,7 @@ fn otlp_targets_and_proxies_follow_the_environment() {
         for part in [
             r#""service.name","value":{"stringValue":"orders"}"#,
             r#""zone","value":{"stringValue":"b"}"#,
+            // 1 means delta temporality.
             r#""aggregationTemporality":1"#,
         ] {
             assert!(request.body.contains(part), "{part}: {}", request.body);

@@ -1,5 +1,7 @@
 //! Tests that each snapshot, including the final one, arrives once and in order, even if the host
-//! moves.
+//! moves to another address.
+//!
+//! `node.step(&pusher)` increments the counter `n_total` and queues a snapshot for each target.
 
 use crate::node::{Node, SHORT_DELAY, TIMEOUT, start, text_target};
 use std::sync::Arc;
@@ -35,8 +37,8 @@ fn each_snapshot_arrives_once_and_in_order() {
     assert_eq!(snapshot.counter_with("tachometer_push_failures_total", &labels), Ok(0));
     assert_eq!(snapshot.gauge_with("tachometer_push_spool_entries", &labels), Ok(0.0));
     assert_eq!(snapshot.gauge_with("tachometer_push_spool_bytes", &labels), Ok(0.0));
-    let last = "tachometer_push_last_success_timestamp_seconds";
-    assert!(snapshot.gauge_with(last, &labels).unwrap() > 1.7e9);
+    let last_success = "tachometer_push_last_success_timestamp_seconds";
+    assert!(snapshot.gauge_with(last_success, &labels).unwrap() > 1.7e9);
     let durations = snapshot.histogram_with("tachometer_push_duration_seconds", &labels).unwrap();
     assert_eq!(durations.count(), 20);
 }
@@ -89,6 +91,7 @@ fn background_snapshots_arrive_at_most_once_and_include_the_final_one() {
     assert!(pusher.stop().is_complete());
     let values = server.values("n_total");
     assert!(values.is_sorted() && values.len() > 2, "{values:?}");
+    // Four threads each added 3 fifty times. The 1,000 belongs to the second engine's snapshots.
     assert_eq!(values.last(), Some(&600));
     let generations = server.values("tachometer_generations_total");
     assert!(generations.is_sorted_by(|a, b| a < b), "{generations:?}");
@@ -140,6 +143,7 @@ fn names_are_looked_up_again_when_a_host_has_moved() {
         .target("t", text_target("http://store.example/push"))
         .resolver(move |host, port| {
             assert_eq!((host, port), ("store.example", 80));
+            // Nothing listens at the first address, so the pusher must go on to the second.
             Ok(vec![
                 free_address(),
                 if lookup_count.fetch_add(1, Ordering::SeqCst) == 0 { old } else { new },

@@ -6,7 +6,8 @@ use tachometer::{Pusher, Target};
 use test_support::process::stderr_of;
 use test_support::push::fake::{FakeServer, wait_until};
 
-/// Calls `create` while the variables are set. They are read when a target is created.
+/// Calls `create` while the variables are set, which is when a new target reads them. The test must
+/// run in its own process, as it does inside `stderr_of`.
 fn with_variables<T>(variables: &[(&str, &str)], create: impl FnOnce() -> T) -> T {
     for (name, value) in variables {
         // SAFETY: each test has its own process, whose other threads read variables only through
@@ -52,9 +53,10 @@ fn only_targets_whose_endpoint_comes_from_the_environment_are_disabled() {
     let Some(log) = stderr_of(|| {
         for disabling_variable in [("OTEL_SDK_DISABLED", "TRUE"), ("OTEL_METRICS_EXPORTER", "none")]
         {
-            let (silent, explicit) =
-                (FakeServer::always_ok("127.0.0.1:0"), FakeServer::always_ok("127.0.0.1:0"));
-            let (node, url) = (Node::new(), silent.url());
+            // The URL of `disabled` comes from a variable, and that of `explicit` from the code.
+            let disabled = FakeServer::always_ok("127.0.0.1:0");
+            let explicit = FakeServer::always_ok("127.0.0.1:0");
+            let (node, url) = (Node::new(), disabled.url());
             let pusher = Pusher::builder(&node.engine)
                 .target("otel", from_env(&[disabling_variable, (ENDPOINT, &url)]))
                 .target(
@@ -71,7 +73,7 @@ fn only_targets_whose_endpoint_comes_from_the_environment_are_disabled() {
 
             let without_targets = start(&node, from_env(&[disabling_variable, (ENDPOINT, &url)]));
             node.step(&without_targets);
-            assert!(without_targets.stop().is_complete() && silent.requests().is_empty());
+            assert!(without_targets.stop().is_complete() && disabled.requests().is_empty());
         }
     }) else {
         return;
@@ -87,6 +89,8 @@ fn errors_and_warnings_name_the_variable() {
         let address = receiver.address.to_string();
         let specific = "OTEL_EXPORTER_OTLP_METRICS_ENDPOINT";
         let certificate = "OTEL_EXPORTER_OTLP_CERTIFICATE";
+        // Each case has the variables to set, and the variable that the error must name. `address`
+        // is not a valid HTTP endpoint, because it has no scheme.
         let cases: [(&[(&str, &str)], &str); 3] = [
             (&[(ENDPOINT, &address)], ENDPOINT),
             (&[(ENDPOINT, &receiver.url()), (specific, &address)], specific),

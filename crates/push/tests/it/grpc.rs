@@ -1,5 +1,7 @@
 //! Tests of OTLP over gRPC, with a real collector that restarts, and with servers that return every
 //! status, invalid or oversized responses, or nothing.
+//!
+//! `node.step(&pusher)` increments the counter `n_total` and queues a snapshot for each target.
 
 use crate::grpc_server;
 use crate::grpc_server::{Call, Reply, Server, status};
@@ -73,15 +75,16 @@ fn request_follows_the_grpc_and_otlp_specifications() {
     assert!(call.header("user-agent").starts_with("tachometer/"));
     assert_eq!(call.header("x-scope-orgid"), "team a");
     assert_eq!(call.header("authorization"), "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==");
-    let limit = call.header("grpc-timeout").strip_suffix('m').unwrap().parse::<u32>().unwrap();
-    assert!((1..=25_000).contains(&limit), "{limit}");
+    let limit_ms = call.header("grpc-timeout").strip_suffix('m').unwrap().parse::<u32>().unwrap();
+    assert!((1..=25_000).contains(&limit_ms), "{limit_ms}");
     assert_eq!(node.counter("tachometer_push_sent_total", &[("target", "t")]), 5);
     assert_eq!(pusher.status()[0].last_error, None);
 }
 
 #[test]
 fn statuses_are_retried_or_dropped_as_otlp_specifies() {
-    // Encodes a `google.rpc.Status` with code 8 and a `RetryInfo` detail.
+    // Encodes a `google.rpc.Status` with code 8 (`RESOURCE_EXHAUSTED`) and a `RetryInfo` detail.
+    // The hexadecimal bytes are protobuf field tags, each followed by a length or a value.
     let retry_info = |seconds: u8| {
         let info = [0x0A, 2, 0x08, seconds];
         let kind = b"type.googleapis.com/google.rpc.RetryInfo";
@@ -92,6 +95,8 @@ fn statuses_are_retried_or_dropped_as_otlp_specifies() {
     };
     let exhausted = || status(8);
     let exhausted_with_delay = move || [exhausted(), vec![retry_info(1)]].concat();
+    // The script starts with the replies that are retried: `CANCELLED`, `DEADLINE_EXCEEDED`,
+    // `ABORTED`, `OUT_OF_RANGE`, `UNAVAILABLE`, `DATA_LOSS`, and `RESOURCE_EXHAUSTED` with a delay.
     let mut script: Vec<Reply> = [1, 4, 10, 11, 14, 15].map(|s| Reply::Trailers(status(s))).into();
     script.push(Reply::TrailersOnly(status(14)));
     script.push(Reply::Trailers(exhausted_with_delay()));
@@ -99,6 +104,7 @@ fn statuses_are_retried_or_dropped_as_otlp_specifies() {
     script.push(accept());
     // A trailers-only response has the status in its headers.
     script.push(Reply::TrailersOnly(vec![("grpc-status", "0".to_owned())]));
+    // All other statuses are permanent, including the unknown code 99.
     let refused: Vec<Reply> =
         [2, 3, 5, 6, 7, 8, 9, 12, 13, 16, 99].map(|s| Reply::Trailers(status(s))).into();
     let rejections = refused.len() + 1;
@@ -106,7 +112,7 @@ fn statuses_are_retried_or_dropped_as_otlp_specifies() {
     script.push(Reply::TrailersOnly(status(3)));
     script.push(accept());
     let (node, total) = (Node::new(), script.len());
-    // The final flush comes after the end of the script.
+    // Accept any call after the end of the script, such as the push when the pusher stops.
     let server =
         Server::start(None, move |number| script.get(number).cloned().unwrap_or_else(accept));
     let pusher = start(&node, grpc(&server));
@@ -114,7 +120,8 @@ fn statuses_are_retried_or_dropped_as_otlp_specifies() {
     wait_until("the first delivery", || pusher.status()[0].sent == 1);
     assert_eq!(server.calls().len(), retried + 1);
     let calls = server.calls();
-    // The call that was answered before it was read has no body.
+    // Each retry has the same body. The server records no body for the trailers-only reply, which
+    // it sends without reading the request.
     let bodies = calls[..=retried].iter().filter(|call| !call.body.is_empty());
     assert!(bodies.clone().count() >= retried);
     for call in bodies {
@@ -176,6 +183,7 @@ fn invalid_responses_are_classified_and_retried() {
     use h2::Reason;
     let huge = vec![("grpc-status", "0".to_owned()), ("grpc-message", "x".repeat(60 << 10))];
     let html = vec![("content-type", "text/html".to_owned())];
+    // Each case has a reply, the `reason` label of the failure, and part of the error message.
     let script = [
         (Reply::NoTrailers, "malformed", "without a grpc-status"),
         (Reply::Trailers(Vec::new()), "malformed", "without a grpc-status"),
@@ -226,6 +234,8 @@ fn invalid_responses_are_classified_and_retried() {
 #[test]
 fn failing_servers_do_not_delay_a_healthy_one() {
     let node = Node::new();
+    // `mute` speaks HTTP/2 but never answers a call. `silent` never even accepts the connection.
+    // `http` closes the connection without a response, and `plain` responds in HTTP/1.1.
     let good = Server::start(None, |_| accept());
     let mute = Server::start(None, |_| Reply::Silence);
     let endless = Server::start(None, |_| Reply::Endless);
@@ -245,7 +255,7 @@ fn failing_servers_do_not_delay_a_healthy_one() {
     let url_of = |address: SocketAddr| format!("http://{address}");
     let mut builder = Pusher::builder(&node.engine).flush_within(SHORT_DELAY);
     let silent_url = url_of(silent.local_addr().unwrap());
-    for (name, url, limit) in [
+    for (name, url, timeout_ms) in [
         ("good", good.url(), 30_000),
         ("mute", mute.url(), 200),
         ("silent", silent_url, 200),
@@ -254,7 +264,7 @@ fn failing_servers_do_not_delay_a_healthy_one() {
         ("plain", url_of(plain.address), 30_000),
     ] {
         let target =
-            with_short_delays(Target::otlp_grpc(url)).time_limit(Duration::from_millis(limit));
+            with_short_delays(Target::otlp_grpc(url)).time_limit(Duration::from_millis(timeout_ms));
         builder = builder.target(name, target);
     }
     let pusher = builder.start().unwrap();
@@ -340,22 +350,22 @@ fn invalid_grpc_settings_have_descriptive_errors() {
     }
 }
 
-/// A real collector that appends what it decodes to a file.
+/// A real OpenTelemetry collector, `rotel`, that appends what it decodes to a file.
 struct Collector {
     running: servers::Running,
 }
 
 impl Collector {
     fn start(folder: &Path, [http, grpc]: [SocketAddr; 2]) -> Collector {
-        let at = |name: &str| folder.join(name).display().to_string();
-        let output = File::options().create(true).append(true).open(at("output")).unwrap();
+        let path_of = |name: &str| folder.join(name).display().to_string();
+        let output = File::options().create(true).append(true).open(path_of("output")).unwrap();
         let mut command = Command::new(rotel::program());
         command
             .args(["start", "--exporter", "blackhole", "--debug-log", "metrics"])
             .args(["--debug-log-verbosity", "detailed"])
             .args(["--otlp-http-endpoint", &http.to_string()])
             .args(["--otlp-grpc-endpoint", &grpc.to_string()])
-            .args(["--pid-file", &at("pid"), "--log-file", &at("log")])
+            .args(["--pid-file", &path_of("pid"), "--log-file", &path_of("log")])
             .stdout(output)
             .stderr(Stdio::null());
         let running = servers::Running::start(&mut command, &[http, grpc], "");
@@ -377,9 +387,9 @@ fn printed_points(folder: &Path, service: &str) -> Vec<Point> {
             let number = |key: &str| {
                 let begin = format!("{key}: ");
                 let line = metric.lines().find_map(|line| line.strip_prefix(&begin));
-                // The output may be incomplete while the collector is printing.
                 line.and_then(|number| number.parse::<u64>().ok())
             };
+            // Skip a metric that has too few lines, because the collector is still printing it.
             if let Some(value) = number("Value").filter(|_| metric.matches('\n').count() > 8) {
                 points.push((
                     number("StartTimestamp").unwrap(),
@@ -459,7 +469,7 @@ fn collector_outage_loses_and_duplicates_nothing() {
 
 /// The first `count` multiples of `step`.
 fn multiples(count: u64, step: u64) -> Vec<u64> {
-    (1..=count).map(|at| at * step).collect()
+    (1..=count).map(|factor| factor * step).collect()
 }
 
 #[test]
@@ -477,10 +487,11 @@ fn large_requests_reach_a_collector_behind_tls() {
 
     let registry = tachometer::Registry::new();
     let count = registry.counter("n_total", "Counted.").unwrap();
+    // 500 labels of 4,000 bytes make a request of about 2 MB.
     let text = "x".repeat(4_000);
-    for at in 0..500 {
-        let metric = registry.metric("large", "L.").label("text", format!("{text}{at}"));
-        metric.gauge().unwrap().set(f64::from(at));
+    for index in 0..500 {
+        let metric = registry.metric("large", "L.").label("text", format!("{text}{index}"));
+        metric.gauge().unwrap().set(f64::from(index));
     }
     let engine = test_support::manual_engine(&registry);
     let target = Target::otlp_grpc(format!("https://localhost:{}", proxy.port()));
