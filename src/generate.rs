@@ -1,5 +1,5 @@
 //! Generates Grafana dashboards, Prometheus rule files and a scrape configuration from bundle
-//! declarations. Requires the `generate` feature.
+//! declarations (see [`bundle!`](crate::bundle!)). Requires the `generate` feature.
 //!
 //! ```
 //! use tachometer::catalogue::raft::RaftMetrics;

@@ -78,8 +78,9 @@
 //!
 //! While any part of tachometer drops data or a rule cannot be evaluated, the `metrics` component
 //! has a warning that describes the problem, and [`HealthReport::degraded`] lists it. Examples are
-//! a full family, a blocked gauge callback, an exhausted budget and a push target that is down.
-//! This needs no setup, and it does not affect [readiness](HealthReport::ready).
+//! a metric that has reached its limit of series, a blocked gauge callback, an exhausted memory or
+//! CPU budget, and a push target that is down. The warning needs no setup, and does not affect
+//! [readiness](HealthReport::ready).
 //!
 //! # Stale data
 //!
@@ -92,15 +93,16 @@
 //! - If rules have been evaluated before and an evaluation is overdue by more than three intervals,
 //!   the status is failing too, but the node stays ready. While a CPU budget slows evaluation,
 //!   the slower interval applies.
-//! - If data is not yet available, the status is failing and `state` is `starting`. This is the
-//!   case until the first snapshot, the first result of each check and, if rules are
-//!   [expected](HealthBuilder::rules_every), their first evaluation.
+//! - If data is not yet available, the status is failing and [`HealthReport::engine`] is
+//!   `starting`. This is the case until the first snapshot, the first result of each check and, if
+//!   rules are [expected](HealthBuilder::rules_every), their first evaluation.
 //!
 //! # Start times
 //!
 //! An issue starts when its alert's condition begins to hold, or when its check enters the current
 //! state. A component's state starts at the evaluation or check result that caused it. A state that
-//! results from stale data starts when the listener or the engine's next snapshot first detects it.
+//! results from stale data starts when the staleness is first detected, which happens when a report
+//! is requested or at the engine's next snapshot.
 //!
 //! # Health as time series
 //!

@@ -4,9 +4,10 @@
 //! Requires the `history` feature. The listener, rules and the dashboard read from it.
 //!
 //! [`History`] receives every snapshot right after it is published, on the thread that took it. It
-//! stores numbers as (time, value) pairs, and histograms as the change in their HDR buckets since
-//! the previous snapshot. Windows of any length therefore have exact counts and sums, and quantiles
-//! within the histogram's precision. Nothing is computed as an average of averages.
+//! stores numbers as (time, value) pairs, and histograms as the change in their high dynamic range
+//! (HDR) buckets since the previous snapshot. A [`Window`], which is a metric's data over a time
+//! range, therefore has exact counts and sums whatever its length, and quantiles within the
+//! histogram's precision. Nothing is computed as an average of averages.
 //!
 //! # Float metrics
 //!
@@ -22,11 +23,13 @@
 //!
 //! # Tiers
 //!
-//! By default, the history keeps a resolution of one second for 15 minutes, and of 15 seconds for
-//! 24 hours. The finest tier stores every snapshot as a row. A coarser tier stores one row per
-//! step, with the numbers from the step's last snapshot and all histogram observations made during
-//! the step. A window reads the finest tier as far back as that tier has rows, and reads coarser
-//! tiers for earlier times, without counting anything twice.
+//! The history stores data at several resolutions, called tiers. By default, one tier has a step of
+//! one second and covers 15 minutes, and another has a step of 15 seconds and covers 24 hours.
+//!
+//! The finest tier stores every snapshot as a row. A coarser tier stores one row per step, with the
+//! numbers from the step's last snapshot and all histogram observations made during the step. A
+//! window reads the finest tier as far back as that tier has rows, and reads coarser tiers for
+//! earlier times, without counting anything twice.
 //!
 //! # Time
 //!
@@ -38,15 +41,15 @@
 //!
 //! A process can start with a clock that is behind the last rows written by the previous process.
 //! This is counted in `tachometer_history_clock_steps_total`. The last row is then shifted back to
-//! the present, and earlier rows are shifted by the same amount. The shift stops at the most recent
-//! gap that is large enough to absorb it. Once the clock is corrected, all rows have their original
-//! times again.
+//! the present, and earlier rows are shifted by the same amount. Each gap reduces the shift of the
+//! rows before it, so rows before a long enough gap are not shifted. Once the clock is corrected,
+//! all rows have their original times again.
 //!
 //! # Series lifetime
 //!
 //! A series ends with a staleness marker at the first snapshot that lacks it. A new series counts
-//! from zero, as does one that expired and was recreated, even between two snapshots. Updates made
-//! before the history started are not part of any window.
+//! from zero. So does a series that expired and was recreated, even if both happened between two
+//! snapshots. Updates made before the history started are not part of any window.
 //!
 //! If an upgrade changes a metric's type, unit or precision, queries still see a single series, as
 //! in Prometheus. A window uses the metric's current definition, and converts histograms to the new
@@ -55,7 +58,7 @@
 //!
 //! # Performance and visibility
 //!
-//! Rows are appended on the aggregator thread, after the snapshot is published. Apart from one
+//! Each row is appended by the thread that took the snapshot, after publishing it. Apart from one
 //! comparison per series, the time taken is proportional to the number of series that changed; see
 //! `tachometer_history_append_seconds` and `benches/history.rs`. A window includes every snapshot
 //! that was published before it was requested. A panic while appending is caught and counted in
@@ -123,11 +126,11 @@
 //! with the oldest block of the coarsest tier (`tachometer_history_dropped_chunks_total`).
 //!
 //! The bookkeeping for series, not counting their rows, may take two thirds of the limit. It needs
-//! about 150 bytes for a series that has not changed, and 450 bytes for one that has. Beyond that,
-//! series that have ended are removed and further series are refused
-//! (`tachometer_history_refused_series_total`). Series have priority if the rules of a
-//! `RuleManager` select them: they replace other series, and the time range that the rules read is
-//! dropped last. Refused series are accepted when there is space again.
+//! about 150 bytes for a series that has not changed, and 450 bytes for one that has. When the two
+//! thirds are used up, series that have ended are removed and further series are refused
+//! (`tachometer_history_refused_series_total`). A series has priority if the rules of a
+//! `RuleManager` select it. Such a series replaces other series, and the time range that the rules
+//! read is dropped last. Refused series are accepted when there is space again.
 //!
 //! Shortened retention, refused series and failed writes are logged when they start and end, and
 //! appear in health reports.

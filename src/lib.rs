@@ -1,8 +1,8 @@
 //! An in-process metrics engine for programs that record in their hottest loops.
 //!
-//! Each thread updates its own shard of the counters and histograms, normally without a lock, an
-//! atomic read-modify-write or an allocation. A background thread merges the shards into immutable
-//! [`Snapshot`]s, and exporters, queries and your own code read only those.
+//! Each thread updates its own copy of the counters and histograms, called a *shard*, normally
+//! without a lock, an atomic read-modify-write or an allocation. A background thread merges the
+//! shards into immutable [`Snapshot`]s. Exporters, queries and your own code read only snapshots.
 //!
 //! In a service, enable the `start` feature and call `tachometer::start("127.0.0.1:9464")`. That
 //! call starts the background thread, and serves `/metrics`, queries, alerts and a dashboard. The
@@ -106,13 +106,14 @@
 //! This crate contains only documentation and re-exports. The hot path, from [`Counter::inc`] to
 //! the addition in memory, is in three files of the repository:
 //!
-//! 1. `crates/engine/src/record/counter.rs` has the handle, which passes its slot to the kernel.
+//! 1. `crates/engine/src/record/counter.rs` has the handle, which passes the counter's position in
+//!    the shards to the `kernel` crate.
 //! 2. `crates/kernel/src/record/fast.rs` marks the thread as updating, and checks that its buffer
 //!    is still open.
 //! 3. `crates/kernel/src/bank/scalars.rs` adds to the counter in that buffer.
 //!
-//! `crates/kernel/src/lib.rs` describes the protocol of the cut, `docs/architecture.md` the other
-//! crates, and `docs/verification.md` how they are tested.
+//! `crates/kernel/src/lib.rs` describes how a consistent cut is taken. `docs/architecture.md`
+//! describes the other crates, and `docs/verification.md` explains how they are tested.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]

@@ -7,12 +7,22 @@
 //! A limit whose name starts with `DEFAULT_` can be configured. In the tables, "An error" means
 //! that the caller receives an error that names the limit.
 //!
+//! The tables use these terms:
+//!
+//! - A *family* is a metric with one series for each set of label values. Its *overflow series*,
+//!   which has the label `overflow="true"`, takes the updates for label values beyond its limits.
+//! - A *group* in the first table is a set of updates that [`group`](fn@crate::group) puts into one
+//!   snapshot.
+//! - A *cut* is the step of a snapshot that reads a consistent state from all threads.
+//! - A *spool* is a push target's queue of unsent payloads.
+//! - A *tier* is one resolution of the history, and a *row* holds a tier's samples for one time.
+//!
 //! # Recording and snapshots
 //!
 //! | Limit | At the limit | Reported in |
 //! |---|---|---|
 //! | [`ARENA_BYTES`] of one thread, or the part of it that is writable so far | Updates go to the storage that all threads share, which is slower but loses nothing. | `tachometer_overflow_records_total` |
-//! | [`ARENA_BYTES`] and [`MAX_SHARDS`], for exemplars | The value is recorded and its exemplar is dropped. | `tachometer_dropped_exemplars_total` |
+//! | [`ARENA_BYTES`] and [`MAX_SHARDS`], when a value has an exemplar | The value is recorded and its exemplar is dropped. | `tachometer_dropped_exemplars_total` |
 //! | [`MAX_SHARDS`] live threads | Further threads record in the shared storage, and [`prepare_thread`](crate::prepare_thread) returns an error. | `tachometer_overflow_records_total` |
 //! | [`MAX_SCALARS`] and [`MAX_HISTOGRAMS`] per process, and [`SHARED_ARENA_BYTES`] for all possible buckets of its histograms | Registration returns [`Error::TooMany`](crate::Error::TooMany). New label values of a family go to its overflow series. | An error, `tachometer_overflow_series_records_total` |
 //! | [`BATCH_VALUES`] per [`record_all`](crate::Histogram::record_all) | The remaining values may appear in a later snapshot. | – |
@@ -26,7 +36,7 @@
 //! | [`DEFAULT_CUT_TIMEOUT`] for a thread that blocks or spins inside an update or a group | The snapshot is published as incomplete, with every finished update. | `tachometer_incomplete_cuts_total` |
 //! | [`MAX_PREEMPTION`] beyond that timeout, for a thread that is waiting for a CPU | The snapshot is published as incomplete. | `tachometer_incomplete_cuts_total` |
 //! | [`MAX_STAGED_UPDATES`] of a group that opens during a cut | The group writes its updates directly, and the cut repeats if it overlaps the group. If that keeps happening, the snapshot is incomplete. | `tachometer_incomplete_cuts_total` |
-//! | [`MAX_STRAGGLERS`] threads named by an incomplete snapshot | The others are only counted. | `tachometer_moving_shards_total` |
+//! | [`MAX_STRAGGLERS`] threads named by an incomplete snapshot | Further threads are only counted. | `tachometer_moving_shards_total` |
 //! | [`STRAGGLER_SERIES`] series that name a thread which delayed a snapshot, each kept for [`STRAGGLER_SERIES_IDLE`] after the thread resumes | Further names share the series `overflow="true"`. | `tachometer_overflow_series_records_total` |
 //! | [`CALLBACK_TIMEOUT`] for a gauge's callback, or a callback that runs before snapshots | Snapshots continue without the callback, and its gauge is NaN until the callback returns. | `tachometer_degradations` |
 //! | [`MAX_BLOCKED_CALLBACKS`] callbacks blocked at once in an engine, or 4 in one metric | The other callbacks of the engine or metric are skipped. | `tachometer_degradations` |
@@ -39,7 +49,7 @@
 //! | [`MAX_STAGES`] of an operation | [`Stages::new`](crate::Stages::new) fails. | An error |
 //! | [`SLOWEST_OPERATIONS`] per metric and snapshot | Faster operations are only recorded in the metrics. | – |
 //! | 56 concurrent insertions into a metric's slowest operations | Further operations are only recorded in the metrics. | The log |
-//! | 131,072 requests to one peer without a response (`raft` feature) | The oldest counts as timed out. | `raft_rpc_errors_total` |
+//! | 131,072 requests to one peer without a response (`raft` feature) | The oldest request counts as timed out. | `raft_rpc_errors_total` |
 //! | 4,096 appends with unfinished writes on a Raft leader | Further writes share the stage times of the last append. A write that has been applied but has not returned may not be timed. | – |
 //! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (the Raft adapters) | Old checkpoints are merged, so the ages and sizes of old entries are less exact. | – |
 //!
@@ -61,7 +71,7 @@
 //! | [`DEFAULT_OTLP_BUCKETS`] or [`DEFAULT_REMOTE_WRITE_BUCKETS`] per histogram | Buckets double in width until they fit. The count, the sum and OTLP's extremes stay exact. | The histogram's `scale` or `schema` |
 //! | [`MAX_KEPT_BYTES`] cached per encoder | Further unchanged histograms are encoded again each time. The output is the same. | – |
 //! | [`DEFAULT_REMOTE_WRITE_SERIES`] or [`DEFAULT_REMOTE_WRITE_BYTES`] per remote write request | The rest goes into another request. | The number of requests |
-//! | [`MAX_REMOTE_WRITE_MARKERS`] staleness markers to be sent again | The oldest are not sent. Their series end after the receiver's lookback. | – |
+//! | [`MAX_REMOTE_WRITE_MARKERS`] staleness markers to be sent again | The oldest markers are not sent. Their series end once the receiver's lookback period has passed. | – |
 //! | [`MAX_RECEIVED_BUCKET_LISTS`] lists of bucket bounds from other processes | Further histograms are exported with the default bounds. | The log |
 //! | [`MAX_INFLUX_KEY_BYTES`] or [`MAX_GRAPHITE_PATH_BYTES`] per series | The series is identified by its name and a hash of its labels. | The `collision` tag |
 //! | [`STATSD_DATAGRAM_BYTES`] per datagram | The datagram ends after a whole line. A series that cannot fit is identified by its name and a hash of its labels. | The `collision` tag |
@@ -78,9 +88,9 @@
 //! | [`HTTP_HEADER_TIMEOUT`] for receiving a request | The status is 408, and the connection is closed. | `tachometer_http_requests_total{code="408"}` |
 //! | [`HTTP_IDLE_TIMEOUT`], [`HTTP_WRITE_TIMEOUT`], [`MAX_HTTP_REQUESTS`] per connection | The connection is closed. | `tachometer_http_connections_closed_total` |
 //! | [`MAX_HTTP_FILTERS`] per scrape | The status is 400. | `tachometer_http_requests_total{code="400"}` |
-//! | [`MAX_ENDED_SUMS`] label sums that include the values of ended series | Sums without a live series are no longer exported. | `tachometer_degradations` |
-//! | [`MAX_HTTP_RENDERS`] distinct scrape responses rendered at once | Further scrapes wait for the next round. | – |
-//! | [`MAX_HTTP_PAGES`] distinct scrape responses being sent | The connections that are still reading the oldest are closed. | `tachometer_http_connections_closed_total{limit="pages"}` |
+//! | [`MAX_ENDED_SUMS`] sums over a label that include the values of ended series | Sums without a live series are no longer exported. | `tachometer_degradations` |
+//! | [`MAX_HTTP_RENDERS`] distinct scrape responses rendered at once | Further scrapes wait until the listener has polled its connections again. | – |
+//! | [`MAX_HTTP_PAGES`] distinct scrape responses being sent | The connections that are still reading the oldest response are closed. | `tachometer_http_connections_closed_total{limit="pages"}` |
 //! | [`MAX_HTTP_ENDPOINTS`] custom endpoints | `bind` fails. | An error |
 //!
 //! # Queries (`promql` feature, and `http` or `backend` for their endpoints)
@@ -150,7 +160,7 @@
 //! |---|---|---|
 //! | [`DEFAULT_HISTORY_BYTES`], or a quarter of the control group's memory limit | Retention is shortened. New series are rejected once the series themselves use two thirds of the limit. Series that rules read have priority. | Health, the log, `tachometer_history_dropped_chunks_total`, `tachometer_history_refused_series_total` |
 //! | [`HISTORY_GAP`] between two snapshots | Rows do not age during a longer gap. | [`Window::longest_gap`](crate::history::Window::longest_gap) |
-//! | An eighth of the memory limit for the slowest operations, and 4 per metric in each step of a coarser tier | The oldest operations are dropped. A step keeps its slowest. | – |
+//! | An eighth of the memory limit for the slowest operations, and 4 per metric in each step of a coarser tier | The oldest operations are dropped. A step keeps its slowest operations. | – |
 //! | [`HISTORY_PATIENCE`] for loading persisted history | Readers get what has been loaded so far. | `tachometer_history_log_replay_seconds` |
 //! | [`DEFAULT_HISTORY_DISK_BYTES`] per directory | The oldest segments are deleted, starting with the coarsest tier. | Health, the log, `tachometer_history_log_deleted_segments_total{reason="bytes"}` |
 //! | [`MAX_HISTORY_QUEUE_ROWS`] or [`MAX_HISTORY_QUEUE_BYTES`] queued for the disk | Further rows are not written until the disk has caught up. An engine with a manual clock waits instead. | Health, the log, `tachometer_history_log_dropped_rows_total{reason="waiting"}` |
@@ -171,7 +181,7 @@
 //! | [`RULE_METRICS_PERIOD`] between checks for a rule's missing metrics | The note about a missing metric stays until the next check, unless the rule has a result. | – |
 //! | [`RULE_STATE_PERIOD`] or [`RULE_STATE_REFRESH`] between writes of rule state | The state is written later. Nothing is lost while the process runs. | – |
 //! | [`MAX_RULE_STATE_BYTES`] of rule state | The state is not written. A larger file is set aside as damaged. | `tachometer_rule_state_failures_total` |
-//! | [`MAX_RULE_EVENTS`] or [`MAX_RULE_EVENT_BYTES`] buffered for event streams | The oldest are dropped. A client is told how many it missed, or is disconnected if it reads too slowly. | `tachometer_http_connections_closed_total{limit="slow"}` |
+//! | [`MAX_RULE_EVENTS`] or [`MAX_RULE_EVENT_BYTES`] buffered for event streams | The oldest events are dropped. A client is told how many it missed, or is disconnected if it reads too slowly. | `tachometer_http_connections_closed_total{limit="slow"}` |
 //! | [`MAX_HTTP_EVENT_STREAMS`] concurrent event streams | Further streams get status 503. | `tachometer_http_requests_total{path="/api/v1/events",code="503"}` |
 //! | [`HTTP_EVENT_BATCH_BYTES`] per write to an event stream | The rest follows once the batch has been sent. | – |
 //! | [`HTTP_EVENT_HEARTBEAT`] without an event | The stream is sent a comment. | – |
@@ -181,7 +191,7 @@
 //! | Limit | At the limit | Reported in |
 //! |---|---|---|
 //! | [`MAX_HEALTH_COMPONENTS`] per report | Alerts of further components are assigned to `other`. A builder with too many components fails to start. | `tachometer_health_left_out{what="components"}`, the report, an error |
-//! | [`MAX_HEALTH_ISSUES`] in each list of a component | The worst and oldest are listed. The others still affect the state. | `tachometer_health_left_out{what="issues"}`, the report |
+//! | [`MAX_HEALTH_ISSUES`] in each list of a component | The worst and oldest issues are listed. The other issues still affect the state. | `tachometer_health_left_out{what="issues"}`, the report |
 //! | [`MAX_HEALTH_TEXT_BYTES`] per string | The string is truncated and ends with `…`. | The report |
 //! | [`MAX_HEALTH_CHECKS`], [`MIN_HEALTH_INTERVAL`], [`MAX_HEALTH_NAME_BYTES`] per name of a component or check | The builder fails to start. An alert whose component has a longer name is assigned to `other`. | An error, the report |
 //!
@@ -209,10 +219,10 @@
 //! | [`MAX_WAITED_VALUES`] reported by a wait that times out | The values in the middle are omitted. | The message, `testing::Waited::left_out` |
 //! | [`MAX_ARTIFACT_EVENTS`] per run | The earliest and the latest events are kept, in equal numbers. | The artifact's `dropped_events` |
 //! | [`MAX_ARTIFACT_READINGS`] of memory usage | Every second reading is dropped, except the first and the latest. | – |
-//! | [`MAX_ARTIFACT_FACTS`] per run | Further facts are dropped. | The artifact's `dropped_facts` |
+//! | [`MAX_ARTIFACT_FACTS`] named values (facts) per run | Further facts are dropped. | The artifact's `dropped_facts` |
 //! | [`MAX_ARTIFACT_TEXT_BYTES`] per string | The string is truncated and ends with `…`. | The artifact |
 //! | [`MAX_JSON_BYTES`] per artifact, [`MAX_DECODED_BYTES`] of memory for its metrics | The metrics are omitted. | The artifact's `metrics_left_out` |
-//! | [`ARTIFACT_PERIOD`] between writes | Changes go into the next write. Only a `SIGKILL` can lose them. | – |
+//! | [`ARTIFACT_PERIOD`] between writes | Changes go into the next write. They are lost only if the process receives a `SIGKILL` first. | – |
 
 pub use tachometer_adapters::limits::*;
 pub use tachometer_engine::limits::*;

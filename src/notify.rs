@@ -57,9 +57,10 @@
 //!
 //! Connection failures, timeouts, malformed responses, the statuses 408, 429 and 5xx, and failed
 //! log writes are retried with exponential backoff and jitter, or after the delay in `Retry-After`.
-//! Other 3xx and 4xx responses are permanent, and the notification is dropped, except that 401 and
-//! 403 are retried if credentials come from a file. If a batch of alerts is rejected with status
-//! 400, 413 or 422, each alert is first retried on its own. Redirects are not followed.
+//! The statuses 401 and 403 are retried if credentials come from a file. Any other 3xx or 4xx
+//! response is a permanent failure, and the notification is dropped. However, if a batch of alerts
+//! is rejected with status 400, 413 or 422, each alert is first retried on its own. Redirects are
+//! not followed.
 //!
 //! `https://` URLs require the `tls` feature.
 //!

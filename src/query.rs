@@ -5,9 +5,9 @@
 //! evaluate queries.
 //!
 //! The language and its results follow Prometheus 3.14, with the differences listed below.
-//! [`Language`] can select the behavior of Prometheus 2.42 instead. For that version, the
-//! results of 16,000 queries are compared with those of a real server holding the same samples.
-//! They agree within a relative error of 1e-9, or an absolute error of 1e-12 where sums cancel out.
+//! [`Language`] can select the behavior of Prometheus 2.42 instead. For that version, tests compare
+//! the results of 16,000 queries with those of a real server holding the same samples. The results
+//! agree within a relative error of 1e-9, or an absolute error of 1e-12 where sums cancel out.
 //!
 //! ```
 //! use std::sync::Arc;
@@ -66,8 +66,8 @@
 //! - `ignoring` and `without` exclude `__type__` and `__unit__`, like the metric name.
 //! - Start timestamps and the counter reset hints of histograms are not stored, so there are no
 //!   warnings about conflicting hints.
-//! - HDR histograms have no schema. Adding two histograms with different precision merges only the
-//!   buckets that overlap.
+//! - Unlike native histograms, tachometer's high dynamic range (HDR) histograms have no schema.
+//!   Adding two histograms with different precision merges only the buckets that overlap.
 //!
 //! `crates/query/tests/it/different.rs` lists the remaining differences from Prometheus 2.42.
 //!

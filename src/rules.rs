@@ -10,8 +10,8 @@
 //! [`Rules`] evaluates the groups that are due. Series produced by a recording rule are visible to
 //! the rules after it, and alerts move from pending to firing to resolved as in Prometheus. A
 //! failing rule is counted and does not stop the others. [`Rules::notes`] reports rules that read a
-//! metric that does not exist. This module sends no notifications: [`Rules::evaluate`] returns the
-//! changes.
+//! metric that does not exist. This module sends no notifications. Instead, [`Rules::evaluate`]
+//! returns the changes in the alerts' states.
 //!
 //! With the `history` feature, a `RuleManager` evaluates the rules after each snapshot of an engine
 //! and can persist their state in a file.
@@ -67,7 +67,7 @@
 //!   encoding. Error messages match those of Prometheus, except for messages from Go's number and
 //!   regular expression parsers.
 //! - Time during which the process was down never counts towards the `for` duration of a pending
-//!   alert, regardless of how much of it remains.
+//!   alert, regardless of how much of that duration remains.
 //! - Expressions are evaluated by the [`query`](crate::query) module.
 //!
 //! # Limits

@@ -11,7 +11,7 @@
 //! | `/metrics?refresh=0` | The latest snapshot, without taking a new one. |
 //! | `/metrics?name[]=a&label[peer]=b` | Only the metrics with these names and the series with these labels. Both parameters can be repeated. |
 //! | `/health`, `/health/ready` | 200 if the engine has taken a snapshot and is on schedule, otherwise 503 with the reason. |
-//! | `/health/live` | 503 if the aggregator thread has died or is more than three intervals late. |
+//! | `/health/live` | 503 if the thread that takes snapshots has died or is more than three intervals late. |
 //! | `/health`, `/health/ready`, with `ListenerBuilder::health` (feature `health`) | The health of all components as JSON, or a summary of it. The status is 503 if health is critical or failing, or if the node is not ready. |
 //! | `/stats` | The engine's resource usage and size, as JSON. |
 //! | `/api/v1/…`, `/metrics/aggregated` | Results of queries against a `query::Source`, in the format of the Prometheus API. Requires `ListenerBuilder::query` (feature `promql`). |

@@ -68,8 +68,8 @@
 //!
 //! Queries of a history see one sample per poll, at the time when the poll started. To record that
 //! time, an engine with a history also has a `scrape_timestamp_seconds` series for each source. A
-//! sample is repeated every four minutes until the next poll, so that it stays within PromQL's
-//! lookback.
+//! sample is repeated every four minutes until the next poll, because a PromQL selector by default
+//! ignores samples that are more than five minutes old.
 //!
 //! The engine's own series take precedence. A sample is skipped and counted if it has the same name
 //! and labels as one of those series, or if its metric is registered with a different definition.
@@ -83,13 +83,13 @@
 //! | tachometer float histogram | A float histogram with the same buckets. If a bound is negative, or sources disagree about the bounds, it is split as in the next row |
 //! | Histogram with `le` buckets | `NAME_bucket{le}` and `NAME_count` as float counters, `NAME_sum` as a gauge |
 //! | Gauge histogram | `NAME_bucket{le}`, `NAME_gcount` and `NAME_gsum` as gauges |
-//! | Native histogram | `NAME_count`, `NAME_sum`, and `le` buckets if the response also has them. The native buckets are available only to receivers |
+//! | Native histogram | `NAME_count`, `NAME_sum`, and `le` buckets if the response also has them. The native buckets are available only to a [`Receiver`] |
 //! | Summary | `NAME{quantile}` as a [summary](crate::Kind::Summary), `NAME_sum` as a gauge, `NAME_count` as a float counter |
 //!
 //! If a metric with the same name already exists, a source's histogram may be converted to that
 //! metric's buckets. This happens if one of the two is a tachometer histogram and the other is a
-//! float histogram. A float histogram is also converted if the application has one with the same
-//! name and different bounds.
+//! float histogram. A source's float histogram is also converted if the application has a float
+//! histogram with the same name and different bounds.
 //!
 //! A counter or histogram that decreases is treated as reset at the source. Its series ends and a
 //! new one begins, so rates and pushed deltas are never negative.

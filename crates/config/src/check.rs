@@ -10,7 +10,8 @@ use tachometer_support::limits::{MAX_NOTIFY_ENDPOINTS, MAX_PUSH_TARGETS, MAX_SOU
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Inputs {
     Read,
-    /// Each secret is replaced by a placeholder, to validate the other settings.
+    /// No file is read, and a placeholder stands in for each secret, so that the other settings can
+    /// still be validated.
     Skip,
 }
 
@@ -59,6 +60,7 @@ impl Config {
         self.check_sections(Inputs::Read)
     }
 
+    /// Validates each section on its own, and the number of handlers, sources and targets.
     pub(super) fn check_sections(&self, inputs: Inputs) -> Result<(), KeyError> {
         self.process.check()?;
         self.engine.check()?;

@@ -1,4 +1,8 @@
 //! The connection keys that push targets, sources, notifiers and the query backend share.
+//!
+//! The public structs for those sections lack fields for some of the keys, such as `proxy`, and
+//! adding fields would break struct literals. The values of such keys are therefore stored inside
+//! the section's [`TargetUrl`].
 
 use super::check::Inputs;
 use super::error::KeyError;
@@ -29,16 +33,16 @@ impl Connection {
         urls.into_iter().next().map(|url| (*url.connection).clone()).unwrap_or_default()
     }
 
-    /// Stores these keys in each of `urls`, which are the value of `key`. Returns an error if a key
-    /// is set but there is no URL.
+    /// Stores these keys in each of `urls`. Returns an error if a connection key is set but there
+    /// is no URL. `url_key` is the name of the key that holds the URLs, for that error.
     pub(super) fn store_in<'a>(
         self,
         urls: impl IntoIterator<Item = &'a mut TargetUrl>,
-        key: &str,
+        url_key: &str,
     ) -> Result<(), String> {
         let mut urls = urls.into_iter().peekable();
         if urls.peek().is_none() && self != Connection::default() {
-            return Err(format!("a proxy, certificate or user is set, but there is no `{key}`"));
+            return Err(format!("a proxy, certificate or user is set, but there is no `{url_key}`"));
         }
         for url in urls {
             *url.connection = self.clone();
@@ -46,8 +50,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Omits the certificate files if inputs are skipped. This is for components that read those
-    /// files as soon as they are built.
+    /// Returns these keys, without the certificate files if `inputs` is [`Inputs::Skip`]. Some
+    /// components read those files as soon as they are built, which a check must then avoid.
     pub(super) fn with_files_for(self, inputs: Inputs) -> Connection {
         match inputs {
             Inputs::Read => self,
@@ -70,16 +74,17 @@ impl Connection {
             }
         }
         let has_header = self.headers.keys().any(|name| name.eq_ignore_ascii_case("authorization"));
-        // The backend may have both that header and a token, because a release accepted that.
+        // The query backend, in `[history]`, may have both an Authorization header and a token,
+        // because an earlier release accepted that combination.
         let header_conflicts = has_header && (path != ["history"] || self.user.is_some());
-        let mut methods = vec![
+        let mut auth_methods = vec![
             ("bearer_token", self.bearer_token.is_some()),
             ("token", self.token.is_some()),
             ("user", self.user.is_some()),
             ("headers", header_conflicts),
         ];
-        methods.retain(|(_, is_set)| *is_set);
-        if let [(first, _), _, ..] = methods[..] {
+        auth_methods.retain(|(_, is_set)| *is_set);
+        if let [(first, _), _, ..] = auth_methods[..] {
             let [user, password, bearer] = ["user", "password", "bearer_token"].map(key);
             let token = if path[0] == "targets" { " `token`," } else { "" };
             let reason = format!(
@@ -114,11 +119,13 @@ impl Connection {
         if let Some(token) = &self.token {
             http.authorize(Scheme::Token("Token"), credential("token", token)?);
         }
-        // An OTLP target may already have these files from the environment.
+        // An OTLP target may already have certificate files from the environment. Keep them unless
+        // the table sets its own.
         http.ca = self.ca_file.or(http.ca.take());
         http.identity = self.client_certificate.zip(self.client_key).or(http.identity.take());
         if let (Some(proxy), Inputs::Read) = (self.proxy, inputs) {
-            // An empty `proxy` means a direct connection, but `reveal` rejects empty secrets.
+            // An empty `proxy` selects a direct connection. Handle it here, because `reveal`
+            // rejects empty secrets.
             let url = if proxy == Secret::text("") { Ok(String::new()) } else { proxy.reveal() };
             http.proxy = Some(secret::Secret::new(url.map_err(|reason| invalid("proxy", reason))?));
         }
@@ -126,7 +133,8 @@ impl Connection {
     }
 }
 
-/// Returns the name that a connection key has in the table at `path`.
+/// Returns the name that a connection key has in the table at `path`. For example, `user` is
+/// `backend_user` in `[history]`.
 fn key_in(path: &[&str], name: &str) -> String {
     match (path, name) {
         (["history"], "bearer_token") => "backend_token".to_owned(),

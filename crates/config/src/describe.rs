@@ -68,7 +68,8 @@ impl Config {
         for (name, precision) in &recording.precision {
             let _ = write!(line, ", {} for {name}", figures(*precision));
         }
-        let (limit, every) = (recording.family_limit, recording.sample_every);
+        let limit = recording.family_limit;
+        let every = recording.sample_every;
         let _ = write!(
             line,
             "; {limit} series per family; sampled metrics record one event in {every}"
@@ -137,10 +138,10 @@ impl TargetConfig {
         if let Some(user) = &self.user {
             let _ = write!(line, ", as {user}");
         }
-        let secrets = self.password.iter().map(|password| ("password", password));
+        let passwords = self.password.iter().map(|password| ("password", password));
         let tokens = self.bearer_token.iter().chain(&self.token).map(|token| ("token", token));
         let headers = self.headers.iter().map(|(header, value)| (header.as_str(), value));
-        for (what, secret) in secrets.chain(tokens).chain(headers) {
+        for (what, secret) in passwords.chain(tokens).chain(headers) {
             let _ = write!(line, ", {what} {}", secret.location());
         }
         if let Some(file) = &self.spool_file {

@@ -15,7 +15,8 @@ settings! {
     /// Process-wide settings. Apply them before the first metric is registered; see
     /// [`ProcessSettings`].
     pub struct ProcessConfig {
-        /// The largest number of recording threads that have a shard of their own.
+        /// The largest number of recording threads that have a shard (storage for their updates) of
+        /// their own.
         pub max_shards: Option<usize>,
         /// Address space reserved for each recording thread, in bytes.
         #[serde(deserialize_with = "crate::size::optional_bytes")]
@@ -41,7 +42,7 @@ settings! {
     pub struct EngineConfig {
         /// The interval between snapshots.
         pub interval: Span = Span(DEFAULT_INTERVAL),
-        /// How long a snapshot waits for a thread that is stuck inside an update or a group.
+        /// How long a snapshot waits for a thread that is stuck in an update or a group of updates.
         pub cut_timeout: Span = Span(DEFAULT_CUT_TIMEOUT),
         /// Whether the engine records its own metrics.
         pub own_metrics: bool = true,
@@ -105,7 +106,8 @@ impl EngineConfig {
             return Err(KeyError::at(&["engine", "interval"], reason));
         }
         for (name, value) in &self.labels {
-            // The label is also added to histograms, which reserve the most label names.
+            // The label is added to every kind of metric. Check it as a histogram's label, because
+            // histograms reserve the most label names.
             let checked = check_label_name(name, Kind::Histogram);
             let checked = checked.and_then(|()| check_label_value(name, value));
             checked.map_err(|error| KeyError::from_error(&["engine", "labels", name], error))?;

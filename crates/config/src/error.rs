@@ -23,6 +23,7 @@ pub struct ConfigError {
 /// An error about the value at one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct KeyError {
+    /// The key, preceded by the keys of its enclosing tables, such as `["engine", "interval"]`.
     pub(super) path: Vec<String>,
     pub(super) reason: String,
 }
@@ -51,7 +52,10 @@ impl KeyError {
     }
 
     /// Attributes a component's error about a setting to that setting's key in the table at `path`.
-    /// `renamed` has a `(setting, key)` pair for each setting whose key has a different name.
+    /// Any other error is attributed to the table itself.
+    ///
+    /// A key normally has the same name as its setting. `renamed` lists the exceptions, as
+    /// `(setting, key)` pairs.
     pub(super) fn for_setting(path: &[&str], error: Error, renamed: &[(&str, &str)]) -> KeyError {
         let Error::InvalidSetting { setting, reason } = error else {
             return KeyError::at(path, error.to_string());
@@ -65,8 +69,8 @@ impl KeyError {
         Error::InvalidSetting { setting, reason: self.without_position().reason }
     }
 
-    /// Converts to an error at the key's position in `text`, or at that of the nearest enclosing
-    /// key.
+    /// Converts to an error at the key's position in `text`. If `text` lacks the key, this uses the
+    /// position of the nearest enclosing key.
     pub(super) fn in_text(self, text: &str) -> ConfigError {
         let span = DeTable::parse(text).ok().and_then(|table| span_of(table.get_ref(), &self.path));
         let place = span.map(|span| line_and_column(text, span.start));
@@ -93,6 +97,7 @@ impl ConfigError {
             Some(key) if !message.contains(&format!("`{key}`")) => format!("`{key}`: {message}"),
             _ => message,
         };
+        // `path` is `None` if `text` has a syntax error, which a typographic character may explain.
         if path.is_none()
             && let Some((_, character)) = find_typographic_char(line)
         {
@@ -107,7 +112,8 @@ impl ConfigError {
 /// Removes the quoted value from `message` if the key at `path` may hold a secret.
 pub(super) fn redact_value(path: &[String], message: &str) -> String {
     let message = with_toml_type_names(message.trim_end());
-    // Match on key names alone, because a secret may have been put in the wrong table.
+    // Serde quotes the value in messages that start with "invalid ". Match on key names alone,
+    // because a secret may have been put in the wrong table.
     if !message.starts_with("invalid ") || !path.iter().any(|key| may_hold_secret(key)) {
         return message;
     }
@@ -138,6 +144,7 @@ fn with_toml_type_names(message: &str) -> String {
     format!("{found}, expected {expected}")
 }
 
+/// Converts a byte offset in `text` to a line and a column, both starting at 1.
 fn line_and_column(text: &str, offset: usize) -> (usize, usize) {
     let before = text.get(..offset).unwrap_or(text);
     let line = before.rsplit('\n').next().unwrap_or_default();
@@ -184,7 +191,7 @@ fn find_path(table: &DeTable<'_>, span: &Range<usize>, path: &mut Vec<String>) -
 }
 
 /// Returns the key on a `line` of invalid TOML. The line may be part of a multi-line secret, so the
-/// key is returned only if the example also has it.
+/// key is returned only if each of its parts is a word in [`EXAMPLE`], the example configuration.
 fn key_of(line: &str) -> Option<&str> {
     let key = line.split_once('=')?.0.trim();
     let words = || EXAMPLE.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');

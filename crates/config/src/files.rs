@@ -11,7 +11,7 @@ pub(super) fn matching_files(path: &Path) -> Vec<PathBuf> {
     let mut found = vec![PathBuf::new()];
     for part in path.components().map(|part| part.as_os_str()) {
         found = match part.to_str().filter(|part| is_pattern(part)) {
-            // A file whose name really contains a wildcard takes precedence.
+            // If `path` exists as written, its `*` and `?` are ordinary characters.
             Some(pattern) if !path.exists() => {
                 found.iter().flat_map(|directory| matching_entries(directory, pattern)).collect()
             }
@@ -25,12 +25,15 @@ pub(super) fn matching_files(path: &Path) -> Vec<PathBuf> {
 
 /// Returns the entries of `directory` that match `pattern`.
 fn matching_entries(directory: &Path, pattern: &str) -> Vec<PathBuf> {
-    // An empty `directory` cannot be opened, but stands for the working directory.
+    // An empty `directory` stands for the working directory. Prefix it with `.`, because an empty
+    // path cannot be opened.
     let entries = Path::new(".").join(directory).read_dir().into_iter().flatten().flatten();
     let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
     names.filter(|name| matches_pattern(pattern, name)).map(|name| directory.join(name)).collect()
 }
 
+/// Returns whether `pattern` matches all of `name`. `*` matches any number of characters, and `?`
+/// matches exactly one.
 fn matches_pattern(pattern: &str, name: &str) -> bool {
     let mut pattern_rest = pattern.chars();
     match pattern_rest.next() {
@@ -47,8 +50,9 @@ fn matches_pattern(pattern: &str, name: &str) -> bool {
     }
 }
 
-/// Resolves the input files in `table` against the configuration file's `directory`. A path at
-/// which nothing exists there stays relative to the working directory.
+/// Resolves the paths of the input files in `table` against the configuration file's `directory`.
+/// `shape` identifies the keys that hold such paths. If a path matches nothing in `directory`, it
+/// is left unchanged, and so stays relative to the working directory.
 pub(super) fn resolve_paths(directory: &Path, shape: Shape, table: &mut Table) {
     for (key, value) in table.iter_mut() {
         if let Some(shape) = shape.get(key) {

@@ -31,8 +31,8 @@ pub enum HealthLevel {
 /// Requires the `health` feature.
 #[cfg(feature = "health")]
 impl HealthConfig {
-    /// Returns a health builder with these settings. The application can add its own checks before
-    /// starting it.
+    /// Returns a health builder with these settings. The application can add its own checks to the
+    /// builder before calling `start`.
     ///
     /// ```
     /// use tachometer::{Engine, Registry, config::Config, health::HealthState};

@@ -23,7 +23,7 @@ settings! {
     pub struct HistoryConfig {
         /// Whether the history is enabled.
         pub enabled: bool = true,
-        /// The resolution and retention of each tier, finest first.
+        /// The resolutions at which samples are stored, finest first, each with its retention.
         pub tiers: Vec<HistoryTier> = default_tiers(),
         /// The memory limit, in bytes.
         #[serde(deserialize_with = "crate::size::bytes")]
@@ -54,7 +54,8 @@ settings! {
     }
 }
 
-/// A history tier, which stores one row per `step` and retains it for `span`.
+/// One resolution of the history. A tier stores one row of samples per `step`, and retains each row
+/// for `span`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table of `step` and `span`")]
 pub struct HistoryTier {
@@ -85,8 +86,8 @@ impl HistoryConfig {
     #[cfg(feature = "history")]
     pub fn builder(&self) -> HistoryBuilder {
         let mut builder = History::builder().disk_bytes(self.disk_bytes);
-        // If `max_bytes` has its default value, leave it unset. The builder then also respects the
-        // cgroup's memory limit.
+        // Set `max_bytes` only if it differs from the default. While it is unset, the builder also
+        // respects the cgroup's memory limit.
         if self.max_bytes != DEFAULT_HISTORY_BYTES {
             builder = builder.max_bytes(self.max_bytes);
         }
@@ -132,8 +133,10 @@ impl HistoryConfig {
         builder.build().map(Some).map_err(invalid)
     }
 
+    /// Returns the backend's connection keys. Those without a field here are stored in its URL.
     fn connection(&self) -> Connection {
-        let (headers, bearer_token) = (self.backend_headers.clone(), self.backend_token.clone());
+        let headers = self.backend_headers.clone();
+        let bearer_token = self.backend_token.clone();
         Connection { headers, bearer_token, ..Connection::stored_in(&self.backend) }
     }
 

@@ -56,7 +56,7 @@
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
-// The components share helpers, which a build with only some of the components does not all use.
+// The components share helpers. Some helpers are unused in a build that lacks some components.
 #![cfg_attr(
     not(all(
         feature = "backend",
@@ -159,7 +159,7 @@ pub struct Config {
 
 settings! {
     /// The schema of a whole configuration. The file and the environment are read into this struct,
-    /// and [`Config`] and [`SharedConfig`] are views of it.
+    /// which is then split into a [`Config`] and a [`SharedConfig`].
     struct Schema {
         pub process: ProcessConfig,
         pub engine: EngineConfig,
@@ -183,6 +183,7 @@ settings! {
 }
 
 impl Schema {
+    /// Splits the sections between the two public structs.
     fn into_views(mut self) -> (Config, SharedConfig) {
         let shared = SharedConfig {
             queries: self.queries,

@@ -111,6 +111,8 @@ impl ListenerConfig {
         if self.is_encrypted() && cfg!(not(feature = "tls")) {
             return invalid("tls", NO_TLS);
         }
+        // With `Inputs::Skip`, the settings are validated even if the listener is disabled. Secrets
+        // and TLS files are read only for an enabled listener.
         #[cfg(feature = "http")]
         if inputs == Inputs::Skip {
             configure::check_settings(&self.instantiate(inputs)?).map_err(attribute_error)?;
@@ -131,6 +133,7 @@ fn attribute_error(error: Error) -> KeyError {
     KeyError::for_setting(&["listener"], error, &renamed)
 }
 
+/// The error message for TLS settings in a build without the `tls` feature.
 const NO_TLS: &str = "this program was built without TLS; enable the feature `tls` of \
                       tachometer, or remove `certificate` and `key`";
 
@@ -139,7 +142,8 @@ const NO_TLS: &str = "this program was built without TLS; enable the feature `tl
 impl ListenerConfig {
     /// Returns a listener builder with these settings, and resolves its secrets.
     ///
-    /// The builder does not include `enabled` and `address`. See [`ListenerConfig::bind`].
+    /// The keys `enabled` and `address` are not part of the builder; [`ListenerConfig::bind`]
+    /// applies them.
     ///
     /// # Errors
     /// Returns an error if a secret cannot be resolved, a network is invalid, or TLS is configured
@@ -215,6 +219,7 @@ impl ListenerConfig {
         }
     }
 
+    /// Creates the builder. With [`Inputs::Skip`], a placeholder stands in for each secret.
     fn instantiate(&self, inputs: Inputs) -> Result<ListenerBuilder, KeyError> {
         let mut builder = Listener::builder()
             .prefix(&*self.prefix)

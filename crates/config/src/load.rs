@@ -102,7 +102,7 @@ impl Config {
     /// Parses `text` and applies overrides from `environment`. Returns the configuration and the
     /// names of the variables that were applied.
     ///
-    /// The upper-case variable `TACHOMETER_SECTION_KEY` sets `key` in `[section]`. Its value is
+    /// The variable `TACHOMETER_SECTION_KEY` sets `key` in `[section]`. The variable's value is
     /// parsed as TOML, or used as a plain string if that fails. An empty variable is treated as
     /// unset. Variables with another prefix are ignored, as are those that Kubernetes sets for a
     /// service named `tachometer` (see [`service_variables`](super::service_variables)).
@@ -133,7 +133,8 @@ impl Config {
 }
 
 /// Loads the file at `path`, if there is one, and the process's environment. With [`Inputs::Read`],
-/// this also runs the checks for startup.
+/// this also runs the checks of [`Config::check_for_startup`]. `address` replaces the listener's
+/// default address.
 fn load(path: Option<&Path>, address: Option<&str>, inputs: Inputs) -> Result<Loaded, ConfigError> {
     let in_file = |error| ConfigError { file: path.map(Path::to_owned), ..error };
     let text = path.map(read).transpose().map_err(in_file)?.unwrap_or_default();
@@ -156,7 +157,8 @@ fn parse(
     environment: impl Iterator<Item = (OsString, OsString)>,
 ) -> Result<Loaded, ConfigError> {
     let in_text = |error: toml::de::Error| ConfigError::from_toml_error(text, &error);
-    // Deserialize the text alone first, because a `toml::Table` has no line numbers for errors.
+    // Deserialize `text` directly first, only to report its errors with line numbers. The
+    // `toml::Table` that is deserialized below no longer has them.
     toml::from_str::<Schema>(text).map_err(in_text)?;
     let mut table: toml::Table = toml::from_str(text).map_err(in_text)?;
     if let Some(directory) = directory {
@@ -174,6 +176,7 @@ fn parse(
     Ok(Loaded { config, shared, variables: overrides.into_iter().map(|it| it.name).collect() })
 }
 
+/// Reads and decodes the file at `path`, which may have at most [`MAX_CONFIG_BYTES`].
 fn read(path: &Path) -> Result<String, ConfigError> {
     let file = std::fs::File::open(path).map_err(|error| {
         ConfigError::new(format!(

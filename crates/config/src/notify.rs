@@ -11,6 +11,7 @@ use tachometer_engine::{Engine, Error};
 #[cfg(feature = "notify")]
 use tachometer_notify::{Alertmanager, Handler, Log, Notifier, NotifierBuilder, Webhook};
 
+/// The handler types that send HTTP requests.
 const OVER_HTTP: &[&str] = &["alertmanager", "webhook"];
 
 settings! {
@@ -61,6 +62,7 @@ types! {
 }
 
 impl NotifyConfig {
+    /// Returns the connection keys. Those without a field here are stored in the URLs.
     fn connection(&self) -> Connection {
         let stored = Connection::stored_in(&self.urls);
         let NotifyConfig { headers, user, password, bearer_token, ca_file, .. } = self.clone();
@@ -100,6 +102,7 @@ impl NotifyConfig {
         }
     }
 
+    /// Creates the handler. With [`Inputs::Skip`], a placeholder stands in for each secret.
     #[cfg(feature = "notify")]
     fn instantiate(&self, name: &str, inputs: Inputs) -> Result<Handler, KeyError> {
         let path = ["notify", name];

@@ -1,7 +1,8 @@
 //! Overrides single keys from environment variables.
 //!
 //! A variable's name separates keys with `_`, which also occurs inside keys. So every possible
-//! split into valid keys is considered, and the most specific one is used.
+//! split into valid keys is considered, and [`best_split`] chooses among them. For example,
+//! `TACHOMETER_ENGINE_OWN_METRICS` is split into `engine` and `own_metrics`.
 
 use super::error::{KeyError, redact_value};
 use super::schema::{Setting as _, Shape};
@@ -23,7 +24,8 @@ pub(super) struct Override {
     path: Vec<String>,
 }
 
-/// Sets the keys that the variables in `environment` override.
+/// Sets the keys of `table` that the variables in `environment` override, and returns the variables
+/// that were applied.
 pub(super) fn apply_environment(
     table: &mut Table,
     environment: impl Iterator<Item = (OsString, OsString)>,
@@ -77,7 +79,8 @@ pub(super) fn attribute_error(error: KeyError, overrides: &[Override], text: &st
     let sets_key = overrides.iter().find(|variable| error.path.starts_with(&variable.path));
     let sets_inner_key = overrides.iter().find(|variable| variable.path.starts_with(&error.path));
     let error = error.in_text(text);
-    // A variable inside an invalid section is responsible only if the text lacks that section.
+    // If the error is about a whole table, a variable that sets a key in that table is blamed only
+    // if the error has no position in `text`. The table was then created by variables alone.
     match sets_key.or(sets_inner_key.filter(|_| error.place.is_none())) {
         Some(found) => ConfigError::new(format!("the variable {}: {}", found.name, error.reason)),
         None => error,
@@ -101,8 +104,9 @@ fn apply_variable(table: &mut Table, name: &str, value: &str) -> Result<Vec<Stri
     let mut first_error = None;
     for candidate in literal.into_iter().chain([text]) {
         let mut result = with_value(table, &path, candidate.clone());
-        // A single string is accepted where a list is expected, unless it looks like mistyped TOML.
-        // Otherwise `{ env = "TOKEN" }` would become a literal token.
+        // Where a list is expected, treat a single string as a list of one item. Exclude a value
+        // that starts like a TOML array or table. Otherwise the text `{ env = "TOKEN" }` would
+        // itself become a bearer token.
         let may_be_list_item = candidate.is_str() && !value.trim_start().starts_with(['[', '{']);
         if may_be_list_item
             && result.as_ref().is_err_and(|it| it.message().contains("expected a sequence"))
@@ -123,7 +127,8 @@ fn apply_variable(table: &mut Table, name: &str, value: &str) -> Result<Vec<Stri
     Err(ConfigError::new(format!("the variable {name} (`{key}` in [{section}]): {error}")))
 }
 
-/// Returns a copy of `table` with `value` at `path`, or an error if it has the wrong type.
+/// Returns a copy of `table` with `value` at `path`, or an error if the copy does not match the
+/// schema, for example because `value` has the wrong type.
 fn with_value(table: &Table, path: &[String], value: Value) -> Result<Table, toml::de::Error> {
     let mut changed = table.clone();
     insert(&mut changed, path, value);
@@ -156,17 +161,21 @@ fn key_path(name: &str, table: &Table) -> Option<Vec<String>> {
 #[derive(Default)]
 struct Split {
     path: Vec<String>,
-    /// How many of the keys are names that the operator chose and the configuration already has.
+    /// How many keys in `path` are operator-chosen names that the configuration already has, such
+    /// as `store` if there is a `[targets.store]`.
     existing_names: usize,
 }
 
-/// Splits `name` into keys below a value of the given `shape`. `table` is what the configuration
-/// has there. The best split has the most existing names, and then the most keys.
+/// Splits `name` into a path of keys inside a value of the given `shape`. `table` is that value in
+/// the current configuration, if it is present. Returns the split with the most
+/// [`existing_names`](Split::existing_names) and, among those, the most keys.
 fn best_split(name: &str, shape: Shape, table: Option<&Table>) -> Option<Split> {
     if name.is_empty() {
         return Some(Split::default());
     }
     let mut splits = Vec::new();
+    // Adds the best split that starts with `key`. `rest` is the part of `name` after `key`, or
+    // `None` if `name` does not start with `key`.
     let mut try_key = |key: &str, rest: Option<&str>, shape: Shape, is_existing: bool| {
         let table = table.and_then(|table| table.get(key)?.as_table());
         if let Some(mut split) = rest.and_then(|rest| best_split(rest, shape, table)) {
@@ -184,13 +193,15 @@ fn best_split(name: &str, shape: Shape, table: Option<&Table>) -> Option<Split> 
             let spelling = key.to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_");
             try_key(key, strip_key(name, &spelling), values, true);
         }
-        // A tie goes to the last split, so try the shortest new name last. `a_bearer_token` is then
-        // `bearer_token` of `a`, and not `token` of `a_bearer`.
+        // Try each prefix of `name` as the name of a new table. A tie goes to the last split, so
+        // try the shortest prefix last. `a_bearer_token` is then the key `bearer_token` of the
+        // table `a`, and not the key `token` of the table `a_bearer`.
         if let Shape::Table(_) = values {
             for (end, _) in name.rmatch_indices('_').filter(|(end, _)| *end > 0) {
                 try_key(&name[..end], Some(&name[end + 1..]), values, false);
             }
         }
+        // Finally, try all of `name` as one new key.
         try_key(name, Some(""), values, false);
     }
     splits.into_iter().max_by_key(|split| (split.existing_names, split.path.len()))

@@ -63,6 +63,7 @@ impl TargetConfig {
         self.instantiate(name, Inputs::Read).map_err(invalid)
     }
 
+    /// Creates the target. With [`Inputs::Skip`], a placeholder stands in for each secret.
     pub(super) fn instantiate(&self, name: &str, inputs: Inputs) -> Result<Target, KeyError> {
         let target =
             self.connection().apply(self.base_target(name)?, inputs, &["targets", name])?;
@@ -101,8 +102,8 @@ impl TargetConfig {
         Ok(grouping.fold(target, |target, (name, value)| target.grouping(name, value)))
     }
 
-    /// Creates the target without the common settings. Assumes that `check` has verified the
-    /// required keys.
+    /// Creates the target from its type and the keys that the type requires, such as `url`. Assumes
+    /// that `check` has verified that those keys are set.
     fn base_target(&self, name: &str) -> Result<Target, KeyError> {
         let or_empty = |value: &Option<String>| value.clone().unwrap_or_default();
         let url = self.url.as_ref().map_or("", |url| &url.text);
@@ -181,7 +182,8 @@ impl TargetConfig {
         let prefix = format!("push target {name:?}: ");
         let reason = reason.strip_prefix(&prefix).unwrap_or(&reason);
         let path = ["targets", name, key];
-        // An invalid environment variable has no key, so attribute it to the target's table.
+        // The setting "environment" stands for an invalid `OTEL_*` variable. No key corresponds to
+        // such a variable, so attribute the error to the target's table.
         KeyError::at(if key == "environment" { &path[..2] } else { &path }, reason)
     }
 }

@@ -21,7 +21,8 @@ settings! {
         /// The number of significant figures by metric name, or by a name prefix followed by `*`.
         /// This overrides the precision that the application sets.
         pub precision: BTreeMap<String, Figures>,
-        /// The maximum number of series in a family that does not set its own limit.
+        /// The maximum number of series in a family (a metric with variable labels) that does not
+        /// set its own limit.
         pub family_limit: usize = DEFAULT_FAMILY_LIMIT,
         /// The sampling interval for events that are too frequent to measure individually: one in
         /// this many is measured.
@@ -71,6 +72,7 @@ impl RecordingConfig {
                 format!("{} is outside the range 1 to {MAX_SAMPLE_EVERY}", self.sample_every);
             return Err(KeyError::at(&["recording", "sample_every"], reason));
         }
+        // The patterns were checked above, so only `family_limit` can still be invalid.
         check_settings(&self.settings())
             .map_err(|error| KeyError::from_error(&["recording", "family_limit"], error))
     }

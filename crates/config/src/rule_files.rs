@@ -16,6 +16,7 @@ use tachometer_support::limits::MAX_RULE_FILE_BYTES;
 
 /// Requires the `history` and `rules` features.
 impl RulesConfig {
+    /// Like [`load`](Self::load), but returns a [`KeyError`] for the key `rules.files`.
     pub(super) fn read(&self) -> Result<Vec<RuleFile>, KeyError> {
         let invalid = |reason| KeyError::at(&["rules", "files"], reason);
         // Limit the total memory of the rules, which YAML aliases can make much larger than the
@@ -41,7 +42,7 @@ impl RulesConfig {
     pub fn paths(&self) -> Vec<PathBuf> {
         let expanded = self.files.iter().flat_map(|path| match matching_files(path) {
             // Keep a path that matches nothing, so that reading it reports an error.
-            none if none.is_empty() => vec![path.clone()],
+            found if found.is_empty() => vec![path.clone()],
             found => found,
         });
         expanded.collect()
@@ -107,7 +108,8 @@ impl Config {
 
     /// Returns a warning line for each rule that needs older data than the history retains.
     pub(super) fn retention_warnings(&self) -> String {
-        // The checks for startup have rejected a history without tiers, and unreadable rules.
+        // The caller has already rejected a history without tiers and rules that cannot be loaded,
+        // so errors are ignored here.
         let retention = self.history.tiers.last().map(|tier| tier.span.0).unwrap_or_default();
         let mut files = self.rules.load().unwrap_or_default();
         files.extend(self.threshold_rules().unwrap_or_default());

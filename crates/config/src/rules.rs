@@ -40,6 +40,7 @@ impl RulesConfig {
             let reason = format!("there are {count} rule files, but the limit is {MAX_RULE_FILES}");
             return Err(KeyError::at(&["rules", "files"], reason));
         }
+        // Read the rule files only to check that they are valid.
         #[cfg(all(feature = "history", feature = "rules"))]
         if inputs == Inputs::Read {
             self.read()?;

@@ -1,8 +1,8 @@
 //! Declares the tables of a configuration.
 //!
 //! Each key is declared once, in a [`settings!`] block, with its type, its default and its rules.
-//! The block yields a struct for serde and a [`Shape`]. The shape of the whole file tells the
-//! loader which variables name a key, which values are secret, and which paths to resolve.
+//! The block yields a struct for serde and a [`Shape`]. The loader uses the shape of the whole file
+//! to map environment variables to keys, to find secret values, and to resolve file paths.
 
 use super::error::KeyError;
 use super::{
@@ -16,6 +16,7 @@ use std::path::PathBuf;
 /// What a key holds. A list has the shape of its items.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Shape {
+    /// A value that needs no special treatment.
     Value,
     Secret,
     /// The path of a file that is read. It may be relative to the configuration file.
@@ -31,9 +32,10 @@ pub(crate) enum Shape {
 pub(crate) struct Key {
     pub(crate) name: &'static str,
     pub(crate) shape: Shape,
-    /// The values of the table's `type` that accept this key. `None` if all do.
+    /// The values of the table's `type` key for which this key is allowed. `None` allows it for all
+    /// types.
     pub(crate) accepted_by: Option<&'static [&'static str]>,
-    /// The values of the table's `type` that need this key.
+    /// The values of the table's `type` key for which this key is required.
     pub(crate) required_by: &'static [&'static str],
 }
 
@@ -58,6 +60,7 @@ impl Shape {
     pub(crate) fn get(self, name: &str) -> Option<Shape> {
         match self {
             Shape::Map(values) => Some(*values),
+            // A secret can be written as `{ file = "…" }`.
             Shape::Secret if name == "file" => Some(Shape::InputFile),
             _ => self.keys().iter().find(|key| key.name == name).map(|key| key.shape),
         }
@@ -90,17 +93,19 @@ impl Key {
         Key { shape: Shape::InputFile, ..self }
     }
 
-    /// Rejects the key in tables of other types.
+    /// Allows the key only in tables whose `type` is one of `types`.
     pub(crate) const fn only_for(self, types: &'static [&'static str]) -> Key {
         Key { accepted_by: Some(types), ..self }
     }
 
-    /// Requires the key in tables of these types. Other types reject it, unless `only_for` follows.
+    /// Requires the key in tables whose `type` is one of `types`, and rejects it in all other
+    /// tables. To allow the key for further types, call `only_for` afterwards.
     pub(crate) const fn required_for(self, types: &'static [&'static str]) -> Key {
         Key { required_by: types, ..self.only_for(types) }
     }
 }
 
+/// Implements [`Setting`] with [`Shape::Value`] for each type.
 macro_rules! plain_settings {
     ($($type:ty),+) => { $(impl Setting for $type {})+ };
 }
@@ -112,6 +117,7 @@ impl Setting for Secret {
     const SHAPE: Shape = Shape::Secret;
 }
 
+/// Both keys of `[listener.tls]` are input files. Serde rejects any other key.
 impl Setting for ListenerTls {
     const SHAPE: Shape = Shape::Map(&Shape::InputFile);
 }
@@ -138,9 +144,10 @@ impl<T: Setting> Setting for BTreeMap<String, T> {
 /// Only the field and its type are required. The key defaults to the field's name, and the value to
 /// `Default::default()`. The rules are calls of the methods of [`Key`].
 ///
-/// A released struct cannot gain fields, because that would break struct literals. Its newer keys
-/// follow it as `struct Schema adds { … }`, which declares a private struct with all keys. The
-/// released struct is then a view of that one.
+/// A public struct cannot gain fields after its release, because that would break struct literals.
+/// Declare newer keys after the struct, as `struct Schema adds { … }`. This creates a private
+/// *schema* struct with both the old and the new keys. The public struct, which has only the old
+/// keys, is called the schema's *view*.
 macro_rules! settings {
     ($(#[$attribute:meta])* $vis:vis struct $name:ident { $(
         $(#[$key_attribute:meta])* pub $key:ident $(as $text:literal)?: $type:ty
@@ -188,8 +195,8 @@ macro_rules! settings {
         $crate::schema::settings! { pub(crate) struct $schema { $($keys)+ $($added)+ } }
         $crate::schema::settings! { $(#[$attribute])* pub struct $name { $($keys)+ } views $schema }
     };
-    // With `adds to url`, the newer keys are fields of `Connection`. The view keeps their values
-    // inside the `TargetUrl` in that field.
+    // With `adds to url`, the newer keys must be fields of `Connection`. Their values are stored
+    // inside the `TargetUrl` in the view's field `url`, so converting to the view loses nothing.
     ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
      struct $schema:ident adds to $url:ident {
         $($added:ident $(as $text:literal)?: $type:ty $(=> $rule:ident())?,)+
@@ -218,7 +225,8 @@ macro_rules! settings {
     };
 }
 
-/// Converts between a view and its schema, if it has one.
+/// Defines the conversions between a view and its schema (see [`settings!`]). Expands to nothing
+/// for a struct that has no separate schema.
 macro_rules! view_conversions {
     ($view:ident $keys:tt) => {};
     ($view:ident { $($key:ident)+ } $schema:ident) => {
@@ -235,7 +243,8 @@ macro_rules! view_conversions {
     };
 }
 
-/// Expands to its first argument, so that the second can be a fallback for an optional one.
+/// Expands to its first argument. In another macro, `first!($($optional,)? fallback)` is therefore
+/// `$optional` if that was given, and `fallback` otherwise.
 macro_rules! first {
     ($first:expr $(, $fallback:expr)?) => {
         $first
@@ -267,7 +276,7 @@ macro_rules! types {
     };
 }
 
-/// Calls each builder method whose key is set.
+/// For each `method(option)`, runs `builder = builder.method(value)` if `option` is `Some(value)`.
 macro_rules! set_if_some {
     ($builder:ident: $($method:ident($value:expr)),+ $(,)?) => {
         $(if let Some(value) = $value {
@@ -277,7 +286,9 @@ macro_rules! set_if_some {
 }
 pub(crate) use {first, set_if_some, settings, types, view_conversions};
 
-/// Checks that the table at `path` has a `kind`, all keys that it requires, and no key of another.
+/// Checks that the table at `path` has a `type` key, has every key that this type requires, and has
+/// no key that is only for other types. `kind` is the value of `type`, and `all_kinds` lists its
+/// valid values.
 ///
 /// `misplaced` formats the error for a key of another type, given the table's type and the types
 /// that accept the key.

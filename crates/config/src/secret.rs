@@ -74,7 +74,8 @@ impl Secret {
         }
     }
 
-    /// Resolves the secret for a component. A file is checked now, and read again when it changes.
+    /// Resolves the secret for a component. A file is checked now, and the component reads it again
+    /// when it changes. With [`Inputs::Skip`], this reads nothing and returns a placeholder.
     pub(super) fn credential(&self, inputs: Inputs) -> Result<secret::Credential, String> {
         if inputs == Inputs::Skip {
             return Ok(secret::Credential::text("-"));

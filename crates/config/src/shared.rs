@@ -1,5 +1,5 @@
-//! The sections that are not fields of [`Config`], because new fields would break programs that
-//! build a `Config` with a struct literal.
+//! The sections of [`SharedConfig`]. They are not fields of [`Config`], because new fields would
+//! break programs that build a `Config` with a struct literal.
 
 use super::error::KeyError;
 use super::schema::{Table, set_if_some, settings};
@@ -46,8 +46,8 @@ impl SharedConfig {
         self.apply_sections(|_| true)
     }
 
-    /// Like [`apply`](Self::apply), but skips each section that has its default values, which
-    /// leaves the application's own settings for it unchanged.
+    /// Like [`apply`](Self::apply), but skips each section that has only default values. Whatever
+    /// the application has set in code for a skipped section stays in effect.
     ///
     /// # Errors
     /// See [`apply`](Self::apply).
@@ -196,8 +196,8 @@ impl QueriesConfig {
     /// ```
     #[cfg(feature = "promql")]
     pub fn apply(&self) {
-        let (bytes, samples, time) = (self.max_bytes, self.max_samples, self.time_limit.0);
-        tachometer_query::Bounds { bytes, samples, time }.apply();
+        let time = self.time_limit.0;
+        tachometer_query::Bounds { bytes: self.max_bytes, samples: self.max_samples, time }.apply();
         let QueriesConfig { prometheus_2, experimental, .. } = *self;
         tachometer_query::Language { prometheus_2, experimental }.apply();
     }
@@ -246,8 +246,8 @@ settings! {
     /// The `[scrape]` section: what `/metrics` returns.
     #[non_exhaustive]
     pub struct ScrapeConfig {
-        /// For each label, the metrics whose counters and histograms are summed over it. An entry
-        /// is a metric name, or a prefix followed by `*`. See `ListenerBuilder::sum_over`.
+        /// Maps a label to the counters and histograms that are summed over that label. An entry is
+        /// a metric name, or a prefix followed by `*`. See `ListenerBuilder::sum_over`.
         pub sum_over: BTreeMap<String, Vec<String>>,
     }
 }
@@ -277,8 +277,8 @@ settings! {
     /// The `[peaks]` section: recent extremes of histograms and gauges. See [`Peaks`].
     #[non_exhaustive]
     pub struct PeaksConfig {
-        /// How long a peak is exported. If unset, the application's window applies, which is one
-        /// minute by default.
+        /// How long an extreme value is exported after it occurred. If unset, the application's
+        /// window applies, which is one minute by default.
         pub window: Option<Span>,
         /// The histograms that export their recent maximum, as names or prefixes followed by `*`.
         pub histograms: Vec<String>,

@@ -8,9 +8,10 @@ use serde::{Deserialize, Deserializer};
 /// # Errors
 /// Returns an error if `text` is not a valid size, or if its unit is ambiguous, as in `256M`.
 pub fn parse_size(text: &str) -> Result<u64, String> {
-    // Each error message starts with "invalid ", so that `redact_value` hides a possible secret.
+    // The error messages quote `text`, which could be a misplaced secret. They must start with
+    // "invalid ", because `error::redact_value` removes the value only from such messages.
     let text = text.trim();
-    // Reject a unit prefix without `B` or `iB`, which could be either decimal or binary.
+    // Reject a size such as `256M`, which could mean either `256MB` or `256MiB`.
     if text.ends_with(|unit: char| "kmgtpe".contains(unit.to_ascii_lowercase()))
         && ::parse_size::parse_size(text).is_ok()
     {

@@ -15,6 +15,7 @@ use tachometer_source::{
     PollSettings, SampleKind, Source, Sources, SourcesBuilder,
 };
 
+/// The source types that send HTTP requests.
 const OVER_HTTP: &[&str] = &["page", "json"];
 
 settings! {
@@ -123,6 +124,7 @@ pub enum SourceMetricType {
 }
 
 impl SourceConfig {
+    /// Returns the connection keys. Those without a field here are stored in the URL.
     fn connection(&self) -> Connection {
         let SourceConfig { url, headers, user, password, bearer_token, ca_file, .. } = self.clone();
         Connection { headers, user, password, bearer_token, ca_file, ..Connection::stored_in(&url) }
@@ -156,6 +158,7 @@ impl SourceConfig {
     }
 }
 
+/// Attributes an error of the source `name` to the key that caused it.
 fn attribute_error(name: &str, error: Error) -> KeyError {
     let renamed = [("mapping", "metrics"), ("header", "headers")];
     KeyError::for_setting(&["sources", name], error, &renamed)
@@ -197,6 +200,7 @@ impl SourceConfig {
         self.labels.iter().fold(settings, |settings, (name, value)| settings.label(name, value))
     }
 
+    /// Creates the source. With [`Inputs::Skip`], this reads no secrets or certificate files.
     fn instantiate(&self, name: &str, inputs: Inputs) -> Result<Box<dyn Source>, KeyError> {
         let invalid = |error| attribute_error(name, error);
         let path = ["sources", name];

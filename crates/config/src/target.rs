@@ -14,6 +14,7 @@ use tachometer_support::limits::{
     DEFAULT_PUSH_TIME_LIMIT,
 };
 
+/// The target types that send HTTP requests.
 const OVER_HTTP: &[&str] = &[
     "http",
     "pushgateway",
@@ -25,6 +26,7 @@ const OVER_HTTP: &[&str] = &[
     "influx",
     "influx2",
 ];
+/// The target types that accept the key `gzip`.
 const WITH_GZIP: &[&str] = &[
     "http",
     "pushgateway",
@@ -35,10 +37,12 @@ const WITH_GZIP: &[&str] = &[
     "influx",
     "influx2",
 ];
-/// The URL of an OTLP receiver can come from the environment.
+/// The target types that require the key `url`. The OTLP types are not listed, because their URL
+/// can come from the environment.
 const NEEDS_URL: &[&str] =
     &["http", "pushgateway", "victoria-metrics", "remote-write", "influx", "influx2"];
 const OTLP: &[&str] = &["otlp", "otlp-json", "otlp-grpc"];
+/// The target types that can send native histograms.
 const NATIVE_HISTOGRAMS: &[&str] = &["otlp", "otlp-json", "otlp-grpc", "remote-write"];
 
 settings! {
@@ -200,6 +204,7 @@ pub enum TargetVersion {
 }
 
 impl TargetConfig {
+    /// Returns the connection keys. `proxy` has no field here, and is stored in the URL.
     pub(super) fn connection(&self) -> Connection {
         let target = self.clone();
         Connection {
@@ -218,8 +223,8 @@ impl TargetConfig {
     pub(super) fn check(&self, name: &str, inputs: Inputs) -> Result<(), KeyError> {
         let path = ["targets", name];
         let kind = self.kind.map(TargetType::name);
-        check_type(self, &path, kind, TargetType::NAMES, |kind, others| {
-            format!("{kind} targets do not have this key; it is for {others}")
+        check_type(self, &path, kind, TargetType::NAMES, |kind, accepted_by| {
+            format!("{kind} targets do not have this key; it is for {accepted_by}")
         })?;
         self.connection().check(&path)?;
         #[cfg(feature = "push")]

@@ -30,11 +30,12 @@ fn collect_keys(shape: Shape, value: &Value, path: &[&str], paths: &mut BTreeSet
         || is_redacted(value)
         || value.as_array().is_some_and(|all| all.iter().any(is_redacted))
     {
-        let is_known = may_hold_secret(path[0]) && path[1..].iter().any(|key| may_hold_secret(key));
-        assert!(is_known && matches!(shape, Shape::Secret), "{path:?}");
+        let is_recognized =
+            may_hold_secret(path[0]) && path[1..].iter().any(|key| may_hold_secret(key));
+        assert!(is_recognized && matches!(shape, Shape::Secret), "{path:?}");
     }
     let (Value::Object(table), Shape::Table(_) | Shape::Map(_)) = (value, shape) else { return };
-    // The schema treats these two structs as maps.
+    // `[alerts]` and `[listener.tls]` have fixed keys, although their shape is `Shape::Map`.
     let has_fixed_keys =
         matches!(shape, Shape::Table(_)) || matches!(path, ["alerts"] | [_, "tls"]);
     for (key, value) in table {
@@ -64,7 +65,7 @@ fn the_example_has_every_key_and_no_other() {
     let text = uncommented_example();
     let mut example_keys = BTreeSet::new();
     collect_keys(Schema::SHAPE, &toml::from_str(&text).unwrap(), &[], &mut example_keys);
-    // Unlike TOML, JSON also has the keys that are not set.
+    // Find all keys by serializing to JSON, which, unlike TOML, includes the keys that are not set.
     let mut schema: Schema = toml::from_str(&text).unwrap();
     schema.listener.bearer_tokens.push(Secret::text("hunter2"));
     let mut all_keys = BTreeSet::new();
@@ -90,10 +91,10 @@ fn the_example_has_every_default() {
     let text = uncommented_example();
     let example = toml::from_str::<Schema>(&text).unwrap().into_views().0;
     let to_table = |config: &Config| toml::Table::try_from(config).unwrap();
-    let (mut example_recording, recording) =
-        (example.recording.clone(), Config::default().recording);
+    let mut example_recording = example.recording.clone();
+    // The entries of `precision` are illustrations, and not defaults.
     example_recording.precision.clear();
-    assert_eq!(example_recording, recording);
+    assert_eq!(example_recording, Config::default().recording);
     assert_eq!(example.process.max_shards, Some(tachometer_engine::limits::MAX_SHARDS));
     assert_eq!(example.process.arena_bytes, Some(tachometer_engine::limits::ARENA_BYTES));
     let default_target = toml::Table::try_from(TargetConfig::default()).unwrap();

@@ -22,7 +22,8 @@ impl TargetUrl {
         TargetUrl { text: text.into(), connection: Box::default() }
     }
 
-    /// Returns only the scheme, host and port, because the path of a webhook can also be secret.
+    /// Returns only the scheme, host and port. Use this where the path can also be secret, as in a
+    /// webhook's URL.
     pub(super) fn origin(&self) -> String {
         let shown = self.to_string();
         let origin = shown.split('/').take(3).collect::<Vec<_>>().join("/");
@@ -45,8 +46,9 @@ impl fmt::Display for TargetUrl {
             _ => return f.write_str("********"),
         };
         let authority = rest.split('/').next().unwrap_or_default();
-        // An unescaped `/`, `?` or `#` in a password ends the authority before the last `@`. That
-        // `@` could also belong to the path or query, so the text after it is not shown either.
+        // A password with an unescaped `/`, `?` or `#` extends beyond what was parsed as the
+        // authority, as in `http://me:pass/word@host`. The `@` could instead belong to the path or
+        // to a secret query, so the text after it is not safe either. Show only the scheme.
         let after_authority = &self.text[scheme.len() + "://".len() + authority.len()..];
         if after_authority.contains('@') && may_hold_credentials(authority) {
             return write!(f, "{scheme}://********");

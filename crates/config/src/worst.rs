@@ -8,26 +8,28 @@ use tachometer_engine::runtime::{DEFAULT_WORST_HANDOVER, DEFAULT_WORST_HOLD, con
 use tachometer_engine::{Combine, Error, Worst};
 
 settings! {
-    /// The `[worst]` section: exports only the worst values of a label, and a remainder. See
-    /// [`Worst`].
+    /// The `[worst]` section: exports separate series only for the worst values of a label, and
+    /// combines the series of all other values into a *remainder*. See [`Worst`].
     #[non_exhaustive]
     pub struct WorstConfig {
-        /// The label. Without one, every series is exported.
+        /// The label whose values are ranked. If unset, every series is exported.
         pub label: Option<String>,
-        /// The number of its values to export.
+        /// The number of label values to export separately.
         pub count: usize = 10,
-        /// The metrics to apply this to, as names or prefixes followed by `*`. If it is empty, all
-        /// metrics with the label except tachometer's own.
+        /// The affected metrics, as names or prefixes followed by `*`. An empty list selects all
+        /// metrics that have the label, except tachometer's own.
         pub metrics: Vec<String>,
-        /// The metric to rank by. The default is the one that a bundle declares.
+        /// The metric to rank by. The default is the ranking metric that a registered bundle
+        /// declares, such as Raft's commit latency.
         pub by: Option<String>,
         /// Whether the lowest value of `by` is the worst.
         pub lowest: bool,
-        /// Whether values with a pending or firing alert come first.
+        /// Whether label values with a pending or firing alert rank as the worst.
         pub alerts_first: bool = true,
-        /// How long a selected value keeps its worst rank.
+        /// How long a selected label value keeps the worst rank that it has reached.
         pub hold: Span = Span(DEFAULT_WORST_HOLD),
-        /// How long a value's counters stay unchanged after it enters or leaves the selection.
+        /// How long the exported counters of a label value stay unchanged after that value enters
+        /// or leaves the selection. See [`Worst::handover`].
         pub handover: Span = Span(DEFAULT_WORST_HANDOVER),
         /// How gauges are combined in the remainder, by name or prefix: `sum`, `max`, `min` or
         /// `omit`.
@@ -45,6 +47,7 @@ impl WorstConfig {
         self.to_worst().map(configure_worst)
     }
 
+    /// Validates this section and converts it. Returns `None` if no label is set.
     pub(super) fn to_worst(&self) -> Result<Option<Worst>, Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         let Some(label) = &self.label else {

@@ -31,7 +31,8 @@ const PANEL_HEIGHT: usize = 8;
 pub struct Dashboard {
     title: String,
     pub(super) name: Name,
-    /// The selector whose labels provide the values of the variables.
+    /// A PromQL selector. The labels of its series provide the values of the `instance` and `group`
+    /// variables.
     subject: String,
     rows: Vec<Row>,
 }
@@ -50,8 +51,8 @@ impl Dashboard {
         Dashboard { name: Name::new(&title), title, subject: "up".to_owned(), rows: Vec::new() }
     }
 
-    /// Creates a dashboard for one bundle, with an overview row of its headline panels, followed by
-    /// a row for each section.
+    /// Creates a dashboard for one bundle. An overview row has the panels that the bundle marks as
+    /// headlines, and each section of the bundle gets a row with its remaining panels.
     pub fn of_bundle(bundle: &Bundle) -> Dashboard {
         Dashboard::from_sections(bundle.title(), &[(bundle, &[])])
     }
@@ -83,15 +84,15 @@ impl Dashboard {
                 }
             }
         }
-        // The variables take their values from the labels of one series: the first in the first
-        // bundle that is not derived from an expression.
+        // The variables take their values from the labels of one metric. Use the first bundle's
+        // first metric that is recorded directly, and not derived from an expression.
         if let Some((bundle, _)) = parts.first()
             && let Some(series) = bundle.series().iter().find(|it| it.expression().is_none())
         {
             let name = series.full_name();
             dashboard.subject = match series.kind() {
                 // Prometheus stores a native histogram under its own name, and a classic one as
-                // series with suffixes such as `_count`.
+                // series with suffixes such as `_count`. Match both forms.
                 Kind::Histogram | Kind::FloatHistogram => {
                     format!(r#"{{__name__=~"{name}|{name}_count"}}"#)
                 }
@@ -156,9 +157,9 @@ impl Dashboard {
 
     /// Returns the dashboard as JSON, for import or provisioning in Grafana.
     pub fn to_json(&self) -> Value {
-        // `id` is the last panel ID used, and `y` is the top of the next row. A row's header has
-        // its own ID and is one unit high.
-        let (mut panels, mut id, mut y) = (Vec::new(), 0, 0);
+        // `y` is the top of the next row. A row's header is one unit high. It takes the ID
+        // `last_id + 1`, and the row's panels take the following IDs.
+        let (mut panels, mut last_id, mut y) = (Vec::new(), 0, 0);
         let columns = GRID_WIDTH / PANEL_WIDTH;
         for row in &self.rows {
             let expanded: Vec<_> = row.panels.iter().flat_map(panel::expand).collect();
@@ -167,17 +168,17 @@ impl Dashboard {
                 let left = index % columns * PANEL_WIDTH;
                 let top = y + 1 + index / columns * PANEL_HEIGHT;
                 let position = json!({"x": left, "y": top, "w": PANEL_WIDTH, "h": PANEL_HEIGHT});
-                row_panels.push(panel.to_json(id + 2 + index, position));
+                row_panels.push(panel.to_json(last_id + 2 + index, position));
             }
             // Grafana nests the panels of a collapsed row, and lists those of an open row after it.
             let (nested, following) =
                 if row.is_open { (Vec::new(), row_panels) } else { (row_panels, Vec::new()) };
             panels.push(json!({
-                "id": id + 1, "type": "row", "title": row.title, "collapsed": !row.is_open,
+                "id": last_id + 1, "type": "row", "title": row.title, "collapsed": !row.is_open,
                 "gridPos": {"x": 0, "y": y, "w": GRID_WIDTH, "h": 1}, "panels": nested,
             }));
             panels.extend(following);
-            id += 1 + expanded.len();
+            last_id += 1 + expanded.len();
             y += 1 + expanded.len().div_ceil(columns) * PANEL_HEIGHT;
         }
         json!({
@@ -186,6 +187,7 @@ impl Dashboard {
             "tags": ["tachometer"],
             "schemaVersion": SCHEMA_VERSION,
             "editable": true,
+            // 1 shares the crosshair between all panels.
             "graphTooltip": 1,
             "refresh": "5s",
             "time": {"from": "now-15m", "to": "now"},
@@ -207,6 +209,7 @@ impl Dashboard {
                 "current": {"selected": true, "text": ["All"], "value": ["$__all"]},
             })
         };
+        // `refresh` 1 reloads the list of data sources when the dashboard is loaded.
         json!([
             {"type": "datasource", "name": "datasource", "label": "Data source", "query": "prometheus", "refresh": 1},
             variable("instance"),

@@ -9,15 +9,18 @@ use tachometer_engine::declare::scan::{is_of_name, quoted};
 /// Keywords followed by label names in parentheses.
 const LABEL_LIST_KEYWORDS: [&str; 6] =
     ["by", "without", "on", "ignoring", "group_left", "group_right"];
-/// Other keywords, which are not metric names.
+/// The other words that look like metric names but are part of PromQL's syntax.
 const OTHER_KEYWORDS: [&str; 10] =
     ["and", "or", "unless", "bool", "offset", "atan2", "nan", "inf", "start", "end"];
 
 /// Returns the PromQL `expression` with `matchers` (`a="b",c="d"`) added to each selector.
 pub fn filtered(expression: &str, matchers: &str) -> String {
+    // The extra capacity is a rough allowance for the added matchers.
     let mut out = String::with_capacity(expression.len() + 64);
     let mut rest = expression;
     while let Some(first) = rest.chars().next() {
+        // Find the length of the next token. `quoted` returns the length of a string literal, and
+        // `is_of_name` accepts the characters of a metric name.
         let end = match first {
             '"' | '\'' | '`' => quoted(rest),
             '[' => rest.find(']').map_or(rest.len(), |at| at + 1),
@@ -39,8 +42,8 @@ pub fn filtered(expression: &str, matchers: &str) -> String {
     out
 }
 
-/// Writes an identifier with the label list or matchers that follow it, and returns the remaining
-/// input.
+/// Writes the identifier `token` to `out`, with any label list or braces that follow it in `rest`.
+/// Adds `matchers` if the identifier is a metric name. Returns the remaining input.
 fn write_identifier<'a>(out: &mut String, token: &str, rest: &'a str, matchers: &str) -> &'a str {
     *out += token;
     let lowercase = token.to_ascii_lowercase();
@@ -52,7 +55,8 @@ fn write_identifier<'a>(out: &mut String, token: &str, rest: &'a str, matchers: 
         return &rest[end..];
     }
     let next_word = next.split(|c| !is_of_name(c)).next().unwrap_or_default();
-    // An aggregation may put its label list before the parentheses, as in `sum by (x) (…)`.
+    // A function or an aggregation is not a metric name. It is followed by `(`, or by a label list,
+    // as in `sum by (x) (…)`.
     let is_aggregator = ["by", "without"].iter().any(|word| next_word.eq_ignore_ascii_case(word));
     if OTHER_KEYWORDS.contains(&lowercase.as_str()) || next.starts_with('(') || is_aggregator {
         return rest;

@@ -1,4 +1,5 @@
-//! Generates dashboards, rule files and a scrape configuration from tachometer's bundles.
+//! Generates dashboards, rule files and a scrape configuration from tachometer's bundles. A bundle
+//! is a set of metrics that is declared together with its panels and alerts.
 //!
 //! Applications use this crate through `tachometer::generate`, whose documentation gives an
 //! overview. That module does not re-export [`filtered`], which is for `tacho top`.
@@ -36,13 +37,13 @@ use tachometer_rules::recipes::RecipeError;
 pub fn rules<'a>(
     bundles: impl IntoIterator<Item = &'a Bundle>,
 ) -> Result<Vec<RuleFile>, RecipeError> {
-    let (mut files, mut taken) = (Vec::new(), HashSet::new());
+    let (mut files, mut taken_stems) = (Vec::new(), HashSet::new());
     for bundle in bundles {
         let mut name = Name::new(bundle.title());
-        name.skip_taken(&taken);
+        name.skip_taken(&taken_stems);
         let file = RuleFile::of_bundles(&format!("{}.yml", name.file_stem()), [bundle])?;
         if !file.groups().is_empty() {
-            taken.insert(name.file_stem());
+            taken_stems.insert(name.file_stem());
             files.push(file);
         }
     }

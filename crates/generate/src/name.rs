@@ -19,7 +19,8 @@ const HASH_SUFFIX_LEN: usize = 17;
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Name {
     title: String,
-    /// The number of candidate names that were already taken.
+    /// The number of candidate names that were already taken. It is part of the hash, so each
+    /// attempt yields a different name.
     attempt: usize,
 }
 
@@ -28,8 +29,8 @@ impl Name {
         Name { title: title.to_owned(), attempt: 0 }
     }
 
-    /// Changes the name until its file name is not in `taken`. Names with different file names
-    /// also have different uids.
+    /// Changes the name until its [file stem](Self::file_stem) is not in `taken`. This also makes
+    /// the uid unique, because names with different file stems have different uids.
     pub(crate) fn skip_taken(&mut self, taken: &HashSet<String>) {
         while taken.contains(&self.file_stem()) {
             self.attempt += 1;

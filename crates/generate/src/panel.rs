@@ -17,7 +17,7 @@ const STATE_COLORS: [&str; 8] =
 #[derive(Debug)]
 pub(super) struct GrafanaPanel<'a> {
     panel: &'a Panel,
-    /// The histogram to display, if this panel is a heat map.
+    /// The name of the histogram to display, if this panel is a heat map.
     heatmap_histogram: Option<&'a str>,
 }
 
@@ -71,8 +71,8 @@ impl GrafanaPanel<'_> {
             })
         };
         if let Some(histogram) = self.heatmap_histogram {
-            // A heat map cannot mix classic and native histograms, so `on ()` drops the classic
-            // buckets if there is a native histogram.
+            // A heat map cannot mix classic and native histograms. With `or on ()`, the query
+            // returns the classic buckets only if there is no native histogram.
             let query = format!(
                 "sum(increase({histogram}[{RATE_WINDOW}])) \
                      or on () sum by (le) (increase({histogram}_bucket[{RATE_WINDOW}]))"
@@ -125,6 +125,7 @@ fn unit_id(unit: PanelUnit) -> &'static str {
         PanelUnit::Seconds => "s",
         PanelUnit::Bytes => "bytes",
         PanelUnit::BytesPerSecond => "binBps",
+        // The remaining unit is `Ratio`, a fraction from 0 to 1.
         _ => "percentunit",
     }
 }
@@ -137,8 +138,9 @@ fn color(severity: Severity) -> &'static str {
     }
 }
 
-/// Returns Grafana's threshold steps: an alert's color beyond its bound, and green between the
-/// bounds. Each step applies from its value upwards.
+/// Returns Grafana's threshold steps, which color the values beyond each alert's bound by the
+/// alert's severity, and all other values green. Each step applies from its value upwards, and the
+/// first step has no value.
 fn steps(thresholds: &[Threshold]) -> Vec<Value> {
     let mut sorted: Vec<&Threshold> = thresholds.iter().collect();
     sorted.sort_by(|a, b| a.bound.value().total_cmp(&b.bound.value()));
@@ -192,6 +194,7 @@ fn heatmap_options(panel: &Panel) -> Value {
             "steps": 64, "reverse": false,
         },
         "exemplars": {"color": "rgba(255,0,255,0.7)"},
+        // Hide the cells that have no observations.
         "filterValues": {"le": 1e-9},
         "legend": {"show": true},
         "rowsFrame": {"layout": "auto"},

@@ -74,8 +74,9 @@ impl Scrape {
     ///
     /// # Errors
     ///
-    /// Returns an error if a target is not of the form `host:port`, if a name is empty or contains
-    /// a control character such as a line break, or if the interval is shorter than a millisecond.
+    /// Returns an error if a target is not of the form `host:port`, or if the interval is shorter
+    /// than a millisecond. It is also an error if the job, a target or the path of a rule file is
+    /// empty or contains a control character, such as a line break.
     pub fn to_yaml(&self) -> Result<String, ScrapeError> {
         let interval = match self.interval.as_millis() {
             0 => Err("must be at least 1ms".to_owned()),
@@ -101,6 +102,7 @@ impl Scrape {
     }
 }
 
+/// Checks that `target` has the form `host:port`, and formats it as a YAML string.
 fn quote_target(target: &str) -> Result<String, ScrapeError> {
     let is_valid = target.rsplit_once(':').is_some_and(|(host, port)| {
         !host.is_empty() && !host.contains(['/', ' ', '@']) && port.parse::<u16>().is_ok()

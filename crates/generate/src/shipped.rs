@@ -45,7 +45,8 @@ const DASHBOARDS: &[(&str, &[BundleSections])] = &[
 /// assert_eq!(titles, ["Consensus", "Network", "Storage", "System", "Event store", "Nodes", "Fleet"]);
 /// ```
 pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
-    // An application's bundle may have the same name as one in the catalogue.
+    // An application's bundle may have the same name as a built-in bundle in the catalogue, so
+    // compare the titles too.
     let catalogue = tachometer_catalogue::declarations();
     let (built_in, custom): (Vec<&Bundle>, Vec<&Bundle>) = bundles.iter().partition(|bundle| {
         catalogue.iter().any(|it| it.name() == bundle.name() && it.title() == bundle.title())
@@ -74,6 +75,8 @@ pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
 }
 
 /// Builds the fleet dashboard: targets, firing alerts, and the main consensus metrics by instance.
+///
+/// `$window` in a query is a placeholder, which is replaced by Grafana's rate interval.
 fn fleet_dashboard(built_in: &[&Bundle]) -> Dashboard {
     let find = |name: &str| built_in.iter().find(|bundle| bundle.name() == name);
     let mut overview = vec![

@@ -11,7 +11,8 @@ use tachometer_engine::limits::MAX_LABELS;
 use tachometer_rules::{Alert, AlertState, Group, Rule, Rules};
 use tachometer_support::limits::{MAX_HEALTH_COMPONENTS, MAX_HEALTH_ISSUES, MAX_HEALTH_NAME_BYTES};
 
-/// The time at which each failing rule began to fail, keyed by file, group and index in the group.
+/// The time at which each failing rule began to fail, in Unix milliseconds. The key is the rule's
+/// file name, its group name, and its index in the group.
 pub(super) type FailingSince = HashMap<(String, String, usize), i64>;
 
 /// An alert or a failing rule, which becomes an [`Issue`] if it fits in the report.
@@ -35,6 +36,8 @@ enum Kind<'a> {
 /// The candidates of one component.
 #[derive(Default)]
 struct Candidates<'a> {
+    /// The candidates that affect the component's state: firing alerts that are neither silenced
+    /// nor informational, and failing rules.
     issues: Vec<Candidate<'a>>,
     pending: Vec<Candidate<'a>>,
     silenced: Vec<Candidate<'a>>,
@@ -50,29 +53,30 @@ struct Components<'a, 'b> {
     declared: &'a BTreeSet<String>,
     found: BTreeMap<&'b str, Candidates<'b>>,
     /// The number of components in `found` that are neither declared nor `other`.
-    undeclared: usize,
+    undeclared_count: usize,
 }
 
 impl<'b> Components<'_, 'b> {
     /// Returns the candidates of the component `name`, and whether that component fits within the
-    /// limits. If it does not, the candidates are those of the `other` component.
+    /// limits on the number of components and the length of a name. If it does not fit, or if
+    /// `name` is `None`, this returns the candidates of the component named `other`.
     fn get_or_insert(&mut self, name: Option<&'b str>) -> (&mut Candidates<'b>, bool) {
         let name = name.unwrap_or(OTHER);
         let exists = self.found.contains_key(name) || self.declared.contains(name);
-        // One slot is reserved for `other`.
-        let has_capacity = self.declared.len() + self.undeclared + 1 < MAX_HEALTH_COMPONENTS;
+        // One place within the limit is reserved for `other`.
+        let has_capacity = self.declared.len() + self.undeclared_count + 1 < MAX_HEALTH_COMPONENTS;
         let fits = exists || name == OTHER || (has_capacity && name.len() <= MAX_HEALTH_NAME_BYTES);
         let name = if fits { name } else { OTHER };
         if !exists && fits && name != OTHER {
-            self.undeclared += 1;
+            self.undeclared_count += 1;
         }
         (self.found.entry(name).or_default(), fits)
     }
 }
 
 /// Summarizes the state of `rules` at `now_ms`. `elapsed` is the same time on the monotonic clock.
-/// `declared` has the components that appear in every report. On return, `failing` holds only the
-/// rules that failed in this evaluation.
+/// `declared` has the components that appear in every report. `failing` holds the rules that failed
+/// in the previous evaluation, and is updated to hold those that failed in this one.
 pub(super) fn summarize(
     rules: &Rules,
     now_ms: i64,
@@ -83,7 +87,7 @@ pub(super) fn summarize(
     let mut summary = RuleSummary { elapsed, ..RuleSummary::default() };
     let counts = &mut summary.counts;
     counts.evaluated_at_ms = now_ms;
-    let mut components = Components { declared, found: BTreeMap::new(), undeclared: 0 };
+    let mut components = Components { declared, found: BTreeMap::new(), undeclared_count: 0 };
     let mut still_failing = FailingSince::new();
     let has_silences = rules.silences().next().is_some();
     let mut position = 0;
@@ -92,7 +96,8 @@ pub(super) fn summarize(
     for (group_state, (file, group, statuses)) in groups {
         let states = group_state.rules.iter().zip(statuses);
         for (index, (rule, (rule_state, status))) in group.rules().iter().zip(states).enumerate() {
-            // A component whose name is a template is only discovered through its alerts.
+            // List the rule's component even if it has no alerts. This is impossible if the label
+            // is a template (`{{ … }}`), so such a component is only listed through its alerts.
             let component_label = rule.labels().find(|(name, _)| *name == "component");
             if let Some((_, name)) = component_label.filter(|(_, name)| !name.contains("{{")) {
                 let (component, _) =
@@ -122,7 +127,8 @@ pub(super) fn summarize(
                 let state = severity_state.unwrap_or(HealthState::Warning);
                 let is_silenced = || has_silences && rules.is_silenced(alert, now_ms);
                 let (list, count) = match alert.state {
-                    // The rules keep resolved alerts for a while, so their component stays listed.
+                    // A resolved alert is not an issue. Its component was inserted above, and so
+                    // stays listed for as long as the rules keep the alert.
                     AlertState::Inactive | AlertState::Resolved => continue,
                     AlertState::Pending => (&mut component.pending, &mut counts.pending),
                     AlertState::Firing if is_silenced() => {

@@ -41,8 +41,8 @@ impl HealthBuilder {
         }
     }
 
-    /// Adds a component that appears in every report, even if no rule or check refers to it. If
-    /// none does, the component is reported as [unknown](crate::ComponentReport::no_data).
+    /// Adds a component that appears in every report. If no rule or check refers to the component,
+    /// it is reported as [unknown](crate::ComponentReport::no_data).
     pub fn component(mut self, name: impl Into<String>) -> HealthBuilder {
         self.components.insert(name.into());
         self
@@ -52,8 +52,9 @@ impl HealthBuilder {
     /// after each call returns.
     ///
     /// Each check runs on its own thread, so it may block without delaying recording or other
-    /// checks. If it does not return within `time_limit`, the component is failing until a result
-    /// arrives in time; late results are discarded. A panic also makes the component failing.
+    /// checks. If a call does not return within `time_limit`, its result is discarded, and the
+    /// component is failing until a later call returns in time. A panic also makes the component
+    /// failing.
     ///
     /// If the engine has a manual clock, checks have no threads; see [`Health::run_checks`].
     pub fn check(
@@ -79,8 +80,8 @@ impl HealthBuilder {
         /// detected after the first evaluation, using the engine's interval.
         rules_every(interval: Duration) => rules_every;
         /// Sets the state at or above which `/health` returns 503. Defaults to
-        /// [`Critical`](HealthState::Critical). With [`Healthy`](HealthState::Healthy), it always
-        /// returns 503.
+        /// [`Critical`](HealthState::Critical). With [`Healthy`](HealthState::Healthy), `/health`
+        /// always returns 503.
         unhealthy_from(state: HealthState) => unhealthy_from;
         /// Sets the state at or above which the node is not ready. Defaults to
         /// [`Failing`](HealthState::Failing). Problems with monitoring itself, such as dropped
@@ -124,15 +125,17 @@ impl HealthBuilder {
             failing: Mutex::default(),
         });
         let mut callers = Vec::new();
-        // Each check has its own thread, so that a hung check cannot delay the others.
+        // Each check has its own thread, so that a hung check cannot delay the others. A `Caller`
+        // is a thread that calls `run` repeatedly, and waits for the returned delay in between.
+        // With a manual clock, `self.calls` is empty by now, so no thread is started.
         for (index, mut call) in self.calls.into_iter().enumerate() {
             let (shared, interval) = (shared.clone(), intervals[index]);
             let run = move || {
                 shared.run_check(index, &mut call);
                 Some(interval)
             };
-            let attempt = "start a health check thread";
-            callers.push(Caller::start("tachometer-check", attempt, run)?);
+            let operation = "start a health check thread";
+            callers.push(Caller::start("tachometer-check", operation, run)?);
         }
         if shared.metrics.is_some() {
             add_weak_collector(engine.registry(), &shared, Shared::publish_metrics);
@@ -153,10 +156,10 @@ impl HealthBuilder {
                 return invalid(setting, reason);
             }
         }
-        let mut seen = BTreeSet::new();
+        let mut used_names = BTreeSet::new();
         for check in &self.checks {
             let (component, name) = (&check.component, &check.report.name);
-            if !seen.insert((component, name)) {
+            if !used_names.insert((component, name)) {
                 let reason =
                     format!("the name {name:?} is used twice for the component {component:?}");
                 return invalid("check", reason);

@@ -1,5 +1,5 @@
-//! The application's health checks: running one, recording its result and detecting timeouts. The
-//! caller supplies the time.
+//! Runs the application's health checks, records their results and detects timeouts. This module
+//! reads no clock: the caller passes in the current time.
 
 use super::metrics::CheckMetrics;
 use super::report::{CheckReport, HealthState, Issue, Threshold, truncate_text};
@@ -127,6 +127,7 @@ impl Check {
         Check { component, interval, timeout, running: None, report, metrics: None }
     }
 
+    /// Records that a call of the check starts.
     pub(super) fn begin(&mut self, now: Moment) {
         self.running = Some(RunningCall { started: now, timed_out: false });
         self.report.runs += 1;
@@ -204,11 +205,16 @@ pub(super) fn unix_ms(at: Moment) -> i64 {
 mod tests {
     use super::*;
 
+    /// The value of the `panicked` argument for a check that returned normally.
+    const NO_PANIC: bool = false;
+
+    /// Returns a check with an interval of one second and a timeout of two seconds.
     fn check() -> Check {
         let second = Duration::from_secs(1);
         Check::new("storage".to_owned(), "disk".to_owned(), second, 2 * second)
     }
 
+    /// Returns the moment `seconds` after the test's start, which is at Unix time 1,000 s.
     fn at(seconds: u64) -> Moment {
         let elapsed = Duration::from_secs(seconds);
         Moment { unix: Duration::from_secs(1_000) + elapsed, elapsed }
@@ -218,7 +224,7 @@ mod tests {
     fn hung_check_is_failing_until_it_returns_in_time() {
         let mut check = check();
         check.begin(at(0));
-        check.finish(at(1), CheckOutcome::healthy(), false);
+        check.finish(at(1), CheckOutcome::healthy(), NO_PANIC);
         check.begin(at(10));
         assert!(!check.poll_timeout(at(12)), "the timeout has not been exceeded yet");
         assert!(
@@ -231,17 +237,17 @@ mod tests {
             ("the check has not returned for more than 2s", 1_010_000)
         );
         assert_eq!(check.report.answered_at_ms, Some(1_001_000), "from the previous call");
-        check.finish(at(15), CheckOutcome::healthy(), false);
+        check.finish(at(15), CheckOutcome::healthy(), NO_PANIC);
         assert_eq!(check.report.took, Some(Duration::from_secs(5)));
         let issue = check.issue().unwrap();
         assert_eq!(issue.what, "the check took 5s, which exceeds its timeout of 2s");
         assert_eq!((issue.since_ms, check.report.timeouts), (1_010_000, 1), "counted once");
         check.begin(at(20));
         // The timeout is also detected if it was never polled for.
-        check.finish(at(23), CheckOutcome::healthy(), false);
+        check.finish(at(23), CheckOutcome::healthy(), NO_PANIC);
         assert_eq!(check.report.timeouts, 2);
         check.begin(at(30));
-        check.finish(at(32), CheckOutcome::healthy(), false);
+        check.finish(at(32), CheckOutcome::healthy(), NO_PANIC);
         assert_eq!((check.issue(), check.report.timeouts, check.report.runs), (None, 2, 4));
     }
 }

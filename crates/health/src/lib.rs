@@ -1,10 +1,9 @@
 //! Derives the health of a node's components for tachometer.
 //!
 //! Applications use this crate through `tachometer::health`, whose documentation gives an overview.
-//! That module does not re-export the following items.
 //!
-//! [`probe`] is for the HTTP listener and `tacho open`, and [`own_declarations`] for the metrics
-//! reference.
+//! That module omits two items. [`probe`] is for the HTTP listener and `tacho open`, and
+//! [`own_declarations`] is for generating the reference documentation of the metrics.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -35,9 +34,10 @@ use tachometer_net::caller::Caller;
 #[cfg(feature = "rules")]
 use tachometer_rules::{Evaluation, RuleObserver, Rules};
 
-/// The component that covers the engine itself and the rules that fail to evaluate.
+/// The name of the component that covers the engine itself and the rules that fail to evaluate.
 const METRICS: &str = "metrics";
-/// The component of alerts that have no `component` label.
+/// The name of the component for alerts that have no `component` label, or whose component would
+/// exceed the limits.
 const OTHER: &str = "other";
 
 /// Tracks the health of a node. See the documentation of `tachometer::health`.
@@ -66,7 +66,8 @@ impl Health {
 
     /// Returns the current state of the worst component.
     pub fn status(&self) -> HealthState {
-        self.shared.summary().0.status
+        let (summary, _) = self.shared.summary();
+        summary.status
     }
 
     /// Runs all checks in sequence on the calling thread.
@@ -86,7 +87,9 @@ impl Health {
     /// The result is the same as that of [`HealthReport::to_json`], but parts that have not changed
     /// since the last request are not serialized again.
     pub fn to_json(&self) -> String {
-        self.shared.report_with_json(true).1
+        let with_details = true;
+        let (_, json) = self.shared.report_with_json(with_details);
+        json
     }
 }
 

@@ -53,8 +53,8 @@ pub fn own_declarations() -> Vec<Bundle> {
 #[derive(Debug)]
 pub(super) struct HealthMetrics {
     report: ReportMetrics,
-    /// The state gauge of each current component. A series expires some time after its handle is
-    /// dropped.
+    /// The state gauge of each component in the last report. Holding a gauge keeps its series
+    /// alive, so the series of a component that has disappeared expires some time later.
     states: Mutex<BTreeMap<String, Gauge>>,
 }
 
@@ -79,6 +79,7 @@ impl HealthMetrics {
     pub(super) fn publish(&self, prepared: &PreparedReport) {
         let metrics = &self.report;
         let mut states = self.states.lock();
+        // The loop leaves the gauges of vanished components in `previous`, which then drops them.
         let mut previous = std::mem::take(&mut *states);
         for component in &prepared.components {
             let existing = previous.remove(&component.name);

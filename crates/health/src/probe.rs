@@ -4,9 +4,9 @@ use crate::{Health, HealthReport};
 use tachometer_engine::Engine;
 
 /// Returns the current report without its components, and a JSON body. The body is the full report
-/// if `whole` is set, and otherwise a summary for clients without credentials.
-pub fn answer(health: &Health, whole: bool) -> (HealthReport, String) {
-    health.shared.report_with_json(whole)
+/// if `with_details` is set, and otherwise a summary for clients without credentials.
+pub fn answer(health: &Health, with_details: bool) -> (HealthReport, String) {
+    health.shared.report_with_json(with_details)
 }
 
 /// Returns whether `health` was started for `engine`.

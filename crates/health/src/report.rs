@@ -82,7 +82,7 @@ pub struct HealthReport {
     pub generated_at_ms: i64,
     /// The sequence number of the engine's latest snapshot.
     pub generation: Option<u64>,
-    /// The age of that snapshot.
+    /// The age of the engine's latest snapshot.
     #[serde(rename = "age_seconds", serialize_with = "optional_duration")]
     pub age: Option<Duration>,
     /// The expected interval between snapshots.
@@ -163,8 +163,8 @@ pub struct ComponentReport {
     /// The worst state among the component's issues and checks.
     pub state: HealthState,
     /// Whether nothing is known about the component: it has no checks and no alerts, and each of
-    /// its alerting rules fails or lacks data. Its `state` is then `"unknown"` in JSON, and does
-    /// not affect the overall status. Omitted from JSON if `false`.
+    /// its alerting rules fails or lacks data. The component's `state` is then `"unknown"` in JSON,
+    /// and does not affect the overall status. This field is omitted from JSON if it is `false`.
     pub no_data: bool,
     /// The time the current state began, in milliseconds since the Unix epoch. Serialized as
     /// `since`, in seconds.
@@ -192,6 +192,7 @@ pub struct ComponentReport {
 
 impl Serialize for ComponentReport {
     fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        // Twelve fields are always written, and `no_data` only if it is set.
         let mut out = out.serialize_struct("ComponentReport", 12 + usize::from(self.no_data))?;
         out.serialize_field("name", &self.name)?;
         if self.no_data {
@@ -325,7 +326,7 @@ impl Issue {
     }
 }
 
-/// Truncates a text for a report.
+/// Truncates `text` to [`MAX_HEALTH_TEXT_BYTES`], and appends `…` if anything was removed.
 pub(super) fn truncate_text(text: &str) -> String {
     if text.len() <= MAX_HEALTH_TEXT_BYTES {
         return text.to_owned();

@@ -1,8 +1,8 @@
 //! Combines the results of rules and checks, and their freshness, into a state for each component.
-//! The caller supplies the time.
+//! This module reads no clock: the caller passes in the current time, as part of [`Vitals`].
 //!
-//! A report is prepared after a change and shared by all requests until the next change. It omits
-//! the values that differ for each request, such as the current time and ages.
+//! A [`PreparedReport`] is built after a change and shared by all requests until the next change.
+//! It omits the values that differ for each request, such as the current time and ages.
 
 use super::METRICS;
 use super::check::{Check, unix_ms};
@@ -37,7 +37,7 @@ pub(super) struct RollUp {
 pub(super) struct RuleSummary {
     /// The components that rules refer to, whether or not they have alerts.
     pub(super) components: Vec<ComponentReport>,
-    /// The counts for the report. Their `age` is filled in for each request.
+    /// The counts for the report. The field `age` is left at zero, and filled in for each request.
     pub(super) counts: RulesReport,
     /// The state of the worst firing alert.
     pub(super) worst_alert: HealthState,
@@ -51,7 +51,8 @@ impl RuleSummary {
     }
 }
 
-/// The other inputs of a prepared report. The report is reused while they stay equal.
+/// The inputs of a prepared report, apart from the results of rules and checks. The report is
+/// reused while these inputs stay equal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct CacheKey {
     engine_state: &'static str,
@@ -138,7 +139,8 @@ impl RollUp {
         let key = CacheKey {
             engine_state: vitals.status.state(),
             starting: self.startup_reason(vitals),
-            // A stale or stopped engine already explains why rules are not evaluated.
+            // If the engine is late or has stopped, that is the cause, so do not also report the
+            // rules as late.
             rules_late: !vitals.is_stale() && self.rule_summary.as_ref().is_some_and(is_overdue),
             degradations: vitals.degradations.clone(),
         };
@@ -153,6 +155,7 @@ impl RollUp {
     }
 
     /// Returns why the node is still starting: the engine, the rules or a check has no result yet.
+    /// An engine that is late or has stopped does not count as starting.
     fn startup_reason(&self, vitals: &Vitals) -> Option<String> {
         if vitals.is_stale() {
             return None;
@@ -195,7 +198,7 @@ impl RollUp {
         let issues = &mut get_or_insert(&mut by_name, METRICS).issues;
         if let Some(what) = vitals.issue() {
             readiness = HealthState::Failing;
-            issues.push(Issue::new(&what, HealthState::Failing, vitals.since_ms(onset_ms)));
+            issues.push(Issue::new(&what, HealthState::Failing, vitals.stale_since_ms(onset_ms)));
         }
         for Degradation { what, since, .. } in &key.degradations {
             issues.push(Issue::new(what, HealthState::Warning, unix_ms(*since)));
@@ -213,6 +216,7 @@ impl RollUp {
         let mut status = HealthState::Healthy;
         for component in &mut components {
             finalize(component);
+            // A component with a check has data, and so does the component for the engine itself.
             component.no_data &= component.checks.is_empty() && component.name != METRICS;
             status = status.max(component.state);
         }
@@ -253,6 +257,7 @@ impl RollUp {
         for component in components {
             component.since_ms = update(&component.name, component.state);
         }
+        // The empty name is the key of the overall status.
         update("", status)
     }
 }

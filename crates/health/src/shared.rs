@@ -24,13 +24,14 @@ pub(super) struct Shared {
     pub(super) metrics: Option<HealthMetrics>,
     pub(super) unhealthy_from: HealthState,
     pub(super) unready_from: HealthState,
+    /// The rules that failed in the last evaluation, and when each began to fail.
     #[cfg(feature = "rules")]
     pub(super) failing: Mutex<super::alerts::FailingSince>,
 }
 
 impl Shared {
-    /// Reads the engine's current state. Must not be called with a lock held, because it may drop
-    /// the engine.
+    /// Reads the engine's current state. Do not call this with a lock held: it briefly holds a
+    /// reference to the engine, and drops the engine if that reference is the last.
     fn vitals(&self) -> Vitals {
         match self.engine.if_alive().filter(|_| !self.engine.is_foreign()) {
             Some(engine) => Vitals::new(engine),
@@ -54,7 +55,8 @@ impl Shared {
     pub(super) fn summary(&self) -> (HealthReport, Arc<PreparedReport>) {
         let vitals = self.vitals();
         let prepared = self.prepare(&vitals, None);
-        // The prepared report outlives evaluations that change nothing, so its times may be old.
+        // The prepared report is reused after an evaluation that changes nothing, so its evaluation
+        // time may be old. Take the time from the latest evaluation instead.
         let rules = prepared.counts.and_then(|counts| {
             let rollup = self.rollup.lock();
             let latest = rollup.rule_summary.as_ref()?;

@@ -20,6 +20,7 @@ pub(super) struct Vitals {
     /// The age of the latest snapshot.
     pub(super) age: Option<Duration>,
     has_manual_clock: bool,
+    /// The current problems that degrade monitoring, such as dropped data.
     pub(super) degradations: Vec<Degradation>,
     /// The minimum time between rule evaluations that the CPU budget allows, or zero if there is no
     /// minimum.
@@ -87,7 +88,8 @@ impl Vitals {
         }
     }
 
-    /// Describes why the data is stale. The text does not vary with time, so that it can be cached.
+    /// Describes why the data is stale, or returns `None` if it is fresh. Unlike the text of
+    /// [`why`](Self::why), this text does not vary with time, so a cached report can contain it.
     pub(super) fn issue(&self) -> Option<String> {
         match self.status {
             EngineStatus::Late(_) => Some(format!(
@@ -103,7 +105,7 @@ impl Vitals {
 
     /// Returns the time at which the data became stale: the time of the latest snapshot, or
     /// `default_ms` if there is none.
-    pub(super) fn since_ms(&self, default_ms: i64) -> i64 {
+    pub(super) fn stale_since_ms(&self, default_ms: i64) -> i64 {
         let age = self.age.map(|age| i64::try_from(age.as_millis()).unwrap_or(i64::MAX));
         age.map_or(default_ms, |age| unix_ms(self.now).saturating_sub(age))
     }

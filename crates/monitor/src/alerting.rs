@@ -18,6 +18,7 @@ pub(crate) struct AlertingOptions {
     pub(crate) files: Vec<RuleFile>,
     /// The rules to use if none are configured. `None` selects the rules of the registry's bundles.
     pub(crate) defaults: Option<Vec<RuleFile>>,
+    /// Notification handlers, each with its name.
     pub(crate) handlers: Vec<(String, Handler)>,
     pub(crate) observers: Vec<Arc<dyn RuleObserver>>,
 }
@@ -28,12 +29,15 @@ pub(crate) struct Alerting {
     pub(crate) rules: Arc<RuleManager>,
     pub(crate) notifier: Option<Arc<Notifier>>,
     pub(crate) history: History,
+    /// Watches for newly registered bundles (sets of metrics that are declared with their alerts).
+    /// `None` if the application has set its own default rules.
     pub(crate) bundles: Option<Arc<BundleWatch>>,
-    _files: Option<FileWatch>,
+    /// `None` if no rule files are configured.
+    _file_watch: Option<FileWatch>,
 }
 
 impl Alerting {
-    /// Returns `None` if the history is disabled.
+    /// Starts the history, the notifier and the rules. Returns `None` if the history is disabled.
     pub(crate) fn start(
         config: &Config,
         shared: &SharedConfig,
@@ -54,8 +58,12 @@ impl Alerting {
         observers.extend(notifier.clone().map(|notifier| notifier as Arc<dyn RuleObserver>));
 
         let in_rules = in_section("rules");
+        // Hash the rule files before loading them, so that a change in between causes a reload.
         let fingerprint = Fingerprint::read(&config.rules);
         let configured = config.rule_manager().map_err(&in_rules)?;
+        // Configured rules replace the application's default rules, which replace the rules of the
+        // bundles. If configured rules apply, the bundles are watched only to log that their alerts
+        // are not evaluated.
         let watches_bundles = defaults.is_none();
         let evaluates_bundles = watches_bundles && configured.is_none();
         let mut bundle_rules = evaluates_bundles.then(|| BundleRules::new(engine, files.clone()));
@@ -72,11 +80,11 @@ impl Alerting {
         let file_watch =
             FileWatch::start(config, fingerprint, files, &rules, engine).map_err(in_rules)?;
         let bundles = watches_bundles.then(|| BundleWatch::start(engine, &rules, bundle_rules));
-        Ok(Some(Alerting { rules, notifier, history, bundles, _files: file_watch }))
+        Ok(Some(Alerting { rules, notifier, history, bundles, _file_watch: file_watch }))
     }
 }
 
-/// Returns `None` if there are no handlers.
+/// Starts a notifier with the configured handlers and `handlers`. Returns `None` if there are none.
 fn start_notifier(
     config: &Config,
     shared: &SharedConfig,

@@ -56,6 +56,7 @@ pub struct MonitorBuilder {
     worst: Option<Worst>,
     peaks: Peaks,
     process_metrics: bool,
+    /// Applies all functions that were passed to [`MonitorBuilder::health`], in order.
     health: Box<dyn FnOnce(HealthBuilder) -> HealthBuilder + Send>,
     alerting: AlertingOptions,
 }
@@ -96,8 +97,8 @@ impl MonitorBuilder {
     /// Sets the listener's address, such as `0.0.0.0:9464` or `unix:/run/node.sock`. The default is
     /// `127.0.0.1:9464`.
     ///
-    /// An address in the configuration file or the environment overrides `address`, which in turn
-    /// overrides the address in [`config`](Self::config).
+    /// An address in the configuration file or the environment overrides `address`. However,
+    /// `address` overrides the address in settings that are passed to [`config`](Self::config).
     pub fn listen(mut self, address: impl ToString) -> Self {
         self.address = Some(address.to_string());
         self
@@ -120,8 +121,8 @@ impl MonitorBuilder {
         /// other values into a remainder. If the configuration sets `worst.label`, that setting
         /// takes precedence.
         export_worst(worst: Worst) => worst;
-        /// Selects the histograms that export their recent maximum, and sets the window of all
-        /// peaks. `[peaks]` can add histograms and change the window.
+        /// Selects the histograms that export their recent maximum, and sets how long all
+        /// [peaks](Peaks) are exported. `[peaks]` can add histograms and change that time.
         peaks(peaks: Peaks) => peaks;
         /// Sets whether to export the process's CPU time, memory and I/O. The default is `true` on
         /// Unix. These metrics are not supported on Windows.
@@ -189,7 +190,7 @@ impl MonitorBuilder {
         let mut monitor = self.start_without_listener()?;
         monitor.listen(|listener| listener)?;
         monitor.log_location();
-        monitor.started = monitor.clock.is_none().then(Instant::now);
+        monitor.started_at = monitor.clock.is_none().then(Instant::now);
         Ok(monitor)
     }
 
@@ -262,7 +263,7 @@ impl MonitorBuilder {
             engine,
             config,
             clock: self.clock,
-            started: None,
+            started_at: None,
             flushed: Default::default(),
         })
     }
@@ -295,5 +296,6 @@ fn apply_to_process(
     if config.recording.settings() != Default::default() {
         config.recording.apply(registry).map_err(in_section("recording"))?;
     }
+    // `apply_changes` applies several sections. Any error is attributed to `[budget]`.
     shared.apply_changes().map_err(in_section("budget"))
 }

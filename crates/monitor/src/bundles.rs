@@ -14,8 +14,8 @@ use tachometer_engine::{Engine, Registry, Snapshot};
 use tachometer_rules::{RuleFile, RuleManager, Rules};
 use tachometer_support::sync::Mutex;
 
-/// The prefixes of the bundles that a monitor registers itself. Nothing is logged when configured
-/// rules replace their alerts, because the application did not ask for them.
+/// The prefixes of the bundles that a monitor registers itself. The application did not register
+/// these bundles, so nothing is logged when configured rules replace their alerts.
 const BUILT_IN_PREFIXES: [&str; 2] = ["process_", "tachometer_"];
 
 /// Converts bundles to rule files, and reports those whose rules are invalid.
@@ -24,28 +24,28 @@ pub(crate) struct BundleRules {
     engine: EngineHandle,
     registry: Registry,
     /// The application's own rules, which are evaluated with those of the bundles.
-    own_files: Vec<RuleFile>,
+    app_files: Vec<RuleFile>,
     /// The [`registered_flags`] from before the first conversion.
     initial_flags: Vec<bool>,
-    /// The conditions that report invalid rules, by bundle ID. A bundle gets an entry when its
-    /// rules are first found to be invalid.
-    invalid: BTreeMap<String, Condition>,
+    /// The conditions that report invalid rules in the log and in health, by bundle ID. A bundle
+    /// gets an entry when its rules are first found to be invalid.
+    invalid_rule_conditions: BTreeMap<String, Condition>,
 }
 
 impl BundleRules {
-    pub(crate) fn new(engine: &Engine, own_files: Vec<RuleFile>) -> BundleRules {
+    pub(crate) fn new(engine: &Engine, app_files: Vec<RuleFile>) -> BundleRules {
         BundleRules {
             engine: engine.handle(),
             registry: engine.registry().clone(),
-            own_files,
+            app_files,
             initial_flags: registered_flags(engine.registry()),
-            invalid: BTreeMap::new(),
+            invalid_rule_conditions: BTreeMap::new(),
         }
     }
 
     /// Returns the application's rules, followed by those of the registry's bundles.
     pub(crate) fn files(&mut self) -> Vec<RuleFile> {
-        let mut files = self.own_files.clone();
+        let mut files = self.app_files.clone();
         for bundle in self.registry.bundles().iter() {
             let mut bundle = Bundle::clone(bundle);
             if !has_metrics(&self.registry, &bundle) {
@@ -56,7 +56,7 @@ impl BundleRules {
             let id = bundle.id();
             match RuleFile::of_bundles(&format!("{id}.yml"), [&bundle]) {
                 Ok(file) => {
-                    if let Some(condition) = self.invalid.get(&id) {
+                    if let Some(condition) = self.invalid_rule_conditions.get(&id) {
                         condition.clear();
                     }
                     if !file.groups().is_empty() {
@@ -65,7 +65,8 @@ impl BundleRules {
                 }
                 Err(error) => {
                     let message = format!("the rules of {id} are not evaluated: {error}");
-                    let condition = self.invalid.entry(id).or_insert_with_key(|id| {
+                    let entry = self.invalid_rule_conditions.entry(id);
+                    let condition = entry.or_insert_with_key(|id| {
                         self.engine.condition(Part::Rules, format!("the rules of {id} are valid"))
                     });
                     condition.raise(Level::Warn, message);
@@ -94,9 +95,10 @@ pub(crate) struct BundleWatch {
 #[derive(Debug)]
 struct Reloader {
     rules: Arc<RuleManager>,
-    /// `None` if configured rules replace those of the bundles. That is logged once per bundle.
+    /// `None` if configured rules replace the rules of the bundles. The reloader then only logs,
+    /// once per bundle, that the bundle's alerts are not evaluated.
     bundle_rules: Option<BundleRules>,
-    /// The IDs of the bundles that were already considered for that message.
+    /// The IDs of the bundles that were already passed to `log_if_not_evaluated`.
     checked_ids: BTreeSet<String>,
 }
 
@@ -106,6 +108,8 @@ impl BundleWatch {
         rules: &Arc<RuleManager>,
         bundle_rules: Option<BundleRules>,
     ) -> Arc<BundleWatch> {
+        // Without `bundle_rules`, start with no flags, so that the first snapshot counts as a
+        // change and the existing bundles are checked.
         let flags = bundle_rules.as_ref().map(|it| it.initial_flags.clone()).unwrap_or_default();
         let reloader =
             Reloader { rules: rules.clone(), bundle_rules, checked_ids: BTreeSet::new() };
@@ -124,7 +128,8 @@ impl BundleWatch {
     /// Loads the rules of bundles that were registered since the last snapshot, waiting at most
     /// `timeout`.
     pub(crate) fn load_new_bundles(&self, timeout: Duration) {
-        self.reload_if_changed(true);
+        let in_background = true;
+        self.reload_if_changed(in_background);
         let reload_finished = self.reload_finished.lock().take();
         if let Some(reload_finished) = reload_finished {
             let _ = reload_finished.recv_timeout(timeout);
@@ -146,6 +151,7 @@ impl BundleWatch {
             reloader.lock().run(&registry);
             let _ = finished.send(());
         };
+        // If no thread can be started, reload on this thread.
         if in_background && spawn_thread("tachometer-reload", run).is_ok() {
             *self.reload_finished.lock() = Some(reload_finished);
         } else {
@@ -156,7 +162,8 @@ impl BundleWatch {
 
 impl Subscriber for BundleWatch {
     fn published(&self, _: &Snapshot) {
-        // A reload must not delay the aggregator.
+        // Reload in the background, so that the thread that takes snapshots is not delayed. With a
+        // manual clock, reload on this thread instead.
         self.reload_if_changed(!self.has_manual_clock);
     }
 }

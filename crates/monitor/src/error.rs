@@ -11,7 +11,7 @@ use tachometer_engine::Error;
 pub enum StartError {
     /// The configuration is invalid. Nothing was started.
     Config(ConfigError),
-    /// A component could not start. Those that had started were stopped again.
+    /// A component could not start. The components that had already started were stopped again.
     #[non_exhaustive]
     Component {
         /// The component's section in the configuration, such as `listener`.

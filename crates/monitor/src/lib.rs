@@ -21,13 +21,14 @@ use std::path::PathBuf;
 /// feature.
 ///
 /// This exports the [global registry](tachometer_engine::Registry::global) and the process's own
-/// metrics. It keeps a history in memory, evaluates the alerts of registered bundles and logs them,
-/// and serves `/metrics`, the query API, the health endpoints and the dashboard, whose URL it
-/// logs. `TACHOMETER_*` environment variables override any setting, including the address.
+/// metrics, and keeps a history of them in memory. It evaluates and logs the alerts of registered
+/// bundles, which are sets of metrics that are declared with their alerts. It serves `/metrics`,
+/// the query API, the health endpoints and the dashboard, and logs the dashboard's URL.
+/// `TACHOMETER_*` environment variables override any setting, including the address.
 ///
-/// Keep the returned [`Monitor`] until the program ends, or call [`Monitor::keep_running`]. `let _
-/// = …` would drop the monitor at once, which stops it and logs a warning if the program keeps
-/// running.
+/// Keep the returned [`Monitor`] until the program ends, or call [`Monitor::keep_running`].
+/// `let _ = …` would drop the monitor at once, which stops it. A warning is then logged if the
+/// program keeps running.
 ///
 /// ```
 /// use tachometer::Counter;

@@ -19,8 +19,8 @@ use tachometer_serve::{Listener, ListenerBuilder};
 use tachometer_support::limits::DEFAULT_NOTIFY_FLUSH_LIMIT;
 use tachometer_support::worker::{Mailbox, Worker};
 
-/// Dropping a monitor within this time of its start is probably a mistake. A warning is logged if
-/// the process is still running this long after the drop.
+/// Dropping a monitor within this time of its start is probably a mistake. After such a drop, a
+/// warning is delayed by the same time, and is logged only if the process is still running.
 const EARLY_DROP_WINDOW: Duration = Duration::from_secs(1);
 
 /// An engine with its history, rules, notifications, health, listener, sources and push targets.
@@ -42,8 +42,9 @@ pub struct Monitor {
     pub(crate) engine: Engine,
     pub(crate) config: Config,
     pub(crate) clock: Option<ManualClock>,
-    /// When [`MonitorBuilder::start`] succeeded, unless the clock is manual.
-    pub(crate) started: Option<Instant>,
+    /// When [`MonitorBuilder::start`] succeeded. `None` with a manual clock, and after
+    /// [`MonitorBuilder::start_without_listener`]. An early drop then logs no warning.
+    pub(crate) started_at: Option<Instant>,
     /// The result of the first call of [`Monitor::stop`].
     pub(crate) flushed: OnceLock<bool>,
 }
@@ -132,7 +133,7 @@ impl Monitor {
         self.alerting.as_ref().map(|alerting| &*alerting.rules)
     }
 
-    /// Returns the notifier, if there are rules and a handler.
+    /// Returns the notifier, unless the history is disabled or there is no handler.
     pub fn notifier(&self) -> Option<&Notifier> {
         self.alerting.as_ref()?.notifier.as_deref()
     }
@@ -185,7 +186,7 @@ impl Monitor {
                 self.config.push.flush_within.0.saturating_add(DEFAULT_NOTIFY_FLUSH_LIMIT);
             let started = Instant::now();
             // Loading new bundles and evaluating the rules may each use a quarter of the timeout.
-            // The engine is foreign if it was inherited through `fork`.
+            // Skip the loading in a forked child, where the inherited engine is "foreign".
             if let Some(bundles) = self.alerting.as_ref().and_then(|it| it.bundles.as_ref())
                 && !self.engine.handle().is_foreign()
             {
@@ -196,6 +197,8 @@ impl Monitor {
                 // last updates caused.
                 evaluator(rules).flush(timeout / 4);
             }
+            // Shutting down the engine also flushes the notifier. So give the notifier no further
+            // time, and only check that its queues are empty.
             let is_delivered =
                 |notifier: &Notifier| notifier.shutdown(Duration::ZERO).is_complete();
             let is_flushed = self.engine.shutdown(timeout.saturating_sub(started.elapsed()))
@@ -211,7 +214,7 @@ impl Monitor {
 
 impl Drop for Monitor {
     fn drop(&mut self) {
-        let is_early = self.started.is_some_and(|started| started.elapsed() < EARLY_DROP_WINDOW);
+        let is_early = self.started_at.is_some_and(|start| start.elapsed() < EARLY_DROP_WINDOW);
         let is_unintended = is_early && self.flushed.get().is_none() && !std::thread::panicking();
         self.stop();
         if is_unintended {

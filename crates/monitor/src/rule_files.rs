@@ -25,8 +25,8 @@ impl Fingerprint {
     pub(crate) fn read(config: &RulesConfig) -> Fingerprint {
         let mut hasher = DefaultHasher::new();
         for path in config.paths() {
-            // Read only regular files, because opening a pipe would block. The limit is doubled
-            // because the file may be in UTF-16.
+            // Read only regular files, because opening a pipe would block. The limit applies to the
+            // decoded text. A file in UTF-16 can be twice that size, plus a byte order mark.
             let bytes =
                 path.is_file().then(|| read_file(&path, 2 * (MAX_RULE_FILE_BYTES + 1)).ok());
             (path, bytes).hash(&mut hasher);
@@ -38,6 +38,7 @@ impl Fingerprint {
 /// Watches the rule files until it is dropped.
 #[derive(Debug)]
 pub(crate) struct FileWatch {
+    /// The thread that polls the files. `None` if the engine has a manual clock.
     _thread: Option<Caller>,
     _reloader: Arc<Reloader>,
 }
@@ -45,9 +46,10 @@ pub(crate) struct FileWatch {
 #[derive(Debug)]
 struct Reloader {
     config: RulesConfig,
-    /// The rules that do not come from the files.
+    /// The rules that do not come from the files: those for `[alerts]`, and the application's.
     other_rules: Vec<RuleFile>,
     rules: Arc<RuleManager>,
+    /// Reports a failed reload in the log and in health.
     reload_failure: Condition,
     fingerprints: Mutex<Fingerprints>,
 }
@@ -63,11 +65,11 @@ struct Fingerprints {
 impl FileWatch {
     /// Starts watching, unless there are no files. `loaded` is the fingerprint of the files that
     /// `rules` holds. It must have been computed before those files were loaded, so that no change
-    /// is missed. `own_files` are the application's rules.
+    /// is missed. `app_files` are the application's rules.
     pub(crate) fn start(
         config: &Config,
         loaded: Fingerprint,
-        own_files: Vec<RuleFile>,
+        app_files: Vec<RuleFile>,
         rules: &Arc<RuleManager>,
         engine: &Engine,
     ) -> Result<Option<FileWatch>, Error> {
@@ -77,7 +79,7 @@ impl FileWatch {
         let engine = engine.handle();
         let reloader = Arc::new(Reloader {
             config: config.rules.clone(),
-            other_rules: config.threshold_rules()?.into_iter().chain(own_files).collect(),
+            other_rules: config.threshold_rules()?.into_iter().chain(app_files).collect(),
             rules: rules.clone(),
             reload_failure: engine.condition(Part::Rules, "the rule files are valid again"),
             fingerprints: Mutex::new(Fingerprints { polled: loaded, loaded }),
@@ -101,6 +103,7 @@ impl FileWatch {
 }
 
 impl Reloader {
+    /// Reloads the rules if the files have changed and are no longer being written.
     fn poll(&self) {
         let mut fingerprints = self.fingerprints.lock();
         let current = Fingerprint::read(&self.config);

@@ -17,6 +17,7 @@ fn the_configured_budget_applies_to_running_components() {
         };
         let (memory, processor) = (&stats()["memory"], &stats()["processor"]);
         assert_eq!(memory["history"]["limit_bytes"], 64 << 20);
+        // Without a budget, the total is the history's 64 MiB plus the default 1 GiB for requests.
         assert_eq!(memory["limit_bytes"], (64 << 20) + (1 << 30), "the sum of the limits");
         assert_eq!(processor["limit"], serde_json::Value::Null);
 
@@ -27,7 +28,7 @@ fn the_configured_budget_applies_to_running_components() {
         shared.apply().unwrap();
         let (memory, processor) = (&stats()["memory"], &stats()["processor"]);
         assert_eq!(memory["limit_bytes"], 16_000_000);
-        assert_eq!(memory["history"]["limit_bytes"], 8_000_000, "half of it, and no more");
+        assert_eq!(memory["history"]["limit_bytes"], 8_000_000, "half of the budget");
         assert_eq!(memory["requests"]["limit_bytes"], 8_000_000);
         assert_eq!(processor["limit"], 0.05);
 

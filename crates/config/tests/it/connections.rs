@@ -4,7 +4,8 @@ use tachometer::config::Config;
 use tachometer::source::PollLimits;
 use test_support::push::fake::{FakeServer, say};
 
-/// The start of each kind of section with an `https://` URL, and the prefix of its connection keys.
+/// For each kind of section: its first lines, which set an `https://` URL, and the prefix of its
+/// connection keys.
 const SECTIONS: [(&str, &str); 4] = [
     ("[sources.s]\ntype = 'page'\nurl = 'https://a.invalid/'", ""),
     ("[notify.n]\ntype = 'webhook'\nurls = ['https://a.invalid/']", ""),
@@ -39,13 +40,15 @@ fn every_section_applies_its_credentials_certificate_and_proxy() {
         let serialized = toml::to_string(&config).unwrap();
         assert_eq!(Config::parse_all(&serialized).unwrap().0, config);
     }
+    let history_section = SECTIONS[3].0;
     let both = "backend_user = 'u'\nbackend_password = 'p'\nbackend_token = 't'";
-    let error = startup_error(&format!("{}\n{both}", SECTIONS[3].0));
+    let error = startup_error(&format!("{history_section}\n{both}"));
     let expected = "`history.backend_token`: the credentials conflict; expected one of `backend_user` with \
                     `backend_password`, `backend_token`, or an Authorization header";
     assert!(error.ends_with(expected), "{error}");
+    // Unlike the other sections, the backend accepts a token together with an Authorization header.
     let token_and_header = "backend_token = 't'\nbackend_headers = { Authorization = 'Bearer t' }";
-    let (config, _) = Config::parse_all(&format!("{}\n{token_and_header}", SECTIONS[3].0)).unwrap();
+    let (config, _) = Config::parse_all(&format!("{history_section}\n{token_and_header}")).unwrap();
     assert!(config.history.backend().unwrap().is_some());
     let error = startup_error("[sources.s]\ntype = 'host'\nproxy = 'proxy:3128'");
     assert!(error.contains("no `url`"), "{error}");

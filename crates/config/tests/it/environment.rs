@@ -18,12 +18,12 @@ fn the_environment_overrides_single_keys() {
     let text = "[engine]\ninterval = \"3s\"\ncut_timeout = \"5ms\"\n";
     let (config, names) = Config::parse_with(text, environment).unwrap();
     assert_eq!(config.engine.interval.0, Duration::from_millis(250));
-    assert_eq!(config.engine.cut_timeout.0, Duration::from_millis(5), "kept");
+    assert_eq!(config.engine.cut_timeout.0, Duration::from_millis(5), "the file's value is kept");
     assert!(!config.engine.own_metrics);
     assert_eq!(config.engine.labels["node"], "n2");
     assert_eq!(config.listener.address, "[::1]:0");
     assert_eq!(config.process.max_shards, Some(7));
-    assert_eq!(names.len(), 5);
+    assert_eq!(names.len(), 5, "every variable except HOME");
     assert_eq!(
         Config::parse_with(text, NO_VARIABLES).unwrap().0,
         Config::parse_all(text).unwrap().0
@@ -127,7 +127,7 @@ fn a_single_value_is_a_list_of_one() {
     let error = parse("TACHOMETER_RULES_FILES", "[rules.yml]").unwrap_err();
     assert!(error.reason.contains("TACHOMETER_RULES_FILES"), "{error}");
     assert!(error.reason.contains("expected a list"), "{error}");
-    // A section is not a list.
+    // Only a list accepts a single value in its place. A section does not.
     parse("TACHOMETER_ENGINE", "5s").unwrap_err();
 }
 

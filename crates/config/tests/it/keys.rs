@@ -56,6 +56,7 @@ fn a_file_is_named_in_the_error() {
     std::fs::write(&path, "[engine]\nintervall = 1").unwrap();
     let error = Config::load_all(Some(&path)).unwrap_err().to_string();
     assert!(error.contains("engine.toml, line 2, column 1: "), "{error}");
+    // The file has 2 MiB, which is twice the limit.
     std::fs::write(&path, "# ".repeat(1 << 20)).unwrap();
     let error = Config::load_all(Some(&path)).unwrap_err().to_string();
     assert!(error.contains("longer than 1048576 bytes"), "{error}");
@@ -72,12 +73,13 @@ fn settings_reach_the_engine() {
     registry.counter("count_total", "Counted.").unwrap().inc();
     let engine = config.engine.builder().registry(&registry).label("zone", "z").start().unwrap();
     assert_eq!(engine.interval(), Duration::from_secs(7));
-    assert_eq!(engine.refresh().len(), 1, "no metrics of its own");
+    assert_eq!(engine.refresh().len(), 1, "the engine adds no metrics of its own");
     config.process.apply().expect("nothing is set");
 }
 
 #[test]
 fn an_invalid_value_reports_its_line_and_key() {
+    // Each case has the text, the line of the error, and a part of the error message.
     let cases = [
         (
             "[engine]\n\ninterval = \"0s\"",

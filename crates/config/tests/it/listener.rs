@@ -19,6 +19,7 @@ fn engine() -> Engine {
     Engine::builder().registry(&registry).manual(&clock).start().unwrap()
 }
 
+/// Starts a listener on a free port. `settings` are further lines of the `[listener]` section.
 fn listen(engine: &Engine, settings: &str) -> (Listener, SocketAddr) {
     let text = format!("[listener]\naddress = \"127.0.0.1:0\"\n{settings}");
     let listener =
@@ -68,8 +69,8 @@ fn every_setting_takes_effect() {
     }
     let long = format!("X-Long: {}\r\n", "x".repeat(1024));
     assert_eq!(get_with(address, "/internal/metrics", &long).status, 431);
-    // This network excludes local clients.
-    let (_closed, address) = listen(&engine, "allow = [\"192.0.2.0/24\"]\n");
+    // This network excludes local clients, so the connection is closed without a response.
+    let (_restricted, address) = listen(&engine, "allow = [\"192.0.2.0/24\"]\n");
     let mut client = Client::connect(address);
     client.send("GET /metrics HTTP/1.1\r\nHost: test\r\n\r\n");
     assert!(client.drained().is_empty());
@@ -108,6 +109,7 @@ fn the_listener_binds_an_ipv6_address() {
 
 #[test]
 fn an_invalid_setting_reports_its_line_and_the_expected_value() {
+    // Each case has a line of the section, the key that the error names, and a part of its message.
     let invalid = [
         ("address = \"9464\"", "address", "expected an address and a port"),
         ("address = \"::1:9464\"", "address", "\"[::1]:9464\""),
@@ -238,6 +240,7 @@ fn every_certificate_of_a_file_is_read_or_the_file_is_refused() {
             .map(|all| all.len())
             .map_err(|error| error.to_string())
     };
+    // The second certificate starts on the last line of the first.
     let joined = format!("{}{two}", one.trim_end());
     let utf16 = joined.encode_utf16().flat_map(u16::to_le_bytes);
     for contents in [
@@ -256,6 +259,7 @@ fn every_certificate_of_a_file_is_read_or_the_file_is_refused() {
     let unterminated = format!("{one}{}", two.replace("-----END CERTIFICATE-----", ""));
     let error = read(unterminated.as_bytes()).unwrap_err();
     assert!(error.contains("joined.pem") && !error.contains("MII"), "{error}");
+    // A key file may also start with a byte order mark and lack the final newline.
     std::fs::write(&file, format!("\u{feff}{}", one_key.trim_end())).unwrap();
     tachometer_net::tls::key(&file).unwrap();
 }

@@ -19,6 +19,7 @@ fn the_section_applies_to_engines_that_start_later() {
             registry.histogram(name, "Help.").unwrap().record(7);
         }
         engine.refresh();
+        // One second before the configured window of 10 minutes ends, both peaks are exported.
         clock.advance(Duration::from_secs(599));
         let snapshot = engine.refresh();
         assert_eq!([snapshot.gauge("batch_max"), snapshot.gauge("size_max")], [Ok(7.0), Ok(7.0)]);
@@ -43,6 +44,7 @@ fn a_configured_window_replaces_the_one_in_code_even_if_it_is_the_default() {
             registry.histogram("size", "Help.").unwrap().record(7);
             engine.refresh();
             assert_eq!(engine.refresh().gauge("size_max"), Ok(7.0));
+            // Two minutes are within the window set in code, but beyond the configured one.
             clock.advance(Duration::from_secs(120));
             assert_eq!(engine.refresh().gauge("size_max"), Ok(expected), "{text}");
         }

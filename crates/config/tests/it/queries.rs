@@ -22,7 +22,8 @@ fn rules_and_listeners_use_the_configured_limits() {
         let error = Config::parse_all("[queries]\nmax_bites = 1").unwrap_err().to_string();
         assert!(error.contains("line 2") && error.contains("`max_bytes`"), "{error}");
 
-        // Each series needs a few hundred bytes, so 5,000 of them exceed the limit.
+        // Each series needs a few hundred bytes, so reading all 5,000 exceeds `max_bytes`. The rule
+        // `all` therefore fails, and the rule `one` succeeds.
         let mut source = Memory::default();
         for key in 0..5_000 {
             source = source.with(&[("__name__", "a"), ("key", &key.to_string())], &[(0, 1.0)]);

@@ -15,6 +15,7 @@ fn the_total_expanded_size_of_rule_files_is_limited() {
         config.rules.files = vec![path.clone(); copies];
         config.rules.load().map(|files| files.len()).map_err(|error| error.to_string())
     };
+    // Three copies expand to about 30 MB. A hundred expand to about 1 GB, and the limit is 512 MiB.
     assert_eq!(load(3), Ok(3));
     let error = load(100).unwrap_err();
     assert!(

@@ -4,7 +4,7 @@ use crate::keys::error_of;
 use serde::{Deserialize, Serialize};
 use tachometer::config::{Config, Secret};
 
-/// Covers secrets in every position, also in malformed text.
+/// Covers secrets in every position, including in text that is not valid TOML.
 #[test]
 fn no_error_shows_a_secret() {
     let secret = "hunter2";
@@ -115,8 +115,8 @@ struct Holder {
 fn secrets_are_resolved_but_never_displayed() {
     let path = std::env::temp_dir().join(format!("tachometer-secret-{}", std::process::id()));
     std::fs::write(&path, "hunter2\n").unwrap();
-    let places = ["password = \"hunter2\"".to_owned(), format!("password = {{ file = {path:?} }}")];
-    for text in places {
+    let texts = ["password = \"hunter2\"".to_owned(), format!("password = {{ file = {path:?} }}")];
+    for text in texts {
         let holder: Holder = toml::from_str(&text).unwrap();
         assert_eq!(holder.password.reveal().unwrap(), "hunter2");
         assert!(!format!("{holder:?}").contains("hunter2"));
@@ -130,10 +130,10 @@ fn secrets_are_resolved_but_never_displayed() {
     assert!(error.contains(path.to_str().unwrap()), "{error}");
     let error = Secret::env("TACHOMETER_NO_SUCH_VARIABLE").reveal().unwrap_err();
     assert!(error.contains("TACHOMETER_NO_SUCH_VARIABLE"), "{error}");
-    for number in ["12345678", "1.25", "true", "-7", "[7]", "1979-05-27"] {
-        let error = toml::from_str::<Holder>(&format!("password = {number}")).unwrap_err();
+    for value in ["12345678", "1.25", "true", "-7", "[7]", "1979-05-27"] {
+        let error = toml::from_str::<Holder>(&format!("password = {value}")).unwrap_err();
         let message = error.message();
-        assert!(message.contains("expected") && !message.contains(number), "{message}");
+        assert!(message.contains("expected") && !message.contains(value), "{message}");
     }
     let error = toml::from_str::<Holder>("password = { fil = \"x\" }").unwrap_err();
     assert!(error.to_string().contains("expected `file` or `env`"), "{error}");

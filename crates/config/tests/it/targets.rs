@@ -1,5 +1,6 @@
 //! Tests of `[targets]`: every setting takes effect, invalid ones are reported by key and line, and
-//! no output contains a secret. They use a recording server and a real Pushgateway.
+//! no output contains a secret. The tests push to a fake server, which records each request, and to
+//! a real Pushgateway.
 
 use std::time::Duration;
 use tachometer::config::{Config, TargetUrl};
@@ -41,7 +42,7 @@ fn every_request_setting_takes_effect() {
     let (config, _) = Config::parse_all(&text).unwrap();
     let engine = engine(&config);
     let pusher = start_pusher(&config, &engine);
-    wait_until("a push of each", || pusher.status().iter().all(|status| status.sent > 0));
+    wait_until("a push to each target", || pusher.status().iter().all(|status| status.sent > 0));
     let requests = server.requests();
     let request_with = |header: &str, value: &str| {
         requests
@@ -58,9 +59,9 @@ fn every_request_setting_takes_effect() {
     // This is `ann:hunter2-ann` in base 64.
     let stored = request_with("authorization", "Basic YW5uOmh1bnRlcjItYW5u");
     assert_eq!(stored.value("events_total"), Some(7));
-    let shown = [format!("{pusher:?}"), format!("{:?}", pusher.status()), config.description()];
-    for shown in shown {
-        assert!(!shown.contains("hunter2") && !shown.contains("YW5uOm"), "{shown}");
+    let outputs = [format!("{pusher:?}"), format!("{:?}", pusher.status()), config.description()];
+    for output in outputs {
+        assert!(!output.contains("hunter2") && !output.contains("YW5uOm"), "{output}");
     }
     let builder = format!("{:?}", config.pusher(&engine).unwrap());
     assert!(!builder.contains("hunter2") && !builder.contains("YW5uOm"), "{builder}");
@@ -69,6 +70,8 @@ fn every_request_setting_takes_effect() {
 #[test]
 fn an_invalid_setting_reports_its_line_and_the_expected_value() {
     let gateway = "type = \"pushgateway\"\nurl = \"http://h:1\"\njob = \"j\"";
+    // Each case has the first lines of `[targets.t]`, its last line, the line number of the error,
+    // and a part of the error message. Line 1 is the table's header.
     let cases = [
         (
             gateway,
@@ -200,10 +203,11 @@ fn an_invalid_setting_reports_its_line_and_the_expected_value() {
             "remote-write targets do not have this key",
         ),
     ];
-    for (before, line, line_number, expected) in
+    for (first_lines, line, line_number, expected) in
         cases.into_iter().chain(type_specific_cases).chain(remote_write_cases)
     {
-        let error = Config::parse_all(&format!("[targets.t]\n{before}\n{line}\n")).unwrap_err();
+        let text = format!("[targets.t]\n{first_lines}\n{line}\n");
+        let error = Config::parse_all(&text).unwrap_err();
         assert!(error.reason.contains(expected), "{line}: {error}");
         assert_eq!(error.place.map(|place| place.0), Some(line_number), "{line}: {error}");
     }
@@ -230,6 +234,8 @@ fn an_invalid_setting_reports_its_line_and_the_expected_value() {
 fn every_http_target_uses_its_path_and_content_type() {
     let server = FakeServer::always_ok("127.0.0.1:0");
     let url = server.url();
+    // Each case has the target's type, its other keys, the text that follows the URL's own path
+    // (`/push`) in the request line, and the start of the content type. A space ends the path.
     let kinds = [
         (
             "otlp",
@@ -263,11 +269,11 @@ fn every_http_target_uses_its_path_and_content_type() {
         );
         let (config, _) = Config::parse_all(&text).unwrap();
         let engine = engine(&config);
-        let before = server.requests().len();
+        let earlier_requests = server.requests().len();
         let pusher = start_pusher(&config, &engine);
-        wait_until(kind, || server.requests().len() > before);
+        wait_until(kind, || server.requests().len() > earlier_requests);
         let requests = server.requests();
-        let request = &requests[before];
+        let request = &requests[earlier_requests];
         let prefixes = ["POST ", "PUT "].map(|method| format!("{method}/push{path}"));
         assert!(
             prefixes.iter().any(|prefix| request.head.starts_with(prefix)),

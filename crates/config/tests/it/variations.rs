@@ -46,6 +46,7 @@ fn kubernetes_service_variables_and_empty_variables_are_ignored() {
     assert_eq!(names, ["TACHOMETER_HISTORY_MAX_BYTES"]);
     assert_eq!(config.history.max_bytes, 64 << 20);
     assert_eq!(config.engine, Config::default().engine);
+    // With a value that is not a URL, `TACHOMETER_PORT` is not from Kubernetes, and names no key.
     assert!(Config::parse_with("", [("TACHOMETER_PORT", "9464")]).is_err());
 }
 
@@ -78,6 +79,7 @@ fn files_are_read_in_any_supported_encoding() {
         assert_eq!(config.rules.load().unwrap().len(), 2, "{description}");
         assert_eq!(config.listener.bearer_tokens[0].reveal().as_deref(), Ok("hunter2"));
     }
+    // The file is in Latin-1, which is not supported.
     fs::write(&file, b"[engine]\nlabels = { city = \"Z\xfcrich\" }\n").unwrap();
     let error = Config::load_all(Some(&file)).unwrap_err().to_string();
     assert!(error.contains("line 2") && error.contains("save the file as UTF-8"), "{error}");
@@ -127,6 +129,7 @@ fn relative_paths_resolve_against_the_configuration_directory_first() {
 fn names_that_the_operator_chooses_do_not_affect_path_resolution() {
     let directory = test_support::http::tools::folder("config-chosen-names");
     fs::write(directory.join("token"), "from the file").unwrap();
+    // The user names `key` and `labels` are also keys of other tables. Only `file` is a path here.
     let text = "[listener.users]\nkey = 'token'\nlabels = { file = 'token' }\n";
     let file = directory.join("settings.toml");
     fs::write(&file, text).unwrap();

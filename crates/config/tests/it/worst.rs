@@ -6,7 +6,7 @@ use tachometer::serve::Responder;
 use tachometer::{Engine, Registry, Worst};
 use test_support::own_process;
 
-fn file(name: &str, text: &str) -> PathBuf {
+fn write_file(name: &str, text: &str) -> PathBuf {
     let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
     std::fs::write(&path, text).unwrap();
     path
@@ -16,7 +16,7 @@ fn file(name: &str, text: &str) -> PathBuf {
 fn the_section_replaces_the_setting_of_later_engines() {
     own_process(|| {
         let text = "[worst]\nlabel = 'queue'\ncount = 1\nby = 'free'\nlowest = true\ncombine.free = 'sum'\n";
-        let path = file("worst.toml", text);
+        let path = write_file("worst.toml", text);
         Config::load_all(Some(&path)).unwrap().1.apply_changes().unwrap();
         let registry = Registry::new();
         for (queue, free) in [("a", 5.0), ("b", 1.0), ("c", 7.0)] {
@@ -25,6 +25,7 @@ fn the_section_replaces_the_setting_of_later_engines() {
         let engine = Engine::builder().registry(&registry).own_metrics(false);
         let engine = engine.export_worst(Worst::new("queue", 3)).start().unwrap();
         let answer = Responder::new(&engine).unwrap().respond("GET", "/metrics", []);
+        // Queue `b` has the lowest value. The remainder is the sum of the other two, 5 + 7.
         let expected = "free{queue=\"(other)\",remainder=\"true\"} 12\nfree{queue=\"b\"} 1\n";
         assert!(answer.body().ends_with(expected.as_bytes()));
         let (_, description) = Config::check_file(&path).unwrap();
@@ -41,7 +42,7 @@ fn an_error_names_the_key() {
         ("label = 'g'\nmetrics = ['*_total']", ["worst.metrics", "neither a metric name"]),
         ("label = 'g'\ncombine.lag = 'mean'", ["worst.combine", "expected \"sum\""]),
     ] {
-        let path = file("worst-invalid.toml", &format!("[worst]\n{keys}\n"));
+        let path = write_file("worst-invalid.toml", &format!("[worst]\n{keys}\n"));
         let error = Config::check_file(path).unwrap_err().to_string();
         assert!(expected.iter().all(|text| error.contains(text)), "{error}");
     }

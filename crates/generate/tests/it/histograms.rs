@@ -20,12 +20,14 @@ tachometer::bundle! {
     }
 }
 
+/// Returns the built-in bundles and `Waits`.
 fn bundles() -> Vec<Bundle> {
     let mut bundles = tachometer::catalogue::declarations();
     bundles.push(Waits::declaration());
     bundles
 }
 
+/// Returns the names of the histograms that `bundles` record directly.
 fn histograms(bundles: &[Bundle]) -> Vec<String> {
     let series = bundles.iter().flat_map(Bundle::series);
     let recorded = series.filter(|s| s.kind() == Kind::Histogram && s.expression().is_none());
@@ -92,6 +94,7 @@ fn series(name: &str, instance: &str, is_native: bool) -> Vec<Sent> {
     };
     if is_native {
         let natives = counts().map(|(time, count)| {
+            // In schema 0, the bucket with index 1 holds the values between 1 and 2.
             let native = Native {
                 schema: 0,
                 zero_threshold: 0.0,
@@ -113,6 +116,7 @@ fn series(name: &str, instance: &str, is_native: bool) -> Vec<Sent> {
         floats: counts().map(|(time, count)| (time, count as f64 * factor)).collect(),
         natives: Vec::new(),
     };
+    // Each part has a name suffix, an `le` label, and its value as a multiple of the count.
     let parts = [
         ("_bucket", Some("1"), 0.0),
         ("_bucket", Some("2"), 1.0),
@@ -157,6 +161,7 @@ fn prometheus_returns_data_for_classic_and_native_histograms() {
         assert_eq!(has_data, [has_data[0]; 3], "{expression}");
         nonempty_count += usize::from(has_data[0]);
     }
+    // Guard against a test that passes only because the queries return nothing.
     assert!(nonempty_count > 2 * histograms.len(), "{nonempty_count} expressions returned data");
 
     let dashboard = Dashboard::of_bundle(&Waits::declaration()).to_json();
@@ -164,10 +169,12 @@ fn prometheus_returns_data_for_classic_and_native_histograms() {
     let classic = results(heat_map, "classic");
     let cell =
         |le: &str| &classic.iter().find(|sample| sample["metric"]["le"] == le).unwrap()["value"][1];
+    // The window of one minute covers four increases of 150 observations.
     assert_eq!([cell("1"), cell("2"), cell("+Inf")], ["0", "600", "600"]);
     for instance in ["native", "both"] {
         let native = results(heat_map, instance);
         assert_eq!(native.len(), 1, "{native:?}");
+        // A bucket is `[boundary rule, lower bound, upper bound, count]`.
         assert_eq!(native[0]["histogram"][1]["buckets"], json!([[0, "1", "2", "600"]]));
     }
 }

@@ -32,8 +32,11 @@ fn every_host_panel_query_returns_data() {
         [NodeMetrics::declaration(), ProcessMetrics::declaration(), SystemMetrics::declaration()];
     let dashboards: Vec<_> =
         generate::grafana(&bundles).iter().map(generate::Dashboard::to_json).collect();
+    // `pending` holds the queries that have not returned data yet. Each poll removes those that do.
     let mut pending = Open::of(&dashboards, "5s");
     assert!(pending.len() > 20, "{} queries", pending.len());
+    // The queries of metrics that `/proc` lacks are expected to stay empty. The same
+    // holds for `ALERTS`, because this Prometheus has no rules.
     let names: Vec<_> = NOT_IN_PROC.iter().map(|(name, _)| *name).chain(["ALERTS"]).collect();
     let expected_empty = pending.with(&names);
     wait(|| match pending.poll(prometheus.address()) {

@@ -28,11 +28,13 @@ fn short_ascii_titles_keep_their_readable_names() {
     let names = ["consensus", "network", "storage", "system", "event-store", "nodes", "fleet"];
     let uids: Vec<_> = shipped.iter().map(uid).collect();
     assert_eq!(uids, names.map(|name| format!("tachometer-{name}")));
+    // This title has 29 characters, which is all that fits in a uid after the prefix.
     let longest = Dashboard::new("Replicated order book: writes");
     assert_eq!(uid(&longest), "tachometer-replicated-order-book--writes");
     assert_eq!(longest.file_name(), "replicated_order_book__writes.json");
 }
 
+/// Links to dashboards contain these hashes, so they must be the same in every release.
 #[test]
 fn long_and_non_ascii_titles_get_stable_names() {
     let long = Dashboard::new("Replicated order book storage engine");
@@ -47,6 +49,7 @@ fn long_and_non_ascii_titles_get_stable_names() {
 fn long_and_non_ascii_titles_get_distinct_names() {
     let mut titles =
         ["存储", "网络", "Größe", "Grüße", "Gr  e", "🙂", "🙃"].map(String::from).to_vec();
+    // These lengths surround the limits: 29 bytes of a title fit in a uid, and 250 in a file name.
     for length in [28, 29, 30, 249, 250, 400] {
         titles.extend(["a", "b", "é"].map(|last| "x".repeat(length) + last));
     }
@@ -88,6 +91,7 @@ fn files_that_are_generated_together_never_share_a_name() {
         Network::declaration(),
     ];
     let dashboards = generate::grafana(&bundles);
+    // There is one dashboard for each bundle, and the built-in fleet dashboard.
     assert_eq!(dashboards.len(), bundles.len() + 1);
     assert_valid_and_distinct(&dashboards);
     assert_eq!(uid(&dashboards[0]), "tachometer-order-book");

@@ -48,8 +48,8 @@ fn promtool_accepts_the_generated_files() {
     let _ = std::fs::remove_dir_all(directory);
 }
 
-/// Returns a `promtool` test file with two cases for each alert of a bundle: one that fires and one
-/// that does not.
+/// Returns a `promtool` test file with two cases for each alert of a bundle. The alert must fire in
+/// the first case, and must not fire in the second.
 fn unit_tests(bundle: &Bundle) -> String {
     let mut file = format!("rule_files: [{}.yml]\nevaluation_interval: 5s\ntests:\n", bundle.id());
     for alert in bundle.alerts() {

@@ -1,6 +1,6 @@
 //! Two inputs for each built-in alert: one on which it is firing after 12 minutes, and one on which
 //! it is not. Samples are 5 seconds apart. In promtool's notation, `a+bxn` starts at `a` and
-//! increases by `b`, `n` times.
+//! increases by `b`, `n` times. `axn` starts at `a` and repeats that value `n` times.
 
 pub struct Scenario {
     pub alert: &'static str,
@@ -10,13 +10,15 @@ pub struct Scenario {
     pub silent: &'static [(&'static str, &'static str)],
 }
 
-/// Each entry is `"Alert": FIRING / SILENT;`, where both inputs are lists of `{"series" "values"}`.
+/// Defines `SCENARIOS`. Each entry is `"Alert": FIRES / SILENT;`, where both inputs are lists of
+/// `{"series" "values"}`.
 macro_rules! scenarios {
-    ($($alert:literal: $({$fault:literal $($faulty:literal)?})* / $({$series:literal $($healthy:literal)?})*;)+) => {
+    ($($alert:literal: $({$firing_series:literal $($firing_values:literal)?})*
+        / $({$silent_series:literal $($silent_values:literal)?})*;)+) => {
         pub const SCENARIOS: &[Scenario] = &[$(Scenario {
             alert: $alert,
-            fires: &[$(($fault, concat!($($faulty)?))),*],
-            silent: &[$(($series, concat!($($healthy)?))),*],
+            fires: &[$(($firing_series, concat!($($firing_values)?))),*],
+            silent: &[$(($silent_series, concat!($($silent_values)?))),*],
         }),+];
     };
 }

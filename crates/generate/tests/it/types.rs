@@ -7,7 +7,7 @@ use std::process::Command;
 use tachometer::declare::{Panel, PanelKind, PanelUnit};
 use tachometer::generate::{self, Dashboard};
 
-/// The directory with the types and their compiler.
+/// Returns the directory in which Grafana's types and the TypeScript compiler are installed.
 fn tools_dir() -> std::path::PathBuf {
     test_support::folders::tool("grafana-types")
 }
@@ -16,7 +16,8 @@ fn tools_dir() -> std::path::PathBuf {
 type Mutation = fn(&mut Value);
 
 /// Returns a TypeScript program that declares the dashboards as typed constants. Each panel and its
-/// type-specific parts get separate constants, because only then are unknown keys errors.
+/// type-specific parts get separate constants, because the compiler reports their unknown keys only
+/// then. `types.ts` imports or defines the types of the constants.
 fn program(dashboards: &[Value]) -> String {
     let mut program = include_str!("types.ts").to_owned();
     let mut declare = |name: &str, type_name: &str, value: &Value| {
@@ -43,7 +44,7 @@ fn program(dashboards: &[Value]) -> String {
     program
 }
 
-/// Returns the compiler's errors for `program`.
+/// Returns the compiler's errors for `program`. Each line is truncated to keep failures readable.
 fn type_errors(dir: &Path, name: &str, program: &str) -> Vec<String> {
     let file = dir.join(format!("{name}.ts"));
     std::fs::write(&file, program).unwrap();
@@ -95,6 +96,8 @@ fn invalid_dashboards_fail_the_type_check() {
     let dir = &tools_dir();
     let panel = Panel::new("Clients", PanelKind::Lines).plots("sum(up)", "");
     let valid = Dashboard::new("Custom").row("A row", [panel]).to_json();
+    // Each mutation is paired with text that the compiler's error must contain. Panel 0 is the
+    // row's header, so the mutations change panel 1.
     let mutations: [(&str, Mutation); 5] = [
         ("titel", |json| json["panels"][1]["titel"] = Value::from("x")),
         ("\"dotted\"", |json| {

@@ -55,6 +55,7 @@ fn hung_check_does_not_delay_others() {
         .check("ledger", "counts", SHORT_INTERVAL, NEVER, counting)
         .start(&engine)
         .unwrap();
+    // The state changes from "starting" to "running" once each check has returned or timed out.
     let report = wait_for_report(&health, |report| report.engine == "running");
     assert_eq!(
         (component_of(&report, "storage").state, component_of(&report, "ledger").state),
@@ -65,8 +66,8 @@ fn hung_check_does_not_delay_others() {
     let issue = &component_of(&report, "ledger").issues[0];
     assert_eq!((issue.check.as_deref(), issue.value), (Some("counts"), Some(0.5)));
     // The other check keeps running.
-    let before = calls.load(Ordering::Relaxed);
-    wait_until("more calls", || calls.load(Ordering::Relaxed) > before + 5);
+    let earlier_calls = calls.load(Ordering::Relaxed);
+    wait_until("more calls", || calls.load(Ordering::Relaxed) > earlier_calls + 5);
     let report = health.report();
     assert_eq!(
         component_of(&report, "storage").checks[0].timeouts,
@@ -142,11 +143,12 @@ fn dropping_the_last_handle_stops_checks_without_waiting() {
     let (entered, has_entered) = channel();
     let (_release, released) = channel::<()>();
     let released = Mutex::new(released);
+    // The idle check owns a clone of `reference`, so the count shows when that check is dropped.
     let reference = Arc::new(());
     let check_reference = reference.clone();
     let health = Health::builder()
         .check("a", "idle", NEVER, NEVER, move || {
-            let _held = &check_reference;
+            let _captured = &check_reference;
             CheckOutcome::healthy()
         })
         .check("a", "hangs", NEVER, NEVER, move || {
@@ -157,12 +159,14 @@ fn dropping_the_last_handle_stops_checks_without_waiting() {
         .start(&engine)
         .unwrap();
     has_entered.recv().unwrap();
-    let other = health.clone();
+    let last_handle = health.clone();
     drop(health);
-    wait_for_report(&other, |report| component_of(report, "a").checks[0].state == Some(Healthy));
+    wait_for_report(&last_handle, |report| {
+        component_of(report, "a").checks[0].state == Some(Healthy)
+    });
     assert_eq!(Arc::strong_count(&reference), 2);
     // Dropping the last handle does not wait for the hung check.
-    drop(other);
+    drop(last_handle);
     wait_until("the idle check to be dropped", || Arc::strong_count(&reference) == 1);
 }
 
@@ -176,7 +180,8 @@ fn manual_checks_run_on_demand_and_use_the_engine_clock() {
         CheckOutcome::critical("still no quorum"),
     ]
     .into_iter();
-    let (check_clock, delay_seconds) = (clock.clone(), Arc::new(AtomicU64::new(0)));
+    let check_clock = clock.clone();
+    let delay_seconds = Arc::new(AtomicU64::new(0));
     let check_delay = delay_seconds.clone();
     let health = Health::builder()
         .check("consensus", "quorum", NEVER, NEVER, move || {
@@ -194,6 +199,7 @@ fn manual_checks_run_on_demand_and_use_the_engine_clock() {
         health.run_checks();
         health.report()
     };
+    // Returns a component's state, and the second of the test in which that state began.
     let state_and_since = |report: &HealthReport, name: &str| {
         let component = component_of(report, name);
         (component.state, component.since_ms / 1_000 - 1_700_000_000)
@@ -244,6 +250,7 @@ fn health_metrics_are_current_in_each_snapshot() {
         assert!(state("ledger").is_nan(), "the component has no data");
         states.push(["storage", "metrics"].map(state));
     }
+    // The gauge is 0 for healthy and 2 for critical.
     assert_eq!(states, [[0.0; 2], [2.0, 0.0], [0.0; 2]]);
     let snapshot = engine.refresh();
     let labels = [("component", "storage"), ("check", "disk")];
@@ -273,7 +280,7 @@ fn timeout_is_counted_in_a_later_snapshot() {
         let timeouts =
             snapshot.counter_with("tachometer_health_check_timeouts_total", &labels).unwrap();
         let state = snapshot.gauge_with("tachometer_health_state", &[("component", "a")]).unwrap();
-        // The timeout may be counted one snapshot after it was detected.
+        // The timeout may be counted one snapshot after it was detected. State 3 is failing.
         if (timeouts, state) == (1, 3.0) { Ok(()) } else { Err(format!("{timeouts}, {state}")) }
     });
     drop(health);
@@ -332,6 +339,7 @@ fn history_records_past_health_states() {
         samples.iter().map(|sample| sample.value.clone()).collect::<Vec<_>>()
     };
     let number = |value: f64| vec![Sample::Float(value)];
+    // The state is 0 (healthy), except at second 2, where the third call makes it 2 (critical).
     assert_eq!(evaluate("max(tachometer_health_state)"), number(0.0));
     let worst = "max_over_time(tachometer_health_state{component=\"storage\"}[1h])";
     assert_eq!(evaluate(worst), number(2.0));

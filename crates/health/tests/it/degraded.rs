@@ -1,4 +1,5 @@
-//! Degraded monitoring is a warning that never makes the node unready.
+//! Degraded monitoring, such as dropped data or throttled rules, is a warning that never makes the
+//! node unready.
 
 use crate::fixture::{Fixture, START, issue_texts};
 use serde_json::{Value, json};
@@ -22,6 +23,7 @@ fn degradation_is_a_warning_and_never_affects_readiness() {
     let mut fixture = Fixture::with(UP_RULES, Health::builder().unready_from(Warning));
     assert_eq!(fixture.step().status, Healthy);
     assert!(!fixture.health.to_json().contains("degraded"));
+    // Report a problem as the history would. "written again" is logged when the problem ends.
     let disk = fixture.engine.handle().condition(Part::History, "written again");
     disk.raise(Level::Warn, "/data is full");
     let report = fixture.health.report();
@@ -56,7 +58,7 @@ fn overdue_rules_fail_health_but_not_readiness() {
 }
 
 #[test]
-fn an_alert_still_makes_the_node_unready() {
+fn a_firing_alert_makes_the_node_unready() {
     let builder = Health::builder().unready_from(Warning);
     let mut fixture = Fixture::with(UP_RULES, builder).series("up", &[0.0]);
     assert!(!fixture.step().ready);
@@ -106,7 +108,8 @@ fn blocked_gauge_is_reported_while_routes_and_rules_keep_working() {
     let listener = Listener::builder().health(&health).bind(&engine, "127.0.0.1:0").unwrap();
     let address = listener.local_addr();
 
-    let _slow_disk = LOG.lock().unwrap();
+    // Block the gauge's callback, as a slow disk would.
+    let _log_guard = LOG.lock().unwrap();
     errors.inc();
     let scrape = get(address, "/metrics");
     assert_eq!(

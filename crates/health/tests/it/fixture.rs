@@ -15,6 +15,7 @@ pub struct Fixture {
     pub engine: Engine,
     pub health: Health,
     pub rules: Rules,
+    /// The series that the rules read.
     pub source: Memory,
 }
 
@@ -26,7 +27,8 @@ impl Fixture {
     pub fn with(rules: &str, builder: HealthBuilder) -> Fixture {
         let clock = ManualClock::at(Duration::from_secs(START as u64));
         let engine = Engine::builder().registry(&Registry::new()).manual(&clock).own_metrics(true);
-        // A busy machine may deschedule another test's thread for a long time.
+        // A snapshot waits for updates on all threads, and a busy machine may deschedule another
+        // test's thread for a long time. The long timeout keeps the snapshots complete.
         let engine = engine.cut_timeout(Duration::from_secs(60)).start().unwrap();
         let health = builder.start(&engine).unwrap();
         let file = RuleFile::parse("rules.yml", rules).unwrap();
@@ -54,6 +56,7 @@ impl Fixture {
         self.health.report()
     }
 
+    /// Evaluates the rules at the current time, and passes the result to `health`.
     pub fn evaluate(&mut self) {
         let now_ms = self.clock.now().unix.as_millis() as i64;
         let evaluation = self.rules.evaluate(now_ms, &self.source);
@@ -65,7 +68,8 @@ impl Fixture {
         self.engine.refresh().gauge_with(name, labels).unwrap()
     }
 
-    /// Steps once per second up to and including `second`, and returns the last report.
+    /// Calls [`step`](Self::step) now and after each further second, until the clock is `second`
+    /// seconds past `START`. Returns the last report.
     pub fn step_until(&mut self, second: i64) -> HealthReport {
         let mut report = self.step();
         while self.elapsed_seconds() < second {

@@ -74,6 +74,7 @@ fn status_codes_follow_the_health_state() {
             status_codes(address)
         })
     };
+    // The rows are for the states healthy, warning, critical and failing.
     let expected = [[200, 200, 200], [200, 200, 200], [503, 200, 200], [503, 503, 200]];
     assert_eq!(codes_by_state(&app, address), expected);
     app.set_outcome(CheckOutcome::healthy());
@@ -237,6 +238,7 @@ fn concurrent_requests_during_evaluations_get_complete_reports() {
             .collect();
         fixture.step_until(50);
         for report in clients.into_iter().flat_map(|thread| thread.join().unwrap()) {
+            // The components are sorted by name: `metrics`, then `network`.
             assert_eq!(report["components"][1]["issues"][0]["rule"]["name"], "A");
         }
     });

@@ -66,6 +66,7 @@ fn issues_from_checks_and_rules_share_one_limit() {
     let report = fixture.step();
     let component = component_of(&report, "c");
     assert_eq!((component.state, component.issues[0].what.as_str()), (Failing, "worse"));
+    // The five extra alerts and the two checks exceed the limit by seven.
     assert_eq!((component.issues.len(), component.issues_left_out), (MAX_HEALTH_ISSUES, 7));
     assert!(component.issues[1..].iter().all(|issue| issue.state == Critical), "{component:?}");
 }
@@ -90,8 +91,8 @@ fn components_beyond_the_limit_are_merged_into_other() {
     );
     assert_eq!(component_of(&report, "c000").state, Critical);
     let other = component_of(&report, "other");
-    // `own`, `metrics` and `other` count towards the limit. The name that is too long adds one
-    // alert to `many`.
+    // There are `many + 1` alerts, including the one whose component name is too long. `own`,
+    // `metrics` and `other` take three places within the limit.
     let left_out = many + 1 - (MAX_HEALTH_COMPONENTS - 3);
     assert_eq!((other.state, report.rules.unwrap().components_left_out), (Critical, left_out));
     assert_eq!(other.issues.len() + other.issues_left_out, left_out);
@@ -163,6 +164,7 @@ fn invalid_settings_are_rejected() {
         builder.check("a", index.to_string(), HOUR, HOUR, CheckOutcome::healthy)
     });
     assert!(matches!(many.start(&engine), Err(Error::TooMany { limit: MAX_HEALTH_CHECKS, .. })));
+    // Together with `metrics` and the reserved `other`, these components exceed the limit by one.
     let all = 0..MAX_HEALTH_COMPONENTS - 1;
     let many = all.fold(Health::builder(), |builder, index| builder.component(index.to_string()));
     let error = many.start(&engine).unwrap_err().to_string();

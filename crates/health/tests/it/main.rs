@@ -1,5 +1,5 @@
-//! Tests of health: the roll-up of rules and checks under a manual clock, checks that hang or
-//! panic, and the HTTP responses.
+//! Tests of health: how rules and checks combine into states under a manual clock, checks that hang
+//! or panic, and the HTTP responses.
 
 mod checks;
 mod degraded;

@@ -137,6 +137,7 @@ fn severities_map_to_states() {
     ];
     assert_eq!(states, expected);
     let rules = report.rules.unwrap();
+    // `none` and `info` are informational. `sev2`, the template and ` page` are unknown severities.
     assert_eq!((rules.firing, rules.informational, rules.unknown_severities), (10, 2, 3));
     assert_eq!(fixture.gauge("tachometer_health_unknown_severities", &[]), 3.0);
     assert_eq!(
@@ -252,6 +253,7 @@ fn a_component_whose_rules_have_no_series_has_no_data() {
 
 #[test]
 fn a_component_without_a_working_rule_or_check_is_unknown() {
+    // Both `a` and `b` match the right-hand side, so the rule fails.
     let rules = "groups: [{name: g, rules: [\
         {alert: A, expr: 'a + on () group_left {__name__=~\"a|b\"}', labels: {component: storage}}]}]";
     let builder = tachometer::Health::builder().component("ledger");

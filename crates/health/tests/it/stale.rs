@@ -16,6 +16,8 @@ fn advance(fixture: &Fixture, seconds: u64) {
 fn missing_snapshots_are_detected_when_a_report_is_requested() {
     let mut fixture = Fixture::new(UP_RULES).series("up", &[1.0; 30]);
     assert_eq!(fixture.step_until(2).status, Healthy);
+    // The last snapshot is at second 2, so the next is due at second 3. Second 6 is three intervals
+    // after that, and second 7 is too late.
     advance(&fixture, 4);
     assert_eq!(fixture.health.report().status, Healthy, "exactly three intervals late");
     advance(&fixture, 1);
@@ -66,6 +68,7 @@ fn rules_every_sets_the_expected_evaluation_interval() {
     assert_eq!((report.status, report.engine, report.ready), (Failing, "starting", false));
     assert_eq!(report.why.as_deref(), Some("rules have not been evaluated yet"));
     assert_eq!(fixture.step().status, Healthy);
+    // An evaluation is due after 15 s, and may be late by three more intervals: 60 s in total.
     for _ in 0..60 {
         advance(&fixture, 1);
         fixture.engine.refresh();

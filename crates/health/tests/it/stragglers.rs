@@ -11,14 +11,14 @@ use test_support::own_process;
 
 #[test]
 fn thread_that_delays_snapshots_is_named_in_a_warning() {
-    // The thread would delay every engine in the process.
+    // Use a separate process, because the blocked thread would delay the engines of other tests.
     own_process(|| {
         let clock = ManualClock::at(Duration::from_secs(START as u64));
         let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
         let health = Health::builder().start(&engine).unwrap();
         engine.refresh();
-        let ((stop_sender, stop_receiver), (opened_sender, opened_receiver)) =
-            (channel::<()>(), channel());
+        let (stop_sender, stop_receiver) = channel::<()>();
+        let (opened_sender, opened_receiver) = channel();
         let applier = Builder::new().name("applier".to_owned()).spawn(move || {
             let _group = group();
             opened_sender.send(()).unwrap();

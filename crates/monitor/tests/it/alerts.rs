@@ -17,6 +17,7 @@ fn has_alert(monitor: &Monitor, name: &str) -> bool {
     body(monitor, "/api/v1/alerts").contains(&format!("\"{name}\""))
 }
 
+/// Registers the metrics of a running Raft node without a leader, which raises `RaftNoLeader`.
 fn register_leaderless_raft(registry: &Registry) -> RaftMetrics {
     let raft = RaftMetrics::register(registry).unwrap();
     raft.running.set(1.0);
@@ -70,6 +71,7 @@ fn configured_rules_replace_those_of_bundles_and_reach_a_webhook() {
 
 #[test]
 fn replaced_alerts_are_reported_once_their_bundle_is_registered() {
+    // `stderr_of` runs the closure in a child process, and returns `None` in that child.
     let Some(log) = stderr_of(|| {
         let file = config_file("replaced", "rules.files = ['queue.yml']");
         std::fs::write(file.with_file_name("queue.yml"), RULES).unwrap();
@@ -89,6 +91,7 @@ fn replaced_alerts_are_reported_once_their_bundle_is_registered() {
     }) else {
         return;
     };
+    // Only the second iteration, which does not keep the bundle's alerts, logs the message.
     let (before, after) = log.rsplit_once("registering").unwrap();
     assert!(!before.contains("are not evaluated"), "{log}");
     let message = "the alerts of the bundle \"Raft\" are not evaluated";
@@ -183,6 +186,7 @@ fn aggregated_alerts_identify_their_process() {
         advance(&monitor, &clock, 2);
         alertmanager.wait_for(1);
         let body = alertmanager.requests().remove(0).body;
+        // The body starts with `[{"labels":{…}`. Return the text in the inner braces, unquoted.
         body.split(['{', '}']).nth(2).unwrap().replace('"', "")
     };
     let labels = labels_with("identity", "");
@@ -231,8 +235,9 @@ fn a_bundle_with_an_invalid_rule_degrades_monitoring() {
     assert!(report.degraded[0].what.starts_with("the rules of invalid are not evaluated"));
 }
 
-/// Calls `record` with a scope and a function that takes snapshots. Returns the concatenated bodies
-/// of the requests that a push target receives.
+/// Calls `record` with a registry that adds the label `job="a"`, and with a function that takes
+/// three snapshots. Then drops the monitor, and returns the concatenated bodies of all requests
+/// that its push target received.
 fn final_push(name: &str, record: impl FnOnce(&Registry, &dyn Fn())) -> String {
     let receiver = FakeServer::always_ok("127.0.0.1:0");
     let text = format!(
@@ -268,6 +273,7 @@ fn targets_receive_the_final_value_of_an_unregistered_gauge() {
 
 #[test]
 fn targets_receive_all_final_values_when_many_series_end_at_once() {
+    // End more series than the limit, which rises to the number of series in the largest snapshot.
     let count = MAX_PUSH_GONE_SERIES + 100;
     let pushed = final_push("many", |job, _| {
         let events = job.metric("events_total", "Events.").limit(count);

@@ -52,10 +52,12 @@ fn only_a_monitor_that_is_dropped_early_without_stop_logs_a_warning() {
         redirect(file.as_raw_fd());
         let log = || fs::read_to_string(&path).unwrap();
 
+        // Of a stopped monitor, a failed start and a dropped monitor, only the last logs a warning.
         builder("127.0.0.1:0").start().unwrap().stop();
-        let taken = kept.listener().unwrap().local_addr().to_string();
-        builder(&taken).start().unwrap_err();
+        let used_address = kept.listener().unwrap().local_addr().to_string();
+        builder(&used_address).start().unwrap_err();
         let _ = builder("127.0.0.1:0").start().unwrap();
+        // Each delayed warning has a thread named `tachometer-drop`. Wait until none is left.
         test_support::loopback::wait_until("all delayed warnings", || {
             let mut names = fs::read_dir("/proc/self/task")
                 .unwrap()

@@ -27,6 +27,7 @@ fn manual(registry: &Registry) -> (MonitorBuilder, ManualClock) {
     (Monitor::builder().registry(registry).manual(&clock).listen("127.0.0.1:0"), clock)
 }
 
+/// Advances the clock by `seconds`, and takes a snapshot after each second.
 fn advance(monitor: &Monitor, clock: &ManualClock, seconds: u32) {
     for _ in 0..seconds {
         clock.advance(Duration::from_secs(1));

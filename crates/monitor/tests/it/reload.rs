@@ -18,7 +18,8 @@ fn rules(names: &[&str]) -> String {
     format!("groups:\n- name: g\n  rules:\n{}", names.iter().map(rule).collect::<String>())
 }
 
-/// Returns a configuration with the pattern `*.yml`, and a file that matches it.
+/// Writes a configuration that loads `*.yml` and sets one alert threshold, and a rule file with the
+/// alerts `names`. Returns the paths of the configuration and the rule file.
 fn write_config_and_rules(test: &str, names: &[&str]) -> (PathBuf, PathBuf) {
     let config = config_file(test, "rules.files = ['*.yml']\nalerts.cpu = 0.9");
     let file = config.with_file_name("a.yml");
@@ -26,7 +27,7 @@ fn write_config_and_rules(test: &str, names: &[&str]) -> (PathBuf, PathBuf) {
     (config, file)
 }
 
-/// Returns the name and start of each firing alert.
+/// Returns the name of each firing alert, and its start in Unix milliseconds.
 fn firing(monitor: &Monitor) -> Vec<(String, i64)> {
     monitor.rules().unwrap().read(|rules| {
         let alerts = rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing);
@@ -34,7 +35,7 @@ fn firing(monitor: &Monitor) -> Vec<(String, i64)> {
     })
 }
 
-fn names(monitor: &Monitor) -> Vec<String> {
+fn firing_names(monitor: &Monitor) -> Vec<String> {
     firing(monitor).into_iter().map(|(name, _)| name).collect()
 }
 
@@ -48,15 +49,15 @@ fn alerts_keep_their_state_and_are_not_sent_again() {
     let monitor =
         builder.config_file(config).rules(app_rules).notify("pager", pager).start().unwrap();
     advance(&monitor, &clock, 2);
-    let before = firing(&monitor);
+    let initial_alerts = firing(&monitor);
     // An editor empties the file before it writes the new text.
     fs::write(&file, "").unwrap();
     advance(&monitor, &clock, 1);
     fs::write(&file, rules(&["Added", "Kept"])).unwrap();
     fs::write(file.with_file_name("b.yml"), rules(&["Second"])).unwrap();
     advance(&monitor, &clock, 3);
-    assert_eq!(names(&monitor), ["Added", "Kept", "Second", "Own"]);
-    assert_eq!(firing(&monitor)[1], before[0]);
+    assert_eq!(firing_names(&monitor), ["Added", "Kept", "Second", "Own"]);
+    assert_eq!(firing(&monitor)[1], initial_alerts[0], "`Kept` has the same start");
     let has_thresholds =
         monitor.rules().unwrap().read(|rules| rules.status().any(|group| group.0 == "alerts.yml"));
     assert!(has_thresholds);
@@ -72,7 +73,7 @@ fn a_broken_or_missing_file_leaves_the_rules_running_and_degrades_health() {
         let (builder, clock) = manual(&Registry::new());
         let monitor = builder.config_file(config).start().unwrap();
         advance(&monitor, &clock, 2);
-        let before = firing(&monitor);
+        let initial_alerts = firing(&monitor);
         broken.map_or_else(|| fs::remove_file(&file), |text| fs::write(&file, text)).unwrap();
         advance(&monitor, &clock, 60);
         let report = monitor.health().report();
@@ -84,7 +85,8 @@ fn a_broken_or_missing_file_leaves_the_rules_running_and_degrades_health() {
         );
         fs::write(&file, rules(&["Kept"])).unwrap();
         advance(&monitor, &clock, 3);
-        assert_eq!((monitor.health().status(), firing(&monitor)), (HealthState::Healthy, before));
+        assert_eq!(monitor.health().status(), HealthState::Healthy);
+        assert_eq!(firing(&monitor), initial_alerts);
     }
 }
 
@@ -94,7 +96,7 @@ fn a_running_engine_reloads_its_files() {
     let builder = Monitor::builder().registry(&Registry::new()).config_file(config);
     let monitor = builder.start_without_listener().unwrap();
     fs::write(&file, rules(&["New"])).unwrap();
-    wait_until("the new rule fires", || names(&monitor) == ["New"]);
+    wait_until("the new rule fires", || firing_names(&monitor) == ["New"]);
 }
 
 #[test]
@@ -103,6 +105,7 @@ fn the_configuration_check_warns_of_a_rule_beyond_the_history() {
     assert!(!Config::check_file(&config).unwrap().1.contains("warning"));
     fs::write(file, rules(&["Long"]).replace("vector(1)", "'rate(a[5m] offset 1w)'")).unwrap();
     let description = Config::check_file(&config).unwrap().1;
+    // One week and five minutes are 10,085 minutes.
     let warning = "warning: rule Long: it reads 10085m back, but the history keeps only 1d";
     assert!(description.contains(warning), "{description}");
 }

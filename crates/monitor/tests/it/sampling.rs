@@ -16,8 +16,8 @@ fn the_rules_of_bundles_follow_the_interval_of_the_engine() {
     let monitor =
         builder.config_file(config_file("slow", "engine.interval = '30s'")).start().unwrap();
     for index in 1..=10 {
-        // Each snapshot sees an uncommitted entry, and a 15 s window would contain only that
-        // sample.
+        // Each snapshot sees an uncommitted entry. A rule with a 15 s window would see only one
+        // sample, so commits would appear stalled unless the window is widened for the interval.
         raft.commit_index.set(f64::from(100 * index));
         raft.last_log_index.set(f64::from(100 * index + 1));
         clock.advance(Duration::from_secs(30));
@@ -55,11 +55,13 @@ fn the_rate_window_fits_the_slowest_target_although_snapshots_are_more_frequent(
         advance(&monitor, &clock, 1);
     }
     let end = clock.now().unix.as_secs();
+    // The query is `round(rate(jobs_total[$window]))`. The listener chooses `$window`.
     let query = "query=round(rate(jobs_total%5B$window%5D))";
     let range = body(
         &monitor,
         &format!("/api/v1/query_range?{query}&start={}&end={end}&step=1", end - 199),
     );
+    // Both sources have a rate of 100 at each of the 200 steps.
     assert_eq!(range.matches(",\"100\"]").count(), 2 * 200, "{range}");
     let instant = body(&monitor, &format!("/api/v1/query?{query}"));
     assert_eq!(instant.matches(",\"100\"]").count(), 2, "{instant}");

@@ -71,6 +71,8 @@ fn process_wide_sections_take_effect() {
 fn default_sections_keep_the_settings_of_the_application() {
     let registry = Registry::new();
     registry.configure(RegistrySettings::new().family_limit(5)).unwrap();
+    // A registry with a metric can no longer be configured, so startup succeeds only if it skips
+    // the default `[recording]` section.
     registry.histogram("sizes", "Sizes.").unwrap();
     drop(manual(&registry).0.start().unwrap());
 
@@ -107,6 +109,7 @@ fn the_environment_overrides_the_address_in_code() {
 #[test]
 fn config_check_and_startup_reject_the_same_files() {
     let a_file = config_file("a-file", "");
+    // Each case has a file's text, the line that the error names, and a part of the error message.
     let cases = [
         ("[budget]\nmemory = 1", "line 2", "`budget.memory`"),
         ("[budget]\n\nprocessor = nan", "line 3", "`budget.processor`"),
@@ -146,6 +149,7 @@ fn config_check_describes_the_process_wide_sections() {
 #[test]
 #[allow(deprecated, reason = "tests the deprecated functions")]
 fn loading_only_a_config_reports_the_sections_that_it_discards() {
+    // `stderr_of` runs the closure in a child process, and returns `None` in that child.
     let Some(log) = stderr_of(|| {
         let file = config_file("discarded", "formats.created = false");
         Config::parse(tachometer::config::EXAMPLE).unwrap();

@@ -6,7 +6,8 @@ use tachometer::Monitor;
 use test_support::loopback::wait_until;
 use test_support::own_process;
 
-/// Returns the name and the blocked signals of the thread whose directory is `task`.
+/// Returns the name and the mask of blocked signals of a thread. `task` is the thread's directory
+/// in `/proc`.
 fn read_name_and_mask(task: &std::path::Path) -> Option<(String, u64)> {
     let status = std::fs::read_to_string(task.join("status")).ok()?;
     let field = |name| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
@@ -17,13 +18,13 @@ fn read_name_and_mask(task: &std::path::Path) -> Option<(String, u64)> {
 fn background_threads_block_asynchronous_signals() {
     own_process(|| {
         let own_mask = || read_name_and_mask("/proc/thread-self".as_ref()).unwrap().1;
-        let before = own_mask();
+        let original_mask = own_mask();
         let receiver = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
         let address = receiver.local_addr().unwrap();
         let config =
             config_file("signals", &format!("[targets.t]\ntype = 'statsd'\naddress = '{address}'"));
         let monitor = Monitor::builder().config_file(config).listen("127.0.0.1:0").start().unwrap();
-        assert_eq!(own_mask(), before, "the caller's mask is restored");
+        assert_eq!(own_mask(), original_mask, "the caller's mask is restored");
 
         let threads = || {
             let tasks = std::fs::read_dir("/proc/self/task").unwrap();
@@ -49,7 +50,8 @@ fn background_threads_block_asynchronous_signals() {
             {
                 assert_ne!(mask & bit(signal), 0, "{name} takes signal {signal}");
             }
-            // The C library blocks all signals for a moment while a thread starts another or exits.
+            // Fault and profiling signals must stay unblocked. Check this on one thread only,
+            // because the C library briefly blocks all signals in a thread that spawns or exits.
             if name == "tachometer-http" {
                 assert_eq!(mask & (bit(libc::SIGSEGV) | bit(libc::SIGPROF)), 0, "{name}");
             }

@@ -13,8 +13,9 @@ use tachometer::{History, Monitor, Registry};
 const RULES: &str =
     "groups: [{name: g, interval: 1y, rules: [{alert: LogCorrupt, expr: log_corrupt > 0}]}]";
 
-/// An observer that delays any evaluation with a transition until `finish` is called or 50 ms have
-/// passed, and then by another 20 ms.
+/// An observer that delays each evaluation in which an alert changes state, so that the alert
+/// reaches the notifier late. It waits until `finish` is called or 50 ms have passed, and then for
+/// another 20 ms.
 struct SlowObserver {
     finish: Sender<()>,
     finished: Mutex<Receiver<()>>,
@@ -36,10 +37,12 @@ impl RuleObserver for SlowObserver {
 #[test]
 fn alert_from_the_final_snapshot_is_delivered_before_stop_returns() {
     let config = config_file("final", "push.flush_within = '2m'");
+    // The outcome depends on thread timing, so repeat the test.
     for _ in 0..10 {
         let registry = Registry::new();
         let corrupt = registry.gauge("log_corrupt", "Whether the log is corrupt.").unwrap();
-        let ((sender, notices), (finish, finished)) = (channel(), channel());
+        let (sender, notices) = channel();
+        let (finish, finished) = channel();
         let monitor = (Monitor::builder().registry(&registry).config_file(&config))
             .rules(RuleFile::parse("node.yml", RULES).unwrap())
             .observer(Arc::new(SlowObserver { finish, finished: Mutex::new(finished) }))
@@ -70,6 +73,7 @@ fn alert_from_the_last_updates_is_stored_in_the_history() {
         assert!(monitor.stop());
         let history = History::builder().directory(&directory).open().unwrap();
         let firing = [("alertname", "LogCorrupt"), ("alertstate", "firing")];
+        // This fails if the history has no such series.
         history.window("ALERTS", &firing, Duration::from_secs(60)).unwrap();
     }
 }
@@ -78,7 +82,8 @@ fn alert_from_the_last_updates_is_stored_in_the_history() {
 fn alert_of_a_bundle_that_no_snapshot_has_seen_is_delivered() {
     let config = config_file("late-bundle", "push.flush_within = '2m'\nengine.interval = '1h'");
     for is_manual in [true, false] {
-        let (registry, (sender, notices)) = (Registry::new(), channel());
+        let registry = Registry::new();
+        let (sender, notices) = channel();
         let builder =
             if is_manual { manual(&registry).0 } else { Monitor::builder().registry(&registry) };
         let monitor = (builder.config_file(&config))
