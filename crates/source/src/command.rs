@@ -46,6 +46,7 @@ pub struct CommandSource {
     output: Output,
 }
 
+/// How the program's output is parsed.
 #[derive(Clone, Debug)]
 enum Output {
     Metrics(PageFormat),

@@ -3,7 +3,7 @@
 //!
 //! `requests{user=""}` and `requests` are one series in the Prometheus data model, but some
 //! exporters report both. A series that is repeated with exactly the same labels is a duplicate: it
-//! is not summed, and is reported when the samples are published.
+//! is not summed, but kept, so that it is reported when the samples are published.
 
 use super::{Sample, SampleFamily, SampleKind, SampleValue, Samples};
 use std::collections::{HashMap, HashSet};
@@ -21,8 +21,11 @@ impl Samples {
     }
 }
 
+/// Removes the empty labels of each series. If an earlier series then has the same labels, adds the
+/// value to that series.
 fn merge_series(family: &mut SampleFamily) {
     let mut original_labels = HashSet::new();
+    // For each set of non-empty labels, the index of its first series in `family.series`.
     let mut positions = HashMap::new();
     for mut sample in std::mem::take(&mut family.series) {
         let is_duplicate = !original_labels.insert(sample.labels.clone());
@@ -40,6 +43,7 @@ fn merge_series(family: &mut SampleFamily) {
 fn try_add(kind: SampleKind, total: &mut SampleValue, addend: &SampleValue) -> bool {
     match (total, addend) {
         (SampleValue::Number(total), SampleValue::Number(addend)) => {
+            // Info metrics and states are 0 or 1, so combine them with `max` instead of adding.
             let is_flag = matches!(kind, SampleKind::Info | SampleKind::StateSet);
             *total = if is_flag { total.max(*addend) } else { *total + addend };
             true

@@ -25,7 +25,7 @@ pub enum SourceError {
     Denied {
         /// The HTTP status.
         status: u16,
-        /// An explanation of the status, or how to fix it.
+        /// An explanation of the status, or advice on how to fix its cause.
         advice: &'static str,
     },
     /// The source returned more bytes than a poll may read.

@@ -42,7 +42,7 @@ fn flatten_sample<'a>(
     let mut emit = |suffix, bound_label, kind, value| {
         visit(FlatSeries { family, labels, suffix, bound_label, kind, value });
     };
-    // The counts of a gauge histogram can decrease.
+    // The counts of a gauge histogram can decrease, so they become gauges instead of counters.
     let (count_kind, count_suffix, sum_suffix) = match family.kind {
         SampleKind::GaugeHistogram => (Kind::Gauge, "_gcount", "_gsum"),
         _ => (Kind::FloatCounter, "_count", "_sum"),
@@ -101,7 +101,8 @@ impl FlatSeries<'_> {
         SeriesKey { name: &self.family.name, suffix: self.suffix, labels: self.labels, bound }
     }
 
-    /// The unit of a histogram's values, or the unit that the name ends in.
+    /// Returns the unit of a histogram's values. For other series, infers the unit from the end of
+    /// the name, as in `sent_bytes_total`. Series with a suffix such as `_bucket` have no unit.
     fn unit(&self) -> Unit {
         if let ExternalValue::Histogram(histogram) = self.value {
             return histogram.unit();
@@ -126,10 +127,11 @@ impl FlatSeries<'_> {
                     histogram.explicit().map(|explicit| Buckets::computed(explicit.bounds()));
                 (histogram.precision(), explicit.unwrap_or_else(|| histogram.exported_bounds()))
             }
+            // Only histograms use these two settings.
             _ => (Precision::Two, Buckets::Auto),
         };
         Definition {
-            name: valid_name(&self.family.name, true) + self.suffix,
+            name: escape_metric_name(&self.family.name) + self.suffix,
             help: truncate(help, MAX_HELP_BYTES).to_owned(),
             kind: self.kind,
             unit: self.unit(),
@@ -139,10 +141,22 @@ impl FlatSeries<'_> {
     }
 }
 
+/// Makes `name` a valid metric name. See [`escape_name`].
+pub(super) fn escape_metric_name(name: &str) -> String {
+    let allow_colons = true;
+    escape_name(name, allow_colons)
+}
+
+/// Makes `name` a valid label name. See [`escape_name`].
+pub(super) fn escape_label_name(name: &str) -> String {
+    let allow_colons = false;
+    escape_name(name, allow_colons)
+}
+
 /// Replaces invalid characters with underscores, as Prometheus does for clients without UTF-8
 /// names: `http.requests` becomes `http_requests`. See
 /// <https://prometheus.io/docs/instrumenting/escaping_schemes/>.
-pub(super) fn valid_name(name: &str, allow_colons: bool) -> String {
+fn escape_name(name: &str, allow_colons: bool) -> String {
     let is_valid = |offset, c: char| {
         c == '_'
             || c.is_ascii_alphabetic()

@@ -16,7 +16,7 @@ use tachometer_support::input::read_at_most;
 /// | `node_cpu_usage`: the fraction of total CPU time that was not idle since the previous poll, 0–1 | `/proc/stat` |
 /// | `node_memory_usage`: the fraction of memory that is not available to programs, 0–1 | `MemTotal` and `MemAvailable` in `/proc/meminfo` |
 /// | `node_disk_usage`: the used fraction of a file system, excluding space reserved for root, 0–1 | `statvfs` on [`disk`](HostSource::disk) |
-/// | `node_network_io_bytes_total{direction}`: the total for all interfaces except `lo`, in the procfs's network namespace. It does not fall when an interface disappears | `/proc/net/dev` |
+/// | `node_network_io_bytes_total{direction}`: the total for all interfaces except `lo`, in the procfs's network namespace. The total does not fall when an interface disappears | `/proc/net/dev` |
 /// | `system_uptime_seconds` | `/proc/uptime` |
 ///
 /// Every series has a `node_id` label if one is [set](HostSource::node_id). A series is omitted if
@@ -33,7 +33,9 @@ use tachometer_support::input::read_at_most;
 #[derive(Clone, Debug)]
 pub struct HostSource {
     name: String,
+    /// The mount point of the procfs.
     root: PathBuf,
+    /// A path on the file system whose usage is reported.
     disk: PathBuf,
     node_id: Option<String>,
     /// The total and idle CPU ticks at the previous poll.
@@ -45,22 +47,25 @@ pub struct HostSource {
 /// interface disappears or is reset.
 #[derive(Clone, Debug, Default)]
 struct Traffic {
+    /// The last reading of each interface, by name, as `[received, sent]`.
     interfaces: BTreeMap<String, [f64; 2]>,
+    /// The sums of all increases, as `[received, sent]`.
     totals: [f64; 2],
 }
 
 impl Traffic {
     /// Adds each interface's increase since the last call, given the contents of `/proc/net/dev`.
-    /// Returns `None` if there has never been an interface.
+    /// Returns the new totals, or `None` if there is no interface and nothing has been counted.
     fn update(&mut self, devices: &str) -> Option<[f64; 2]> {
-        let now: BTreeMap<_, _> = devices.lines().filter_map(parse_interface).collect();
-        for (name, counts) in &now {
+        let interfaces: BTreeMap<_, _> = devices.lines().filter_map(parse_interface).collect();
+        for (name, counts) in &interfaces {
             let before = self.interfaces.get(name).copied().unwrap_or_default();
             for ((total, now), before) in self.totals.iter_mut().zip(*counts).zip(before) {
+                // A count that has decreased was reset, so all of it is new.
                 *total += if now < before { now } else { now - before };
             }
         }
-        self.interfaces = now;
+        self.interfaces = interfaces;
         (!self.interfaces.is_empty() || self.totals != [0.0; 2]).then_some(self.totals)
     }
 }
@@ -139,10 +144,10 @@ impl Source for HostSource {
             }
         };
         // Only `stat` is required. If it is missing, `root` is not a procfs.
-        let now = cpu_ticks(&self.read_file("stat", limits.bytes)?);
+        let ticks = cpu_ticks(&self.read_file("stat", limits.bytes)?);
         let help = "The fraction of CPU time that was not idle since the previous poll.";
-        gauge("node_cpu_usage", help, cpu_usage(self.last_cpu, now));
-        self.last_cpu = now;
+        gauge("node_cpu_usage", help, cpu_usage(self.last_cpu, ticks));
+        self.last_cpu = ticks;
         let memory = self.read_file("meminfo", limits.bytes).unwrap_or_default();
         let help = "The fraction of memory that is not available to programs.";
         gauge("node_memory_usage", help, memory_usage(&memory));
@@ -174,17 +179,18 @@ fn first_number(text: &str) -> Option<f64> {
 fn cpu_ticks(stat: &str) -> Option<(f64, f64)> {
     let line = stat.lines().find_map(|line| line.strip_prefix("cpu "))?;
     let ticks: Vec<f64> = line.split_whitespace().map_while(|word| word.parse().ok()).collect();
-    // The columns start with `user`, `nice`, `system`, `idle` and `iowait`. Those after the eighth
-    // are guest time, which is already included in `user` and `nice`.
+    // The first columns are `user`, `nice`, `system`, `idle` and `iowait`. Sum only eight columns:
+    // the later ones are guest time, which is already included in `user` and `nice`.
     let total = ticks.iter().take(8).sum();
     Some((total, ticks.get(3)? + ticks.get(4).unwrap_or(&0.0)))
 }
 
-/// Returns the non-idle fraction of the time between two readings, or `None` if no time has passed.
+/// Returns the non-idle fraction of the time between two results of [`cpu_ticks`], or `None` if one
+/// is missing or no time has passed.
 fn cpu_usage(before: Option<(f64, f64)>, now: Option<(f64, f64)>) -> Option<f64> {
     let ((total_before, idle_before), (total, idle)) = (before?, now?);
     let elapsed_ticks = total - total_before;
-    // The kernel's idle time can decrease slightly.
+    // Clamp the fraction, because the kernel's idle time can decrease slightly.
     (elapsed_ticks > 0.0).then(|| (1.0 - (idle - idle_before) / elapsed_ticks).clamp(0.0, 1.0))
 }
 

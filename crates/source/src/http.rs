@@ -15,6 +15,7 @@ pub(super) struct Response {
     pub(super) body: Vec<u8>,
 }
 
+/// Creates a client for an HTTP URL, or for a Unix socket if `url` starts with `unix:`.
 pub(super) fn client(url: &str, settings: &Settings) -> Result<Client, Error> {
     if let Some(socket) = url.strip_prefix("unix:") {
         // The syntax is nginx's `unix:SOCKET:PATH`. The default path is the same as in Prometheus.
@@ -24,12 +25,14 @@ pub(super) fn client(url: &str, settings: &Settings) -> Result<Client, Error> {
     Client::new(&Url::parse_setting(url)?, settings, Options::keep_alive())
 }
 
+/// Sends a GET request to the client's URL, with `accept` as the `Accept` header. `limits.bytes`
+/// applies to the body both before and after decompression.
 pub(super) fn get(
     client: &Client,
     accept: &str,
     limits: &PollLimits,
 ) -> Result<Response, SourceError> {
-    let failed = |failure: Failure| {
+    let to_source_error = |failure: Failure| {
         let reason = format!("{}: {}", client.origin(), failure.message);
         match failure.kind {
             FailureKind::Timeout => SourceError::TimedOut { limit: limits.time },
@@ -39,7 +42,8 @@ pub(super) fn get(
         }
     };
     let headers = [("accept", accept), ("accept-encoding", "gzip")];
-    let mut response = client.send(Method::GET, "", &headers, &[], limits.time).map_err(failed)?;
+    let mut response =
+        client.send(Method::GET, "", &headers, &[], limits.time).map_err(to_source_error)?;
     let status = response.status();
     if status != 200 {
         let advice = match status {
@@ -64,7 +68,7 @@ pub(super) fn get(
             return Err(SourceError::malformed(reason));
         }
     };
-    let mut body = response.body(limits.bytes).map_err(failed)?;
+    let mut body = response.body(limits.bytes).map_err(to_source_error)?;
     if is_gzip {
         let decompressed = read_at_most(MultiGzDecoder::new(&body[..]), limits.bytes)
             .map_err(|_| SourceError::malformed("the gzip response is corrupt or was cut off"))?;

@@ -1,6 +1,6 @@
 //! Includes the registry of another metrics library in each snapshot.
 
-use super::flat::valid_name;
+use super::flat::{escape_label_name, escape_metric_name};
 use super::format::{PageFormat, read};
 use super::{Sample, SampleFamily, SampleKind, SampleValue, Samples};
 use std::fmt::Display;
@@ -11,8 +11,8 @@ use tachometer_support::sync::Mutex;
 
 /// Includes the metrics of another library in each snapshot of `registry`.
 ///
-/// `encode` appends the metrics to a string, in the Prometheus text format or as OpenMetrics. That
-/// works with any version of `prometheus` and `prometheus-client`:
+/// `encode` appends the metrics to a string, in the Prometheus text format or as OpenMetrics. Only
+/// text is exchanged, so any version of `prometheus` or `prometheus-client` works:
 ///
 /// ```
 /// use prometheus_client::encoding::text::encode;
@@ -35,13 +35,14 @@ use tachometer_support::sync::Mutex;
 /// | Type | In the snapshot |
 /// |---|---|
 /// | Counter | A [float counter](tachometer_engine::Kind::FloatCounter) |
-/// | Histogram | A [float histogram](tachometer_engine::Kind::FloatHistogram) with the same bounds, counts and sum. If the series of one metric have different bounds, they are `_bucket`, `_sum` and `_count` series |
+/// | Histogram | A [float histogram](tachometer_engine::Kind::FloatHistogram) with the same bounds, counts and sum. If the series of one metric have different bounds, the metric is split into `_bucket`, `_sum` and `_count` series |
 /// | Summary | The same series as a [`Summary`](tachometer_engine::Summary) |
 /// | Any other | A gauge |
 ///
-/// Exemplars and timestamps are left out. A series that is already in the registry, a metric that
-/// cannot be parsed, and all series of a failed `encode` call are also left out. Those three cases
-/// degrade monitoring, so they are logged and shown in health.
+/// Exemplars and timestamps are left out.
+///
+/// A series is left out if it is already in the registry, if its metric cannot be parsed, or if the
+/// `encode` call fails. Each of these problems is logged and shown in health reports.
 pub fn include<E: Display>(
     registry: &Registry,
     encode: impl FnMut(&mut String) -> Result<(), E> + Send + 'static,
@@ -52,8 +53,8 @@ pub fn include<E: Display>(
     let encoder = Mutex::new((encode, String::new()));
     registry.before_snapshots(move || {
         let Some(mut encoder) = encoder.try_lock() else {
-            // An earlier call has not returned. Do not wait for it, because in a forked child it
-            // will never return.
+            // An earlier call of `encode` has not returned, so leave the series out of this
+            // snapshot. Do not wait for that call: in a forked child, it will never return.
             return publisher.interrupt();
         };
         let (encode, text) = &mut *encoder;
@@ -93,14 +94,15 @@ fn to_collected_family(
 ) -> CollectedFamily {
     let convert = |Sample { mut labels, value, .. }| {
         for (name, _) in &mut labels {
-            *name = valid_name(name, false);
+            *name = escape_label_name(name);
         }
-        // `prometheus-client` writes labels in the order of a map, which can change.
+        // Keep the labels sorted, because `prometheus-client` writes them in the order of a map,
+        // which can change. The parser has sorted them, but escaping a name can affect the order.
         labels.sort_unstable();
         Some((labels, to_collected_value(kind, value)?))
     };
     let series = series.into_iter().filter_map(convert).collect();
-    CollectedFamily { name: valid_name(&name, true), help, series }
+    CollectedFamily { name: escape_metric_name(&name), help, series }
 }
 
 fn to_collected_value(kind: SampleKind, value: SampleValue) -> Option<CollectedValue> {

@@ -53,9 +53,9 @@ use tachometer_engine::Moment;
 
 /// A source of samples that can be polled.
 ///
-/// A source is polled by one thread at a time. It has its own thread, so it may block. It should
-/// return within `limits.time`; a poll that takes longer counts as failed. A source may keep state
-/// between polls, such as a connection or the previous reading.
+/// Each source has its own thread, so [`poll`](Source::poll) may block. Calls never overlap. A call
+/// should return within [`PollLimits::time`], and counts as failed if it takes longer. A source may
+/// keep state between polls, such as a connection or the previous reading.
 pub trait Source: Send {
     /// Returns the name that identifies this source in its status, series and errors.
     fn name(&self) -> &str;

@@ -9,8 +9,8 @@ use tachometer_engine::{Counter, Family, Gauge, Histogram, LabelEnum as _, Preci
 use tachometer_support::input::text::truncate;
 use tachometer_support::limits::{MAX_SOURCES, SOURCE_SERIES_IDLE};
 
-/// The series limit for a family with one series per source. It is twice the number of sources,
-/// because the series of removed sources take a while to expire.
+/// The series limit for a family with one series per source. It is twice the maximum number of
+/// sources, because the series of removed sources take a while to expire.
 const MAX_SERIES: usize = 2 * MAX_SOURCES;
 
 tachometer_engine::bundle! {
@@ -60,13 +60,13 @@ pub(super) struct SourceMetrics {
     left_out: Vec<Counter>,
     /// The name of the source.
     name: String,
-    problems: Family<Gauge, 2>,
+    problem_family: Family<Gauge, 2>,
     /// The message and the gauge of the current problem. Dropping the gauge removes its series.
     problem: Option<(String, Gauge)>,
 }
 
-/// The values of the `reason` label of a failure: those of [`SourceError::reason`], and
-/// `RECEIVER_PANIC_REASON`.
+/// The values of a failure's `reason` label: every result of [`SourceError::reason`], and
+/// [`RECEIVER_PANIC_REASON`].
 const REASONS: [&str; 9] = [
     "timeout",
     "unreachable",
@@ -93,7 +93,7 @@ impl SourceMetrics {
             failures: REASONS.map(|reason| metrics.failures.handle([source, reason])),
             left_out: left_out.map(|reason| metrics.left_out.handle([source, reason])).collect(),
             name: source.to_owned(),
-            problems: metrics.problem.clone(),
+            problem_family: metrics.problem.clone(),
             problem: None,
         }
     }
@@ -112,7 +112,7 @@ impl SourceMetrics {
         if self.problem.as_ref().map(|(current, _)| current.as_str()) != message {
             self.problem = message.map(|message| {
                 let truncated = truncate(message, MAX_LABEL_VALUE_BYTES);
-                let gauge = self.problems.member([&self.name, truncated]);
+                let gauge = self.problem_family.member([&self.name, truncated]);
                 gauge.set(1.0);
                 (message.to_owned(), gauge)
             });

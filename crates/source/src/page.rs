@@ -29,7 +29,8 @@ pub struct PageSource {
     name: String,
     client: Client,
     formats: Vec<PageFormat>,
-    /// The number of polls until JSON is requested again. Zero if it is being requested.
+    /// The number of polls until JSON is requested again after an invalid JSON response. Zero while
+    /// JSON is not suspended.
     polls_until_json: u32,
 }
 
@@ -47,8 +48,8 @@ pub struct PageSourceBuilder {
 const FORMATS: [PageFormat; 4] =
     [PageFormat::Json, PageFormat::Protobuf, PageFormat::OpenMetrics, PageFormat::Text];
 
-/// The number of polls after which JSON is requested again, following an invalid JSON response. A
-/// server that always responds with unrelated JSON receives one extra request in this many polls.
+/// The number of polls for which JSON is not requested after an invalid JSON response. A server
+/// whose JSON is never a tachometer snapshot receives one extra request in this many polls.
 const JSON_RETRY_POLLS: u32 = 20;
 
 impl PageSource {
@@ -70,16 +71,18 @@ impl PageSource {
         PageSourceBuilder { name, url, http: Settings::default(), formats }
     }
 
-    /// Returns the `Accept` header, with a decreasing weight for each format.
-    fn accept(&self) -> String {
+    /// Returns the `Accept` header, which weights the formats `q=0.9`, `q=0.8` and so on, down to
+    /// `q=0.1`.
+    fn accept_header(&self) -> String {
         let skip_json = self.polls_until_json > 0;
         let formats = self.formats.iter().filter(|&&f| !(skip_json && f == PageFormat::Json));
-        let weighted = formats.enumerate().map(|(at, format)| {
-            format!("{};q=0.{}", format.media_type(), 9_usize.saturating_sub(at).max(1))
+        let weighted = formats.enumerate().map(|(index, format)| {
+            format!("{};q=0.{}", format.media_type(), 9_usize.saturating_sub(index).max(1))
         });
         weighted.collect::<Vec<_>>().join(",")
     }
 
+    /// Parses `response` in the format that its content type names.
     fn read(&self, response: &Response, limits: &PollLimits) -> Result<Samples, SourceError> {
         let Some(format) = PageFormat::of_content_type(&response.content_type) else {
             // The server chooses the content type, so limit how much of it the error quotes.
@@ -126,7 +129,7 @@ impl Source for PageSource {
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
         let start = std::time::Instant::now();
         self.polls_until_json = self.polls_until_json.saturating_sub(1);
-        let response = http::get(&self.client, &self.accept(), limits)?;
+        let response = http::get(&self.client, &self.accept_header(), limits)?;
         let result = self.read(&response, limits);
         let is_json = PageFormat::of_content_type(&response.content_type) == Some(PageFormat::Json);
         let has_other_formats = self.formats.iter().any(|format| *format != PageFormat::Json);
@@ -136,7 +139,7 @@ impl Source for PageSource {
         // The JSON is not a tachometer snapshot. Retry, and stop requesting JSON for a while.
         self.polls_until_json = JSON_RETRY_POLLS;
         let remaining = PollLimits { time: limits.time.saturating_sub(start.elapsed()), ..*limits };
-        let response = http::get(&self.client, &self.accept(), &remaining)?;
+        let response = http::get(&self.client, &self.accept_header(), &remaining)?;
         self.read(&response, limits)
     }
 }

@@ -1,10 +1,10 @@
 //! One source in a set, with its polls, status and series.
 //!
-//! A poll has three steps. [`PolledSource::begin`] starts the timeout. The source is then called,
-//! holding only the lock that prevents concurrent polls. Finally, [`PolledSource::end`] publishes
-//! the result. If [`PolledSource::check`] finds in the meantime that the timeout has expired, the
-//! poll fails and its late result is discarded. These three methods hold the state lock, so each
-//! poll is reported exactly once.
+//! A poll has three steps. [`PolledSource::begin`] starts the timeout. The polling thread then
+//! calls the source, and holds only the lock that prevents concurrent polls. Finally,
+//! [`PolledSource::end`] publishes the result. If [`PolledSource::check`] finds in the meantime
+//! that the timeout has expired, the poll fails and its late result is discarded. `begin`, `end`
+//! and `check` hold the state lock, so each poll is reported exactly once.
 
 use super::metrics::{RECEIVER_PANIC_REASON, SourceMetrics, Sources};
 use super::series::{DropReason, DroppedSeries, SourceSeries};
@@ -43,13 +43,15 @@ struct State {
     status: SourceStatus,
     /// When the next poll is due, on the engine's monotonic clock.
     due: Duration,
-    /// The source's series in the engine. `None` if `PollSettings::shown` is off.
+    /// The source's series in the engine. `None` if [`PollSettings::shown`] is off, in which case
+    /// only receivers get the samples.
     series: Option<SourceSeries>,
-    /// The `up` series, if it is enabled and `stale_after` is set. A failed poll then changes `up`
-    /// but keeps the other series, so `up` is stored separately from them.
+    /// The `up` series, if it is enabled and `stale_after` is set. A failed poll must then change
+    /// `up` but keep the other series. An update replaces everything in a `SourceSeries`, so `up`
+    /// is stored separately.
     separate_up: Option<SourceSeries>,
-    /// Reports the source's problems as degraded monitoring. `None` after the source is removed, or
-    /// if the application reports them itself.
+    /// Logs the source's problems and shows them in health reports as degraded monitoring. `None`
+    /// after the source is removed, or if the application reports the problems itself.
     condition: Option<Condition>,
     /// `None` if the engine does not record its own metrics.
     metrics: Option<SourceMetrics>,
@@ -63,7 +65,7 @@ pub(super) struct CheckResult {
     /// Whether the source's series have just ended.
     pub(super) ended: bool,
     /// When to check again, on the engine's monotonic clock.
-    pub(super) next: Option<Duration>,
+    pub(super) next_check: Option<Duration>,
 }
 
 /// The result of [`PolledSource::end`].
@@ -135,8 +137,10 @@ impl PolledSource {
         !state.removed
     }
 
-    /// Completes the poll in progress. Returns `None` if it was already reported as timed out, or
-    /// if the source was removed. With a manual clock, the schedule has no random offset.
+    /// Publishes the result of the poll in progress, and schedules the next poll. Returns `None` if
+    /// the poll was already reported as timed out, or if the source was removed.
+    ///
+    /// If `is_manual_clock` is set, the schedule has no random offset.
     pub(super) fn end(
         &self,
         now: Moment,
@@ -176,7 +180,7 @@ impl PolledSource {
         Some(CompletedPoll { started, took, result, ended })
     }
 
-    /// Records a poll that completed or timed out in the status, the metrics and the log.
+    /// Updates the status, the metrics and the log after a poll has completed or timed out.
     fn record_poll(
         &self,
         state: &mut State,
@@ -199,7 +203,7 @@ impl PolledSource {
             metrics.record_poll(took, error);
             metrics.set_problem(status.problem.as_deref());
         }
-        state.report();
+        state.report_problems();
         self.awaits_snapshot.store(state.series.is_some(), Ordering::Relaxed);
     }
 
@@ -227,7 +231,7 @@ impl PolledSource {
                 self.record_poll(&mut state, limit, Err(&error));
                 result.timed_out = Some((started, limit, error));
             } else {
-                result.next = Some(deadline);
+                result.next_check = Some(deadline);
             }
         }
         if let Some(last_good) = state.last_good.filter(|_| !state.status.stale) {
@@ -239,13 +243,15 @@ impl PolledSource {
                 }
                 result.ended = true;
             } else {
-                result.next = Some(result.next.map_or(stale_at, |other| other.min(stale_at)));
+                result.next_check =
+                    Some(result.next_check.map_or(stale_at, |deadline| deadline.min(stale_at)));
             }
         }
         result
     }
 
-    /// Updates the self-monitoring gauges before a snapshot.
+    /// Updates the self-monitoring gauges before a snapshot. That snapshot will include the last
+    /// poll, so this also clears `awaits_snapshot`.
     pub(super) fn update_gauges(&self, now: Duration) {
         let state = self.state.lock();
         self.awaits_snapshot.store(false, Ordering::Relaxed);
@@ -258,14 +264,16 @@ impl PolledSource {
         }
     }
 
-    /// Ends the series in a forked child, where the source is not polled.
+    /// Ends the series in a forked child, where the source is not polled. Does nothing if the state
+    /// is locked, because a lock that was held at the fork is never released.
     pub(super) fn end_in_child(&self) {
         if let Some(mut state) = self.state.try_lock() {
             state.end_series();
         }
     }
 
-    /// Ends the series permanently. Returns whether there were any to end.
+    /// Marks the source as removed, and ends its series permanently. Returns `false` if the source
+    /// was already stale.
     pub(super) fn remove(&self) -> bool {
         let mut state = self.state.lock();
         state.removed = true;
@@ -285,12 +293,12 @@ impl PolledSource {
 
 impl State {
     /// Schedules the next poll. Polls stay on a fixed schedule, whether or not they succeed. If
-    /// this poll started early, or at least one interval late, the schedule restarts from
-    /// `started`.
+    /// the poll that has just ended started early, or at least one interval late, the schedule
+    /// restarts from that poll's start, `started`.
     fn schedule(&mut self, started: Duration, interval: Duration, is_manual_clock: bool) {
         let next = self.due.saturating_add(interval);
         self.due = if self.status.polls == 0 && !is_manual_clock {
-            // Spreads out sources that started together.
+            // Shorten the first interval at random, to spread out sources that started together.
             started.saturating_add(with_jitter(interval))
         } else if (self.due..next).contains(&started) {
             next
@@ -326,6 +334,7 @@ impl State {
         oversized: u64,
         settings: &PollSettings,
     ) {
+        // `up` is published once: in `separate_up` if that exists, and otherwise with the samples.
         let mut up = settings.up_metric.then_some(true);
         if let Some(separate) = &mut self.separate_up {
             separate.update(started.unix, &Samples::new(), up.take());
@@ -340,7 +349,8 @@ impl State {
         self.last_good = Some(started);
         self.status.last_good = Some(started.unix);
         self.status.stale = false;
-        let reasons = left_out.counts.iter().filter_map(|(n, first)| Some((*n, first.clone()?)));
+        let reasons =
+            left_out.counts.iter().filter_map(|(count, error)| Some((*count, error.clone()?)));
         self.status.left_out = reasons.collect();
         if let Some(metrics) = &self.metrics {
             metrics.record_left_out(&left_out);
@@ -348,7 +358,7 @@ impl State {
     }
 
     /// Reports monitoring as degraded if the last poll failed or series were left out.
-    fn report(&self) {
+    fn report_problems(&self) {
         let Some(condition) = &self.condition else { return };
         let SourceStatus { name, problem, left_out, .. } = &self.status;
         match (problem, left_out.first()) {

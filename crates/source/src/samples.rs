@@ -97,7 +97,7 @@ const KINDS: [(SampleKind, &str); 8] = [
 /// One series and its current value.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sample {
-    /// The labels as name-value pairs, sorted by name. Names are unique and no label is empty. The
+    /// The labels as name-value pairs, sorted by name. Names are unique and no value is empty. The
     /// `le` label of a bucket and the `quantile` label of a quantile are not included.
     pub labels: Vec<(String, String)>,
     /// The value.
@@ -127,8 +127,8 @@ pub enum SampleValue {
     Native(NativeHistogram),
     /// A summary with precomputed quantiles.
     Summary(SummaryValue),
-    /// A placeholder with the parse error. Part of the family could not be parsed, so the whole
-    /// family is skipped.
+    /// A placeholder that holds a parse error. If any part of a family cannot be parsed, this
+    /// placeholder replaces all of the family's series.
     Malformed(SourceError),
 }
 
@@ -205,6 +205,7 @@ impl NativeHistogram {
 }
 
 impl SampleFamily {
+    /// Creates a family whose only series is a placeholder that holds the parse `error`.
     pub(super) fn malformed(name: &str, error: SourceError) -> SampleFamily {
         let placeholder = Sample::new([("", ""); 0], SampleValue::Malformed(error));
         SampleFamily { name: name.to_owned(), series: vec![placeholder], ..SampleFamily::default() }
@@ -259,7 +260,7 @@ impl Samples {
     /// Drops series whose names or labels exceed the limits, so that later stages do not store
     /// them. Returns the number dropped.
     pub(super) fn drop_oversized(&mut self) -> u64 {
-        let before = self.len();
+        let original_len = self.len();
         self.families.retain(|family| family.name.len() <= MAX_NAME_BYTES);
         for family in &mut self.families {
             family.series.retain(|series| {
@@ -269,7 +270,7 @@ impl Samples {
                     })
             });
         }
-        (before - self.len()) as u64
+        (original_len - self.len()) as u64
     }
 
     /// Returns the first series of the metric `name` that has all of `labels`.
@@ -311,11 +312,12 @@ impl Sample {
 }
 
 impl SampleValue {
-    /// Converts a histogram from another engine.
+    /// Converts a histogram from another engine, to [`SampleValue::Hdr`] if possible.
     ///
     /// The bounds of a float histogram must be `'static`, so `set_exported_bounds` interns them in
-    /// a table of limited size. If the table is full or a bound is negative, the exported bounds
-    /// are `Buckets::Auto`, and this function returns a classic histogram instead.
+    /// a table of limited size. That fails if the table is full or a bound is negative, which
+    /// leaves the exported bounds at `Buckets::Auto`. This function then returns a classic
+    /// histogram, which owns its bounds.
     fn from_received_histogram(mut histogram: HistogramSnapshot) -> SampleValue {
         if let Some(explicit) = histogram.explicit().cloned() {
             histogram.set_exported_bounds(explicit.bounds());
@@ -332,8 +334,8 @@ impl SampleValue {
     }
 
     /// Returns the number of Prometheus series for this value. A histogram or summary has one for
-    /// each bucket or quantile, and two more for `_sum` and `_count`. An HDR histogram is the
-    /// exception, and counts as one.
+    /// each bucket or quantile, and two more for `_sum` and `_count`. The exception is
+    /// [`SampleValue::Hdr`], which counts as one series.
     fn weight(&self) -> usize {
         match self {
             SampleValue::Number(_) | SampleValue::Hdr(_) | SampleValue::Malformed(_) => 1,
@@ -363,6 +365,7 @@ impl From<tachometer_export::JsonSnapshot> for Samples {
         use tachometer_engine::{Kind, Unit};
         use tachometer_export::JsonValue;
         let convert_family = |family: tachometer_export::JsonFamily| {
+            // Dividing converts the recorded unit, such as nanoseconds, to the exported unit.
             let divisor = family.unit.divisor() as f64;
             let series = family.series.into_iter().filter_map(|series| {
                 let value = match series.value {

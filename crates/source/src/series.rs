@@ -1,7 +1,7 @@
-//! Publishes the samples of a source as series of the engine, with the source's labels, `up` and
-//! the time of each poll.
+//! Publishes the samples of a source as series of the engine, with the source's labels added. Two
+//! more series can describe the last poll: `up`, and the time at which the poll started.
 
-use super::flat::{FlatSeries, flatten, valid_name};
+use super::flat::{FlatSeries, escape_label_name, flatten};
 use super::{PollSettings, Samples};
 use std::time::Duration;
 use tachometer_engine::external::{
@@ -34,8 +34,8 @@ pub(super) struct DroppedSeries {
 }
 
 impl DroppedSeries {
-    /// Counts series that were left out. `example` describes the error, and is called only for the
-    /// first series with this reason.
+    /// Counts `series` more series that were left out. `example` returns the error message, and is
+    /// called only for the first series with this reason.
     pub(super) fn add(
         &mut self,
         reason: DropReason,
@@ -54,7 +54,8 @@ impl DroppedSeries {
 const SOURCE: &str = "source";
 /// The metric that reports whether the last poll succeeded.
 const UP: SeriesKey<'static> = SeriesKey::new("up", &[]);
-/// The key of [`SCRAPE_TIME`]. No scraped sample can have the suffix `\0`, so the key is unique.
+/// The key of the series that holds the time of the last poll. No scraped sample can have the
+/// suffix `\0`, so the key differs from that of a scraped series with the same name.
 const TIME: SeriesKey<'static> = SeriesKey { suffix: "\0", ..SeriesKey::new(SCRAPE_TIME, &[]) };
 
 /// The series of one source.
@@ -81,6 +82,8 @@ struct SourceInfo {
 }
 
 impl SourceSeries {
+    /// Creates the series of the source `name`, initially none. `is_distinct` is the result of
+    /// [`Source::is_distinct`](super::Source::is_distinct).
     pub(super) fn new(
         registry: &Registry,
         name: &str,
@@ -103,12 +106,14 @@ impl SourceSeries {
         SourceSeries { table, info, has_up: false }
     }
 
-    /// Returns an empty set with the same labels, to hold only `up`. A failed poll can then change
-    /// `up` and leave the series of `self` unchanged.
+    /// Returns an empty `SourceSeries` with the same labels, to hold only `up`. A failed poll can
+    /// then change `up` and leave the series of `self` unchanged.
     pub(super) fn new_for_up(&self) -> SourceSeries {
         let SourceInfo { registry, name, added_labels, .. } = &self.info;
         let settings = PollSettings { labels: added_labels.clone(), ..PollSettings::new() };
-        SourceSeries::new(registry, &format!("{name}/{}", UP.name), &settings, true)
+        // `added_labels` already has the `source` label if it is wanted, so do not add another.
+        let is_distinct = true;
+        SourceSeries::new(registry, &format!("{name}/{}", UP.name), &settings, is_distinct)
     }
 
     /// Returns the number of series that came from the source, excluding `up` and the poll time.
@@ -128,14 +133,14 @@ impl SourceSeries {
         self.info.begin_poll(time);
         self.has_up = up.is_some();
         let refusals = self.table.update(|update| {
-            self.info.set_status(update, up);
+            self.info.set_poll_series(update, up);
             flatten(samples, |flat| {
                 let describe = || (flat.definition(), self.info.labels(&flat));
                 update.set(flat.key(), flat.kind, flat.value, describe);
             });
         });
-        // If the poll time is rejected, the history falls back to snapshot times, so that rejection
-        // does not count as a dropped series.
+        // Do not count a rejected poll time as a dropped series, because the history then falls
+        // back to snapshot times. Skip only one rejection: a scraped series can have the same name.
         let mut is_time_rejected = self.info.needs_time && !self.table.contains(TIME);
         let mut left_out = DroppedSeries::default();
         for Refusal { name, cause, error } in refusals {
@@ -152,15 +157,16 @@ impl SourceSeries {
         left_out
     }
 
-    /// Publishes the failure of the poll that began at `time`. The next successful poll resumes the
-    /// series.
+    /// Publishes the failure of the poll that began at `time`: removes the polled series, and sets
+    /// `up` if it is given. The next successful poll resumes the series.
     pub(super) fn fail(&mut self, time: Duration, up: Option<bool>) {
         self.info.begin_poll(time);
         self.has_up = up.is_some();
-        self.table.interrupt(|update| self.info.set_status(update, up));
+        self.table.interrupt(|update| self.info.set_poll_series(update, up));
     }
 
-    /// Removes all series. The next successful poll resumes them.
+    /// Removes all series. The next successful poll resumes them, so the earlier values of counters
+    /// and histograms are not counted again.
     pub(super) fn interrupt(&mut self) {
         self.table.interrupt(|_| ());
     }
@@ -185,8 +191,8 @@ impl SourceInfo {
         self.needs_time = self.needs_time || needs_scrape_times(&self.registry);
     }
 
-    /// Sets the series that describe the poll.
-    fn set_status(&self, update: &mut Update<'_>, up: Option<bool>) {
+    /// Sets the series that describe the poll: its time if that is needed, and `up` if it is given.
+    fn set_poll_series(&self, update: &mut Update<'_>, up: Option<bool>) {
         let gauge = |name: &str, help: &str, unit| Definition {
             name: name.to_owned(),
             help: help.to_owned(),
@@ -217,7 +223,7 @@ impl SourceInfo {
     fn labels(&self, flat: &FlatSeries<'_>) -> LabelPairs {
         let labels = flat.labels.iter();
         let mut labels: Vec<_> =
-            labels.map(|(name, value)| (valid_name(name, false), value.clone())).collect();
+            labels.map(|(name, value)| (escape_label_name(name), value.clone())).collect();
         if let Some((name, bound)) = flat.bound_label {
             labels.push((name.to_owned(), canonical_bound(bound)));
         }

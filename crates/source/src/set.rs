@@ -1,6 +1,6 @@
 //! A set of sources. Each is polled on its own thread, and a watchdog thread detects timeouts and
-//! stale series. With a manual clock there are no threads, and the caller does the polling and the
-//! checking.
+//! stale series. With a manual clock there are no threads: the application polls with
+//! [`Sources::poll_due`], and both that method and each snapshot do the watchdog's checks.
 
 use super::metrics;
 use super::polled::{CompletedPoll, PolledSource};
@@ -36,6 +36,7 @@ pub struct Sources {
 pub struct SourcesBuilder {
     sources: Vec<(Box<dyn Source>, PollSettings)>,
     receivers: Vec<Arc<dyn Receiver>>,
+    /// Whether the builder came from [`unreported_sources`].
     caller_reports_failures: bool,
 }
 
@@ -53,15 +54,15 @@ pub(super) struct SourceSet {
     watchdog: OnceLock<Caller>,
 }
 
-/// Stops the threads when the last handle is dropped.
+/// Ends the series and stops the threads when the last [`Sources`] handle is dropped.
 struct StopGuard {
     shared: Arc<SourceSet>,
-    /// The polling threads, by source name.
+    /// Each source's name and polling thread. Dropping a `Caller` stops its thread.
     workers: Mutex<Vec<(String, Caller)>>,
 }
 
-/// Returns a builder for sources whose failures are not reported as degraded monitoring. Use it if
-/// the caller logs failures and raises alerts itself.
+/// Returns a builder for sources whose failures are neither logged nor shown in health reports. Use
+/// it if the caller logs failures and raises alerts itself.
 pub fn unreported_sources() -> SourcesBuilder {
     SourcesBuilder { caller_reports_failures: true, ..Sources::builder() }
 }
@@ -107,6 +108,7 @@ impl SourcesBuilder {
         let sources = Sources { shared: shared.clone(), guard };
         if !shared.engine.is_manual() {
             let set = shared.clone();
+            // The thread waits for the delay that `check` returns, and exits on `None`.
             let check = move || set.engine.if_alive().map(|_| set.check());
             let watchdog = Caller::start("tachometer-sources", "start the sources' thread", check)?;
             let _ = shared.watchdog.set(watchdog);
@@ -198,14 +200,14 @@ impl Sources {
             return false;
         }
         let mut entries = self.shared.entries.lock();
-        let Some(at) = entries.iter().position(|entry| entry.name == name) else { return false };
-        let entry = entries.remove(at);
+        let Some(index) = entries.iter().position(|entry| entry.name == name) else { return false };
+        let entry = entries.remove(index);
         drop(entries);
         self.shared.end_series(&entry);
         let mut workers = self.guard.workers.lock();
-        let at = workers.iter().position(|(source_name, _)| source_name == name);
-        let worker = at.map(|at| workers.swap_remove(at));
-        // Release the lock before the worker is stopped.
+        let index = workers.iter().position(|(source_name, _)| source_name == name);
+        let worker = index.map(|index| workers.swap_remove(index));
+        // Dropping the worker may wait for its thread to exit, so release the lock first.
         drop(workers);
         drop(worker);
         true
@@ -251,6 +253,7 @@ impl Sources {
 }
 
 impl SourceSet {
+    /// Returns a copy of the list of sources, or an empty list in a forked child.
     fn entries(&self) -> Vec<Arc<PolledSource>> {
         if self.engine.is_foreign() {
             // In a forked child, the lock may be held by a thread that no longer exists.
@@ -265,12 +268,12 @@ impl SourceSet {
         if !entry.begin(self.engine.now()) {
             return;
         }
-        self.wake_watchdog(entry);
+        self.schedule_watchdog(entry);
         let limits = entry.settings.limits;
         let result = catch_unwind(AssertUnwindSafe(|| source.poll(&limits)));
         let result = result.unwrap_or(Err(SourceError::Panicked));
         let completed = entry.end(self.engine.now(), result, self.engine.is_manual());
-        self.wake_watchdog(entry);
+        self.schedule_watchdog(entry);
         if let Some(CompletedPoll { started: time, took, result, ended }) = completed {
             let polled = Polled { source: &entry.name, time, took, outcome: result.as_ref() };
             self.notify_receivers(entry, |receiver| receiver.polled(&polled));
@@ -283,10 +286,10 @@ impl SourceSet {
     /// Handles timeouts and stale series. Returns the time until the next check.
     fn check(&self) -> Duration {
         let now = self.engine.now();
-        let mut next: Option<Duration> = None;
+        let mut next_check: Option<Duration> = None;
         for entry in self.entries() {
             let result = entry.check(now.elapsed);
-            next = next.into_iter().chain(result.next).min();
+            next_check = next_check.into_iter().chain(result.next_check).min();
             if let Some((time, took, error)) = result.timed_out {
                 let polled = Polled { source: &entry.name, time, took, outcome: Err(&error) };
                 self.notify_receivers(&entry, |receiver| receiver.polled(&polled));
@@ -296,7 +299,8 @@ impl SourceSet {
             }
         }
         // A deadline expires only once the time is strictly later, so wake up 1 ms after it.
-        next.map_or(MAX_SLEEP, |at| at.saturating_sub(now.elapsed) + Duration::from_millis(1))
+        next_check
+            .map_or(MAX_SLEEP, |time| time.saturating_sub(now.elapsed) + Duration::from_millis(1))
             .min(MAX_SLEEP)
     }
 
@@ -319,10 +323,12 @@ impl SourceSet {
         }
     }
 
+    /// Updates the sources' self-monitoring gauges. With a manual clock, also does the watchdog's
+    /// checks.
     fn before_snapshot(&self) {
         if self.engine.is_foreign() {
-            // Sources are not polled in a forked child. Do not block: a lock held at the time of
-            // the fork is never released.
+            // Sources are not polled in a forked child, so end their series. Do not block: a lock
+            // held at the time of the fork is never released.
             if let Some(entries) = self.entries.try_lock() {
                 for entry in entries.iter() {
                     entry.end_in_child();
@@ -348,11 +354,13 @@ impl SourceSet {
                     >= self.engine.interval().min(MIN_FORCED_SNAPSHOT_INTERVAL)
                 && needs_scrape_times(&self.registry)
             {
-                // No snapshot has included the previous poll yet, so the history would miss it.
+                // Take a snapshot before the new poll replaces the previous one. No snapshot has
+                // included the previous poll yet, so the history would otherwise miss it.
                 self.engine.refresh();
             }
             self.poll(entry);
-            // If another thread is polling the source, it stays due until that poll ends.
+            // While another thread polls the source, `until_due` stays zero. Wait briefly instead
+            // of spinning.
             if entry.is_polling() {
                 return BUSY_RETRY_DELAY;
             }
@@ -362,7 +370,7 @@ impl SourceSet {
 
     /// Schedules the watchdog for no later than the earliest time at which `entry` can time out or
     /// become stale.
-    fn wake_watchdog(&self, entry: &PolledSource) {
+    fn schedule_watchdog(&self, entry: &PolledSource) {
         if let Some(watchdog) = self.watchdog.get() {
             let settings = &entry.settings;
             let within = settings.limits.time.min(settings.stale_timeout());
@@ -382,7 +390,7 @@ const BUSY_RETRY_DELAY: Duration = Duration::from_millis(5);
 
 impl Drop for StopGuard {
     fn drop(&mut self) {
-        // In a forked child, `entries` is empty.
+        // In a forked child, `entries()` returns an empty list, so this loop takes no lock.
         for entry in self.shared.entries() {
             self.shared.end_series(&entry);
         }

@@ -86,7 +86,7 @@ impl PollSettings {
         /// Keeps the source's series through failed polls, until this long after the last
         /// successful one.
         ///
-        /// By default they end at the first failed poll, as in Prometheus, or after
+        /// By default, the series end at the first failed poll, as in Prometheus, or after
         /// [`SOURCE_STALE_INTERVALS`] intervals in which no poll has completed.
         stale_after(span: Duration) => stale_after;
     }
@@ -114,7 +114,8 @@ impl PollSettings {
         up_metric(wanted: bool) => up_metric;
     }
 
-    /// Returns how long the series last without a successful poll.
+    /// Returns how long the series last without a successful poll. The default is capped so that a
+    /// valid interval cannot make it exceed [`MAX_SOURCE_TIME`].
     pub(super) fn stale_timeout(&self) -> Duration {
         self.stale_after.unwrap_or_else(|| {
             self.interval
@@ -148,6 +149,7 @@ pub fn check_settings(settings: &PollSettings, name: &str) -> Result<(), Error> 
             return invalid(setting, reason);
         }
     }
+    // Any polled series may be a histogram, so apply the rules for histograms, which reserve `le`.
     tachometer_engine::naming::checked_labels(
         settings.labels.clone(),
         tachometer_engine::Kind::Histogram,

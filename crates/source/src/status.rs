@@ -28,7 +28,7 @@ pub struct SourceStatus {
     /// response could not be parsed.
     pub problem: Option<String>,
     /// The series that were skipped in the last successful poll, grouped by reason. Each entry
-    /// holds the number of series and what was wrong with the first.
+    /// holds the number of series and the error message for the first of them.
     pub left_out: Vec<(u64, String)>,
     /// The total number of polls.
     pub polls: u64,

@@ -32,8 +32,9 @@ impl Child {
             name
         }))?;
         let ((stdout, stdout_writer), (stderr, stderr_writer)) = (io::pipe()?, io::pipe()?);
-        // `try_clone` returns descriptors above 2, so redirecting one standard stream cannot close
-        // the pipe of another.
+        // If this process has closed a standard stream, a pipe can get descriptor 0, 1 or 2, and
+        // redirecting that stream in the child would close the pipe. Replace the writers by clones,
+        // because `try_clone` returns descriptors above 2.
         let (stdout_writer, stderr_writer) =
             (stdout_writer.try_clone()?, stderr_writer.try_clone()?);
         let (mut actions, mut attributes) = (MaybeUninit::uninit(), MaybeUninit::uninit());
@@ -54,10 +55,11 @@ impl Child {
             let mut signals = std::mem::zeroed();
             libc::sigemptyset(&mut signals);
             check(libc::posix_spawnattr_setsigmask(attributes, &signals))?;
-            // Rust programs ignore `SIGPIPE`, and a child would inherit that. Restore the default
-            // action, which other programs expect.
+            // Rust programs ignore `SIGPIPE`, and a child would inherit that setting. Restore the
+            // default action, which other programs expect.
             libc::sigaddset(&mut signals, libc::SIGPIPE);
             check(libc::posix_spawnattr_setsigdefault(attributes, &signals))?;
+            // Group 0 makes the child the leader of a new process group.
             check(libc::posix_spawnattr_setpgroup(attributes, 0))?;
             let flags = libc::POSIX_SPAWN_SETSIGMASK
                 | libc::POSIX_SPAWN_SETSIGDEF
@@ -97,6 +99,7 @@ impl<T> Drop for DestroyGuard<T> {
     }
 }
 
+/// Converts the return value of a `posix_spawn` function, which is 0 or an error number.
 fn check(code: libc::c_int) -> io::Result<()> {
     if code == 0 { Ok(()) } else { Err(io::Error::from_raw_os_error(code)) }
 }

@@ -52,7 +52,7 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(1);
 const WAIT_INTERVAL: Duration = Duration::from_millis(1);
 
 /// The maximum number of reads of stderr after stdout has closed. At 16 KiB per read, this is
-/// enough to drain a pipe.
+/// enough to drain a full pipe, which holds 64 KiB by default on Linux.
 const MAX_TRAILING_READS: usize = 16;
 
 /// Returns the command's whole stdout and the tail of its stderr.
@@ -67,7 +67,7 @@ fn read_output(
     let (mut output, mut stderr_tail) = (Vec::new(), Vec::new());
     let mut buffer = [0; 16 << 10];
     // The output is complete once stdout closes. Drain what is already in stderr, but do not wait
-    // for more: a background process could keep writing to it forever.
+    // for more: a background process could keep writing to stderr forever.
     let mut reads_left = MAX_TRAILING_READS;
     while stdout.is_some() || (stderr.is_some() && reads_left > 0) {
         let timeout = match (&stdout, deadline) {
@@ -98,14 +98,15 @@ fn read_output(
                 0 => stderr = None,
                 len => stderr_tail.extend_from_slice(&buffer[..len]),
             }
+            // Keep only the end of stderr, because an error quotes only the last non-blank line.
             stderr_tail.drain(..stderr_tail.len().saturating_sub(2 * MAX_SOURCE_MESSAGE_BYTES));
         }
     }
     Ok((output, stderr_tail))
 }
 
-/// Waits until a pipe is readable or closed, and returns which ones are. Waits for at most
-/// `timeout` or one minute, whichever is shorter.
+/// Waits until one of `pipes` is readable or closed, and returns for each pipe whether it is. Waits
+/// for at most `timeout` or one minute, whichever is shorter.
 fn wait_for_pipes(pipes: [Option<BorrowedFd<'_>>; 2], timeout: Duration) -> [bool; 2] {
     let timeout = Timespec::try_from(timeout.min(Duration::from_secs(60))).expect("a minute fits");
     let open = pipes.iter().flatten().map(|pipe| PollFd::from_borrowed_fd(*pipe, PollFlags::IN));

@@ -5,8 +5,11 @@ use crate::{PollLimits, SourceError};
 use tachometer_support::input::limits::MAX_DECODED_BYTES;
 use tachometer_support::input::{Allowance, Exceeded};
 
-/// Returns the memory limit for parsing `input`. `limits` is `None` outside a poll, where the
-/// number of series is not limited.
+/// Returns the memory limit for parsing `input`: an amount proportional to its size, plus extra
+/// memory for each series that `limits` permits.
+///
+/// `limits` is `None` outside a poll. The number of series is then not limited, so the extra memory
+/// is a fixed amount.
 pub(crate) fn allowance(input: &[u8], limits: Option<&PollLimits>) -> Allowance {
     let extra = match limits {
         Some(limits) => limits.series.saturating_mul(SOURCE_SERIES_BYTES),

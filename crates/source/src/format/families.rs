@@ -11,6 +11,7 @@ use std::mem::take;
 
 type Labels = Vec<(String, String)>;
 
+/// The families of a text response that is being parsed.
 #[derive(Debug, Default)]
 pub(super) struct Families {
     is_open_metrics: bool,
@@ -19,7 +20,8 @@ pub(super) struct Families {
     builders: Vec<FamilyBuilder>,
     /// Indexes into `builders`, by the name in a `# TYPE` line or a sample.
     by_name: HashMap<String, usize>,
-    /// The family of the previous sample. The next sample usually belongs to it too.
+    /// The index in `builders` of the family of the previous sample or `# TYPE` line. The next
+    /// sample usually belongs to the same family.
     previous: usize,
 }
 
@@ -32,7 +34,8 @@ struct FamilyBuilder {
     /// For a histogram or summary, indexes into `family.series`, keyed by the labels other than
     /// `le` and `quantile`.
     by_labels: HashMap<Labels, usize>,
-    /// The values of the OpenMetrics `_created` samples, in seconds since the Unix epoch.
+    /// The labels and value of each OpenMetrics `_created` sample. The value is in seconds since
+    /// the Unix epoch.
     created: Vec<(Labels, f64)>,
     /// The error from the family's first invalid line.
     malformed: Option<SourceError>,
@@ -56,6 +59,8 @@ impl Families {
         self.add(name)
     }
 
+    /// Starts a new family and returns its index. If a family with that name exists, later lookups
+    /// find the new one.
     fn add(&mut self, name: &str) -> usize {
         self.by_name.insert(name.to_owned(), self.builders.len());
         let kind = self.declared_kinds.get(name).copied().unwrap_or_default();
@@ -64,8 +69,8 @@ impl Families {
         self.builders.len() - 1
     }
 
-    /// Records a type before the samples are parsed. As in Prometheus, it also applies to samples
-    /// that precede the `# TYPE` line.
+    /// Records the type from a `# TYPE` line, in a first pass before the samples are parsed. As in
+    /// Prometheus, the type then also applies to samples that precede that line.
     pub(super) fn declare_kind(&mut self, name: &str, kind: SampleKind) {
         self.declared_kinds.entry(name.to_owned()).or_insert(kind);
     }
@@ -74,7 +79,8 @@ impl Families {
     pub(super) fn set_kind(&mut self, name: &str, kind: SampleKind) {
         self.previous = self.find_or_add(name);
         let FamilyBuilder { family, suffixed, .. } = &self.builders[self.previous];
-        if !(family.series.is_empty() && suffixed.is_empty()) && family.kind != kind {
+        let has_samples = !family.series.is_empty() || !suffixed.is_empty();
+        if has_samples && family.kind != kind {
             self.previous = self.add(name);
         }
         self.builders[self.previous].family.kind = kind;
@@ -86,6 +92,7 @@ impl Families {
         let index = self.find_or_add_declared(name).or_else(|| {
             let stems = SUFFIXES.iter().filter_map(|suffix| name.strip_suffix(suffix));
             let mut indexes = stems.filter_map(|stem| self.by_name.get(stem).copied());
+            // In the Prometheus text format, only histograms and summaries add suffixes.
             indexes
                 .find(|&index| self.is_open_metrics || self.builders[index].family.kind.has_parts())
         });
@@ -151,15 +158,15 @@ const SUFFIXES: [&str; 8] =
     ["_bucket", "_count", "_sum", "_total", "_created", "_info", "_gcount", "_gsum"];
 
 impl SampleKind {
-    /// Returns whether each series consists of several samples.
+    /// Returns whether each series consists of several samples, such as `_bucket` and `_sum`.
     fn has_parts(self) -> bool {
         matches!(self, SampleKind::Histogram | SampleKind::GaugeHistogram | SampleKind::Summary)
     }
 }
 
 impl FamilyBuilder {
-    /// Adds a line and takes its labels. Returns `false`, and leaves the line unchanged, if it
-    /// belongs to another family.
+    /// Adds the sample on `line`, and moves the labels out of `line`. If the sample belongs to
+    /// another family, returns `false` and leaves `line` unchanged.
     fn try_add(&mut self, line: &mut Line<'_>, is_open_metrics: bool) -> Result<bool, String> {
         use SampleKind::{Counter, GaugeHistogram, Histogram, Info, Summary};
         let Some(suffix) = line.name.strip_prefix(self.family.name.as_str()) else {
@@ -182,6 +189,8 @@ impl FamilyBuilder {
             (Counter | Histogram | Summary, "_created") if is_open_metrics => {
                 self.created.push((take(&mut line.labels), line.value));
             }
+            // A sample that is a whole series: either it has the family's name, or it has the
+            // suffix that OpenMetrics adds to a counter or an info metric.
             (kind, suffix)
                 if suffix.is_empty() && !kind.has_parts()
                     || is_open_metrics
@@ -190,8 +199,8 @@ impl FamilyBuilder {
                 let sample = Sample::new(take(&mut line.labels), SampleValue::Number(line.value));
                 let series =
                     if suffix.is_empty() { &mut self.family.series } else { &mut self.suffixed };
-                // Many families have one series, and the first push would allocate capacity for
-                // four.
+                // Reserve room for only one series. Many families have no more, and `push` would
+                // allocate room for four.
                 if series.is_empty() {
                     series.reserve_exact(1);
                 }
@@ -212,7 +221,7 @@ impl FamilyBuilder {
         if bound.is_nan() {
             return Err(format!("{name} is NaN"));
         }
-        self.series_mut(labels, line.time_ms).push(bound, line.value);
+        self.series_mut(labels, line.time_ms).push_bucket_or_quantile(bound, line.value);
         Ok(())
     }
 
@@ -240,7 +249,8 @@ impl FamilyBuilder {
         &mut series[index].value
     }
 
-    /// Returns the family, and a second one for its `_total` or `_info` samples.
+    /// Returns the family. If some samples have the suffix `_total` or `_info`, also returns a
+    /// second family that holds those samples and has the suffix in its name.
     fn finish(self) -> [Option<SampleFamily>; 2] {
         let FamilyBuilder { mut family, mut suffixed, created, malformed, .. } = self;
         if let Some(error) = malformed {
@@ -289,7 +299,7 @@ impl SampleValue {
         }
     }
 
-    fn push(&mut self, bound: f64, value: f64) {
+    fn push_bucket_or_quantile(&mut self, bound: f64, value: f64) {
         match self {
             SampleValue::Classic(histogram) => histogram.buckets.push((bound, value)),
             SampleValue::Summary(summary) => summary.quantiles.push((bound, value)),
@@ -298,7 +308,8 @@ impl SampleValue {
     }
 }
 
-/// Sorts the buckets, and derives a missing count or `+Inf` bucket from the other values.
+/// Sorts the buckets, and fills in what the input omitted. A missing count, marked by NaN, is taken
+/// from the last bucket. A missing `+Inf` bucket is taken from the count.
 pub(crate) fn complete_histogram(histogram: &mut ClassicHistogram) {
     let buckets = &mut histogram.buckets;
     buckets.sort_by(|a, b| a.0.total_cmp(&b.0));

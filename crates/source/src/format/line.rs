@@ -2,6 +2,9 @@
 
 use std::borrow::Cow;
 
+/// The maximum number of characters of an invalid value that an error message quotes.
+pub(crate) const EXCERPT_CHARS: usize = 40;
+
 #[derive(Debug, PartialEq)]
 pub(super) struct Line<'a> {
     pub(super) name: Cow<'a, str>,
@@ -11,6 +14,7 @@ pub(super) struct Line<'a> {
     pub(super) time_ms: Option<i64>,
 }
 
+/// The part of a line that has not been parsed yet.
 struct Cursor<'a> {
     rest: &'a str,
 }
@@ -57,6 +61,7 @@ impl<'a> Cursor<'a> {
         self.rest = self.rest.trim_start_matches([' ', '\t']);
     }
 
+    /// Consumes the next character if it is `expected`, and returns whether it was.
     fn eat(&mut self, expected: char) -> bool {
         let Some(rest) = self.rest.strip_prefix(expected) else { return false };
         self.rest = rest;
@@ -74,11 +79,11 @@ impl<'a> Cursor<'a> {
     /// Parses an unquoted name of letters, digits, underscores and the bytes that `is_also_valid`
     /// accepts.
     fn name(&mut self, is_also_valid: impl Fn(u8) -> bool) -> Option<&'a str> {
-        let is_valid = |(at, byte): (usize, u8)| {
+        let is_valid = |(offset, byte): (usize, u8)| {
             byte == b'_'
                 || byte.is_ascii_alphabetic()
                 || is_also_valid(byte)
-                || (at > 0 && byte.is_ascii_digit())
+                || (offset > 0 && byte.is_ascii_digit())
         };
         let end = self.rest.bytes().enumerate().position(|indexed_byte| !is_valid(indexed_byte));
         let (name, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
@@ -108,10 +113,15 @@ impl<'a> Cursor<'a> {
         let end = end.ok_or("a quoted string is not closed on its line")?;
         let (text, rest) = self.rest.split_at(end);
         self.rest = &rest[1..];
-        Ok(if text.contains('\\') { Cow::Owned(unescape(text, true)) } else { Cow::Borrowed(text) })
+        if !text.contains('\\') {
+            return Ok(Cow::Borrowed(text));
+        }
+        let allow_escaped_quotes = true;
+        Ok(Cow::Owned(unescape(text, allow_escaped_quotes)))
     }
 
-    /// Parses labels up to `}`. A quoted metric name may appear among them.
+    /// Parses labels up to `}` into `labels`. If `name` is `None`, a quoted metric name may appear
+    /// among the labels, as in `{"http.requests",code="200"}`, and is stored in `name`.
     fn labels(
         &mut self,
         name: &mut Option<Cow<'a, str>>,
@@ -171,7 +181,9 @@ fn skip_exemplar(cursor: &mut Cursor<'_>) -> Result<(), String> {
     number(cursor.word()?)?;
     cursor.skip_blanks();
     if !cursor.rest.is_empty() {
-        parse_timestamp(cursor.word()?, true)?;
+        // Only OpenMetrics has exemplars.
+        let open_metrics = true;
+        parse_timestamp(cursor.word()?, open_metrics)?;
         cursor.skip_blanks();
     }
     Ok(())
@@ -182,7 +194,7 @@ pub(super) fn number(word: &str) -> Result<f64, String> {
     // Allow only digits, signs, points and letters. Letters occur in exponents, `Inf` and `NaN`.
     let is_plain = word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte));
     let value = word.parse().ok().filter(|_| is_plain);
-    value.ok_or_else(|| format!("expected a number, found {}", excerpt(word, 40)))
+    value.ok_or_else(|| format!("expected a number, found {}", excerpt(word, EXCERPT_CHARS)))
 }
 
 /// Parses a timestamp into milliseconds. OpenMetrics writes seconds, and the Prometheus text format
@@ -195,25 +207,25 @@ fn parse_timestamp(word: &str, open_metrics: bool) -> Result<i64, String> {
     } else {
         word.parse().ok()
     };
-    ms.ok_or_else(|| format!("expected a timestamp, found {}", excerpt(word, 40)))
+    ms.ok_or_else(|| format!("expected a timestamp, found {}", excerpt(word, EXCERPT_CHARS)))
 }
 
-/// Quotes the start of `text` for an error message.
-pub(crate) fn excerpt(text: &str, characters: usize) -> String {
-    format!("{:?}", text.chars().take(characters).collect::<String>())
+/// Quotes at most the first `max_chars` characters of `text`, for an error message.
+pub(crate) fn excerpt(text: &str, max_chars: usize) -> String {
+    format!("{:?}", text.chars().take(max_chars).collect::<String>())
 }
 
-/// Resolves the escapes `\n` and `\\`. If `quotes` is set, also resolves `\"`, which is an escape
-/// in label values and in OpenMetrics help texts. Unknown escapes are left unchanged, as in
-/// Prometheus.
-pub(super) fn unescape(text: &str, quotes: bool) -> String {
+/// Resolves the escapes `\n` and `\\`. If `allow_escaped_quotes` is set, also resolves `\"`, which
+/// is an escape in label values and in OpenMetrics help texts. Unknown escapes are left unchanged,
+/// as in Prometheus.
+pub(super) fn unescape(text: &str, allow_escaped_quotes: bool) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text.chars();
     while let Some(next) = rest.next() {
         match (next, rest.clone().next()) {
             ('\\', Some('n')) => out.push('\n'),
             ('\\', Some('\\')) => out.push('\\'),
-            ('\\', Some('"')) if quotes => out.push('"'),
+            ('\\', Some('"')) if allow_escaped_quotes => out.push('"'),
             _ => {
                 out.push(next);
                 continue;

@@ -1,8 +1,8 @@
 //! Parsers for scrape responses: Prometheus text and protobuf, OpenMetrics, and tachometer's JSON.
 //!
-//! They accept everything that Prometheus accepts. Invalid input drops only the family that
-//! contains it, and is reported with its line and reason. The input is untrusted: the parsers never
-//! panic, and their memory use is proportional to the size of the input.
+//! The parsers accept everything that Prometheus accepts. If part of the input is invalid, they
+//! drop only the family that contains it, and report the line and the reason. The input is
+//! untrusted: the parsers never panic, and their memory use is proportional to its size.
 
 mod allowance;
 mod families;
@@ -12,7 +12,7 @@ mod text;
 
 pub(super) use allowance::{allowance, exceeded_error};
 pub(super) use families::complete_histogram;
-pub(super) use line::excerpt;
+pub(super) use line::{EXCERPT_CHARS, excerpt};
 
 use super::{PollLimits, Samples, SourceError};
 
@@ -21,15 +21,17 @@ use super::{PollLimits, Samples, SourceError};
 /// # Errors
 ///
 /// Returns an error if the response is not in the given format, is truncated, has only malformed
-/// families, or exceeds its memory allowance.
+/// families, or needs more memory than [`allowance()`] permits.
 pub(super) fn read(
     format: PageFormat,
     input: &[u8],
     limits: Option<&PollLimits>,
 ) -> Result<Samples, SourceError> {
     let mut samples = match format {
-        PageFormat::Text => text::parse(input, false, limits)?,
-        PageFormat::OpenMetrics => text::parse(input, true, limits)?,
+        PageFormat::Text | PageFormat::OpenMetrics => {
+            let is_open_metrics = format == PageFormat::OpenMetrics;
+            text::parse(input, is_open_metrics, limits)?
+        }
         PageFormat::Protobuf => protobuf::parse(input, &allowance(input, limits))?,
         PageFormat::Json => tachometer_export::JsonSnapshot::parse(input)
             .map(Samples::from)
@@ -127,7 +129,7 @@ impl Samples {
     /// # Errors
     ///
     /// Returns `Malformed` if any part of the input is invalid, with the line number for text
-    /// formats. Sources are more lenient, and keep the valid families of such a response.
+    /// formats. A poll is more lenient, and keeps the valid families of such a response.
     ///
     /// Returns `Failed` if the samples would use far more memory than the input itself.
     pub fn parse(format: PageFormat, input: &[u8]) -> Result<Samples, SourceError> {

@@ -11,8 +11,8 @@ use tachometer_export::fields::{Fields, Value, delimited};
 use tachometer_support::input::Allowance;
 
 /// The maximum number of bytes of memory used per input byte while parsing a histogram or summary.
-/// One byte can encode the difference between two bucket counts, which takes 8 bytes when parsed
-/// and 16 more as a bucket.
+/// In the worst case, each byte encodes the difference between two bucket counts. That difference
+/// takes 8 bytes as an `i64`, and the bucket that is built from it takes 16 more.
 const BUCKET_EXPANSION: usize = 24;
 
 pub(super) fn parse(mut input: &[u8], allowance: &Allowance) -> Result<Samples, SourceError> {
@@ -22,7 +22,8 @@ pub(super) fn parse(mut input: &[u8], allowance: &Allowance) -> Result<Samples, 
         let malformed_error =
             |reason: String| SourceError::malformed(format!("metric family {number}: {reason}"));
         let family = parse_family(delimited(&mut input).map_err(malformed_error)?, allowance);
-        // If the family exceeded the allowance, this call fails too, which stops the parsing.
+        // Once the memory allowance is exceeded, every later `take` fails. If `parse_family`
+        // exceeded it, this call therefore stops the parsing instead of skipping only one family.
         allowance.take(size_of::<SampleFamily>() + size_of::<Sample>()).map_err(exceeded_error)?;
         let family =
             family.unwrap_or_else(|reason| SampleFamily::malformed("", malformed_error(reason)));
@@ -86,6 +87,8 @@ fn parse_metric(bytes: &[u8], kind: SampleKind, allowance: &Allowance) -> Result
     let (mut value, mut time_ms, mut created) = (None, None, None);
     let is_histogram = matches!(kind, SampleKind::Histogram | SampleKind::GaugeHistogram);
     if is_histogram || kind == SampleKind::Summary {
+        // Check that the temporary memory for the buckets fits. The memory that remains in use is
+        // charged below.
         allowance.borrow(BUCKET_EXPANSION * bytes.len())?;
     }
     read!(bytes, field {
@@ -122,7 +125,8 @@ fn label(bytes: &[u8]) -> Result<(String, String), String> {
     Ok((name, value))
 }
 
-/// Parses the value of a counter, gauge or untyped metric.
+/// Parses the value of a counter, gauge or untyped metric. If the message has a creation time, it
+/// is stored in `created`. [`summary`] and [`histogram`] do the same.
 fn scalar(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, String> {
     let mut value = 0.0;
     read!(bytes, field {
@@ -182,7 +186,8 @@ fn bucket(bytes: &[u8]) -> Result<(f64, f64), String> {
 /// float counts or integer deltas. A delta is the difference from the previous bucket's count.
 #[derive(Debug, Default)]
 struct Buckets {
-    /// The offset and length of each span.
+    /// The offset and length of each span. The first offset is a bucket index, and each later one
+    /// is the gap after the previous span.
     spans: Vec<(i64, u64)>,
     deltas: Vec<i64>,
     counts: Vec<f64>,
@@ -220,7 +225,8 @@ fn histogram(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, Str
     };
     complete_histogram(&mut classic);
     // Prometheus uses the same condition to detect a native histogram.
-    let is_native = !(positive.spans.is_empty() && negative.spans.is_empty())
+    let is_native = !positive.spans.is_empty()
+        || !negative.spans.is_empty()
         || native.zero_threshold > 0.0
         || native.zero_count > 0.0;
     if !is_native {

@@ -3,7 +3,7 @@
 use super::super::{PollLimits, Sample, SampleKind, Samples, SourceError};
 use super::allowance::{allowance, exceeded_error};
 use super::families::Families;
-use super::line::{self, excerpt, split_metric_name, unescape};
+use super::line::{self, EXCERPT_CHARS, excerpt, split_metric_name, unescape};
 use std::borrow::Cow;
 use tachometer_support::input::text::utf8;
 
@@ -21,10 +21,12 @@ pub(super) fn parse(
     };
     let input = utf8(input);
     let text = String::from_utf8_lossy(&input);
+    // `from_utf8_lossy` copies the input only if it has to replace invalid bytes.
     let is_utf8 = matches!(text, Cow::Borrowed(_));
     let lines =
         || text.split('\n').map(|line| line.trim_end_matches('\r').trim_start_matches(BLANK));
     let allowance = allowance(&input, limits);
+    // If the memory allowance runs out and there are also too many series, report the series limit.
     let too_large = |error| {
         let series = lines().filter(|line| !line.is_empty() && !line.starts_with('#')).count();
         match limits.map(|limits| limits.series) {
@@ -48,12 +50,12 @@ pub(super) fn parse(
         if saw_eof {
             return Err(malformed(line_number, "unexpected text after # EOF"));
         }
-        // Each label has an equals sign. Labels are counted before they are parsed, because one
-        // line can have millions.
+        // Charge the line's memory before parsing it, because one line can have millions of labels.
+        // Each label has an equals sign, so counting those signs gives an upper bound.
         let label_count = line.bytes().filter(|byte| *byte == b'=').count();
         let bytes = size_of::<Sample>() + label_count * size_of::<(String, String)>() + line.len();
         allowance.take(bytes).map_err(too_large)?;
-        let before = families.bytes();
+        let family_bytes_before = families.bytes();
         let result = match line.strip_prefix('#') {
             Some(comment) if open_metrics && comment.trim_end() == " EOF" => {
                 saw_eof = true;
@@ -68,7 +70,7 @@ pub(super) fn parse(
         if let Err(reason) = result {
             families.mark_malformed(&name_on_line(line), malformed(line_number, &reason));
         }
-        allowance.take(families.bytes() - before).map_err(too_large)?;
+        allowance.take(families.bytes() - family_bytes_before).map_err(too_large)?;
     }
     if open_metrics && !saw_eof {
         let reason = "the text does not end with # EOF, so it may have been cut off";
@@ -96,10 +98,11 @@ fn split_keyword(comment: &str) -> Option<(&str, &str)> {
 fn parse_type(body: &str) -> Result<(Cow<'_, str>, SampleKind), String> {
     let (name, kind) = split_metric_name(body).ok_or("expected a metric name after TYPE")?;
     let kind = kind.trim_matches(BLANK).to_ascii_lowercase();
-    let parsed_kind = SampleKind::from_name(&kind);
-    Ok((name, parsed_kind.ok_or_else(|| format!("{} is not a metric type", excerpt(&kind, 40)))?))
+    let unknown_type = || format!("{} is not a metric type", excerpt(&kind, EXCERPT_CHARS));
+    Ok((name, SampleKind::from_name(&kind).ok_or_else(unknown_type)?))
 }
 
+/// Applies a `TYPE`, `HELP` or `UNIT` comment to its family, and ignores any other comment.
 fn apply_comment(families: &mut Families, comment: &str, open_metrics: bool) -> Result<(), String> {
     match split_keyword(comment) {
         Some(("TYPE", body)) => {

@@ -5,7 +5,7 @@ mod value;
 
 use super::format::{allowance, exceeded_error};
 use super::{PollLimits, Sample, SampleFamily, SampleKind, Samples, SourceError};
-use path::{Match, Path, Step, follow, walk};
+use path::{Match, Path, Step, look_up, walk};
 use tachometer_engine::Error;
 use tachometer_engine::limits::MAX_LABELS;
 use tachometer_support::input::Allowance;
@@ -62,7 +62,9 @@ pub struct MetricMapping {
     /// The metric's metadata. It has no series.
     family: SampleFamily,
     path: String,
+    /// The name and value of each constant label.
     labels: Vec<(String, String)>,
+    /// The name and path of each label whose value is read from the document.
     label_paths: Vec<(String, String)>,
     scale: f64,
     optional: bool,
@@ -73,6 +75,7 @@ pub struct MetricMapping {
 struct CompiledMetric {
     metric: MetricMapping,
     path: Path,
+    /// The parsed form of `metric.label_paths`.
     labels: Vec<(String, Path)>,
 }
 
@@ -105,8 +108,8 @@ impl MetricMapping {
     /// Adds a label whose value is read from the field at `path`.
     ///
     /// Up to its last `[*]`, the path must be the same as the metric's path. The label is then read
-    /// from the same element as each value. A path that ends in `[*]` or `.*` yields the member's
-    /// name or the element's index.
+    /// from the same element as each value: for example, `peers[*].id` labels `peers[*].rtt`. A
+    /// path that ends in `[*]` or `.*` yields the member's name or the element's index.
     pub fn label_path(mut self, name: impl Into<String>, path: impl Into<String>) -> Self {
         self.label_paths.push((name.into(), path.into()));
         self
@@ -138,9 +141,10 @@ impl MetricMapping {
         let path = Path::parse(&self.path).map_err(invalid)?;
         let names: Vec<&String> =
             self.labels.iter().chain(&self.label_paths).map(|(name, _)| name).collect();
-        for (at, name) in names.iter().enumerate() {
+        for (index, name) in names.iter().enumerate() {
+            // Apply the rules for histograms to every metric, so that `le` is always reserved.
             tachometer_engine::naming::check_label_name(name, tachometer_engine::Kind::Histogram)?;
-            if names[..at].contains(name) {
+            if names[..index].contains(name) {
                 return Err(invalid(format!("label {name:?} occurs twice")));
             }
         }
@@ -199,8 +203,8 @@ impl Mapping {
         let allowance = allowance(input, limits);
         let families = self.metrics.iter().map(|metric| metric.read(document.root(), &allowance));
         let families = families.collect::<Result<_, _>>();
-        // Check the allowance first, so that exceeding it is not reported as malformed input.
-        // Taking 0 bytes fails only if the allowance was already exceeded.
+        // Check the memory allowance before the result, so that exceeding it is not reported as
+        // malformed input. Taking 0 bytes fails only if the allowance was already exceeded.
         allowance.take(0).map_err(exceeded_error)?;
         Ok(Samples { families: families.map_err(SourceError::malformed)? })
     }
@@ -238,8 +242,8 @@ impl CompiledMetric {
 /// Returns the label value at `path` for one series, or `None` if the value is missing or empty.
 /// `matches` holds what each `[*]` of the metric's path matched for that series.
 ///
-/// `last_lookup` caches where the previous lookup started and what it found, because lookups take
-/// linear time and adjacent series often share a label.
+/// `last_lookup` caches the JSON value from which the previous lookup started, and the result of
+/// that lookup. Lookups take linear time, and adjacent series often share a label.
 fn label_value<'a>(
     root: Json<'a>,
     path: &Path,
@@ -247,8 +251,9 @@ fn label_value<'a>(
     last_lookup: &mut Option<(Json<'a>, Option<Json<'a>>)>,
 ) -> Result<Option<String>, String> {
     let (_, rest) = path.split_after_last_wildcard();
-    // Each `[*]` in the label's path is also in the metric's path.
-    let wildcard = path.wildcard_count().checked_sub(1).and_then(|at| matches.get(at));
+    // Start at the match of the last `[*]` in the label's path. That `[*]` is also in the metric's
+    // path, so `matches` has an entry for it.
+    let wildcard = path.wildcard_count().checked_sub(1).and_then(|index| matches.get(index));
     let start = match wildcard {
         Some(wildcard) if rest.is_empty() => {
             return Ok(match &wildcard.step {
@@ -262,7 +267,7 @@ fn label_value<'a>(
     };
     let found = match *last_lookup {
         Some((from, found)) if from.is_same(start) => found,
-        _ => follow(start, rest),
+        _ => look_up(start, rest),
     };
     *last_lookup = Some((start, found));
     match found.map(Json::value) {

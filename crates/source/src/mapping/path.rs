@@ -18,7 +18,7 @@ pub(super) struct Path(pub(super) Vec<Step>);
 /// The member or element that a `[*]` matched.
 #[derive(Clone, Debug)]
 pub(super) struct Match<'a> {
-    /// Its key or index.
+    /// The member's key or the element's index. Never [`Step::Wildcard`].
     pub(super) step: Step,
     pub(super) value: Json<'a>,
 }
@@ -30,8 +30,8 @@ impl Path {
         // As in JSONPath, a leading `$` denotes the root.
         let mut rest = text.strip_prefix('$').unwrap_or(text);
         while !rest.is_empty() {
-            let at = text.len() - rest.len();
-            let syntax_error = |reason: &str| format!("{text:?}, at byte {at}: {reason}");
+            let offset = text.len() - rest.len();
+            let syntax_error = |reason: &str| format!("{text:?}, at byte {offset}: {reason}");
             let step;
             (step, rest) = if let Some(quoted) = rest.strip_prefix("[\"") {
                 let end = quoted.split_once("\"]");
@@ -79,7 +79,7 @@ impl Path {
     /// Splits the steps into those up to and including the last `[*]`, and the rest.
     pub(super) fn split_after_last_wildcard(&self) -> (&[Step], &[Step]) {
         let last = self.0.iter().rposition(|step| *step == Step::Wildcard);
-        self.0.split_at(last.map_or(0, |at| at + 1))
+        self.0.split_at(last.map_or(0, |index| index + 1))
     }
 
     /// Formats the path, replacing each `[*]` with its match.
@@ -99,7 +99,8 @@ impl Path {
     }
 }
 
-/// Calls `on_match` with every value that `steps` leads to, and with the match of each `[*]`.
+/// Calls `on_match` for every value that `steps` leads to from `value`. The second argument of
+/// `on_match` is the stack `matches`, which holds what each `[*]` matched on the way to that value.
 pub(super) fn walk<'a>(
     steps: &[Step],
     value: Json<'a>,
@@ -136,7 +137,7 @@ fn child<'a>(value: Json<'a>, step: &Step) -> Option<Json<'a>> {
 }
 
 /// Returns the value that `steps` leads to. The steps must not contain `[*]`.
-pub(super) fn follow<'a>(value: Json<'a>, steps: &[Step]) -> Option<Json<'a>> {
+pub(super) fn look_up<'a>(value: Json<'a>, steps: &[Step]) -> Option<Json<'a>> {
     steps.iter().try_fold(value, child)
 }
 

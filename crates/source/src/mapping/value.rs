@@ -1,11 +1,13 @@
 //! Converts JSON values to sample values.
 
 use super::super::{ClassicHistogram, SampleKind, SampleValue, SummaryValue};
-use crate::format::{complete_histogram, excerpt};
+use crate::format::{EXCERPT_CHARS, complete_histogram, excerpt};
 use tachometer_support::input::json::{Json, Value};
 
-/// Converts a metric's value. Returns `None` for `null`. An error message starts with `:` or with
-/// further path steps, because the caller prefixes it with the path of the value.
+/// Converts a JSON value to a sample value of the given `kind`. Returns `None` for `null`.
+///
+/// The caller prefixes an error message with the path of the value. The message therefore starts
+/// with `:` or with further path steps, as in `.count: expected a number, found a list`.
 pub(super) fn read(
     value: Json<'_>,
     kind: SampleKind,
@@ -56,7 +58,7 @@ fn number(value: Json<'_>) -> Result<f64, String> {
 }
 
 fn parse_number(text: &str) -> Result<f64, String> {
-    text.trim().parse().map_err(|_| excerpt(text, 40))
+    text.trim().parse().map_err(|_| excerpt(text, EXCERPT_CHARS))
 }
 
 /// Reads an optional numeric member of an object.
@@ -72,8 +74,10 @@ fn field(value: Json<'_>, name: &str) -> Result<Option<f64>, String> {
     }
 }
 
-/// Reads the member `name` as pairs of a bound and a count, or of a quantile and a value. If a pair
-/// is written as an object, `first_key` and `second_key` are the names of its two members.
+/// Reads the member `name` as pairs of a bound and a count, or of a quantile and a value.
+///
+/// The member can be written as `{"0.1": 3}`, `[[0.1, 3]]` or `[{"le": 0.1, "count": 3}]`. In the
+/// last form, `first_key` is `le` and `second_key` is `count`.
 fn pairs(
     value: Json<'_>,
     name: &str,

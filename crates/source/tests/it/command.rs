@@ -9,13 +9,15 @@ use tachometer::source::{
 };
 use test_support::loopback::wait_until;
 
+/// Returns the default limits with the timeout `time`.
 fn limits(time: Duration) -> PollLimits {
     let mut limits = PollLimits::default();
     limits.time = time;
     limits
 }
 
-/// Runs a script through `/bin/sh`, because the source itself uses no shell.
+/// Returns a source that runs the script `text` through `/bin/sh`. A `CommandSource` uses no shell
+/// by itself.
 fn script(text: &str) -> CommandSource {
     CommandSource::new("script", "/bin/sh", ["-c", text]).unwrap()
 }
@@ -74,14 +76,16 @@ fn errors_describe_the_failure() {
 fn timeout_kills_the_process_group() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let file = folder.join(format!("command-{}", std::process::id()));
+    // The script starts a background process, and writes that process's ID to `file`.
     let text = format!("sleep 3600 & echo $! > {0}.part; mv {0}.part {0}; wait", file.display());
     // The timeout leaves the script time to write the file.
     let error = poll(&text, Duration::from_secs(3)).unwrap_err();
     assert_eq!(error, SourceError::TimedOut { limit: Duration::from_secs(3) });
-    let child = fs::read_to_string(&file).unwrap().trim().to_owned();
-    // A zombie is dead, even if it has not been reaped.
+    let sleep_pid = fs::read_to_string(&file).unwrap().trim().to_owned();
+    // The process has exited if it is missing, if it is a zombie (state `Z`), or if another program
+    // has reused its ID.
     wait_until("the background process to exit", || {
-        let stat = fs::read_to_string(format!("/proc/{child}/stat"));
+        let stat = fs::read_to_string(format!("/proc/{sleep_pid}/stat"));
         stat.map_or(true, |stat| stat.contains(") Z ") || !stat.contains("(sleep)"))
     });
     fs::remove_file(&file).unwrap();
@@ -100,6 +104,7 @@ fn a_command_does_not_inherit_the_blocked_signals_of_its_thread() {
     let program = ["-n", r#"s/^SigBlk:\s*\(.*\)/blocked{mask="\1"} 1/p"#, "/proc/self/status"];
     let mut source = CommandSource::new("mask", "/bin/sed", program).unwrap();
     let poll = move || source.poll(&limits(LONG_TIMEOUT)).unwrap();
+    // `spawn_thread` blocks asynchronous signals on the new thread.
     let samples = tachometer_engine::runtime::spawn_thread("poll", poll).unwrap().join().unwrap();
     assert!(samples.get("blocked", &[("mask", "0000000000000000")]).is_some(), "{samples:?}");
 }

@@ -5,7 +5,7 @@ use tachometer::{Engine, Registry};
 use test_support::loopback::wait_until;
 use test_support::push::fake::{FakeServer, say};
 
-fn error(text: &str) -> String {
+fn parse_error(text: &str) -> String {
     Config::parse_all(text).expect_err(text).to_string()
 }
 
@@ -27,7 +27,7 @@ fn configuration_errors_name_the_line_and_key() {
         (&format!("{json}[sources.a.metrics.x]\npath = \"a\"\nscale = 0.0"), "scale"),
         (&format!("{json}[sources.a.metrics.x]\npaht = \"a\""), "unknown field `paht`"),
     ] {
-        let message = error(text);
+        let message = parse_error(text);
         assert!(message.contains(expected), "{text}\n{message}");
         assert!(message.contains("line "), "{text}\n{message}");
     }
@@ -51,6 +51,7 @@ fn configured_sources_are_polled() {
     );
     let (config, _) = Config::parse_all(&text).unwrap();
     let description = format!("{} {config:?}", config.description());
+    // The two secrets, `hunter2` and `hunter3`, must not appear.
     assert!(!description.contains("hunter"), "{description}");
     assert!(
         description.contains("source machine: host, every 100ms")

@@ -38,13 +38,14 @@ fn custom_source_sums_empty_label_variants_but_not_duplicates() {
     }));
     fixture.advance(0);
     let now = fixture.engine.refresh();
+    // The first two samples are summed. The third repeats the first one's labels, and is left out.
     assert_eq!((now.select("calls_total", &[]).count(), now.counter("calls_total")), (1, Ok(3)));
     let left_out = now.counter_with("tachometer_source_left_out_total", &[("reason", "twice")]);
     assert_eq!(left_out, Ok(1));
 }
 
 #[test]
-fn old_json_snapshot_with_empty_label_variants_opens() {
+fn json_series_that_differ_in_empty_labels_are_summed() {
     let fixture = Fixture::new();
     for (user, value) in [("", 1), ("EMPTY", 2)] {
         let metric = |name| fixture.registry.metric(name, "Help.").label("user", user);
@@ -52,6 +53,7 @@ fn old_json_snapshot_with_empty_label_variants_opens() {
         metric("size").histogram().unwrap().record(value);
     }
     let json = String::from_utf8(JsonEncoder::new().to_vec(&fixture.engine.refresh())).unwrap();
+    // A registry drops empty labels, so edit the JSON to imitate an old snapshot that has them.
     let json = json.replace("EMPTY", "");
     let snapshot = JsonSnapshot::parse(json.as_bytes()).unwrap();
     assert!(snapshot.families.iter().all(|family| family.series.len() == 2));

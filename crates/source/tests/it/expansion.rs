@@ -1,11 +1,13 @@
-//! Tests of small responses that expand to a lot of memory.
+//! Tests of small responses that expand to a lot of memory. Parsing must stop at the *allowance*,
+//! the memory limit for one response.
 
 use tachometer::source::{
     CommandSource, Mapping, MetricMapping, PageFormat, PollLimits, SampleKind, Samples, Source,
     SourceError,
 };
 
-/// Polls a command that prints `page`, with a limit of 1,000 series.
+/// Polls a command that prints `page`, with a limit of 1,000 series. `name` makes the name of the
+/// temporary file unique.
 fn poll(
     name: &str,
     page: &[u8],
@@ -14,7 +16,8 @@ fn poll(
     let path = format!("{}/expansion-{name}-{}", env!("CARGO_TARGET_TMPDIR"), std::process::id());
     std::fs::write(&path, page).unwrap();
     let mut limits = PollLimits::default();
-    (limits.series, limits.time) = (1_000, std::time::Duration::from_secs(600));
+    limits.series = 1_000;
+    limits.time = std::time::Duration::from_secs(600);
     let samples = configure(CommandSource::new("page", "/bin/cat", [&path]).unwrap()).poll(&limits);
     std::fs::remove_file(path).unwrap();
     samples
@@ -29,17 +32,19 @@ fn assert_exceeds_allowance(result: Result<Samples, SourceError>) {
 fn text_parsing_stops_at_the_memory_allowance() {
     let result = poll("lines", "a 1\n".repeat(500_000).as_bytes(), |source| source);
     assert_eq!(result.map(drop), Err(SourceError::TooManySeries { series: 500_000, limit: 1_000 }));
-    let help: String = (0..200_000).map(|at| format!("# HELP m{at} x\n")).collect();
+    let help: String = (0..200_000).map(|index| format!("# HELP m{index} x\n")).collect();
     assert_exceeds_allowance(poll("help", help.as_bytes(), |source| source));
 }
 
 #[test]
 fn protobuf_with_many_empty_families_is_rejected() {
+    // Each zero byte is the length prefix of an empty message.
     assert_exceeds_allowance(poll("empty", &[0; 1 << 20], |source| {
         source.format(PageFormat::Protobuf)
     }));
 }
 
+/// Returns a mapping with one series per element of `all`, each labeled with the member `name`.
 fn mapping() -> Mapping {
     Mapping::new([MetricMapping::new("m", SampleKind::Gauge, "all[*]").label_path("l", "name")])
         .unwrap()

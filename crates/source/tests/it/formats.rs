@@ -39,12 +39,12 @@ fn assert_round_trip(format: PageFormat, snapshot: &Snapshot) {
     let page = encoded(format, snapshot);
     let samples = Samples::parse(format, &page)
         .unwrap_or_else(|error| panic!("{format:?}: {error}\n{}", String::from_utf8_lossy(&page)));
-    let mut expected = 0;
+    let mut expected_series = 0;
     for series in snapshot.series() {
         let name = &series.definition.name;
         let labels: Vec<(&str, &str)> =
             series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
-        expected += 1;
+        expected_series += 1;
         let families = samples.families.iter().filter(|family| family.name == *name);
         let found =
             families.flat_map(|family| family.series.iter().map(move |sample| (family, sample)));
@@ -59,7 +59,8 @@ fn assert_round_trip(format: PageFormat, snapshot: &Snapshot) {
         let divisor = series.definition.unit.divisor() as f64;
         match (series.value, &sample.value) {
             (Value::Counter(count), SampleValue::Number(value)) => {
-                // OpenMetrics requires the `_total` suffix on counters.
+                // OpenMetrics requires the `_total` suffix on counters, so a counter without it is
+                // encoded with an unknown type.
                 let is_typed = format != PageFormat::OpenMetrics || name.ends_with("_total");
                 let kind = if is_typed { SampleKind::Counter } else { SampleKind::Unknown };
                 assert_eq!(family.kind, kind, "{name}");
@@ -77,10 +78,8 @@ fn assert_round_trip(format: PageFormat, snapshot: &Snapshot) {
             }
             (Value::Histogram(recorded), SampleValue::Hdr(read)) => assert_eq!(**recorded, **read),
             (Value::Histogram(recorded), SampleValue::Classic(read)) => {
-                assert_eq!(
-                    (format == PageFormat::Json, recorded.count() as f64),
-                    (false, read.count)
-                );
+                assert_ne!(format, PageFormat::Json);
+                assert_eq!(recorded.count() as f64, read.count);
                 assert!(is_close(recorded.sum_exported(), read.sum.unwrap()), "{name}");
                 assert_eq!(read.buckets.last(), Some(&(f64::INFINITY, read.count)), "{name}");
                 assert!(read.buckets.is_sorted(), "{name}");
@@ -94,7 +93,7 @@ fn assert_round_trip(format: PageFormat, snapshot: &Snapshot) {
             other => panic!("{format:?}: {name}: {other:?}"),
         }
     }
-    assert_eq!(samples.len(), expected, "{format:?}");
+    assert_eq!(samples.len(), expected_series, "{format:?}");
 }
 
 #[test]
@@ -118,18 +117,19 @@ proptest! {
         values in prop::collection::vec(any::<u64>(), 0..60),
     ) {
         let registry = Registry::new();
-        for (at, (odd, text)) in labels.iter().enumerate() {
+        for (index, (odd, text)) in labels.iter().enumerate() {
             let metric = |name: &str, help: &str| {
                 let metric = registry.metric(name, help).label("odd", ODD[*odd]);
-                metric.label("at", at.to_string()).label("text", format!("x{text}"))
+                metric.label("at", index.to_string()).label("text", format!("x{text}"))
             };
-            let (count, updown, gauge) = counts[at % counts.len()];
+            let (count, updown, gauge) = counts[index % counts.len()];
             metric("sent_total", "Help, \\ and \n \"more\".").counter().unwrap().add(count);
             metric("level", "").up_down_counter().unwrap().add(updown);
             metric("ratio_of", "A ratio.").gauge().unwrap().set(gauge);
             let wait = metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
             let wait = wait.histogram().unwrap();
             for value in &values {
+                // The shift spreads the values over all magnitudes.
                 wait.record(value >> (value % 64));
             }
         }
@@ -148,17 +148,17 @@ proptest! {
     }
 }
 
-fn text(page: &str) -> Result<Samples, SourceError> {
+fn parse_text(page: &str) -> Result<Samples, SourceError> {
     Samples::parse(PageFormat::Text, page.as_bytes())
 }
 
-fn open_metrics(page: &str) -> Result<Samples, SourceError> {
+fn parse_open_metrics(page: &str) -> Result<Samples, SourceError> {
     Samples::parse(PageFormat::OpenMetrics, page.as_bytes())
 }
 
 #[test]
 fn third_party_output_is_parsed_like_prometheus() {
-    // The input has late `TYPE` lines, no help, unordered histogram parts and a missing count.
+    // The input has an untyped sample, no help, unordered histogram parts and a missing count.
     let page = "\
         # a comment\n#\n# NOTE nothing\n\n\
         requests_total 3\n\
@@ -171,7 +171,7 @@ fn third_party_output_is_parsed_like_prometheus() {
         # TYPE late gauge\n\tlate\t-1e-3\t\n\
         # TYPE plain untyped\nplain{} +Inf\n\
         # TYPE go_info gauge\ngo_info{version=\"1\"} 1";
-    let samples = text(page).unwrap();
+    let samples = parse_text(page).unwrap();
     let kinds: Vec<_> = samples.families.iter().map(|f| (f.name.as_str(), f.kind)).collect();
     assert_eq!(
         kinds,
@@ -194,8 +194,8 @@ fn third_party_output_is_parsed_like_prometheus() {
         panic!("{samples:?}");
     };
     assert_eq!((rpc.count, rpc.sum, rpc.quantiles.len()), (Some(7.0), None, 2));
-    // One series for `requests_total`, five for `wait`, four for `rpc` and one for each of the
-    // other four.
+    // The weight is the number of Prometheus series: one for `requests_total`, five for `wait`,
+    // four for `rpc`, and one for each of the other four families.
     assert_eq!(samples.weight(), 1 + 5 + 4 + 4);
     // OpenMetrics adds family names without suffixes, `_created` samples and exemplars.
     let page = "\
@@ -206,7 +206,7 @@ fn third_party_output_is_parsed_like_prometheus() {
         # TYPE role stateset\nrole{role=\"leader\"} 1\nrole{role=\"follower\"} 0\n\
         # TYPE queue gaugehistogram\nqueue_bucket{le=\"+Inf\"} 2\nqueue_gcount 2\nqueue_gsum 3\n\
         # EOF\n";
-    let samples = open_metrics(page).unwrap();
+    let samples = parse_open_metrics(page).unwrap();
     let sent = &samples.families[0];
     assert_eq!((&*sent.name, &*sent.unit, &*sent.help), ("sent_total", "bytes", "Bytes \"sent\"."));
     assert_eq!(sent.series[0].created, Some(1_600_000_000.5));
@@ -227,7 +227,7 @@ fn third_party_output_is_parsed_like_prometheus() {
 fn type_lines_may_follow_samples_or_change_the_type() {
     let page = "a 1\nw_sum 2\nw_count 1\n# TYPE a counter\n# TYPE w histogram\n\
         # TYPE a gauge\na{b=\"c\"} 2.5\n# TYPE \"http requests\" counter\n{\"http requests\"} 3\n";
-    let samples = text(page).unwrap();
+    let samples = parse_text(page).unwrap();
     let families = samples.families.iter();
     let families: Vec<_> = families.map(|family| (&*family.name, family.kind)).collect();
     let expected = [
@@ -253,21 +253,21 @@ fn byte_order_marks_and_line_endings_are_accepted() {
         bytes(b"\xfe\xff", u16::to_be_bytes),
         page.replace("\r\n", "\r").into_bytes(),
     ] {
-        assert_eq!(Samples::parse(PageFormat::Text, &contents), text(page));
+        assert_eq!(Samples::parse(PageFormat::Text, &contents), parse_text(page));
     }
     assert_eq!(
-        text(page).unwrap().get("a_total", &[("city", "Zürich")]).unwrap().as_number(),
+        parse_text(page).unwrap().get("a_total", &[("city", "Zürich")]).unwrap().as_number(),
         Some(1.5)
     );
 }
 
 #[test]
 fn parse_errors_name_the_line() {
-    let line = |read: Result<Samples, SourceError>| match read.unwrap_err() {
+    let error_of = |result: Result<Samples, SourceError>| match result.unwrap_err() {
         SourceError::Malformed { line: Some(line), reason } => (line, reason),
         other => panic!("{other}"),
     };
-    for (page, at, expected) in [
+    for (page, expected_line, expected) in [
         ("a 1\n\nb", 3, "expected a value"),
         ("a 1\n# TYPE a counters\n", 2, "not a metric type"),
         ("a{b=\"c\",} 1\na{b=\"c\" 1\n", 2, "',' or '}'"),
@@ -275,15 +275,17 @@ fn parse_errors_name_the_line() {
         ("# TYPE  \n", 1, "a metric name"),
         ("<html><body>Not found</body></html>", 1, "a metric name"),
     ] {
-        let (found, reason) = line(text(page));
-        assert!(found == at && reason.contains(expected), "{page}: {found} {reason}");
+        let (line, reason) = error_of(parse_text(page));
+        assert!(line == expected_line && reason.contains(expected), "{page}: {line} {reason}");
     }
-    let (at, reason) = line(Samples::parse(PageFormat::Text, b"a 1\nb{c=\"\xff\"} 1"));
-    assert!(at == 2 && reason.contains("UTF-8"), "{reason}");
-    let (at, reason) = line(open_metrics("a 1\n"));
-    assert!(at == 1 && reason.contains("cut off"), "{reason}");
-    let (at, reason) = line(open_metrics("# EOF\na 1\n"));
-    assert!(at == 2 && reason.contains("after # EOF"), "{reason}");
+    let (line, reason) = error_of(Samples::parse(PageFormat::Text, b"a 1\nb{c=\"\xff\"} 1"));
+    assert!(line == 2 && reason.contains("UTF-8"), "{reason}");
+    let (line, reason) = error_of(parse_open_metrics("a 1\n"));
+    assert!(line == 1 && reason.contains("cut off"), "{reason}");
+    let (line, reason) = error_of(parse_open_metrics("# EOF\na 1\n"));
+    assert!(line == 2 && reason.contains("after # EOF"), "{reason}");
+    // Each input starts with the length of its protobuf message. The first message is too short,
+    // the second has an empty name, and the third ends after the tag of its type field.
     for (bytes, expected) in [
         (&[5u8, 1][..], "remain"),
         (&[2, 0x0a, 0][..], "metric family 1: it has no name"),

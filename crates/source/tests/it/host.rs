@@ -7,6 +7,10 @@ use tachometer::source::{
     HostSource, PollLimits, PollSettings, Sample, Samples, Source, SourceError,
 };
 
+/// Creates a directory with the files that `HostSource` reads, and returns its path.
+///
+/// The CPU columns in `stat` start with `user`, `nice`, `system`, `idle` and `iowait`. In
+/// `net/dev`, the first column is the received bytes and the ninth is the sent bytes.
 fn fake_procfs(name: &str) -> PathBuf {
     let root =
         PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}", std::process::id()));
@@ -29,8 +33,8 @@ fn number(samples: &Samples, name: &str) -> Option<f64> {
 fn reads_a_fake_procfs() {
     let root = fake_procfs("host");
     let mut host = HostSource::new("host").root(&root).node_id("n1");
-    // Half of the ticks since the source was created are idle. Guest time is already in the first
-    // column.
+    // Of the 200 ticks since the source was created, 100 are `idle` or `iowait`. The 60 ticks of
+    // guest time do not count, because `user` already includes them.
     fs::write(root.join("stat"), "cpu  150 0 150 750 150 0 0 0 60 0\ncpu0 1 2 3 4\n").unwrap();
     let samples = host.poll(&PollLimits::default()).unwrap();
     assert_eq!(number(&samples, "node_cpu_usage"), Some(0.5));
@@ -47,7 +51,7 @@ fn reads_a_fake_procfs() {
     let samples = host.poll(&PollLimits::default()).unwrap();
     assert_eq!(number(&samples, "node_memory_usage"), None);
     assert_eq!(number(&samples, "node_cpu_usage"), None, "no time has passed");
-    // The kernel's idle time can decrease slightly.
+    // The kernel's idle time can decrease slightly. The usage is then capped at 1.
     fs::write(root.join("stat"), "cpu  200 0 150 740 150 0 0 0 0 0\n").unwrap();
     let samples = host.poll(&PollLimits::default()).unwrap();
     assert_eq!(number(&samples, "node_cpu_usage"), Some(1.0));

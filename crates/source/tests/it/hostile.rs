@@ -1,5 +1,6 @@
 //! Tests with servers that hang, trickle, flood, or send compression bombs or invalid responses.
-//! Each causes an error within the limits, and does not affect other sources.
+//! Each such server makes the poll fail within its time and size limits, and does not affect other
+//! sources.
 
 use crate::Fixture;
 use flate2::{Compression, write::GzEncoder};
@@ -11,6 +12,7 @@ use test_support::push::fake::{FakeServer, say};
 
 const LONG_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Scrapes `address` once, with the timeout `time` and a limit of `bytes` on the response.
 fn poll(address: SocketAddr, time: Duration, bytes: usize) -> Result<Samples, SourceError> {
     let mut limits = PollLimits::default();
     (limits.time, limits.bytes) = (time, bytes);
@@ -76,14 +78,15 @@ fn endless_responses_stop_at_the_time_or_size_limit() {
     let prefixes = ["", "HTTP/1.1 200 OK\r\nX", &format!("{HEAD}\r\nup "), &format!("{HEAD}\r\n")];
     for (case, prefix) in prefixes.into_iter().enumerate() {
         let prefix = prefix.to_owned();
+        let trickles = case == 3;
         let fake = server(move |stream| {
             say(stream, &prefix);
             let start = Instant::now();
-            // Only the last case trickles. Keep the connection open for much longer than the
-            // client's timeout.
-            while start.elapsed() < LONG_TIMEOUT && (case < 3 || stream.write_all(b"#").is_ok()) {
+            // Keep the connection open until the client closes it, which makes a write fail or a
+            // peek return 0.
+            while start.elapsed() < LONG_TIMEOUT && (!trickles || stream.write_all(b"#").is_ok()) {
                 std::thread::sleep(Duration::from_millis(10));
-                if case < 3 && stream.peek(&mut [0]).is_ok_and(|read| read == 0) {
+                if !trickles && stream.peek(&mut [0]).is_ok_and(|read| read == 0) {
                     break;
                 }
             }

@@ -10,9 +10,13 @@ use tachometer::{Engine, Registry};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::{manual_engine, page_of};
 
+/// The name, type, labels and value of a series.
 type Series = (String, SampleKind, Vec<(String, String)>, SampleValue);
 
-/// Returns every series with its type, with sums rounded to a billionth.
+/// Parses `page` into a sorted list of series that can be compared with another such list.
+///
+/// Numbers and histogram sums are converted to whole billionths, to hide rounding errors. Info
+/// metrics count as gauges, because `include` turns them into gauges.
 fn series(format: PageFormat, page: &str) -> Vec<Series> {
     let mut all = Vec::new();
     for family in Samples::parse(format, page.as_bytes()).unwrap().families {
@@ -86,6 +90,7 @@ fn prometheus_keeps_its_types_and_buckets() {
         let page = page_of(&engine);
         assert_eq!(series(PageFormat::Text, &page), series(PageFormat::Text, &expected), "{page}");
     }
+    // The counter was incremented twice after its reset in round 7.
     assert_eq!(engine.refresh().counter("jobs"), Ok(2));
 }
 
@@ -175,6 +180,7 @@ fn a_conflict_or_a_failure_degrades_monitoring() {
                 .iter()
                 .any(|degradation| degradation.what.starts_with(expected))
         };
+        // The problem is reported only while it lasts.
         assert_eq!([Some(""), page, Some("")].map(is_reported), [false, true, false], "{page:?}");
     }
 }

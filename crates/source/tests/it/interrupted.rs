@@ -20,7 +20,8 @@ fn page(count: u64) -> String {
     )
 }
 
-/// Like [`page`], but from another engine, so the histogram is not split into bucket series.
+/// Like [`page`], but returns samples from another engine, so the histogram is not split into
+/// bucket series. Each of the histogram's values is 7.
 fn samples(count: u64) -> Samples {
     let peer = Fixture::new();
     peer.registry.counter("n_total", "Events.").unwrap().add(count);
@@ -53,37 +54,42 @@ fn polled_snapshots_in(
 /// Like [`polled_snapshots`], but for an included registry, with a snapshot every second.
 fn included_snapshots(fixture: &Fixture, counts: &[Option<u64>]) -> Vec<Arc<Snapshot>> {
     let next = Arc::new(Mutex::new(None));
-    let read = next.clone();
+    let current = next.clone();
     source::include(&fixture.registry, move |text| {
-        read.lock().unwrap().map(|count| text.push_str(&page(count))).ok_or("on purpose")
+        current.lock().unwrap().map(|count| text.push_str(&page(count))).ok_or("on purpose")
     });
-    let take = |count: &Option<u64>| {
+    let snapshot_with = |count: &Option<u64>| {
         *next.lock().unwrap() = *count;
         fixture.advance(1);
         fixture.engine.refresh()
     };
-    counts.iter().map(take).collect()
+    counts.iter().map(snapshot_with).collect()
 }
 
-/// Returns the snapshots that a push target is sent: one in `every`, plus the last one.
+/// Returns the snapshots that a push target is sent: one in `every`, plus the last one. Each also
+/// has the final values of the series that were removed since the previous push.
 fn pushed_snapshots(all: &[Arc<Snapshot>], every: usize) -> Vec<Arc<Snapshot>> {
-    let (mut removed, mut outgoing, mut sent) =
-        (RemovedSeries::default(), Outgoing::default(), Vec::new());
-    for (at, now) in all.iter().enumerate() {
-        removed.add(&all[at.saturating_sub(1)], now, 10);
-        let is_last = at + 1 == all.len();
-        if is_last || (at + 1) % every == 0 {
+    let mut removed = RemovedSeries::default();
+    let mut outgoing = Outgoing::default();
+    let mut sent = Vec::new();
+    let max_removed_series = 10;
+    for (index, now) in all.iter().enumerate() {
+        removed.add(&all[index.saturating_sub(1)], now, max_removed_series);
+        let is_last = index + 1 == all.len();
+        if is_last || (index + 1) % every == 0 {
             sent.push(outgoing.of(now, &std::mem::take(&mut removed), is_last).0);
         }
     }
     sent
 }
 
-/// The totals of the counter and of the histogram that a StatsD server receives.
+/// Adds up the deltas that a StatsD server receives. Returns the counter's total and the
+/// histogram's count.
 fn statsd_totals(sent: &[Arc<Snapshot>]) -> [f64; 2] {
     let (mut encoder, mut totals) = (StatsdEncoder::new(), [0.0; 2]);
     for snapshot in sent {
         for line in String::from_utf8(encoder.to_vec(snapshot)).unwrap().lines() {
+            // A line has the form `name:value|type`, optionally followed by `|@sample_rate`.
             let fields: Vec<_> = line.split([':', '|']).collect();
             let rate = fields.iter().find_map(|field| field.strip_prefix('@')).unwrap_or("1");
             match (fields[0], fields[2]) {
@@ -91,6 +97,7 @@ fn statsd_totals(sent: &[Arc<Snapshot>]) -> [f64; 2] {
                 // A histogram that has only its buckets is sent as counters.
                 ("h_count", _) => totals[1] += fields[1].parse::<f64>().unwrap(),
                 (_, "c") => {}
+                // A histogram line with the sample rate `1 / n` stands for `n` values.
                 _ => totals[1] += (1.0 / rate.parse::<f64>().unwrap()).round(),
             }
         }
@@ -119,7 +126,7 @@ fn deltas_sum_to_the_source_total() {
     let cases: [(&[_], _); 3] = [
         (&[Some(100), None, Some(110), Some(120)], 120.0),
         (&[Some(100), Some(102), None, None, Some(110), None, Some(110), None, Some(130)], 130.0),
-        // The polled process has restarted during the failure.
+        // The polled process restarts during the first failure, so the total is 100 + 10.
         (&[Some(100), None, Some(4), None, Some(10)], 110.0),
     ];
     for (counts, total) in cases {
@@ -131,8 +138,8 @@ fn deltas_sum_to_the_source_total() {
         ];
         for (variant, all) in variants {
             for every in 1..=counts.len() {
-                let (sent, case) =
-                    (pushed_snapshots(&all, every), format!("{variant}, {counts:?}, {every}"));
+                let sent = pushed_snapshots(&all, every);
+                let case = format!("{variant}, {counts:?}, {every}");
                 assert_eq!(statsd_totals(&sent), [total; 2], "StatsD: {case}");
                 assert_eq!(otlp_totals(&sent), [total; 2], "OTLP: {case}");
             }
@@ -176,8 +183,10 @@ fn windows_and_deltas_include_increases_during_a_failure() {
             |name| history.between(name, &[], all[0].unix_time(), all[7].unix_time()).unwrap();
         assert_eq!(window("n_total").float_increase(), Ok(32.0), "{is_polled}");
         let histogram = window("h").histogram().unwrap();
+        // Each polled value is 7. In the included text, the sum is half of the count.
         let sum = if is_polled { 7.0 * 32.0 } else { 16.0 };
         assert_eq!((histogram.count(), histogram.sum_exported()), (32, sum), "{is_polled}");
+        // The first snapshot after the failures has the whole increase from 102 to 110.
         let delta = all[4].since(&all[3]);
         assert_eq!((delta.counter("n_total"), delta.histogram("h").unwrap().count()), (Ok(8), 8));
     }

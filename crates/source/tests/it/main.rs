@@ -31,14 +31,21 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Fixture {
-        Fixture::with_receiver(false, |_: &tachometer::source::Polled<'_>| {})
+        Fixture::with_receiver(|_: &tachometer::source::Polled<'_>| {})
     }
 
+    /// Like [`Fixture::new`], but the engine records self-monitoring metrics.
     fn with_own_metrics() -> Fixture {
-        Fixture::with_receiver(true, |_: &tachometer::source::Polled<'_>| {})
+        let own_metrics = true;
+        Fixture::start(own_metrics, |_: &tachometer::source::Polled<'_>| {})
     }
 
-    fn with_receiver(own_metrics: bool, receiver: impl Receiver + 'static) -> Fixture {
+    fn with_receiver(receiver: impl Receiver + 'static) -> Fixture {
+        let own_metrics = false;
+        Fixture::start(own_metrics, receiver)
+    }
+
+    fn start(own_metrics: bool, receiver: impl Receiver + 'static) -> Fixture {
         let registry = Registry::new();
         let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
         let builder = Engine::builder().registry(&registry).manual(&clock);
@@ -47,6 +54,7 @@ impl Fixture {
         Fixture { registry, clock, engine, sources }
     }
 
+    /// Adds a source with the default settings, so it is polled every 15 seconds.
     fn add(&self, source: impl Source + 'static) {
         self.sources.add(source, PollSettings::new()).unwrap();
     }

@@ -29,11 +29,12 @@ fn paths_select_values_and_labels() {
     let page = r#"{"zone":"b","nodes":[{"id":"n1","cpu":"0.5"},{"id":7,"cpu":true},{"cpu":null},{"cpu":2}]}"#;
     let metric = gauge("nodes[*].cpu").label("k", "v").label_path("id", "nodes[*].id");
     let metric = metric.label_path("zone", "zone").label_path("at", "nodes[*]").scale(2.0);
-    let read = read(metric, page).unwrap();
-    assert_eq!(read, ["at=0 id=n1 k=v zone=b 1", "at=1 id=7 k=v zone=b 2", "at=3 k=v zone=b 4"]);
+    let series = read(metric, page).unwrap();
+    // `true` is read as 1, and `null` yields no series. Each value is then scaled by 2.
+    assert_eq!(series, ["at=0 id=n1 k=v zone=b 1", "at=1 id=7 k=v zone=b 2", "at=3 k=v zone=b 4"]);
     let by_name = gauge("by.*.rtt").label_path("peer", "by.*");
     let page = r#"{"by":{"a":{"rtt":1},"b":{"rtt":2}}}"#;
-    assert_eq!(self::read(by_name, page).unwrap(), ["peer=a 1", "peer=b 2"]);
+    assert_eq!(read(by_name, page).unwrap(), ["peer=a 1", "peer=b 2"]);
 }
 
 #[test]
@@ -47,6 +48,7 @@ fn distributions_accept_several_json_shapes() {
         "[[1,3]]",
     ] {
         let page = format!(r#"{{"d":{{"count":4,"sum":6,"buckets":{buckets}}}}}"#);
+        // The count, the sum and the buckets. The scale halves the sum and the bounds.
         assert_eq!(
             read_as(SampleKind::Histogram, &page),
             ["4 Some(3.0) [(0.5, 3.0), (inf, 4.0)]"],

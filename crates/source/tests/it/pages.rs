@@ -23,12 +23,13 @@ fn node() -> Node {
     registry.gauge("level", "A level.").unwrap().set(2.5);
     let wait = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
     let wait = wait.histogram().unwrap();
+    // Spread the values from 311 ns to about 8 s.
     for i in 1..5_000u64 {
         wait.record(i * i * 311);
     }
     // Add enough series for the response to be compressed.
-    for at in 0..200 {
-        registry.metric("many", "Many.").label("at", at.to_string()).gauge().unwrap().set(1.0);
+    for index in 0..200 {
+        registry.metric("many", "Many.").label("at", index.to_string()).gauge().unwrap().set(1.0);
     }
     let engine = manual_engine(&registry);
     engine.refresh();
@@ -90,16 +91,16 @@ fn scraping_another_engine_preserves_series_and_histograms() {
     assert_eq!(fixture.sources.status()[0].error.as_ref().unwrap().reason(), "unreachable");
 }
 
-fn response(kind: &str, body: &str) -> String {
+fn response(content_type: &str, body: &str) -> String {
     let length = body.len();
     format!(
-        "HTTP/1.1 200 OK\r\nContent-Type: {kind}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{body}"
+        "HTTP/1.1 200 OK\r\nContent-Type: {content_type}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{body}"
     )
 }
 
 #[test]
 fn unrelated_json_falls_back_to_another_format() {
-    let fake = FakeServer::answering("127.0.0.1:0", |at, stream| match at {
+    let fake = FakeServer::answering("127.0.0.1:0", |request, stream| match request {
         0 => say(stream, &response("application/json", "{\"hello\":1}")),
         _ => say(stream, &response("text/plain", "up 1\n")),
     });
@@ -119,7 +120,7 @@ fn unrelated_json_falls_back_to_another_format() {
 
 #[test]
 fn json_is_requested_again_20_polls_after_an_invalid_response() {
-    let fake = FakeServer::answering("127.0.0.1:0", |at, stream| match at {
+    let fake = FakeServer::answering("127.0.0.1:0", |request, stream| match request {
         0 => say(stream, &response("application/json", "{")),
         _ => say(stream, &response("text/plain", "up 1\n")),
     });
@@ -129,9 +130,9 @@ fn json_is_requested_again_20_polls_after_an_invalid_response() {
     }
     let requests = fake.requests();
     let with_json: Vec<usize> = (0..requests.len())
-        .filter(|&at| requests[at].header("accept").unwrap().contains("json"))
+        .filter(|&index| requests[index].header("accept").unwrap().contains("json"))
         .collect();
-    // The first poll makes two requests.
+    // The first poll makes requests 0 and 1, so the poll that comes 20 later makes request 21.
     assert_eq!(with_json, [0, 21, 22]);
 }
 
@@ -201,19 +202,21 @@ fn invalid_line_drops_its_family_and_is_reported() {
     });
     let fixture = Fixture::with_own_metrics();
     fixture.add(PageSource::new("node", format!("http://{}/", fake.address)).unwrap());
-    let read = |text| {
+    // Scrapes `text`, and returns what the scraping engine then exports.
+    let scrape = |text| {
         *page.lock().unwrap() = text;
         fixture.advance(60);
-        // A removed series disappears two snapshots later.
+        // The series for an earlier problem disappears only two snapshots after its removal.
         for _ in 0..3 {
             fixture.engine.refresh();
         }
         fixture.page()
     };
-    let exported = read(
+    let exported = scrape(
         "# TYPE requests_total counter\nrequests_total 5\nbackup{of=\"a\"} 3\nbackup age 5\nqueue 7\n\
          # TYPE wait histogram\nwait_sum 1\nwait_bucket{le=\"x\"} 2\n",
     );
+    // The families `backup` and `wait` each have an invalid line. Only the first error is shown.
     let problem = "line 4: expected a number, found \\\"age\\\"";
     for line in [
         "requests_total{source=\"node\"} 5",
@@ -227,6 +230,6 @@ fn invalid_line_drops_its_family_and_is_reported() {
     let status = fixture.sources.status().remove(0);
     let left_out = (2, "line 4: expected a number, found \"age\"".to_owned());
     assert_eq!((status.up, status.left_out), (true, vec![left_out]));
-    assert!(read("up\n").contains("problem=\"line 1: expected a value"));
-    assert!(!read("up 1\n").contains("tachometer_source_problem{"));
+    assert!(scrape("up\n").contains("problem=\"line 1: expected a value"));
+    assert!(!scrape("up 1\n").contains("tachometer_source_problem{"));
 }

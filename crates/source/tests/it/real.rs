@@ -11,7 +11,7 @@ use test_support::prometheus::server::Prometheus;
 fn scrapes_real_prometheus_in_every_format() {
     let prometheus = Prometheus::with(None, &[]);
     let url = format!("http://{}/metrics", prometheus.address());
-    let mut names: Vec<Vec<String>> = Vec::new();
+    let mut names_by_format: Vec<Vec<String>> = Vec::new();
     for format in [PageFormat::Text, PageFormat::OpenMetrics, PageFormat::Protobuf] {
         let mut source = PageSource::builder("p", &url).formats([format]).build().unwrap();
         let samples = source.poll(&PollLimits::default()).unwrap();
@@ -31,12 +31,12 @@ fn scrapes_real_prometheus_in_every_format() {
         assert!(samples.len() > 100, "{format:?}: {}", samples.len());
         let mut found: Vec<_> = samples.families.iter().map(|family| family.name.clone()).collect();
         found.sort();
-        // The metrics of its HTTP handler depend on earlier requests.
+        // Ignore the metrics of Prometheus's HTTP handler, which depend on earlier requests.
         found.retain(|name| !name.starts_with("promhttp") && !name.contains("_http_"));
-        names.push(found);
+        names_by_format.push(found);
     }
-    assert_eq!(names[0], names[1]);
-    assert_eq!(names[0], names[2]);
+    assert_eq!(names_by_format[0], names_by_format[1]);
+    assert_eq!(names_by_format[0], names_by_format[2]);
     // Scrape into an engine, with the format that the server prefers.
     let fixture = Fixture::new();
     fixture.sources.add(PageSource::new("p", url).unwrap(), PollSettings::new()).unwrap();

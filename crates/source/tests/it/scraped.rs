@@ -11,10 +11,10 @@ use tachometer::{
     ProtobufEncoder, StatsdEncoder, Unit,
 };
 
-/// The start time of a [`Fixture`], in seconds.
+/// The start time of a [`Fixture`], in seconds since the Unix epoch.
 const START: f64 = 1_700_000_000.0;
 
-/// A source whose response the test sets.
+/// A source whose response the test sets. Polls fail while the mutex holds `None`.
 struct FakeTarget(Arc<Mutex<Option<Samples>>>);
 
 impl FakeTarget {
@@ -85,15 +85,17 @@ fn each_scrape_is_one_sample_at_its_own_time() {
         unlabeled.serve("steady 1\n");
         run_one_second(&fixture);
     }
+    // `n_total` grows by 20 per second and is scraped every 5 s. `steady` is scraped every 3 s, and
+    // `local` has a sample in each second's snapshot.
     for time in [40.1, 42.0, 44.9, 60.0, 62.3, 62.9] {
         assert_near(query_at(&history, time, "irate(n_total[20s])"), 20.0);
         assert_near(query_at(&history, time, "rate(n_total[20s])"), 20.0);
         assert_near(query_at(&history, time, "count_over_time(n_total[20s])"), 4.0);
         assert_near(query_at(&history, time, "count_over_time(steady[30s])"), 10.0);
         assert_near(query_at(&history, time, "count_over_time(local[20s])"), 20.0);
-        let scraped = (time / 5.0).floor() * 5.0;
-        assert_near(query_at(&history, time, "timestamp(n_total)"), START + scraped);
-        assert_near(query_at(&history, time, "n_total"), 20.0 * scraped);
+        let last_scrape = (time / 5.0).floor() * 5.0;
+        assert_near(query_at(&history, time, "timestamp(n_total)"), START + last_scrape);
+        assert_near(query_at(&history, time, "n_total"), 20.0 * last_scrape);
     }
 }
 
@@ -104,6 +106,8 @@ fn coarser_tiers_and_a_reopened_history_keep_the_scrape_times() {
         let s = Duration::from_secs;
         History::builder().tier(s(1), s(30)).tier(s(10), s(3_600)).directory(&directory)
     };
+    // The test runs for 400 s, and the fine tier spans only 30 s, so the query at 100 s is beyond
+    // that span. `n_total` grows by 20 per second and is scraped every 7 s.
     let check = |history: &History| {
         assert_near(query_at(history, 100.0, "irate(n_total[60s])"), 20.0);
         assert_near(query_at(history, 395.0, "irate(n_total[15s])"), 20.0);
@@ -139,6 +143,7 @@ fn a_rarely_scraped_series_stays_visible_beyond_the_lookback() {
         fixture.engine.refresh();
         fixture.clock.advance(Duration::from_secs(10));
     }
+    // PromQL looks back 300 s for a sample, and the only scrape was at 0 s.
     for time in [1.0, 299.0, 301.0, 700.0, 1_195.0] {
         assert_eq!(query_at(&history, time, "backup_age"), Some(7.0), "at {time}");
     }
@@ -166,11 +171,14 @@ fn the_first_failed_scrape_ends_the_series_and_sets_up_to_zero() {
             assert_eq!(status.collect::<Vec<_>>(), [(true, 0), (false, 1)]);
         }
     }
+    // The scrapes from 10 s to 60 s fail.
     for (time, up) in [(9.999, 1.0), (10.0, 0.0), (64.999, 0.0), (65.0, 1.0)] {
         assert_eq!(query_at(&history, time, "up{job='plain'}"), Some(up), "at {time}");
         assert_eq!(query_at(&history, time, "up{job='kept'}"), Some(up), "at {time}");
         assert_eq!(query_at(&history, time, "leader{job='plain'}"), (up == 1.0).then_some(1.0));
     }
+    // Of the 14 scrapes, only those at 0 s, 5 s and 65 s succeed. The job `kept` keeps its series
+    // until 17 s, which is `stale_after` from the scrape at 5 s.
     assert_eq!(query_at(&history, 69.0, "count_over_time(up{job='plain'}[2m])"), Some(14.0));
     assert_eq!(query_at(&history, 69.0, "count_over_time(up{job='kept'}[2m])"), Some(14.0));
     assert_eq!(query_at(&history, 69.0, "count_over_time(leader{job='kept'}[2m])"), Some(3.0));
@@ -207,12 +215,14 @@ fn a_histogram_has_its_scrape_times_and_continues_after_a_failed_scrape() {
         );
     }
     assert_eq!(query_at(&history, 32.0, "count_over_time(size[20s])"), Some(4.0));
+    // At the last scrape, at 60 s, the count is 10,000 + 61 * 20.
     assert_eq!(query_at(&history, 63.0, "histogram_count(size)"), Some(11_220.0));
     assert_eq!(query_at(&history, 45.0, "histogram_count(size)"), None);
 }
 
 #[test]
 fn a_counter_stays_a_counter_whatever_its_values() {
+    // Each case is a sequence of polls, and each pair has the values of the targets `a` and `b`.
     let cases: [&[(&str, &str)]; 5] = [
         &[("3", "4"), ("3.5", "4"), ("4", "5")],
         &[("3", "20000000000"), ("3.5", "20000000001")],
@@ -222,8 +232,8 @@ fn a_counter_stays_a_counter_whatever_its_values() {
     ];
     for values in cases {
         let fixture = Fixture::new();
-        let (a, b) =
-            (FakeTarget::new(&fixture, "a", every(1)), FakeTarget::new(&fixture, "b", every(1)));
+        let a = FakeTarget::new(&fixture, "a", every(1));
+        let b = FakeTarget::new(&fixture, "b", every(1));
         for (value_a, value_b) in values {
             a.serve_count(value_a);
             b.serve_count(value_b);
@@ -247,6 +257,7 @@ fn a_counter_stays_a_counter_whatever_its_values() {
                 assert_eq!(value, value_b.parse().ok());
             }
             let influx = String::from_utf8(InfluxEncoder::new().to_vec(&now)).unwrap();
+            // InfluxDB marks integers with the suffix `i`. These values must all be floats.
             assert!(influx.contains("value=") && !influx.contains("i "), "{influx}");
         }
     }
@@ -266,11 +277,12 @@ fn deltas_continue_across_a_counters_first_fraction() {
         statsd.acknowledge(&now);
         (sent, now)
     };
-    let ((_, whole), (sent, fraction)) = (snapshot(3.0), snapshot(4.5));
+    let (_, with_integer) = snapshot(3.0);
+    let (sent, with_fraction) = snapshot(4.5);
     assert!(sent.contains(":1.5|c"), "{sent}");
-    let definition = fraction.select("n_total", &[]).next().unwrap().definition;
+    let definition = with_fraction.select("n_total", &[]).next().unwrap().definition;
     assert_eq!((definition.kind, definition.unit), (Kind::FloatCounter, Unit::None));
-    assert_eq!(fraction.since(&whole).float_counter("n_total"), Ok(1.5));
+    assert_eq!(with_fraction.since(&with_integer).float_counter("n_total"), Ok(1.5));
     assert_near(query_at(&history, 2.0, "irate(n_total[1m])"), 1.5);
 }
 
@@ -279,6 +291,7 @@ fn a_fraction_in_one_of_the_applications_counters_is_truncated() {
     let fixture = Fixture::new();
     fixture.registry.counter("n_total", "Local.").unwrap().add(1);
     let target = FakeTarget::new(&fixture, "a", every(1));
+    // The total is the application's 1 plus the integer part of the scraped value.
     for (value, total) in [(3.0, 4), (3.5, 4), (4.25, 5)] {
         target.serve_count(value);
         fixture.advance(1);
@@ -291,6 +304,7 @@ fn a_fraction_in_one_of_the_applications_counters_is_truncated() {
 fn histograms_keep_the_bounds_of_all_targets() {
     let fixture = Fixture::new();
     let history = History::builder().start(&fixture.engine).unwrap();
+    // With `a` alone, there are two buckets: 0.3 and `+Inf`. With `b`, both series have three.
     for (name, bounds, buckets) in [("a", &[0.3], 2), ("b", &[0.7], 6)] {
         let peer = Fixture::new();
         let metric = peer.registry.metric("slo_seconds", "Latency.").unit(Unit::Nanoseconds);
@@ -321,6 +335,8 @@ fn a_peer_cannot_send_unlimited_lists_of_bounds() {
         for bound in 0..limit {
             samples(bound);
         }
+        // A list that was already received keeps its one bound. A list beyond the limit is replaced
+        // by the default bounds. Both also have the `+Inf` bucket.
         for (bound, expected) in [(limit - 1, 1), (limit, Buckets::COUNT.len())] {
             let fixture = Fixture::new();
             *FakeTarget::new(&fixture, "a", every(1)).0.lock().unwrap() = Some(samples(bound));
@@ -357,21 +373,22 @@ fn samples_keep_their_names() {
 }
 
 #[test]
-fn float_histograms_of_peers_keep_their_detail_or_their_own_bounds() {
+fn float_histograms_of_peers_are_split_into_bucket_series_only_if_their_bounds_differ() {
     let fixture = Fixture::new();
     let relay = |name, bound| {
         let peer = Fixture::new();
         let metric = peer.registry.metric("slo_seconds", "Latency.");
         metric.float_histogram(&[bound]).unwrap().record(0.49);
         FakeTarget::new(&fixture, name, every(1)).relay(&peer);
-        // If the bounds of the peers differ, their histograms become bucket series. The sources
-        // publish those only in their second poll.
+        // Poll twice. If the bounds of the peers differ, their histograms become bucket series,
+        // which the sources publish only in the second poll.
         fixture.advance(1);
         fixture.advance(1);
         fixture.engine.refresh()
     };
     relay("a", 0.3);
     let both = relay("b", 0.3).histogram("slo_seconds").unwrap();
+    // With equal bounds, the metric stays a histogram and keeps its maximum, 0.49 in billionths.
     assert_eq!((both.count(), both.max()), (2, Some(490_000_000)));
     let now = relay("c", 0.7);
     let below =
@@ -398,7 +415,8 @@ fn a_scraped_summary_is_exported_as_a_summary() {
         (PageFormat::Json, Box::new(JsonEncoder::new())),
     ];
     for (format, mut encoder) in encoders {
-        let (fixture, (next, source)) = (crate::Fixture::new(), crate::set::settable_source("a"));
+        let fixture = Fixture::new();
+        let (next, source) = settable_source("a");
         fixture.sources.add(source, PollSettings::new()).unwrap();
         for value in [None, Some(2.0), Some(7.5)] {
             assert!(value.is_none_or(|value| summary.record(value)));

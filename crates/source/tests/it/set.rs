@@ -12,7 +12,8 @@ use tachometer::source::{
 use tachometer::{HistogramSnapshot, Moment, Value};
 use tachometer_engine::runtime::EngineExt as _;
 
-/// Returns a source that yields the samples in the mutex, or fails while the mutex holds `None`.
+/// Returns a mutex and a source. Each poll yields the samples in the mutex, or fails if the mutex
+/// holds `None`.
 pub(crate) fn settable_source(
     name: &str,
 ) -> (Arc<Mutex<Option<Samples>>>, impl tachometer::source::Source + 'static) {
@@ -33,7 +34,7 @@ fn series_follow_the_lifecycle_of_their_source() {
     fixture.advance(0);
     let now = fixture.engine.refresh();
     assert_eq!(now.gauge_with("level", &[("source", "tank")]), Ok(7.5));
-    // The source is not polled before it is due.
+    // The source is not polled again before the default interval of 15 s has passed.
     *next.lock().unwrap() = Some(level(8.0));
     fixture.advance(14);
     assert_eq!(fixture.engine.refresh().gauge("level"), Ok(7.5));
@@ -55,7 +56,7 @@ fn series_follow_the_lifecycle_of_their_source() {
     *next.lock().unwrap() = Some(level(9.0));
     fixture.advance(120);
     assert_eq!(fixture.engine.refresh().gauge("level"), Ok(9.0));
-    // One series replaces another.
+    // One series replaces another. The new series has its own `source` label, which is renamed.
     let mut other = Samples::new();
     let family = other.family("other", SampleKind::Unknown, "");
     family.series.push(Sample::number([("a", "1"), ("source", "its own")], 1.0));
@@ -168,6 +169,7 @@ fn hdr_histograms_from_another_engine_are_preserved() {
     fixture.advance(0);
     let first = fixture.engine.refresh();
     assert_eq!(first.histogram("wait_seconds").unwrap(), original);
+    // The value `i * i` µs is at most 0.1 s for `i` up to 316.
     assert!(fixture.page().contains("wait_seconds_bucket{k=\"v\",source=\"s\",le=\"0.1\"} 316"));
     wait.record_n(5, 20);
     let updated = peer.engine.refresh().histogram("wait_seconds").unwrap();
@@ -202,6 +204,8 @@ fn rejected_series_are_counted_and_reported() {
         let sample = Sample::new(labels, SampleValue::Number(value));
         samples.family(name, kind, "Help.").series.push(sample);
     };
+    // Only the first sample is accepted. The second is a duplicate, the next two conflict with the
+    // application's counter, and the last two are invalid.
     add("good", SampleKind::Gauge, vec![], 1.0);
     add("good", SampleKind::Gauge, vec![], 2.0);
     add("mine_total", SampleKind::Counter, vec![], 1.0);
@@ -240,7 +244,8 @@ fn counters_have_the_values_that_prometheus_stores() {
     let fixture = Fixture::new();
     let (next, source) = settable_source("s");
     fixture.sources.add(source, PollSettings::new().source_label(false)).unwrap();
-    let read = |page: &str| {
+    // Makes the source return `page`, and returns what the engine then exports.
+    let scrape = |page: &str| {
         *next.lock().unwrap() = Some(Samples::parse(PageFormat::Text, page.as_bytes()).unwrap());
         fixture.advance(15);
         fixture.page()
@@ -250,7 +255,7 @@ fn counters_have_the_values_that_prometheus_stores() {
             assert!(page.lines().any(|found| found == *line), "{line}\n{page}");
         }
     };
-    let page = read(
+    let page = scrape(
         "# TYPE cost_total counter\ncost_total{for=\"a\"} 12\ncost_total{for=\"b\"} 3\n\
          # TYPE busy_seconds_total counter\nbusy_seconds_total 0.25\n\
          # TYPE odd_total counter\nodd_total{of=\"below\"} -1\nodd_total{of=\"nan\"} NaN\n\
@@ -268,11 +273,11 @@ fn counters_have_the_values_that_prometheus_stores() {
     // One series becomes fractional.
     let cost = "# TYPE cost_total counter\ncost_total{for=\"b\"} 3\ncost_total{for=\"a\"} ";
     assert_lines(
-        &read(&format!("{cost}12.95\n")),
+        &scrape(&format!("{cost}12.95\n")),
         &["cost_total{for=\"a\"} 12.95", "cost_total{for=\"b\"} 3"],
     );
     assert_lines(
-        &read(&format!("{cost}13\n")),
+        &scrape(&format!("{cost}13\n")),
         &["cost_total{for=\"a\"} 13", "cost_total{for=\"b\"} 3"],
     );
     assert_eq!(fixture.sources.status().remove(0).left_out, []);
@@ -310,7 +315,7 @@ fn sources_have_self_monitoring_metrics() {
     ] {
         assert!(page.lines().any(|found| found == line), "{line}\n{page}");
     }
-    // The metrics expire some time after their source is removed.
+    // After a source is removed, its metrics expire once they have been idle for 60 s.
     fixture.sources.remove("faulty");
     for _ in 0..4 {
         fixture.clock.advance(Duration::from_secs(61));
@@ -340,7 +345,8 @@ fn a_failing_source_is_polled_at_its_interval() {
     assert_eq!(poll_times, [0, 15, 30, 45, 60, 75, 90]);
 }
 
-/// A receiver that logs each call as text.
+/// A receiver that logs each call as text: the seconds since the fixture started, the source's
+/// name, and the event.
 #[derive(Clone, Default)]
 struct EventLog(Arc<Mutex<Vec<String>>>);
 
@@ -350,20 +356,20 @@ impl Receiver for EventLog {
             Ok(samples) => format!("{} series", samples.len()),
             Err(error) => error.to_string(),
         };
-        let at = polled.time.unix.as_secs() - 1_700_000_000;
-        self.0.lock().unwrap().push(format!("{at} {} {outcome}", polled.source));
+        let seconds = polled.time.unix.as_secs() - 1_700_000_000;
+        self.0.lock().unwrap().push(format!("{seconds} {} {outcome}", polled.source));
     }
 
     fn ended(&self, source: &str, time: Moment) {
-        let at = time.unix.as_secs() - 1_700_000_000;
-        self.0.lock().unwrap().push(format!("{at} {source} ended"));
+        let seconds = time.unix.as_secs() - 1_700_000_000;
+        self.0.lock().unwrap().push(format!("{seconds} {source} ended"));
     }
 }
 
 #[test]
 fn receivers_get_poll_results_and_end_events() {
     let events = EventLog::default();
-    let fixture = Fixture::with_receiver(false, events.clone());
+    let fixture = Fixture::with_receiver(events.clone());
     let (next, source) = settable_source("s");
     fixture.sources.add(source, PollSettings::new().shown(false)).unwrap();
     *next.lock().unwrap() = Some(level(1.0));
@@ -433,7 +439,8 @@ fn a_source_degrades_monitoring_until_it_recovers_or_is_removed() {
     *next.lock().unwrap() = Some(level(1.0));
     fixture.sources.poll_all();
     assert_eq!(problems(), [""; 0]);
-    let (mut samples, long) = (Samples::new(), "x".repeat(MAX_LABEL_VALUE_BYTES + 1));
+    let mut samples = Samples::new();
+    let long = "x".repeat(MAX_LABEL_VALUE_BYTES + 1);
     samples
         .family("level", SampleKind::Gauge, "")
         .series

@@ -18,7 +18,8 @@ fn engine() -> (Registry, Engine) {
     (registry, engine)
 }
 
-/// Returns a source that signals each poll, and then blocks until it is released.
+/// Returns a channel that signals the start of each poll, a sender that releases a poll, and the
+/// source. Each poll blocks until it is released.
 fn blocking_source(name: &str) -> (Inbox<()>, Sender<()>, impl Source + 'static) {
     let (polled, polls) = mpsc::channel();
     let (release, wait) = mpsc::channel::<()>();
@@ -60,8 +61,8 @@ fn hung_source_does_not_block_others_and_is_not_polled_again() {
         || sources.status().into_iter().find(|status| status.name == "hangs").unwrap();
     // The poll times out without returning, and the other sources continue.
     wait_until("the failure", || hung_status().error.is_some());
-    let before = healthy_polls.load(Ordering::Relaxed);
-    wait_until("polls of the others", || healthy_polls.load(Ordering::Relaxed) > before + 30);
+    let goal = healthy_polls.load(Ordering::Relaxed) + 30;
+    wait_until("polls of the healthy sources", || healthy_polls.load(Ordering::Relaxed) > goal);
     let status = hung_status();
     let limit = Duration::from_millis(30);
     assert_eq!(status.error, Some(SourceError::TimedOut { limit }));
@@ -90,7 +91,7 @@ fn hung_source_does_not_block_removal_or_drop() {
     let sources = Sources::builder().source(hung, PollSettings::new()).start(&engine).unwrap();
     polls.recv().unwrap();
     assert!(sources.remove("hangs"));
-    let (other_polls, _kept, other) = blocking_source("hangs");
+    let (other_polls, _other_release, other) = blocking_source("hangs");
     sources.add(other, PollSettings::new()).unwrap();
     other_polls.recv().unwrap();
     drop(sources);
@@ -101,6 +102,7 @@ fn hung_source_does_not_block_removal_or_drop() {
 #[test]
 fn sources_are_polled_in_the_background_and_become_stale() {
     let (_registry, engine) = engine();
+    // The value that the source reports. 0 makes the poll fail.
     let reading = Arc::new(AtomicU64::new(1));
     let current = reading.clone();
     let source = from_fn("s", move |_| match current.load(Ordering::Relaxed) {

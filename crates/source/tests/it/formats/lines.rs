@@ -2,8 +2,8 @@
 
 use tachometer::source::{PageFormat, Sample, Samples};
 
-/// Parses a single line into its name and sample.
-fn read(text: &str) -> Result<(String, Sample), String> {
+/// Parses a single OpenMetrics line into its metric name and sample.
+fn try_parse(text: &str) -> Result<(String, Sample), String> {
     let page = format!("{text}\n# EOF\n");
     let samples = Samples::parse(PageFormat::OpenMetrics, page.as_bytes());
     let mut families = samples.map_err(|error| error.to_string())?.families;
@@ -11,8 +11,8 @@ fn read(text: &str) -> Result<(String, Sample), String> {
     Ok((family.name, family.series.pop().expect("a sample")))
 }
 
-fn line(text: &str) -> (String, Sample) {
-    read(text).unwrap_or_else(|error| panic!("{text}: {error}"))
+fn parse(text: &str) -> (String, Sample) {
+    try_parse(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
 #[test]
@@ -26,13 +26,14 @@ fn accepts_lines_that_prometheus_accepts() {
         ("{\"http.requests\",\"a b\"=\"ü\"} 4", "http.requests", &[("a b", "ü")], 4.0),
         ("up{a=\"\\x\"} 1 # {trace_id=\"a\"} 0.5 12.5", "up", &[("a", "\\x")], 1.0),
     ] {
-        let (found_name, read) = line(text);
-        let found: Vec<_> = read.labels.iter().map(|(k, v)| (&**k, &**v)).collect();
-        let found = (&*found_name, &found[..], read.as_number());
+        let (found_name, sample) = parse(text);
+        let found: Vec<_> = sample.labels.iter().map(|(k, v)| (&**k, &**v)).collect();
+        let found = (&*found_name, &found[..], sample.as_number());
         assert_eq!(found, (name, labels, Some(value)), "{text}");
     }
-    assert!(line("up NaN").1.as_number().unwrap().is_nan());
-    assert_eq!(line("up 1 1700000000.5").1.time_ms, Some(1_700_000_000_500));
+    assert!(parse("up NaN").1.as_number().unwrap().is_nan());
+    // OpenMetrics timestamps are in seconds, and those of the text format are in milliseconds.
+    assert_eq!(parse("up 1 1700000000.5").1.time_ms, Some(1_700_000_000_500));
     let text = Samples::parse(PageFormat::Text, b"up 1 1700000000500\n").unwrap();
     assert_eq!(text.families[0].series[0].time_ms, Some(1_700_000_000_500));
 }
@@ -59,7 +60,7 @@ fn invalid_lines_have_descriptive_errors() {
         ("up in_f", "a number"),
         ("up{a=\"{,}# 7\"} 0x", "a number"),
     ] {
-        let error = read(text).unwrap_err();
+        let error = try_parse(text).unwrap_err();
         assert!(error.contains(expected), "{text}: {error}");
     }
 }
