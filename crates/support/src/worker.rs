@@ -1,8 +1,8 @@
 //! Background threads, and the state through which they are woken and stopped.
 //!
 //! A forked child has only the thread that forked. Joining any other thread would block forever,
-//! and taking a lock that one of them held may block forever too. A [`Worker`] records the process
-//! that started it, and does nothing in a child.
+//! and so would taking a lock that another thread held at the fork. A [`Worker`] therefore records
+//! the process that started it, and does nothing in a child.
 
 use crate::sync::{Condvar, Mutex, MutexGuard};
 use std::sync::Arc;
@@ -17,8 +17,10 @@ use tachometer_kernel::{locks::forks, spawn_thread};
 #[derive(Debug, Default)]
 pub struct Mailbox<S = ()>(Arc<Inner<S>>);
 
-/// After setting a flag, a thread locks `state` before it wakes the waiters. A waiter checks the
-/// flags under that lock, so it cannot miss the change.
+/// The contents of a [`Mailbox`].
+///
+/// After setting `is_stopping` or `has_exited`, a thread locks `state` before it wakes the waiters.
+/// A waiter checks these flags under that lock, so it cannot miss the change.
 #[derive(Debug, Default)]
 struct Inner<S> {
     state: Mutex<S>,
@@ -75,10 +77,11 @@ impl<S> Mailbox<S> {
     /// Sets `flag` and wakes all waiting threads. Returns `false` if it was already set.
     fn set_and_wake(&self, flag: &AtomicBool) -> bool {
         let was_set = flag.swap(true, Ordering::AcqRel);
+        // `update` takes the lock before it wakes the waiters. See `Inner` for the reason.
         self.update(|_| !was_set)
     }
 
-    /// Blocks until it is woken or `deadline` passes. May wake spuriously.
+    /// Blocks until the calling thread is woken or `deadline` passes. May wake spuriously.
     pub fn wait<'a>(
         &self,
         state: MutexGuard<'a, S>,
@@ -90,7 +93,7 @@ impl<S> Mailbox<S> {
         }
     }
 
-    /// Blocks until it is woken or `timeout` has passed. May wake spuriously.
+    /// Blocks until the calling thread is woken or `timeout` has passed. May wake spuriously.
     pub fn wait_timeout<'a>(
         &self,
         state: MutexGuard<'a, S>,
@@ -141,13 +144,14 @@ pub struct Worker<S = (), T = ()> {
     mailbox: Mailbox<S>,
     handle: Mutex<Option<JoinHandle<T>>>,
     id: Option<ThreadId>,
-    /// The value of `forks()` when the thread was started. It differs in a forked child.
+    /// The process's fork count, `forks()`, when the worker was created. A forked child has a
+    /// different count.
     fork_generation: u64,
 }
 
 impl<S: Send + 'static, T: Send + 'static> Worker<S, T> {
-    /// Starts a thread that calls `run` with `mailbox`, which no other worker may use. `attempt`
-    /// describes the operation in the error.
+    /// Starts a thread that calls `run` with `mailbox`, which no other worker may use. If the
+    /// thread cannot be started, `attempt` becomes [`SpawnError::attempt`].
     pub fn spawn(
         name: &str,
         attempt: impl Into<String>,
@@ -194,7 +198,7 @@ impl<S, T> Worker<S, T> {
         self.fork_generation != forks()
     }
 
-    /// Whether the caller runs on the worker's thread, as a callback does.
+    /// Whether the caller runs on the worker's thread, for example in a callback from the worker.
     pub fn is_current(&self) -> bool {
         self.id == Some(thread::current().id())
     }
@@ -213,7 +217,7 @@ impl<S, T> Worker<S, T> {
     }
 
     /// Waits for the thread to exit, and briefly for [its log messages](wait_for_log_threads). The
-    /// first caller gets the thread's result, unless it panicked.
+    /// first caller gets the thread's result, unless the thread panicked.
     ///
     /// Returns at once on the thread itself, and in a forked child.
     pub fn join(&self) -> Option<T> {
@@ -244,7 +248,7 @@ impl<S, T> Worker<S, T> {
 impl<S, T> Drop for Worker<S, T> {
     fn drop(&mut self) {
         if self.is_forked() {
-            // Detaching would touch a thread that does not exist here.
+            // Leak the handle. Dropping it would detach a thread that does not exist in the child.
             mem::forget(self.handle.get_mut().take());
         }
     }
@@ -254,9 +258,9 @@ impl<S, T> Drop for Worker<S, T> {
 static LOG_THREADS: AtomicUsize = AtomicUsize::new(0);
 
 /// Decrements `LOG_THREADS` when dropped, even if the thread panics or fails to start.
-struct LogThread;
+struct LogThreadGuard;
 
-impl Drop for LogThread {
+impl Drop for LogThreadGuard {
     fn drop(&mut self) {
         // Release: pairs with the acquire in `wait_for_log_threads`.
         LOG_THREADS.fetch_sub(1, Ordering::Release);
@@ -265,12 +269,13 @@ impl Drop for LogThread {
 
 /// Calls `log`, which passes a message to the application's logger, on a detached thread.
 pub fn spawn_log_thread(log: impl FnOnce() + Send + 'static) -> io::Result<()> {
-    // Relaxed: a thread that waits for this message is the calling thread, or has joined it.
+    // Relaxed: a thread that waits for this message either is the calling thread or has joined the
+    // calling thread, so it sees the increment.
     LOG_THREADS.fetch_add(1, Ordering::Relaxed);
-    let counted = LogThread;
+    let guard = LogThreadGuard;
     let run = move || {
         log();
-        drop(counted);
+        drop(guard);
     };
     spawn_thread("tachometer-log", run).map(drop)
 }

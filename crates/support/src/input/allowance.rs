@@ -1,14 +1,14 @@
-//! Limits the memory of the values that a reader builds from one input.
+//! Limits the memory of the values that a parser builds from one input.
 
 use std::cell::Cell;
 use std::fmt;
 
 use crate::input::limits::{MAX_DECODED_BYTES, MAX_INPUT_EXPANSION, MIN_DECODED_BYTES};
 
-/// A limit on the memory that a reader may allocate for one input.
+/// A limit on the memory that a parser may allocate for one input.
 ///
-/// Readers count the size of their values and the length of their strings, without the allocator's
-/// overhead.
+/// The parser calls [`take`](Allowance::take) with the size of each value and the length of each
+/// string that it builds. The allocator's overhead is not counted.
 #[derive(Debug)]
 pub struct Allowance {
     limit: usize,
@@ -27,7 +27,8 @@ impl Allowance {
         Allowance { limit, used: Cell::new(0) }
     }
 
-    /// Creates an allowance proportional to an input of `length` bytes, plus `extra` bytes.
+    /// Creates an allowance for an input of `length` bytes. It grows with `length`, from
+    /// [`MIN_DECODED_BYTES`] up to [`MAX_DECODED_BYTES`], and `extra` bytes are added to that.
     pub fn for_input(length: usize, extra: usize) -> Allowance {
         let limit = length.saturating_mul(MAX_INPUT_EXPANSION).saturating_add(MIN_DECODED_BYTES);
         Allowance::new(limit.min(MAX_DECODED_BYTES).saturating_add(extra))
@@ -43,7 +44,7 @@ impl Allowance {
     }
 
     /// Checks that `bytes` more would fit, without keeping the charge. Use this for memory that is
-    /// freed before the next call.
+    /// freed before the next charge. A failure is final, as with [`take`](Allowance::take).
     pub fn borrow(&self, bytes: usize) -> Result<(), Exceeded> {
         self.take(bytes)?;
         self.used.set(self.used.get() - bytes);

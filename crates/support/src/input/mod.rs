@@ -1,11 +1,11 @@
 //! Reads untrusted input within bounded memory.
 //!
-//! A reader has three steps, and each is bounded here:
+//! Reading an input has three steps, and this module bounds the memory of each:
 //!
 //! 1. [`read_file`] and [`read_at_most`] limit the bytes read, even from a device or decompressor.
 //! 2. [`text`] handles byte order marks, and the `json` parser uses at most 2.5 times the input's
 //!    size in memory.
-//! 3. An [`Allowance`] bounds what the reader builds from the result.
+//! 3. An [`Allowance`] bounds the values that the caller builds from the text or JSON.
 
 mod allowance;
 #[cfg(feature = "json")]

@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_limit_itself_is_accepted() {
+    fn input_of_exactly_the_limit_is_accepted_and_one_more_byte_is_not() {
         assert_eq!(read_at_most(&b"abc"[..], 3).unwrap().unwrap(), b"abc");
         assert_eq!(read_at_most(&b"abcd"[..], 3).unwrap(), None);
     }

@@ -3,14 +3,14 @@
 
 use std::borrow::Cow;
 
-/// Returns the longest prefix of `text` that has at most `bytes` bytes and ends between characters.
-pub fn truncate(text: &str, bytes: usize) -> &str {
-    let end = (0..=bytes.min(text.len())).rev().find(|&at| text.is_char_boundary(at));
+/// Returns the longest prefix of `text` that fits in `max_bytes` and ends between characters.
+pub fn truncate(text: &str, max_bytes: usize) -> &str {
+    let end = (0..=max_bytes.min(text.len())).rev().find(|&end| text.is_char_boundary(end));
     &text[..end.unwrap_or(0)]
 }
 
-/// Hashes names and values as Prometheus does: FNV-1a with the byte 255 after each string. Returns
-/// the hash in hexadecimal.
+/// Hashes `texts` as Prometheus hashes the names and values of labels: FNV-1a with the byte 255
+/// after each string. Returns the hash in hexadecimal.
 pub fn fingerprint<'a>(texts: impl Iterator<Item = &'a str>) -> String {
     // The two long literals are the 64-bit FNV prime and offset basis.
     let add = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
@@ -31,7 +31,9 @@ pub fn decoded(bytes: &[u8]) -> Result<String, String> {
 }
 
 /// Converts text to UTF-8 according to its byte order mark, and removes the mark. If the text has
-/// no `\n`, each `\r` is replaced by `\n`.
+/// no `\n`, each `\r` is taken as a line ending and replaced by `\n`.
+///
+/// Text without a UTF-16 mark is not validated, so the result may be invalid UTF-8.
 pub fn utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
     let utf16 = |unit: fn([u8; 2]) -> u16, bytes: &[u8]| {
         let units: Vec<u16> =
@@ -51,8 +53,8 @@ pub fn utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
     }
 }
 
-/// Returns the line number and value of the first typographic quote or space, which word processors
-/// substitute for the ASCII character.
+/// Finds the first typographic quote or space, and returns its line number and the character. Word
+/// processors substitute such characters for the ASCII ones.
 pub fn find_typographic_char(text: &str) -> Option<(usize, char)> {
     // No-break, zero-width and narrow no-break spaces, followed by curly quotes.
     const TYPOGRAPHIC: [char; 8] = [

@@ -2,7 +2,8 @@
 
 use std::num::NonZeroU32;
 
-/// The default of `sample_every` in the configuration: every event is measured. See `Sampler`.
+/// The default of the configuration key `sample_every`, which makes a `Sampler` measure one event
+/// in this many. The default is 1, so every event is measured.
 pub const DEFAULT_SAMPLE_EVERY: NonZeroU32 = NonZeroU32::MIN;
 /// The maximum size of a configuration file.
 pub const MAX_CONFIG_BYTES: usize = 1 << 20;

@@ -1,4 +1,7 @@
 //! Limits of the history.
+//!
+//! A history stores past snapshots in *tiers* of different resolutions. A tier stores one *row* of
+//! values per *step*, and retains it for the tier's *span*.
 
 use std::time::Duration;
 
@@ -8,8 +11,8 @@ pub const MAX_HISTORY_TIERS: usize = 4;
 pub const MIN_HISTORY_STEP: Duration = Duration::from_millis(1);
 /// The maximum span of a history tier: ten years.
 pub const MAX_HISTORY_SPAN: Duration = Duration::from_secs(10 * 366 * 24 * 60 * 60);
-/// The default memory limit of a history. If a quarter of the process's cgroup memory limit is
-/// less, that is used instead.
+/// The default memory limit of a history. The default is lowered to a quarter of the process's
+/// cgroup memory limit if that is less.
 pub const DEFAULT_HISTORY_BYTES: usize = 256 << 20;
 /// The lowest allowed memory limit of a history.
 pub const MIN_HISTORY_BYTES: usize = 64 << 10;
@@ -20,8 +23,8 @@ pub const HISTORY_BLOCK_ROWS: usize = 240;
 pub const DEFAULT_HISTORY_DISK_BYTES: u64 = 1 << 30;
 /// The lowest allowed disk space limit of a history.
 pub const MIN_HISTORY_DISK_BYTES: u64 = 256 << 10;
-/// A history segment, which is one file of a tier on disk, is closed once it covers its tier's span
-/// divided by this number.
+/// The number of files, called segments, into which a tier's span is divided on disk. A segment is
+/// closed once it covers the span divided by this number.
 pub const HISTORY_SPAN_SEGMENTS: i64 = 8;
 /// The maximum size of one history row on disk.
 pub const MAX_HISTORY_RECORD_BYTES: usize = 256 << 20;
@@ -33,11 +36,11 @@ pub const MAX_HISTORY_QUEUE_BYTES: usize = 32 << 20;
 pub const HISTORY_LOG_SYNC: Duration = Duration::from_secs(5);
 /// The delay before a history retries after a failed write to disk.
 pub const HISTORY_LOG_RETRY: Duration = Duration::from_secs(5);
-/// The minimum length of a gap in a history. However long a gap is, it adds only one step of the
-/// coarsest tier to the age of rows.
+/// The minimum length of a gap in a history, such as the time for which the process was stopped.
 ///
 /// The time between two snapshots is a gap if it exceeds both this value and twice the step of the
-/// coarsest tier.
+/// coarsest tier. However long a gap is, it adds only one such step to the age of rows, so rows do
+/// not expire during a long outage.
 pub const HISTORY_GAP: Duration = Duration::from_secs(5 * 60);
 /// How long a reader waits for persisted history that is still being loaded from disk. The
 /// application's startup and recording do not wait for it.

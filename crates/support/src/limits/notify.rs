@@ -1,4 +1,6 @@
 //! Limits of alert notifications.
+//!
+//! A *notifier* delivers alerts to its *handlers*, such as Alertmanager or a webhook.
 
 use std::time::Duration;
 
@@ -31,7 +33,7 @@ pub const DEFAULT_NOTIFY_RETRY_LONGEST: Duration = Duration::from_secs(30);
 /// of little use.
 pub const MAX_NOTIFY_RETRY_AFTER: Duration = Duration::from_secs(300);
 /// The maximum size of a server's error message that is kept in a notification handler's status.
-/// Other HTTP clients use the same limit.
+/// tachometer's other HTTP clients use the same limit.
 pub const MAX_NOTIFY_MESSAGE_BYTES: usize = 512;
 /// The maximum size of a log line about an alert.
 pub const MAX_NOTIFY_LINE_BYTES: usize = 16 << 10;

@@ -1,4 +1,7 @@
 //! Limits of push targets.
+//!
+//! A *pusher* encodes snapshots as *payloads* and sends them to its *targets*. A target's *spool*
+//! is its queue of unsent payloads.
 
 use std::time::Duration;
 
@@ -9,8 +12,8 @@ pub const MAX_OTLP_REQUEST_BYTES: usize = 4_000_000;
 pub const MAX_PUSH_TARGETS: usize = 32;
 /// The maximum number of removed series whose final values are waiting to be sent to a target.
 ///
-/// If a snapshot has had more series than this, the limit rises to that number of series. Gauges
-/// are counted separately.
+/// The limit rises to the number of series in the largest snapshot so far, if that is higher. It
+/// applies once to gauges, and once to counters and histograms together.
 pub const MAX_PUSH_GONE_SERIES: usize = 10_000;
 /// The default interval between pushes to a target.
 pub const DEFAULT_PUSH_INTERVAL: Duration = Duration::from_secs(10);
@@ -31,8 +34,8 @@ pub const DEFAULT_PUSH_SPOOL_ENTRIES: usize = 360;
 pub const DEFAULT_PUSH_SPOOL_BYTES: usize = 16 << 20;
 /// The highest allowed size limit for a target's spool, which is its queue of unsent payloads.
 pub const MAX_PUSH_SPOOL_BYTES: usize = 1 << 30;
-/// The number of bytes by which a spool file may exceed twice the size of its queued payloads
-/// before it is compacted.
+/// The slack in a spool file. The file is compacted once it is larger than twice the size of its
+/// queued payloads plus this many bytes.
 pub const PUSH_SPOOL_SLACK_BYTES: u64 = 1 << 20;
 /// The default timeout for a pusher's final flush.
 pub const DEFAULT_PUSH_FLUSH_LIMIT: Duration = Duration::from_secs(5);
@@ -40,7 +43,7 @@ pub const DEFAULT_PUSH_FLUSH_LIMIT: Duration = Duration::from_secs(5);
 /// tunnel.
 pub const DEFAULT_PUSH_DATAGRAM_BYTES: usize = 1432;
 /// The number of datagrams that are sent in one burst. A receive buffer of Linux's default size,
-/// 208 KiB, holds about fifty.
+/// 208 KiB, holds about fifty datagrams.
 pub const PUSH_DATAGRAMS_AT_ONCE: usize = 16;
 /// The delay between bursts of datagrams. A single-threaded StatsD server processes a burst in a
 /// few milliseconds.

@@ -16,10 +16,10 @@ pub const MAX_QUERY_REGEXES: usize = 100;
 /// The default timeout for evaluating a PromQL query.
 pub const DEFAULT_QUERY_TIME_LIMIT: Duration = Duration::from_secs(30);
 /// The default maximum number of samples that a PromQL query may read. Each bucket of a histogram
-/// counts.
+/// counts as a sample.
 pub const DEFAULT_QUERY_SAMPLES: u64 = 50_000_000;
-/// The default maximum memory for one request, covering all parts of its PromQL queries and the
-/// response text.
+/// The default maximum memory for one query request. It covers the evaluation of all PromQL queries
+/// in the request, and the text of the response.
 pub const DEFAULT_QUERY_BYTES: usize = 256 << 20;
 /// The default maximum number of points in the result of a PromQL query or subexpression.
 pub const DEFAULT_QUERY_POINTS: u64 = 5_000_000;

@@ -20,24 +20,24 @@ pub const MAX_TEMPLATE_BYTES: usize = 64 << 10;
 pub const MAX_TEMPLATE_STEPS: usize = 100_000;
 /// The maximum number of pending and firing alerts per rule, regardless of its group's `limit`.
 pub const MAX_RULE_ALERTS: usize = 10_000;
-/// The maximum number of series recorded by rules, including `ALERTS` and `ALERTS_FOR_STATE`, that
-/// are kept for later rules to read.
+/// The maximum number of recorded series that are kept for later rules to read. This includes
+/// `ALERTS` and `ALERTS_FOR_STATE`.
 pub const MAX_RECORDED_SERIES: usize = 500_000;
 /// The default time for which the results of recording rules are kept for later rules to read.
 pub const DEFAULT_RECORDED_RETENTION: Duration = Duration::from_secs(3_600);
 /// How long a resolved alert is retained, as in Prometheus.
 pub const RESOLVED_RETENTION: Duration = Duration::from_secs(900);
-/// The longest time without an evaluation after which alerts are still restored from saved state,
-/// as in Prometheus.
+/// The maximum age of saved rule state from which alerts are restored, as in Prometheus.
 pub const RULE_OUTAGE_TOLERANCE: Duration = Duration::from_secs(3_600);
-/// The maximum duration in an alert threshold. It equals the retention of the default history.
+/// The maximum duration in a threshold of the ready-made alerts. It equals the retention of the
+/// default history.
 pub const MAX_ALERT_TIME: Duration = Duration::from_secs(24 * 3_600);
 /// The maximum number of silences.
 pub const MAX_SILENCES: usize = 10_000;
 /// The number of intervals without a snapshot after which rules are evaluated anyway, at the
 /// current time.
 pub const RULE_OVERDUE_INTERVALS: u32 = 3;
-/// The maximum interval between checks of whether the metrics that a rule refers to exist.
+/// The maximum interval between two checks for rules that refer to missing metrics.
 pub const RULE_METRICS_PERIOD: Duration = Duration::from_secs(15);
 /// The interval at which rule state is saved while alerts are changing.
 pub const RULE_STATE_PERIOD: Duration = Duration::from_secs(1);

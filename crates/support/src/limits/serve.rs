@@ -1,4 +1,7 @@
 //! Limits of the HTTP listener, its API and the dashboard.
+//!
+//! A *backend* is a remote server to which the listener forwards queries. An *event stream* sends
+//! alert changes to a client, and a *dashboard stream* sends query results to one viewer.
 
 use std::time::Duration;
 
@@ -6,7 +9,8 @@ use std::time::Duration;
 /// [`MAX_HTTP_HEADER_BYTES`] of memory, but no thread.
 pub const MAX_HTTP_CONNECTIONS: usize = 256;
 /// The maximum number of connections beyond [`MAX_HTTP_CONNECTIONS`] that are open at once. Such a
-/// connection may send a health probe, and is otherwise rejected unless a slot becomes free.
+/// connection may send a health probe. Any other request is rejected, unless a regular connection
+/// has closed in the meantime.
 pub const MAX_HTTP_REFUSALS: usize = 32;
 /// The maximum number of distinct scrape responses that are being sent at once.
 ///
@@ -43,17 +47,18 @@ pub const HTTP_ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub const HTTP_QUERY_THREADS: usize = 2;
 /// The maximum number of application-defined endpoints per listener.
 pub const MAX_HTTP_ENDPOINTS: usize = 64;
-/// The maximum number of queries and calls to application-defined endpoints that one listener has
-/// queued, running or being sent. Other requests do not wait for them.
+/// The maximum number of queries that one listener has in progress: queued, running, or sending
+/// their response. Calls to application-defined endpoints count as queries. Other requests, such as
+/// scrapes, do not wait for queries.
 pub const MAX_HTTP_QUERIES: usize = 64;
 /// The maximum size of a query API request body. It fits a percent-encoded query of
 /// [`MAX_QUERY_BYTES`](crate::limits::MAX_QUERY_BYTES) and other parameters.
 pub const MAX_HTTP_FORM_BYTES: usize = 256 << 10;
 /// The maximum number of parameters in a query API request.
 pub const MAX_HTTP_PARAMETERS: usize = 256;
-/// The maximum size of an API response, except for the result of a PromQL query, to which
-/// [`MAX_HTTP_QUERY_ANSWER_BYTES`] applies. It fits 50 series with
-/// [`MAX_QUERY_STEPS`](crate::limits::MAX_QUERY_STEPS) points each.
+/// The maximum size of an API response. It fits 50 series with
+/// [`MAX_QUERY_STEPS`](crate::limits::MAX_QUERY_STEPS) points each. The result of a PromQL query is
+/// limited by [`MAX_HTTP_QUERY_ANSWER_BYTES`] instead.
 pub const MAX_HTTP_ANSWER_BYTES: usize = 16 << 20;
 /// The maximum size of the response to a PromQL query, which is held in memory only in chunks. The
 /// limit fits 200 series with [`MAX_QUERY_STEPS`](crate::limits::MAX_QUERY_STEPS) points each.
@@ -61,8 +66,8 @@ pub const MAX_HTTP_QUERY_ANSWER_BYTES: usize = 64 << 20;
 /// How long a query keeps running after its client has closed the connection. The client may have
 /// closed only its sending half and still be waiting for the response.
 pub const HTTP_LEAVE_PATIENCE: Duration = Duration::from_secs(1);
-/// How long the listener waits for a query's result after the query's timeout, because a data
-/// source may block before the timeout is checked.
+/// How long the listener keeps waiting for a query's result after the query's timeout. A query can
+/// overrun, because it cannot check its timeout while its data source blocks.
 pub const HTTP_QUERY_GRACE: Duration = Duration::from_secs(30);
 /// The number of threads per HTTP listener that forward queries to a backend. They spend most of
 /// their time waiting.
@@ -90,13 +95,13 @@ pub const HTTP_EVENT_HEARTBEAT: Duration = Duration::from_secs(15);
 pub const MAX_HTTP_LIVE_STREAMS: usize = 16;
 /// The maximum number of queries and heat maps in one dashboard stream.
 pub const MAX_HTTP_LIVE_QUERIES: usize = 200;
-/// The maximum number of query results for one point in time that are shared between dashboard
-/// viewers.
+/// The maximum number of query results that are cached for one dashboard update, so that viewers
+/// share them.
 pub const MAX_HTTP_LIVE_SHARED: usize = 4 * MAX_HTTP_LIVE_QUERIES;
 /// The timeout for all queries of one dashboard update together.
 pub const HTTP_LIVE_TIME_LIMIT: Duration = Duration::from_secs(5);
-/// The minimum interval between dashboard updates. Snapshots that scrapes trigger in between do not
-/// cause an update.
+/// The minimum interval between dashboard updates. If a scrape triggers a snapshot within this
+/// interval, the snapshot does not cause an extra update.
 pub const HTTP_LIVE_GAP: Duration = Duration::from_millis(500);
 /// The minimum interval between dashboard updates when queries are forwarded to a backend.
 pub const HTTP_LIVE_BACKEND_GAP: Duration = Duration::from_secs(5);

@@ -16,7 +16,7 @@ pub const MIN_SOURCE_TIME: Duration = Duration::from_millis(1);
 /// The maximum interval and timeout of a source.
 pub const MAX_SOURCE_TIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// The default number of intervals without a completed poll after which a source's series expire. A
-/// failed poll ends them immediately, unless the source sets `stale_after`.
+/// failed poll ends the series immediately, unless the source's settings include `stale_after`.
 pub const SOURCE_STALE_INTERVALS: u32 = 3;
 /// Has no effect: a source that fails is polled again at its usual interval.
 pub const SOURCE_RETRY_LONGEST: Duration = Duration::from_secs(60);
@@ -24,11 +24,11 @@ pub const SOURCE_RETRY_LONGEST: Duration = Duration::from_secs(60);
 pub const DEFAULT_SOURCE_BYTES: usize = 16 << 20;
 /// The default maximum number of series per source. Each bucket and quantile counts as a series.
 pub const DEFAULT_SOURCE_SERIES: usize = 50_000;
-/// How long the series that describe a source are kept after the source is removed.
+/// How long a source's `tachometer_source_*` series are kept after the source is removed.
 pub const SOURCE_SERIES_IDLE: Duration = Duration::from_secs(60);
 /// The maximum number of bytes of a command's or server's output that are included in an error.
 pub const MAX_SOURCE_MESSAGE_BYTES: usize = 512;
 /// The maximum number of metrics in a JSON mapping.
 pub const MAX_MAPPING_METRICS: usize = 1_000;
-/// The maximum number of steps in a path of a JSON mapping.
+/// The maximum number of steps in a path of a JSON mapping. For example, `nodes[*].cpu` has three.
 pub const MAX_MAPPING_STEPS: usize = 32;

@@ -1,4 +1,6 @@
 //! Limits of the test utilities.
+//!
+//! A *run artifact* is the JSON file that records a test run, and is rewritten as the run proceeds.
 
 use std::time::Duration;
 
@@ -12,7 +14,7 @@ pub const MAX_NETWORK_NODES: usize = 1_024;
 pub const MAX_NETWORK_PARTITIONS: usize = 65_536;
 /// The maximum number of lines in a list in an assertion message.
 pub const MAX_TEST_LINES: usize = 24;
-/// The maximum number of values that a timed-out wait reports.
+/// The maximum number of observed values that are reported when a wait for a metric times out.
 pub const MAX_WAITED_VALUES: usize = 24;
 /// How long a test collector waits for updates in progress when it takes a snapshot. The timeout is
 /// long because a debugger or a stalled machine can stop a thread in the middle of an update for a

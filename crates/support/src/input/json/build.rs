@@ -1,4 +1,4 @@
-//! Builds a [`Document`] from the events of `serde_json`.
+//! Builds a [`Document`] as `serde_json` parses the text. The parent module describes the encoding.
 
 use super::{ARRAY, Document, FALSE, FLOAT, Json, NEGATIVE, NULL, OBJECT, STRING, TRUE, UNSIGNED};
 use serde_core::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
@@ -25,6 +25,8 @@ impl Appender<'_> {
         self.0.bytes.extend_from_slice(content);
     }
 
+    /// Appends `tag`, and then `number` in LEB128: seven bits per byte, lowest first, with the top
+    /// bit set in all bytes but the last.
     fn push_leb128(&mut self, tag: u8, mut number: u64) {
         self.0.bytes.push(tag);
         while number >= 0x80 {
@@ -34,14 +36,14 @@ impl Appender<'_> {
         self.0.bytes.push(number as u8);
     }
 
-    /// Starts an array or an object with a placeholder for its length, and returns the offset of
-    /// its content.
+    /// Starts an array or an object with a 4-byte placeholder for its length, and returns the
+    /// offset of its content.
     fn open(&mut self, tag: u8) -> usize {
         self.push_tagged(tag, &[0; 4]);
         self.0.bytes.len()
     }
 
-    /// Ends the array or object whose content is at `start`.
+    /// Ends the array or object whose content is at `start`, by filling in its length.
     fn close<E: Error>(self, start: usize) -> Result<(), E> {
         let length = u32::try_from(self.0.bytes.len() - start);
         let length = length.map_err(|_| E::custom("the document is too large"))?;
@@ -111,6 +113,7 @@ impl<'de> Visitor<'de> for Appender<'_> {
             if std::mem::take(&mut is_first)
                 && Json(&self.0.bytes[start..]).string_bytes() == NUMBER_KEY
             {
+                // This map stands for a float, so replace the started object by the number.
                 self.0.bytes.truncate(tag_offset);
                 let digits: String = members.next_value()?;
                 return self.visit_f64(digits.parse().map_err(A::Error::custom)?);

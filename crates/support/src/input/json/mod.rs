@@ -33,7 +33,9 @@ const OBJECT: u8 = 8;
 /// A parsed JSON text.
 #[derive(Debug)]
 pub struct Document {
+    /// The top-level value, encoded as the module documentation describes.
     bytes: Vec<u8>,
+    /// The number of values, including keys.
     values: usize,
 }
 
@@ -125,6 +127,7 @@ impl<'a> Json<'a> {
             STRING => {
                 Value::String(str::from_utf8(self.string_bytes()).expect("copied from a str"))
             }
+            // The content of an array or object follows its 4-byte length.
             ARRAY => Value::Array(Items(&rest[4..])),
             _ => Value::Object(Object(&rest[4..])),
         }
@@ -155,13 +158,13 @@ impl<'a> Json<'a> {
         if let Value::String(text) = self.value() { Some(text) } else { None }
     }
 
-    /// Returns the elements if it is an array.
+    /// Returns the elements if the value is an array.
     pub fn as_array(self) -> Option<Items<'a>> {
         // The content follows the tag and the 4-byte length.
         (self.0[0] == ARRAY).then(|| Items(&self.0[5..]))
     }
 
-    /// Returns the members if it is an object.
+    /// Returns the members if the value is an object.
     pub fn as_object(self) -> Option<Object<'a>> {
         (self.0[0] == OBJECT).then(|| Object(&self.0[5..]))
     }
@@ -188,8 +191,8 @@ impl<'a> Iterator for Items<'a> {
             UNSIGNED | NEGATIVE => read_leb128(rest).1,
             FLOAT => 8,
             STRING => {
-                let (length, prefix) = read_leb128(rest);
-                prefix + length as usize
+                let (length, prefix_bytes) = read_leb128(rest);
+                prefix_bytes + length as usize
             }
             _ => {
                 4 + u32::from_le_bytes(*rest.first_chunk().expect("a length has 4 bytes")) as usize
@@ -213,12 +216,12 @@ impl<'a> Object<'a> {
         let member_at = move |offset: u32| {
             Object(&self.0[offset as usize..]).pairs().next().expect("a member starts there")
         };
-        // Sort 4-byte offsets instead of pairs of slices, because a member can be as short as 5
-        // bytes of text.
-        let mut next = 0;
+        // Sort 4-byte offsets to save memory. A member can be as short as 5 bytes of text, and a
+        // pair of slices would take several times as much.
+        let mut next_offset = 0;
         let offset_of = |(key, value): (Json<'_>, Json<'_>)| {
-            let start = next;
-            next += (key.0.len() + value.0.len()) as u32;
+            let start = next_offset;
+            next_offset += (key.0.len() + value.0.len()) as u32;
             start
         };
         let mut offsets: Vec<u32> = self.pairs().map(offset_of).collect();
@@ -238,6 +241,7 @@ impl<'a> Object<'a> {
         self.pairs().count()
     }
 
+    /// Returns each key and its value in document order, including repeated keys.
     fn pairs(self) -> impl Iterator<Item = (Json<'a>, Json<'a>)> {
         let mut items = Items(self.0);
         std::iter::from_fn(move || items.next().zip(items.next()))
@@ -254,15 +258,15 @@ impl fmt::Display for Json<'_> {
             Value::String(text) => write!(f, "{}", serde_json::Value::from(text)),
             Value::Array(items) => {
                 f.write_str("[")?;
-                for (at, item) in items.enumerate() {
-                    write!(f, "{}{item}", comma(at))?;
+                for (index, item) in items.enumerate() {
+                    write!(f, "{}{item}", comma(index))?;
                 }
                 f.write_str("]")
             }
             Value::Object(object) => {
                 f.write_str("{")?;
-                for (at, (key, value)) in object.members().enumerate() {
-                    write!(f, "{}{}:{value}", comma(at), serde_json::Value::from(key))?;
+                for (index, (key, value)) in object.members().enumerate() {
+                    write!(f, "{}{}:{value}", comma(index), serde_json::Value::from(key))?;
                 }
                 f.write_str("}")
             }
@@ -270,8 +274,7 @@ impl fmt::Display for Json<'_> {
     }
 }
 
-/// Decodes the number at the start of `bytes`, and returns it with the number of bytes that encode
-/// it.
+/// Decodes the LEB128 integer at the start of `bytes`. Returns its value and its length in bytes.
 fn read_leb128(bytes: &[u8]) -> (u64, usize) {
     let (mut value, mut length) = (0, 0);
     loop {
@@ -311,6 +314,7 @@ mod tests {
         assert_eq!(root.to_string(), r#"{"a":2,"b":3}"#);
         assert_eq!(root.get("b").and_then(Json::as_number), Some(3.into()));
         assert!(root.get("c").is_none());
+        // The object, three keys and three numbers.
         assert_eq!(document.values(), 7);
     }
 
