@@ -9,12 +9,13 @@ use std::time::Instant;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::runtime::Runtime;
 
-/// A call, and the time at which it was fully received.
+/// A call that the server has received.
 #[derive(Clone, Debug)]
 pub struct Call {
     pub head: Request<()>,
-    /// The raw body, including the message prefix.
+    /// The raw body, including the 5-byte header that [`framed`] describes.
     pub body: Vec<u8>,
+    /// When the call was fully received.
     pub at: Instant,
 }
 
@@ -33,6 +34,7 @@ impl Call {
     }
 }
 
+/// The names and values of headers or trailers.
 pub type Fields = Vec<(&'static str, String)>;
 
 /// The response to a call.
@@ -40,7 +42,7 @@ pub type Fields = Vec<(&'static str, String)>;
 pub enum Reply {
     /// A message, followed by the status OK.
     Accepted(Vec<u8>),
-    /// These trailers, without a message.
+    /// The response headers and then the given trailers, without a message.
     Trailers(Fields),
     /// A trailers-only response, sent before the request is read.
     TrailersOnly(Fields),
@@ -88,8 +90,9 @@ impl Server {
         runtime.spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
-                let (shared_calls, script, tls) =
-                    (shared_calls.clone(), script.clone(), tls.clone());
+                let shared_calls = shared_calls.clone();
+                let script = script.clone();
+                let tls = tls.clone();
                 tokio::spawn(async move {
                     match tls {
                         None => serve(stream, shared_calls, script).await,
@@ -138,6 +141,9 @@ async fn serve(
     }
 }
 
+/// Reads the request's body into `calls[number]`, and sends `reply`.
+///
+/// The `bool` argument of `send_response` and `send_data` is whether the frame ends the stream.
 async fn send_reply(
     calls: Arc<Mutex<Vec<Call>>>,
     number: usize,
@@ -215,8 +221,9 @@ fn header_map(fields: Fields) -> HeaderMap {
     fields.into_iter().map(field).collect()
 }
 
-/// Starts a proxy that terminates TLS and forwards the plaintext to `to`.
-pub fn proxy(config: Arc<rustls::ServerConfig>, to: SocketAddr) -> (Runtime, SocketAddr) {
+/// Starts a proxy that terminates TLS and forwards the plaintext to `upstream`. The proxy runs
+/// until the returned runtime is dropped.
+pub fn proxy(config: Arc<rustls::ServerConfig>, upstream: SocketAddr) -> (Runtime, SocketAddr) {
     let runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = { runtime }.worker_threads(1).enable_all().build().unwrap();
     let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
@@ -227,10 +234,10 @@ pub fn proxy(config: Arc<rustls::ServerConfig>, to: SocketAddr) -> (Runtime, Soc
             let (stream, _) = listener.accept().await.unwrap();
             let acceptor = acceptor.clone();
             tokio::spawn(async move {
-                let Ok(mut from) = acceptor.accept(stream).await else { return };
-                let mut to = tokio::net::TcpStream::connect(to).await.unwrap();
+                let Ok(mut client) = acceptor.accept(stream).await else { return };
+                let mut server = tokio::net::TcpStream::connect(upstream).await.unwrap();
                 // This fails if either side closes abruptly.
-                let _ = tokio::io::copy_bidirectional(&mut from, &mut to).await;
+                let _ = tokio::io::copy_bidirectional(&mut client, &mut server).await;
             });
         }
     });

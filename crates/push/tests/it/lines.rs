@@ -1,5 +1,8 @@
 //! Tests of line-based formats: InfluxDB requests, and a fake StatsD receiver that is unresolvable
 //! or down. Tests with real servers are in `receivers`.
+//!
+//! `Steps::work` adds 1 to the counter `raft_commits_total`, records one value in a histogram, and
+//! advances the clock. `eager` gives a target very short push and retry intervals.
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
@@ -39,11 +42,10 @@ fn requests_to_influxdb_are_as_documented() {
     assert_eq!(requests[0].header("Content-Encoding"), Some("gzip"));
     let mut page = String::new();
     flate2::read::GzDecoder::new(&requests[0].bytes[..]).read_to_string(&mut page).unwrap();
-    let line = |tags: &str, at: u64| {
-        format!(
-            "raft_commits_total{tags} value={at}i {}000000\n",
-            steps.samples(at)[at as usize - 1].1
-        )
+    // The six zeros convert the time from milliseconds to nanoseconds.
+    let line = |tags: &str, commits: u64| {
+        let time_ms = steps.samples(commits)[commits as usize - 1].1;
+        format!("raft_commits_total{tags} value={commits}i {time_ms}000000\n")
     };
     assert!(page.contains(&line("", 1)), "{page}");
     let request_line = "POST /p/write?u=a&db=db&precision=ns HTTP/1.1\r\n";
@@ -52,13 +54,15 @@ fn requests_to_influxdb_are_as_documented() {
     assert!(requests[1].body.contains(&line(",instance=n1", 2)), "{}", requests[1].body);
 }
 
-/// The totals that any StatsD server would store: the sum of each counter by name and tags, and the
-/// number of values of each histogram. Also tracks the length of the longest datagram. The tests of
-/// `StatsdEncoder` cover the differences between servers.
+/// The totals that any StatsD server would store. The tests of `StatsdEncoder` cover the
+/// differences between servers.
 #[derive(Debug, Default)]
 struct StatsdTotals {
+    /// The sum of each counter, by name and tags.
     counters: BTreeMap<String, u64>,
+    /// The number of values of each histogram, by name and tags.
     values: BTreeMap<String, u64>,
+    /// The length of the longest datagram, in bytes.
     longest: usize,
 }
 
@@ -68,6 +72,7 @@ impl StatsdTotals {
         let text = std::str::from_utf8(datagram).unwrap();
         assert!(text.ends_with('\n'), "whole lines: {text:?}");
         for line in text.lines() {
+            // A line has the form `name:value|type`, optionally with `|@sample_rate` and `|#tags`.
             let (name, rest) = line.split_once(':').unwrap();
             let parts: Vec<&str> = rest.split('|').collect();
             let tags = parts.iter().find(|part| part.starts_with('#')).unwrap_or(&"");
@@ -115,7 +120,8 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
             }
         };
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-        let (address, resolves) = (socket.local_addr().unwrap(), Arc::new(AtomicBool::new(false)));
+        let address = socket.local_addr().unwrap();
+        let resolves = Arc::new(AtomicBool::new(false));
         let can_resolve = resolves.clone();
         let resolve = move |_: &str, _| {
             if can_resolve.load(Ordering::SeqCst) {
@@ -131,8 +137,8 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
         let pusher = Pusher::builder(&steps.engine).target("t", target).resolver(resolve).start();
         let pusher = pusher.unwrap();
         steps.step(&pusher);
-        let failed = || pusher.status()[0].last_error.clone();
-        wait_until("a look-up", || failed().is_some_and(|error| error.contains("no such host")));
+        let error = || pusher.status()[0].last_error.clone();
+        wait_until("a look-up", || error().is_some_and(|error| error.contains("no such host")));
         for _ in 0..10 {
             increment_all();
             steps.work();
@@ -140,7 +146,7 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
         }
         resolves.store(true, Ordering::SeqCst);
         let mut totals = StatsdTotals::default();
-        // The deltas from the outage arrive, in any number of payloads.
+        // The 1 + 10 commits from the outage arrive, in any number of payloads.
         totals.receive_until(&socket, |totals| {
             totals.counters.get("raft_commits_total") == Some(&11)
         });
@@ -157,6 +163,7 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
             totals.counters.get("raft_commits_total") == Some(&22)
         });
         totals.drain(&socket);
+        // There are 200 paths, each incremented 10 + 10 + 1 times, and `raft_commits_total`.
         assert_eq!(totals.counters.len(), 201);
         let name = |path: u64| {
             if plain {
@@ -189,8 +196,8 @@ fn accepted_datagrams_are_not_sent_again() {
     let pusher = steps.push(eager(Target::statsd(address.to_string()).datagram_bytes(600)));
     steps.work();
     steps.engine.refresh();
-    let refused = || pusher.status()[0].last_error.clone();
-    wait_until("a refused datagram", || refused().is_some_and(|error| error.contains("refused")));
+    let error = || pusher.status()[0].last_error.clone();
+    wait_until("a refused datagram", || error().is_some_and(|error| error.contains("refused")));
     let socket = UdpSocket::bind(address).unwrap();
     delivered(&pusher);
     assert_eq!(pusher.status()[0].dropped, 0, "{:?}", pusher.status());
@@ -198,6 +205,7 @@ fn accepted_datagrams_are_not_sent_again() {
     steps.work();
     assert!(pusher.stop().is_complete());
     let mut totals = StatsdTotals::default();
+    // Label values are sorted as text, so `99` is sent last.
     let last = "requests_total#path:99";
     totals.receive_until(&socket, |totals| totals.counters.get(last).is_some_and(|&sum| sum == 2));
     totals.drain(&socket);
@@ -241,7 +249,10 @@ fn many_datagrams_are_sent_in_bursts_with_pauses() {
     steps.work();
     assert!(pusher.stop().is_complete());
     let took = started.elapsed();
-    let (mut totals, mut datagram, mut datagrams) = (StatsdTotals::default(), [0; 65_536], 0);
+    let mut totals = StatsdTotals::default();
+    let mut datagram = [0; 65_536];
+    let mut datagrams = 0;
+    // There is one counter more than `LINES`: `raft_commits_total`.
     while totals.counters.len() <= LINES {
         let len = socket.recv(&mut datagram).unwrap();
         totals.add(&datagram[..len]);

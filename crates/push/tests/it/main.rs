@@ -1,6 +1,7 @@
-//! Integration tests of pushing to servers that are down, slow, silent or misbehaving. Nothing is
-//! lost within the spool's bounds, nothing acknowledged is sent again, and no target delays
-//! another.
+//! Integration tests of pushing to servers that are down, slow, silent or misbehaving.
+//!
+//! The tests check that no payload is lost while the target's queue (its *spool*) has room, that no
+//! acknowledged payload is sent again, and that no target delays another.
 
 mod connections;
 mod delivery;

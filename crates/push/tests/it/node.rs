@@ -12,7 +12,7 @@ pub const SHORT_DELAY: Duration = Duration::from_millis(10);
 /// machine.
 pub const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// An engine that takes snapshots only on request, and a counter.
+/// An engine that takes snapshots only on request, and its counter `n_total`.
 pub struct Node {
     pub engine: Engine,
     pub count: Counter,
@@ -41,15 +41,18 @@ impl Node {
         });
     }
 
-    /// Reads a counter from a new snapshot, which is pushed too.
+    /// Takes a new snapshot and reads a counter from it. A running pusher also pushes that
+    /// snapshot, so this call can add a payload.
     pub fn counter(&self, name: &str, labels: &[(&str, &str)]) -> u64 {
         self.engine.refresh().counter_with(name, labels).unwrap()
     }
 
+    /// Returns the target's number of failures for `reason`. See [`Node::counter`].
     pub fn failures(&self, target: &str, reason: &str) -> u64 {
         self.counter("tachometer_push_failures_total", &[("target", target), ("reason", reason)])
     }
 
+    /// Returns the number of payloads that the target dropped for `reason`. See [`Node::counter`].
     pub fn dropped(&self, target: &str, reason: &str) -> u64 {
         self.counter("tachometer_push_dropped_total", &[("target", target), ("reason", reason)])
     }

@@ -1,5 +1,9 @@
 //! Tests of OTLP over HTTP: rejected points, and deltas that stay correct when requests fail. Tests
 //! with a real collector are in `receivers`.
+//!
+//! `Steps::work` adds 1 to the counter `raft_commits_total` and advances the clock. `Steps::step`
+//! also takes a snapshot and waits for its payloads. `eager` gives a target very short push and
+//! retry intervals.
 
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::metrics::v1::{metric::Data, number_data_point::Value};
@@ -15,19 +19,27 @@ use test_support::push::fake::{FakeServer, Request, say, wait_until};
 use test_support::push::steps::{Steps, delivered, eager};
 
 const OK: &str = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
-/// `{partial_success: {rejected_data_points: 3, error_message: "too old"}}`
+/// A protobuf response: `{partial_success: {rejected_data_points: 3, error_message: "too old"}}`
 const PARTIAL: &[u8] = b"\x0a\x0b\x08\x03\x12\x07too old";
 
 fn url(address: SocketAddr) -> String {
     format!("http://{address}")
 }
 
-/// Returns the start time, end time and value of each point of the counter in a request.
-fn points(request: &Request) -> Vec<(u64, u64, u64)> {
+/// A data point of a counter. The times are in nanoseconds since the Unix epoch.
+#[derive(Debug)]
+struct Point {
+    start_ns: u64,
+    end_ns: u64,
+    value: u64,
+}
+
+/// Returns the points of `raft_commits_total` in a request.
+fn points(request: &Request) -> Vec<Point> {
     points_of(request, "raft_commits_total")
 }
 
-fn points_of(request: &Request, name: &str) -> Vec<(u64, u64, u64)> {
+fn points_of(request: &Request, name: &str) -> Vec<Point> {
     let body = match request.header("Content-Encoding") {
         Some("gzip") => {
             let mut body = Vec::new();
@@ -42,26 +54,28 @@ fn points_of(request: &Request, name: &str) -> Vec<(u64, u64, u64)> {
     };
     let scopes = request.resource_metrics.into_iter().flat_map(|part| part.scope_metrics);
     let metrics = scopes.flat_map(|scope| scope.metrics);
-    let commits = metrics.filter(|metric| metric.name == name);
+    let matching = metrics.filter(|metric| metric.name == name);
     let data_points = |data| match data {
         Some(Data::Sum(sum)) => sum.data_points,
         other => panic!("{other:?}"),
     };
     let points =
-        commits.flat_map(|metric| data_points(metric.data)).map(|point| match point.value {
-            Some(Value::AsInt(value)) => {
-                (point.start_time_unix_nano, point.time_unix_nano, value.try_into().unwrap())
-            }
+        matching.flat_map(|metric| data_points(metric.data)).map(|point| match point.value {
+            Some(Value::AsInt(value)) => Point {
+                start_ns: point.start_time_unix_nano,
+                end_ns: point.time_unix_nano,
+                value: value.try_into().unwrap(),
+            },
             other => panic!("{other:?}"),
         });
     points.collect()
 }
 
 /// Asserts that the deltas have no gaps or overlaps, and returns their sum.
-fn sum(points: &[(u64, u64, u64)]) -> u64 {
-    let is_contiguous = |pair: &[(u64, u64, u64)]| pair[0].1 == pair[1].0;
+fn sum(points: &[Point]) -> u64 {
+    let is_contiguous = |pair: &[Point]| pair[0].end_ns == pair[1].start_ns;
     assert!(points.windows(2).all(is_contiguous), "{points:?}");
-    points.iter().map(|point| point.2).sum()
+    points.iter().map(|point| point.value).sum()
 }
 
 #[test]
@@ -91,11 +105,11 @@ fn rejected_points_are_counted_and_not_resent() {
         assert_eq!(status.last_rejection.as_deref(), Some("too old"));
         assert_eq!(status.last_error, None);
         let times: Vec<u64> =
-            server.requests().iter().flat_map(points).map(|point| point.1).collect();
+            server.requests().iter().flat_map(points).map(|point| point.end_ns).collect();
         let expected = steps.samples(3).into_iter().map(|(_, time)| time * 1_000_000);
         assert!(times.into_iter().eq(expected), "each snapshot once");
     }
-    // This snapshot is pushed too.
+    // Read the metrics only after the checks above, because this snapshot is pushed too.
     let now = steps.engine.refresh();
     for target in ["protobuf", "json"] {
         let rejected = "tachometer_push_rejected_points_total";
@@ -132,14 +146,14 @@ fn deltas_sum_to_the_total_despite_failed_requests() {
     steps.work();
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
-    // The first request was rejected. Its data is in the second, which was sent four times
-    // unchanged.
-    assert_eq!(points(&requests[0])[0].0, points(&requests[1])[0].0);
+    // Request 0 was rejected, so request 1 includes its data and has the same start time. Requests
+    // 2 to 4 are unchanged retries of request 1.
+    assert_eq!(points(&requests[0])[0].start_ns, points(&requests[1])[0].start_ns);
     for request in &requests[1..4] {
         assert_eq!(request.bytes, requests[4].bytes);
     }
     // The server records a request's time after reading it, so the measured delay can be less than
-    // the requested second. The target's own backoff is far shorter than this bound.
+    // the 1 s of `Retry-After`. The target's own backoff is far shorter than the 500 ms checked.
     let delay = requests[2].at - requests[1].at;
     assert!(delay >= Duration::from_millis(500), "Retry-After: {delay:?}");
     let accepted: Vec<_> = requests[4..].iter().flat_map(points).collect();
@@ -170,6 +184,8 @@ fn only_retryable_statuses_are_retried_and_long_responses_are_accepted() {
     }
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
+    // The statuses 502 and 504 are retried. The delta of the request that got 500 is sent with a
+    // later one, so all five commits arrive.
     assert_eq!(requests[1].bytes, requests[3].bytes);
     assert_eq!(sum(&requests[3..].iter().flat_map(points).collect::<Vec<_>>()), 5);
 }
@@ -181,7 +197,7 @@ fn large_snapshot_is_split_and_a_rejected_part_loses_no_delta() {
         let many = steps.registry.metric("many_total", "Many.").limit(40_000);
         let many: Family<Counter, 1> = many.family(["key"]).unwrap();
         let long = "x".repeat(100);
-        let count = || {
+        let increment_all = || {
             for key in 0..30_000 {
                 many.at([&format!("{long}{key}")]).inc();
             }
@@ -192,10 +208,10 @@ fn large_snapshot_is_split_and_a_rejected_part_loses_no_delta() {
         });
         let target = Target::otlp(url(server.address)).temporality(Temporality::Delta).json(json);
         let pusher = steps.push(target.every(Duration::from_millis(10)).time_limit(fake::PATIENCE));
-        count();
+        increment_all();
         steps.step(&pusher);
         delivered(&pusher);
-        count();
+        increment_all();
         steps.work();
         assert!(pusher.stop().is_complete());
         let requests = server.requests();
@@ -203,7 +219,7 @@ fn large_snapshot_is_split_and_a_rejected_part_loses_no_delta() {
         assert!(requests.iter().all(|request| request.bytes.len() <= 4 << 20));
         let accepted = requests.iter().enumerate().filter(|(number, _)| *number != 1);
         let values = accepted.flat_map(|(_, request)| points_of(request, "many_total"));
-        assert_eq!(values.map(|point| point.2).sum::<u64>(), 60_000);
+        assert_eq!(values.map(|point| point.value).sum::<u64>(), 60_000);
     }
 }
 
@@ -222,7 +238,8 @@ fn final_values_of_expired_series_arrive_once() {
             say(stream, OK);
         });
         let target = Target::otlp(url(server.address)).temporality(temporality);
-        // Deltas take at least two requests, and cumulative values one.
+        // The delta target pushes often, and sends at least two requests. The cumulative target
+        // pushes only when it stops, so that no value is counted twice in the sum below.
         let is_delta = temporality == Temporality::Delta;
         let every = if is_delta { Duration::from_millis(10) } else { Duration::from_secs(3600) };
         let pusher = steps.push(target.time_limit(fake::PATIENCE).every(every));
@@ -235,6 +252,7 @@ fn final_values_of_expired_series_arrive_once() {
         for lifetime in 0..10 {
             peers.at(["a"]).add(2);
             peers.at([&lifetime.to_string()]).add(7);
+            // Let both series expire.
             for seconds in [1, 10, 1] {
                 steps.clock.advance(Duration::from_secs(seconds));
                 steps.engine.refresh();
@@ -248,7 +266,7 @@ fn final_values_of_expired_series_arrive_once() {
         let points: Vec<_> =
             server.requests().iter().map(|request| points_of(request, "peers_total")).collect();
         assert!(is_delta && points.len() > 1 || points.len() == 1, "{points:?}");
-        let sum = points.iter().flatten().map(|point| point.2).sum::<u64>();
+        let sum = points.iter().flatten().map(|point| point.value).sum::<u64>();
         assert_eq!(sum, 5 + 10 * (2 + 7) + 3, "{temporality:?}: {points:?}");
     }
 }

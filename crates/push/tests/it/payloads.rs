@@ -16,11 +16,11 @@ use test_support::process::{run_in, this_test};
 use test_support::push::fake::{FakeServer, Request, say, wait_until};
 
 #[test]
-fn the_environment_sets_or_removes_the_instance() {
-    // A child process runs only the case that its environment selects.
-    let given = std::env::var("TACHOMETER_INSTANCE").ok();
+fn the_environment_sets_or_removes_the_instance_label() {
+    // `run_in` reruns this test in a child process, which must skip the other cases.
+    let selected = std::env::var("TACHOMETER_INSTANCE").ok();
     for (instance, line) in [("pod-7", "n_total{instance=\"pod-7\"} 1"), ("", "n_total 1")] {
-        if given.as_ref().is_some_and(|given| given != instance) {
+        if selected.as_ref().is_some_and(|selected| selected != instance) {
             continue;
         }
         let mut child = this_test();
@@ -40,18 +40,21 @@ fn the_environment_sets_or_removes_the_instance() {
 }
 
 #[test]
-fn a_shared_label_does_not_remove_the_instance() {
+fn the_default_instance_label_is_kept_unless_it_is_overridden() {
     let instance_of = |engine_label: (&str, &str), target: fn(Target) -> Target| {
         let registry = Registry::new();
         registry.counter("n_total", "Counted.").unwrap().inc();
         let engine = Engine::builder().registry(&registry).label(engine_label.0, engine_label.1);
-        let (engine, server) = (engine.start().unwrap(), FakeServer::always_ok("127.0.0.1:0"));
+        let engine = engine.start().unwrap();
+        let server = FakeServer::always_ok("127.0.0.1:0");
         let target = target(Target::victoria_metrics(server.url()));
         assert!(Pusher::builder(&engine).target("t", target).start().unwrap().stop().is_complete());
         let body = server.requests().remove(0).body;
         let line = body.lines().find(|line| line.starts_with("n_total")).unwrap();
         line.split_once("instance=\"").map(|(_, rest)| rest.split('"').next().unwrap().to_owned())
     };
+    // Several processes can share this label, so it does not replace `instance`. The default
+    // `instance` ends in the process ID.
     let shared = ("cluster", "production");
     assert!(
         instance_of(shared, |target| target)
@@ -66,16 +69,19 @@ fn a_shared_label_does_not_remove_the_instance() {
     assert_eq!(instance_of(shared, |target| target.grouping("instance", "")), None);
 }
 
-/// Returns the p99 and the count of three pushes: after many fast values, after a few slow ones,
-/// and after none.
+/// Pushes a histogram three times: after a million values of 0.1 s, after 100 more values of 2 s,
+/// and after no further values. Returns the p99, rounded to 0.1 s, and the count of each push.
+///
+/// `field` maps the name of a statistic to the text that precedes its value in the payload.
 fn pushed_statistics(encoder: impl Encoder, field: fn(&str) -> String) -> Vec<(Option<f64>, f64)> {
     let registry = Registry::new();
     let latency =
         registry.metric("took_seconds", "Took.").unit(Unit::Nanoseconds).histogram().unwrap();
-    let (engine, mut page) = (test_support::manual_engine(&registry), Page::new(encoder));
+    let engine = test_support::manual_engine(&registry);
+    let mut page = Page::new(encoder);
     let push = |(nanoseconds, count)| {
         latency.record_n(nanoseconds, count);
-        // A new series changes the layout, which must not reset the interval.
+        // Adding a series must not reset the interval over which the quantiles are computed.
         registry.histogram(&format!("a{count}"), "Other.").unwrap();
         let mut payloads = Vec::new();
         page.prepare(&engine.refresh(), &mut payloads);
@@ -100,10 +106,10 @@ fn graphite_and_influx_quantiles_cover_the_push_interval() {
 fn large_snapshots_are_split_at_lines() {
     const SERIES: usize = 5_000;
     let registry = Registry::new();
-    for at in 0..SERIES {
+    for index in 0..SERIES {
         registry
             .metric("n_total", "Counted.")
-            .label("key", format!("{at:0>500}"))
+            .label("key", format!("{index:0>500}"))
             .counter()
             .unwrap()
             .inc();
@@ -123,6 +129,7 @@ fn large_snapshots_are_split_at_lines() {
                 .is_complete()
         );
         let requests = server.requests();
+        // The lines have over 500 bytes each, so about 2.7 MB is split into requests of up to 1 MB.
         assert_eq!(requests.len(), 3);
         assert!(
             requests.iter().all(|request| request.bytes.len() <= MAX_PUSH_LINES_BYTES
@@ -158,8 +165,9 @@ fn otlp_falls_back_to_explicit_buckets_and_converts_queued_payloads() {
         let size = node.engine.registry().metric("size", "Size.").label("a", "b");
         let size = size.buckets(Buckets::Fixed(&[10.0, 300.0])).histogram().unwrap();
         let is_up = Arc::new(AtomicBool::new(false));
-        let (up, server_cell) =
-            (is_up.clone(), Arc::new(std::sync::OnceLock::<std::sync::Weak<FakeServer>>::new()));
+        let up = is_up.clone();
+        // The handler reads the request from its own server, which is stored here once it exists.
+        let server_cell = Arc::new(std::sync::OnceLock::<std::sync::Weak<FakeServer>>::new());
         let this_server = server_cell.clone();
         let server = Arc::new(FakeServer::answering("127.0.0.1:0", move |number, stream| {
             let Some(server) = this_server.wait().upgrade() else { return };

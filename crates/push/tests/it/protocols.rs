@@ -34,7 +34,7 @@ fn lines_are_resent_if_the_peer_resets_or_does_not_close() {
             let mut buffer = [0; 16];
             number > 0 || std::io::Read::read_exact(stream, &mut buffer).is_err()
         },
-        // The second is kept open.
+        // The second connection, whose request is the first to be read, is kept open.
         |number, _| {
             if number == 0 {
                 hang();
@@ -54,8 +54,8 @@ fn lines_are_resent_if_the_peer_resets_or_does_not_close() {
 fn datagrams_carry_whole_lines() {
     let registry = Registry::new();
     let count = registry.counter("n_total", "Counted.").unwrap();
-    for at in 0..40 {
-        registry.gauge(&format!("gauge_{at}"), "One of several.").unwrap();
+    for index in 0..40 {
+        registry.gauge(&format!("gauge_{index}"), "One of several.").unwrap();
     }
     let node = Node { engine: test_support::manual_engine(&registry), count };
     let server = UdpSocket::bind("127.0.0.1:0").unwrap();
@@ -86,6 +86,7 @@ fn delta_encoders_send_the_increase_since_the_last_delivered_payload() {
     fn otlp() -> OtlpEncoder {
         OtlpEncoder::json().temporality(Temporality::Delta)
     }
+    // The text that a request must contain. `N` stands for the expected delta.
     let (statsd_format, otlp_format) = ("n_total:N|c", r#""asInt":"N""#);
     let cases: [(NewTarget, &str); 5] = [
         (|url| Target::http(url, StatsdEncoder::new()), statsd_format),
@@ -124,7 +125,9 @@ fn delta_encoders_send_the_increase_since_the_last_delivered_payload() {
 /// Sends the increase since the last delivered payload.
 #[derive(Debug, Default)]
 struct DeltaProtocol {
+    /// The counter's value when the last delivered payload was prepared.
     confirmed: u64,
+    /// The counter's value when the latest payload was prepared.
     prepared: u64,
 }
 
@@ -135,6 +138,7 @@ impl Protocol for DeltaProtocol {
         payloads.push(Payload::new(line.into_bytes(), "text/plain"));
     }
 
+    /// Delays each payload until the previous one is delivered or lost.
     fn waits(&self) -> bool {
         true
     }
@@ -185,7 +189,8 @@ fn deltas_lose_nothing_when_payloads_are_rejected_or_delayed() {
     assert_eq!(values[2..].iter().sum::<u64>(), total, "{values:?}");
 }
 
-/// Sends version 2, and falls back to version 1 if the server rejects it.
+/// Sends the version number in its field. If the server rejects a payload with status 415, falls
+/// back to version 1.
 #[derive(Debug)]
 struct VersionedProtocol(u8);
 
@@ -215,6 +220,8 @@ fn a_protocol_can_offer_an_older_version_once() {
         // Wait for the response, which determines the version of the next payload.
         wait_until("the responses", || pusher.status()[0].waiting == 0);
     }
+    // The first payload is rejected as version 2 and accepted as version 1, and the second is
+    // accepted. The third and its one replacement are both rejected, so it is dropped.
     assert_eq!(server.values("version_total"), [2, 1, 1, 1, 1]);
     assert_eq!((pusher.status()[0].sent, node.dropped("t", "refused")), (2, 1));
 }

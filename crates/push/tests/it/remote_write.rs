@@ -1,5 +1,9 @@
 //! Tests of remote write: falling back to 1.0, and resending after dropped requests. Tests with
 //! real receivers are in `receivers`.
+//!
+//! `Steps::work` adds 1 to the counter `raft_commits_total`, records one value in a histogram, and
+//! advances the clock. `Steps::step` also takes a snapshot and waits for its payloads. `eager`
+//! gives a target very short push and retry intervals.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -9,9 +13,12 @@ use test_support::protobuf;
 use test_support::push::fake::{FakeServer, Request, free_address, say};
 use test_support::push::steps::{Steps, delivered, eager};
 
+/// The bits of the NaN with which Prometheus marks the end of a series.
 const STALENESS_MARKER: u64 = 0x7ff0_0000_0000_0002;
+/// A success as a 2.0 receiver reports it, with the number of samples written.
 const RESPONSE_WITH_COUNTS: &str =
     "HTTP/1.1 204 No Content\r\nX-Prometheus-Remote-Write-Samples-Written: 1\r\n\r\n";
+/// A success as a 1.0 receiver reports it.
 const RESPONSE_WITHOUT_COUNTS: &str = "HTTP/1.1 204 No Content\r\n\r\n";
 
 /// Returns the declared version and the decoded contents of a request.
@@ -32,7 +39,8 @@ fn decode(request: &Request) -> (RemoteWriteVersion, protobuf::Request) {
     }
 }
 
-/// Returns the counter's values and times. A staleness marker has no value.
+/// Returns the value and time of each sample of `raft_commits_total`. The value of a staleness
+/// marker is `None`.
 fn commits(request: &protobuf::Request) -> Vec<(Option<u64>, u64)> {
     let series = request.series.iter().filter(|series| series.name() == "raft_commits_total");
     let samples = series.flat_map(|series| &series.samples);
@@ -66,7 +74,7 @@ fn common_content(request: &protobuf::Request) -> String {
 }
 
 #[test]
-fn receiver_without_2_0_gets_everything_as_1_0() {
+fn receiver_without_version_2_gets_everything_as_version_1() {
     // A receiver either rejects 2.0, or reads it as an empty 1.0 request and reports no written
     // count.
     for answer in ["HTTP/1.1 415 Unsupported Media Type\r\n\r\n", RESPONSE_WITHOUT_COUNTS] {
@@ -84,7 +92,7 @@ fn receiver_without_2_0_gets_everything_as_1_0() {
         for _ in 1..=3 {
             steps.step(&earlier);
         }
-        // The last snapshot is the fourth.
+        // Stopping takes a fourth snapshot. With three from the next pusher, seven are queued.
         steps.work();
         assert!(!earlier.stop().is_complete());
         let pusher = steps.push(target());
@@ -107,20 +115,21 @@ fn receiver_without_2_0_gets_everything_as_1_0() {
         assert!(pusher.stop().is_complete());
         let requests: Vec<_> = server.requests().iter().map(decode).collect();
         let versions: Vec<_> = requests.iter().map(|request| request.0).collect();
-        // Each of the seven queued payloads was tried once as 2.0. Later ones use only 1.0.
+        // Each of the seven queued payloads was tried once as 2.0. The three later snapshots and
+        // the final staleness markers use only 1.0.
         use RemoteWriteVersion::{V1, V2};
         assert_eq!(versions, [[V2, V1]; 7].concat().into_iter().chain([V1; 4]).collect::<Vec<_>>());
         for pair in requests[..14].chunks(2) {
             assert_eq!(common_content(&pair[0].1), common_content(&pair[1].1));
-            let families: Vec<_> = pair[1].1.metadata.iter().map(|family| &*family.0).collect();
+            let families: Vec<_> = pair[1].1.metadata.iter().map(|(name, ..)| &**name).collect();
             assert_eq!(families, ["raft_commit_latency_seconds", "raft_commits_total"]);
-            let help: Vec<_> = pair[1].1.metadata.iter().map(|family| &*family.2).collect();
+            let help: Vec<_> = pair[1].1.metadata.iter().map(|(_, _, help, _)| &**help).collect();
             assert_eq!(help, ["From proposal to commit.", "Log entries committed."]);
         }
         let v1_requests = requests.iter().filter(|request| request.0 == V1);
         let mut accepted: Vec<_> = v1_requests.flat_map(|request| commits(&request.1)).collect();
         let end = accepted.pop().unwrap();
-        let expected: Vec<_> = steps.samples(10).into_iter().map(|(n, at)| (Some(n), at)).collect();
+        let expected: Vec<_> = steps.samples(10).into_iter().map(|(n, ms)| (Some(n), ms)).collect();
         assert_eq!(accepted, expected);
         assert_eq!(end, (None, expected[9].1 + 1), "stopping ends all series");
         let _ = std::fs::remove_file(&spool);
@@ -128,7 +137,7 @@ fn receiver_without_2_0_gets_everything_as_1_0() {
 }
 
 #[test]
-fn receiver_that_reports_written_counts_keeps_2_0() {
+fn receiver_that_reports_written_counts_keeps_getting_version_2() {
     let steps = Steps::new();
     let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
         1 => say(stream, "HTTP/1.1 503 Busy\r\nRetry-After: 1\r\n\r\n"),
@@ -143,7 +152,7 @@ fn receiver_that_reports_written_counts_keeps_2_0() {
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
     // The server records a request's time after reading it, so the measured delay can be less than
-    // the requested second. The target's own backoff is far shorter than this bound.
+    // the 1 s of `Retry-After`. The target's own backoff is far shorter than the 500 ms checked.
     let delay = requests[2].at - requests[1].at;
     assert!(delay >= Duration::from_millis(500), "Retry-After: {delay:?}");
     assert_eq!(requests[1].bytes, requests[2].bytes);
@@ -157,12 +166,13 @@ fn receiver_that_reports_written_counts_keeps_2_0() {
 
 #[test]
 fn instance_label_is_added_unless_overridden() {
-    let own_suffix = format!(":{}", std::process::id());
+    // The default `instance` label ends in the process ID.
+    let pid_suffix = format!(":{}", std::process::id());
     for (node_label, configured_instance, expected) in [
-        (None, None, Some(own_suffix.as_str())),
+        (None, None, Some(pid_suffix.as_str())),
         (None, Some("n1"), Some("n1")),
         (None, Some(""), None),
-        (Some("n2"), None, Some(own_suffix.as_str())),
+        (Some("n2"), None, Some(pid_suffix.as_str())),
     ] {
         let registry = tachometer::Registry::new();
         registry.counter("raft_commits_total", "Committed.").unwrap().inc();
@@ -232,11 +242,12 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     steps.step(&pusher);
     delivered(&pusher);
     let first = decode(&server.requests()[0]).1;
+    // `idle_total` and the two metrics of `Steps`.
     assert_eq!(first.metadata.len(), 3);
     drop(server);
 
-    // Two series expire while the receiver is down. The payload with their markers is dropped, and
-    // one of the two series is then recreated.
+    // Two series expire while the receiver is down. The payload with their staleness markers is
+    // dropped, and one of the two series is then recreated.
     let advance = |keys: &[&str], seconds: u64| {
         for key in keys {
             idle.at([key]).inc();
@@ -265,18 +276,20 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     advance(&["stays", "back"], 1);
     delivered(&pusher);
     let requests: Vec<_> = server.requests().iter().map(|request| decode(request).1).collect();
-    let all: Vec<String> = requests.iter().flat_map(ended).collect();
-    assert!(!all.is_empty() && all.iter().all(|key| key == "gone"), "{all:?}");
+    // The marker is resent only for the series that is still gone. The metadata is resent too, and
+    // includes the new gauge.
+    let ended_keys: Vec<String> = requests.iter().flat_map(ended).collect();
+    assert!(!ended_keys.is_empty() && ended_keys.iter().all(|key| key == "gone"), "{ended_keys:?}");
     let described = requests.iter().filter(|request| !request.metadata.is_empty());
     assert!(described.into_iter().any(|request| request.metadata.len() == 4));
 
     // Delivered markers and metadata are not resent.
-    let before = server.requests().len();
+    let earlier_requests = server.requests().len();
     for _ in 0..3 {
         advance(&["stays", "back"], 1);
     }
     delivered(&pusher);
-    let requests = server.requests().split_off(before);
+    let requests = server.requests().split_off(earlier_requests);
     let requests: Vec<_> = requests.iter().map(|request| decode(request).1).collect();
     assert!(requests.iter().all(|request| ended(request).is_empty()));
     assert!(requests.iter().all(|request| request.metadata.is_empty()));
@@ -302,6 +315,7 @@ fn requests_of_one_snapshot_come_in_order_and_each_once() {
     let requests = server.requests();
     let accepted = requests.iter().enumerate().filter(|(number, _)| number % 3 != 0);
     let accepted: Vec<_> = accepted.map(|(_, request)| decode(request).1).collect();
+    // The 4,500 series and the two of `Steps` need three requests of at most 2,000 series.
     assert_eq!(accepted.len(), 3);
     let series = || accepted.iter().flat_map(|request| &request.series);
     assert_eq!(series().count(), 4_502);

@@ -10,7 +10,8 @@ use test_support::push::fake::{FakeServer, PATIENCE, say, wait_until};
 /// Pushes one payload to a server that always sends `response`. Returns the target's status after
 /// the first success or error.
 fn status_after(response: &str, target: impl FnOnce(String) -> Target) -> TargetStatus {
-    let (node, response) = (Node::new(), response.to_owned());
+    let node = Node::new();
+    let response = response.to_owned();
     let server = FakeServer::answering("127.0.0.1:0", move |_, stream| say(stream, &response));
     let pusher = start(&node, target(server.url()));
     node.step(&pusher);
@@ -24,7 +25,7 @@ fn status_after(response: &str, target: impl FnOnce(String) -> Target) -> Target
 }
 
 #[test]
-fn success_status_counts_regardless_of_the_rest_of_the_response() {
+fn success_status_confirms_delivery_regardless_of_the_rest_of_the_response() {
     for response in [
         "HTTP/1.1 204 No Content\r\n\r\n",
         "HTTP/1.0 200 OK\r\n\r\nuntil the end",
@@ -51,12 +52,14 @@ fn only_secrets_are_removed_from_an_error() {
     let response = "HTTP/1.1 400 Bad\r\n\r\nuser=orders: Bearer hunter2 has too many series";
     let target = |url| text_target(url).header("X-Scope-OrgID", "orders").bearer_token("hunter2");
     let error = status_after(response, target).last_error.unwrap();
+    // The value of a custom header may be a secret, so `orders` is removed as well as the token.
     assert!(error.contains("user=[redacted]: Bearer [redacted] has too many series"), "{error}");
 }
 
 #[test]
 fn a_rejection_is_read_although_the_server_closes_before_the_body_is_sent() {
     let node = Node::new();
+    // Reject the first connection after 16 bytes. Returning `false` closes it with the rest unread.
     let reject_early = |number, stream: &mut std::net::TcpStream| {
         if number == 0 {
             stream.read_exact(&mut [0; 16]).unwrap();

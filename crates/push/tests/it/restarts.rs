@@ -1,5 +1,5 @@
-//! Tests with a real VictoriaMetrics, and with a real Carbon and a custom encoder. The servers and
-//! the pusher restart, and every recorded value must be stored once.
+//! Tests that every recorded value is stored once, even if the server or the pusher restarts. One
+//! test uses a real VictoriaMetrics. The other uses Graphite's Carbon and a custom encoder.
 
 use std::io::Write as _;
 use std::time::Duration;
@@ -23,7 +23,8 @@ fn node() -> Node {
     let commits = registry.counter("raft_commits_total", "Log entries committed.").unwrap();
     let latency = registry.metric("raft_commit_latency_seconds", "From proposal to commit.");
     let latency = latency.unit(Unit::Nanoseconds).histogram().unwrap();
-    // Start in the past, to expose samples that do not have their snapshot's time.
+    // Start an hour in the past, to detect samples that get the time of sending instead of the time
+    // of their snapshot.
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
     let clock = tachometer::ManualClock::at(now - Duration::from_secs(3600));
     let engine = Engine::builder().registry(&registry).manual(&clock).label("node", "n1");
@@ -58,7 +59,7 @@ fn with_short_delays(target: Target) -> Target {
 /// Returns the value and time of each sample of the counter in VictoriaMetrics.
 fn stored(address: std::net::SocketAddr) -> Vec<(u64, u64)> {
     let page = get(address, "/api/v1/export?match[]=raft_commits_total&start=0&reduce_mem_usage=1");
-    // Lines of `{"metric":{…},"values":[1,2],"timestamps":[1700000000000,…]}`.
+    // Each line has the form `{"metric":{…},"values":[1,2],"timestamps":[1700000000000,…]}`.
     let numbers = |line: &str, name: &str| -> Vec<u64> {
         let list = line.split(&format!("\"{name}\":[")).nth(1).unwrap().split(']').next().unwrap();
         list.split(',').map(|number| number.parse().unwrap()).collect()
@@ -90,8 +91,9 @@ fn victoria_metrics_stores_each_snapshot_once_with_its_timestamp() {
     let spool = folder.with_extension("spool");
     let target = || with_short_delays(Target::victoria_metrics(&url)).spool_file(&spool);
     let started = node.engine.refresh().unix_time().as_millis() as u64;
+    // Snapshot `n` has the value `n`, and is taken `n` seconds after the start.
     let expected =
-        |last: u64| -> Vec<(u64, u64)> { (1..=last).map(|at| (at, started + at * 1000)).collect() };
+        |last: u64| -> Vec<(u64, u64)> { (1..=last).map(|n| (n, started + n * 1000)).collect() };
     let start_pusher = |flush_timeout| {
         let pusher =
             Pusher::builder(&node.engine).target("store", target()).flush_within(flush_timeout);
@@ -100,7 +102,7 @@ fn victoria_metrics_stores_each_snapshot_once_with_its_timestamp() {
     let wait_for_delivery =
         |pusher: &Pusher| wait_until("delivery", || pusher.status()[0].waiting == 0);
     let assert_stored_up_to = |last| {
-        // Samples become visible only after a delay.
+        // Flush, because samples otherwise become visible only after a delay.
         wait_until("the samples", || {
             get(address, "/internal/force_flush");
             stored(address).iter().any(|sample| sample.0 == last)
@@ -150,8 +152,8 @@ fn victoria_metrics_stores_each_snapshot_once_with_its_timestamp() {
         stored(address).iter().any(|sample| sample.0 == 100)
     });
     let mut samples = stored(address);
-    // A server that is killed between storing a payload and responding gets it again, with the same
-    // timestamp.
+    // Allow one duplicate. If the server is killed between storing a payload and responding, it
+    // gets that payload again, with the same timestamp.
     samples.dedup();
     assert_eq!(samples, expected(100));
     assert!(stored(address).len() <= 101);
@@ -183,7 +185,7 @@ fn carbon_stores_each_snapshot_with_its_timestamp() {
     let started = node.engine.refresh().unix_time().as_secs();
     let stored = || carbon.stored("raft/commits.wsp", started);
     let expected =
-        |last: u64| -> Vec<(f64, u64)> { (1..=last).map(|at| (at as f64, started + at)).collect() };
+        |last: u64| -> Vec<(f64, u64)> { (1..=last).map(|n| (n as f64, started + n)).collect() };
 
     let target = with_short_delays(Target::lines(carbon.address.to_string(), Plaintext));
     let server = carbon.start();

@@ -1,5 +1,8 @@
 //! Tests that a server's response causes a retry or drops the payload, and that targets do not
 //! delay each other.
+//!
+//! `Node::step` adds 1 to the counter `n_total` and pushes a snapshot, so the counter's value
+//! identifies each payload.
 
 use crate::node::{
     Node, OK, OversizedProtocol, SHORT_DELAY, TIMEOUT, start, text_target, with_short_delays,
@@ -42,7 +45,7 @@ fn retry_after_is_respected() {
         let requests = server.requests();
         let delay = requests[1].at - requests[0].at;
         // The server records a request's time after reading it, so the measured delay can be
-        // slightly less than the requested second.
+        // slightly less than the 1 s of `Retry-After`.
         assert!(delay >= Duration::from_millis(900), "{delay:?}");
         assert_eq!(server.values("n_total"), [1, 1]);
         wait_until("the response", || pusher.status()[0].sent == 1);
@@ -106,7 +109,7 @@ fn invalid_or_missing_responses_are_retried() {
 }
 
 #[test]
-fn status_counts_even_if_the_body_is_incomplete() {
+fn status_200_confirms_delivery_even_if_the_body_is_incomplete() {
     let node = Node::new();
     let server = FakeServer::answering("127.0.0.1:0", |number, stream| {
         say(stream, "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\nhalf");
@@ -135,7 +138,7 @@ fn failing_targets_do_not_delay_a_healthy_one() {
         },
         |_, _| {},
     );
-    // This server sends an endless response, one byte at a time.
+    // This server sends an incomplete response, one byte at a time, for longer than the timeout.
     let drips = FakeServer::answering("127.0.0.1:0", |_, stream| {
         say(stream, "HTTP/1.1 100 Continue\r\n");
         for _ in 0..1_000 {
@@ -163,7 +166,8 @@ fn failing_targets_do_not_delay_a_healthy_one() {
         .target("down", text_target(format!("http://{}/", nobody())))
         .target("nameless", text_target("http://no.such.host.invalid/").time_limit(timeout))
         .target("good", text_target(good.url()))
-        // These two never time out, so the good target is served only if it does not wait for them.
+        // The next two targets never time out. If the pusher waited for either of them, the good
+        // target would get nothing.
         .target("stuck", text_target(hangs.url()).time_limit(NEVER))
         .target("unresolved", text_target("http://stuck.invalid/").time_limit(NEVER))
         .resolver(|host, _| {
@@ -192,6 +196,7 @@ fn failing_targets_do_not_delay_a_healthy_one() {
         assert_eq!(node.counter("tachometer_push_sent_total", &[("target", target)]), 0);
     }
     assert_eq!(node.counter("tachometer_push_failures_total", &[("target", "good")]), 0);
+    // Target 5 is `nameless`.
     assert!(pusher.status()[5].last_error.as_ref().unwrap().contains("name"));
 }
 

@@ -8,12 +8,12 @@ use test_support::push::fake::{FakeServer, say, wait_until};
 #[test]
 fn invalid_settings_have_actionable_errors() {
     let node = Node::new();
-    let start = |target: Target| -> String {
+    let start_error = |target: Target| -> String {
         let started = Pusher::builder(&node.engine).target("store", target).start();
         started.unwrap_err().to_string()
     };
     let good = || text_target("http://127.0.0.1:1/");
-    let statsd = || Target::datagrams("127.0.0.1:1", TextEncoder::new());
+    let udp = || Target::datagrams("127.0.0.1:1", TextEncoder::new());
     for (target, expected) in [
         (text_target("http://h/").ca_file("ca.pem"), "ca_file"),
         (text_target("h:80"), "scheme"),
@@ -28,10 +28,10 @@ fn invalid_settings_have_actionable_errors() {
         (good().header("Content-Length", "1"), "sets"),
         (good().header("A", "hunter2\r\nB: c"), "line"),
         (good().grouping("a-b", "b"), "label"),
-        (statsd().header("A", "hunter2"), "HTTP"),
-        (statsd().datagram_bytes(0), "datagram"),
+        (udp().header("A", "hunter2"), "HTTP"),
+        (udp().datagram_bytes(0), "datagram"),
         (good().datagram_bytes(9), "datagram"),
-        (statsd().method(tachometer::push::Method::Put), "HTTP"),
+        (udp().method(tachometer::push::Method::Put), "HTTP"),
         (Target::pushgateway("http://h", ""), "job"),
         (good().header("a b", "x"), "letters"),
         (good().header("a", "\0"), "line"),
@@ -41,7 +41,7 @@ fn invalid_settings_have_actionable_errors() {
         (Target::pushgateway("http://h", "j").grouping("1", "b"), "label"),
         (Target::pushgateway("http://h", "j").grouping("__x", "b"), "label"),
     ] {
-        let error = start(target);
+        let error = start_error(target);
         assert!(error.contains(expected) && error.contains("\"store\""), "{expected}: {error}");
         assert!(!error.contains("hunter2"), "{error}");
     }
@@ -50,7 +50,7 @@ fn invalid_settings_have_actionable_errors() {
     let twice = builder().target("a", good()).target("a", good()).start().unwrap_err();
     assert!(twice.to_string().contains("twice"), "{twice}");
     let many = (0..=tachometer::limits::MAX_PUSH_TARGETS)
-        .fold(builder(), |builder, at| builder.target(at.to_string(), good()));
+        .fold(builder(), |builder, index| builder.target(index.to_string(), good()));
     assert!(matches!(many.start(), Err(Error::TooMany { .. })));
     node.engine.stop();
     assert!(matches!(builder().target("a", good()).start(), Err(Error::NotRunning(_))));

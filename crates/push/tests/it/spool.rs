@@ -1,4 +1,8 @@
-//! Tests of the spool: its bounds, its order, and persistence across restarts.
+//! Tests of the spool, which is a target's queue of unsent payloads: its bounds, its order, and
+//! persistence across restarts.
+//!
+//! `Node::step` adds 1 to the counter `n_total` and pushes a snapshot, so the counter's value
+//! identifies each payload.
 
 use crate::node::{
     Node, OK, OversizedProtocol, SHORT_DELAY, start, text_target, with_short_delays,
@@ -53,6 +57,7 @@ fn a_full_spool_drops_the_oldest_and_counts_them() {
     }
     let status = pusher.status().remove(0);
     assert_eq!(status.waiting as u64 + status.dropped, 20);
+    // The spool holds five payloads, and a sixth is kept if it is being sent.
     assert!((14..=15).contains(&status.dropped), "{status:?}");
     let server = FakeServer::always_ok(&address.to_string());
     wait_until("the remaining payloads", || pusher.status()[0].waiting == 0);
@@ -112,7 +117,7 @@ impl Drop for Folder {
 }
 
 #[test]
-fn spool_file_survives_a_restart_with_a_torn_tail() {
+fn spool_file_survives_a_restart_with_a_truncated_last_record() {
     let folder = Folder::new("restart");
     let file = folder.0.join("spool");
     let address = free_address();
@@ -130,6 +135,7 @@ fn spool_file_survives_a_restart_with_a_torn_tail() {
     for _ in 4..=8 {
         node.step(&pusher);
     }
+    // A second pusher cannot use the file while the first has it open.
     let second = Node::new();
     let other = start_with_short_flush(&second, target());
     let in_use = other.status()[0].spool_error.clone().unwrap();
@@ -143,7 +149,7 @@ fn spool_file_survives_a_restart_with_a_torn_tail() {
     // The final snapshot adds one payload.
     assert_eq!((flush.targets[0].waiting, flush.targets[0].dropped), (6, 0));
 
-    // Simulate a crash that tore the last record.
+    // Simulate a crash in the middle of writing the last record.
     let bytes = std::fs::read(&file).unwrap();
     std::fs::write(&file, &bytes[..bytes.len() - 3]).unwrap();
 
@@ -171,19 +177,21 @@ fn spool_file_survives_a_restart_with_a_torn_tail() {
 fn unrelated_file_is_rejected_and_left_unchanged() {
     let folder = Folder::new("foreign");
     let node = Node::new();
-    let start = |file: std::path::PathBuf| {
+    let start_error = |file: std::path::PathBuf| {
         let target = text_target("http://127.0.0.1:1/").spool_file(file);
         Pusher::builder(&node.engine).target("t", target).start().unwrap_err().to_string()
     };
     let file = folder.0.join("diary");
     std::fs::write(&file, "Dear diary, today …").unwrap();
-    assert!(start(file.clone()).contains("not a spool"));
+    assert!(start_error(file.clone()).contains("not a spool"));
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "Dear diary, today …");
 }
 
 /// Releases must be able to read each other's spool files.
 #[test]
 fn file_format_is_unchanged() {
+    // After the signature, each record starts with a length, checksum, type and payload number.
+    // The first record holds payload 7. The second marks payload 6 as no longer queued.
     let file = b"tachometer-spl 1\
         \x22\x00\x00\x00\xff\x81\xef\xb0\x01\x07\x00\x00\x00\x00\x00\x00\x00\x03\x00\x00\x00a=1\
         \x01\x00\x00\x00\x01\x00\x00\x00A\x01\x00\x00\x00bn 1\n\
@@ -213,6 +221,8 @@ fn spool_file_size_stays_bounded() {
     let target = Target::http_with(format!("http://{}/", free_address()), FixedSizeProtocol);
     let target = with_short_delays(target).spool(4, 1 << 20).spool_file(&file);
     let pusher = start_with_short_flush(&node, target);
+    // Four payloads are queued and one may be in flight. The file is compacted at twice their size
+    // plus the slack. The last term allows for what is appended before the compaction.
     let max_len = 5 * 50_000 * 2 + tachometer::limits::PUSH_SPOOL_SLACK_BYTES + 100_000;
     for _ in 0..100 {
         node.step(&pusher);
@@ -223,7 +233,8 @@ fn spool_file_size_stays_bounded() {
 #[test]
 fn payloads_stay_in_memory_until_the_directory_exists() {
     let (node, folder) = (Node::new(), Folder::new("disk"));
-    let (mount, address) = (folder.0.join("mount"), free_address());
+    let mount = folder.0.join("mount");
+    let address = free_address();
     let file = mount.join("spool");
     let target = || text_target(format!("http://{address}/")).spool_file(&file);
     let pusher = start_with_short_flush(&node, target());

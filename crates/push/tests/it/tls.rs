@@ -23,13 +23,13 @@ fn error_of(node: &Node, target: Target, reason: &str) -> String {
         .target("t", with_short_delays(target))
         .flush_within(SHORT_DELAY);
     let pusher = builder.start().unwrap();
-    let before = node.failures("t", reason);
+    let earlier_failures = node.failures("t", reason);
     node.count.inc();
     node.engine.refresh();
     wait_until(&format!("a failure: {reason}"), || pusher.status()[0].last_error.is_some());
     let error = pusher.status()[0].last_error.clone().unwrap();
     pusher.stop();
-    assert!(node.failures("t", reason) > before, "not {reason}: {error}");
+    assert!(node.failures("t", reason) > earlier_failures, "not {reason}: {error}");
     error
 }
 
@@ -96,7 +96,8 @@ fn victoria_metrics_accepts_pushes_over_tls() {
     let expected = format!("\"values\":[{}]", expected.join(","));
     wait_until("the samples", || {
         get("/internal/force_flush");
-        // The export has one block of samples for each start of the server.
+        // The export has one `values` array for each start of the server. Put the contents of each
+        // array on a line of its own, and join those lines.
         let values = stored().replace("],\"timestamps", "\n").replace("\"values\":[", "\n");
         let values: Vec<&str> =
             values.lines().filter(|line| line.starts_with(|c: char| c.is_ascii_digit())).collect();
@@ -188,7 +189,7 @@ fn certificate_errors_describe_the_problem() {
     };
     let loopback = "127.0.0.1";
     let good = authority.issue("good", "IP:127.0.0.1,DNS:localhost", CURRENTLY_VALID);
-    // The handshake succeeds, so the error is an HTTP status.
+    // The handshake succeeds, so the error is the HTTP status 405, with the reason `refused`.
     for host in [loopback, "localhost"] {
         let error = error_with(&good, host, &authority, "refused");
         assert!(error.contains("405"), "{error}");
@@ -257,21 +258,26 @@ fn peers_without_tls_do_not_delay_other_targets() {
     let folder = tools::folder("push-tls-abuse");
     let authority = Authority::new(&folder, "ca");
     let identity = authority.issue("server", "IP:127.0.0.1", CURRENTLY_VALID);
-    let (good, received, resumed) = tls_server(&identity, &rustls::version::TLS13, false);
+    let reads_slowly = false;
+    let (good, received, resumed) = tls_server(&identity, &rustls::version::TLS13, reads_slowly);
     // The operating system accepts connections for this listener, but it never responds.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    // This server closes each connection without reading from it.
     let plain = FakeServer::start("127.0.0.1:0", |_, _| false, |_, _| {});
+    // Starts a server that sends `reply` on each connection. If `drains_request` is set, it then
+    // reads until the client closes. Otherwise it closes after one read.
     let server_sending = |reply: &'static [u8], drains_request: bool| {
-        let before = move |_: usize, stream: &mut std::net::TcpStream| {
+        let on_connect = move |_: usize, stream: &mut std::net::TcpStream| {
             let _ = stream.write_all(reply);
             // Drain the request. Closing with unread data would reset the connection and lose the
             // reply.
             while stream.read(&mut [0; 4096]).is_ok_and(|len| len > 0) && drains_request {}
             false
         };
-        FakeServer::start("127.0.0.1:0", before, |_, _| {})
+        FakeServer::start("127.0.0.1:0", on_connect, |_, _| {})
     };
     let http = server_sending(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n", true);
+    // The first bytes of a TLS `ServerHello`.
     let cut_off = server_sending(b"\x16\x03\x03\x00\x7a\x02\x00\x00\x76\x03\x03", false);
     let garbage = server_sending(&[0xA5; 100_000], true);
     let node = Node::new();
@@ -297,6 +303,7 @@ fn peers_without_tls_do_not_delay_other_targets() {
         wait_until("the healthy target", || pusher.status()[0].sent > sent);
     }
     // Wait for each error, because on a busy machine some attempts fail at a different stage.
+    // Target 0 is `good`, and target 1 is `silent`.
     for index in 1..pusher.status().len() {
         let expected =
             if index == 1 { "the timeout expired during the TLS handshake" } else { "TLS" };
@@ -317,8 +324,11 @@ fn peers_without_tls_do_not_delay_other_targets() {
 
 type Bodies = Arc<std::sync::Mutex<Vec<Vec<u8>>>>;
 
-/// Starts a server that responds with 200, stores each body, and counts resumed sessions. If
-/// `reads_slowly` is set, it pauses between some reads, so that the socket buffer fills.
+/// Starts a server that responds with 200. Returns its address, the request bodies that it has
+/// received, and its count of resumed TLS sessions.
+///
+/// If `reads_slowly` is set, the server pauses after about one read in seven, so that the socket
+/// buffer fills.
 fn tls_server(
     identity: &Identity,
     version: &'static rustls::SupportedProtocolVersion,
@@ -391,7 +401,8 @@ fn large_payload_arrives_whole_with_tls_1_2_and_1_3() {
     let authority = Authority::new(&folder, "ca");
     let identity = authority.issue("server", "IP:127.0.0.1", CURRENTLY_VALID);
     for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
-        let (address, received, _) = tls_server(&identity, version, true);
+        let reads_slowly = true;
+        let (address, received, _) = tls_server(&identity, version, reads_slowly);
         let node = Node::new();
         let target = Target::http_with(format!("https://{address}/"), LargeProtocol);
         let target = target.time_limit(fake::PATIENCE).ca_file(&authority.certificate);

@@ -30,7 +30,7 @@ fn influxdb_stores_the_recorded_values() {
         assert_eq!(servers::http_request(address, "POST", &create, "", b"").unwrap().0, 200);
         server
     };
-    let field = |field: &str, name: &str, peer: &str| -> Samples {
+    let query_field = |field: &str, name: &str, peer: &str| -> Samples {
         let of_peer = if peer.is_empty() { String::new() } else { format!(" WHERE peer='{peer}'") };
         let query = format!("SELECT {field} FROM {name}{of_peer}");
         let answer = query_json(address, "/query?db=a%26b&epoch=ms&q", &query);
@@ -42,14 +42,16 @@ fn influxdb_stores_the_recorded_values() {
     // The database name needs URL encoding.
     let target = Target::influx(format!("http://{address}"), "a&b");
     let _server = load.assert_delivered_across_restart(target, start, |name, peer| {
-        // A histogram is one measurement with several fields.
+        // A histogram is one measurement with several fields, so `x_count` is the field `count` of
+        // `x`. Any other metric has the single field `value`.
         let parts = ["count", "sum"].map(|part| (part, name.strip_suffix(&format!("_{part}"))));
         let part = parts.into_iter().find_map(|(part, name)| Some((part, name?)));
         let (part, name) = part.unwrap_or(("value", name));
-        field(part, name, peer)
+        query_field(part, name, peer)
     });
+    // Before each snapshot, the load records the values 1 ms, 2 ms and so on up to 100 ms.
     for (quantile, expected) in [("p50", 0.05), ("p90", 0.09), ("p99", 0.099), ("max", 0.1)] {
-        let found = field(quantile, "raft_commit_latency_seconds", "");
+        let found = query_field(quantile, "raft_commit_latency_seconds", "");
         assert_eq!(found.len() as u64, SNAPSHOTS);
         let is_near = |found: &(f64, u64)| (found.0 - expected).abs() <= 0.01 * expected;
         assert!(found.iter().all(is_near), "{quantile}: {found:?}");

@@ -44,9 +44,9 @@ fn query_json(address: SocketAddr, path: &str, query: &str) -> serde_json::Value
     serde_json::from_str(&get(address, &format!("{path}={}", servers::encoded(query)))).unwrap()
 }
 
-/// Evaluates a PromQL query at a time in milliseconds. Returns `None` if the result is empty.
-fn promql(address: SocketAddr, query: &str, at: u64) -> Option<f64> {
-    let path = format!("/api/v1/query?time={}&query", at as f64 / 1000.0);
+/// Evaluates a PromQL query at the Unix time `time_ms`. Returns `None` if the result is empty.
+fn promql(address: SocketAddr, query: &str, time_ms: u64) -> Option<f64> {
+    let path = format!("/api/v1/query?time={}&query", time_ms as f64 / 1000.0);
     let answer = query_json(address, &path, query);
     answer["data"]["result"][0]["value"][1].as_str()?.parse().ok()
 }

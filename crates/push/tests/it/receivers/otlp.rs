@@ -1,4 +1,7 @@
 //! Pushes OTLP to the `rotel` collector, which prints what it decodes.
+//!
+//! The data comes from a [`Load`]. Before snapshot `n`, it counts one commit, records the latencies
+//! 1 ms to 100 ms, and adds `n` to a short-lived series of `peers_total` for the peer `n % PEERS`.
 
 use super::Folder;
 use std::net::SocketAddr;
@@ -65,9 +68,10 @@ fn collector_receives_deltas_that_sum_to_the_totals() {
     drop(running);
     load.step(&pusher, 11..=11);
     wait_until("a failure", || pusher.status()[0].last_error.is_some());
-    // One request is queued. Later updates, including those of peers that expire, go into the next.
-    for at in 12..=20 {
-        load.record(at);
+    // One request is queued. Later updates, including those of peers that expire, go into the
+    // request after it.
+    for snapshot in 12..=20 {
+        load.record(snapshot);
         load.steps.work();
         load.steps.engine.refresh();
     }
@@ -93,11 +97,11 @@ fn collector_receives_deltas_that_sum_to_the_totals() {
     wait_for_sum(HISTOGRAM, "", "Count", (100 * SNAPSHOTS) as f64);
     wait_for_sum(HISTOGRAM, "", "Sum", load::sum(SNAPSHOTS));
     for peer in 0..PEERS {
-        let total = (1..=SNAPSHOTS).filter(|at| at % PEERS == peer).sum::<u64>();
+        let total = (1..=SNAPSHOTS).filter(|n| n % PEERS == peer).sum::<u64>();
         wait_for_sum("peers_total", &peer.to_string(), "Value", total as f64);
     }
     assert_median(&collector.points(HISTOGRAM, ""));
-    // A gauge has no deltas.
+    // A gauge is not sent as deltas, so its last point has the final value.
     let last = collector.points("raft_balance", "").last().and_then(|point| point.number("Value"));
     assert_eq!(last, Some(load::balance(SNAPSHOTS)));
 }
@@ -105,9 +109,12 @@ fn collector_receives_deltas_that_sum_to_the_totals() {
 /// Asserts that the median is in the bucket that contains or starts at 50 ms.
 fn assert_median(points: &[Point]) {
     let buckets = points.iter().flat_map(|point| &point.buckets);
-    let count: u64 = buckets.clone().map(|bucket| bucket.2).sum();
-    let below: u64 = buckets.clone().filter(|bucket| bucket.1 < 0.05).map(|bucket| bucket.2).sum();
-    let at_or_below: u64 = buckets.filter(|bucket| bucket.0 <= 0.0505).map(|bucket| bucket.2).sum();
+    let count: u64 = buckets.clone().map(|bucket| bucket.count).sum();
+    let below: u64 =
+        buckets.clone().filter(|bucket| bucket.high < 0.05).map(|bucket| bucket.count).sum();
+    // Allow 1% more than 50 ms, because a histogram stores values with limited precision.
+    let at_or_below: u64 =
+        buckets.filter(|bucket| bucket.low <= 0.0505).map(|bucket| bucket.count).sum();
     assert!(
         count > 0 && below <= count / 2 && count / 2 <= at_or_below,
         "{below}, {at_or_below} of {count}"
@@ -121,10 +128,18 @@ struct Collector {
     grpc: SocketAddr,
 }
 
-/// A printed point, with its fields and its buckets as lower bound, upper bound and count.
+/// A data point as the collector printed it.
 struct Point {
+    /// The key and value of each line of the form `key: value`.
     fields: Vec<(String, String)>,
-    buckets: Vec<(f64, f64, u64)>,
+    buckets: Vec<Bucket>,
+}
+
+/// A histogram bucket, with its bounds in seconds.
+struct Bucket {
+    low: f64,
+    high: f64,
+    count: u64,
 }
 
 impl Collector {
@@ -149,7 +164,8 @@ impl Collector {
         Real::start("sh", &["-c", &command], self.http, "")
     }
 
-    /// Returns the printed points of a series, in order.
+    /// Returns the printed points of the metric `name`, in order. Unless `peer` is empty, returns
+    /// only the points with that `peer` label.
     fn points(&self, name: &str, peer: &str) -> Vec<Point> {
         let text = std::fs::read_to_string(self.folder.path("out")).unwrap();
         let has_name = |metric: &&str| {
@@ -173,7 +189,11 @@ impl Point {
                 // The format is `(low, high], Count: n`. The last line may be incomplete.
                 buckets.extend(bucket.split_once(", Count: ").and_then(|(bounds, count)| {
                     let (low, high) = bounds.get(1..bounds.len() - 1)?.split_once(", ")?;
-                    Some((low.parse().ok()?, high.parse().ok()?, count.parse().ok()?))
+                    Some(Bucket {
+                        low: low.parse().ok()?,
+                        high: high.parse().ok()?,
+                        count: count.parse().ok()?,
+                    })
                 }));
             } else if let Some((key, value)) = line.trim_start_matches("     -> ").split_once(": ")
             {

@@ -31,10 +31,12 @@ fn assert_prometheus_stores_all(features: &[&str]) {
     let arguments = arguments.iter().map(String::as_str).chain(features.iter().copied());
     let arguments: Vec<&str> = arguments.collect();
     let start = || Real::start("prometheus", &arguments, address, "/-/ready");
-    // Without the feature, native histograms that are already queued are converted too.
+    // Without the feature, Prometheus rejects native histograms. The target then switches to
+    // classic histograms, and also converts the payloads that are already queued.
     let is_native = !features.is_empty();
     let histogram = "raft_commit_latency_seconds";
     let samples = |name: &str, peer: &str| -> Samples {
+        // A native histogram has no `_count` and `_sum` series, so read those from its samples.
         let part = name.strip_prefix(histogram).filter(|_| is_native);
         let query = match (part, peer) {
             (Some(_), _) => format!("{histogram}[1h]"),
@@ -66,19 +68,20 @@ fn assert_prometheus_stores_all(features: &[&str]) {
         samples,
     );
 
-    let last = load.steps.time(SNAPSHOTS);
+    let last_ms = load.steps.time(SNAPSHOTS);
     // The bounds of a native bucket differ by a factor of at most 1.1, and those of a classic
     // bucket by at most 2.5.
     let (series, factor) =
         if is_native { (histogram.to_owned(), 1.1) } else { (format!("{histogram}_bucket"), 2.5) };
+    // The load's values are spread evenly from 1 ms to 100 ms.
     for (quantile, expected) in [(0.5, 0.05), (0.99, 0.099)] {
         let found =
-            promql(address, &format!("histogram_quantile({quantile},{series})"), last).unwrap();
+            promql(address, &format!("histogram_quantile({quantile},{series})"), last_ms).unwrap();
         assert!((expected / factor..expected * factor).contains(&found), "{quantile}: {found}");
     }
     // Stopping the pusher ended all series.
     let count = if is_native { histogram.to_owned() } else { format!("{histogram}_count") };
     for name in ["raft_commits_total", "raft_balance", &count] {
-        assert_eq!(promql(address, name, last + 1_000), None, "{name}");
+        assert_eq!(promql(address, name, last_ms + 1_000), None, "{name}");
     }
 }

@@ -1,4 +1,7 @@
 //! Pushes to a Pushgateway, which keeps the latest push of each group.
+//!
+//! The data comes from a [`Load`]. Before snapshot `n`, it counts one commit, records the latencies
+//! 1 ms to 100 ms, and adds `n` to a short-lived series of `peers_total` for the peer `n % PEERS`.
 
 use super::Folder;
 use std::net::SocketAddr;
@@ -23,20 +26,20 @@ fn pushgateway_holds_the_latest_snapshot() {
     let load = Load::new();
     let target = Target::pushgateway(format!("http://{address}/"), "batch");
     let pusher = load.steps.push(eager(target.grouping("instance", INSTANCE)));
-    let step = |at: u64| {
-        load.step(&pusher, at..=at);
-        wait(|| check_gateway(address, at, at));
+    let step = |snapshot: u64| {
+        load.step(&pusher, snapshot..=snapshot);
+        wait(|| check_gateway(address, snapshot, snapshot));
     };
     let gateway = start();
-    for at in 1..=10 {
-        step(at);
+    for snapshot in 1..=10 {
+        step(snapshot);
     }
 
     drop(gateway);
     load.step(&pusher, 11..=11);
     wait_until("a refused connection", || pusher.status()[0].last_error.is_some());
-    for at in 12..=16 {
-        load.record(at);
+    for snapshot in 12..=16 {
+        load.record(snapshot);
         load.steps.work();
         load.steps.engine.refresh();
     }
@@ -44,8 +47,8 @@ fn pushgateway_holds_the_latest_snapshot() {
     assert!(pusher.status()[0].waiting <= 2, "{:?}", pusher.status());
     let _gateway = start();
     wait(|| check_gateway(address, 16, 11));
-    for at in 17..SNAPSHOTS {
-        step(at);
+    for snapshot in 17..SNAPSHOTS {
+        step(snapshot);
     }
     load.record(SNAPSHOTS);
     load.steps.work();
@@ -58,44 +61,45 @@ fn series_that_end_during_an_outage_reach_the_pushgateway() {
     let (load, address) = (Load::new(), free_address());
     let target = Target::pushgateway(format!("http://{address}"), "batch");
     let pusher = load.steps.push(eager(target));
-    for at in 1..PEERS {
-        load.record(at);
+    for snapshot in 1..PEERS {
+        load.record(snapshot);
         load.steps.work();
         load.steps.engine.refresh();
-        // Each series is in its own payload, which the next one supersedes.
+        // Wait, so that each peer's series gets its own payload, which the next payload supersedes.
         wait_until("a payload", || {
             let status = pusher.status().remove(0);
-            status.waiting as u64 + status.dropped >= at
+            status.waiting as u64 + status.dropped >= snapshot
         });
     }
     let gateway = FakeServer::always_ok(&address.to_string());
     assert!(pusher.stop().is_complete());
-    for at in 1..PEERS {
-        let line = format!("peers_total{{peer=\"{at}\"}}");
-        assert!(gateway.values(&line).contains(&at), "{at}: {:?}", gateway.requests());
+    for snapshot in 1..PEERS {
+        let line = format!("peers_total{{peer=\"{snapshot}\"}}");
+        assert!(gateway.values(&line).contains(&snapshot), "{snapshot}: {:?}", gateway.requests());
     }
 }
 
-/// Checks that the gateway holds snapshot `at`, plus the peers that expired since the previous
-/// delivery. `next` is the first snapshot after that delivery. The error describes a mismatch.
-fn check_gateway(address: SocketAddr, at: u64, next: u64) -> Result<(), String> {
+/// Checks that the gateway holds the snapshot with the number `snapshot`, plus the peers that
+/// expired since the previous delivery. `first_new` is the number of the first snapshot after that
+/// delivery. The error describes a mismatch.
+fn check_gateway(address: SocketAddr, snapshot: u64, first_new: u64) -> Result<(), String> {
     let page = get(address, "/metrics");
     let group = format!("{{instance=\"{INSTANCE}\",job=\"batch\"");
     let value = |name: &str, labels: &str| -> Option<f64> {
         let series = format!("{name}{group}{labels}}} ");
         page.lines().find_map(|line| line.strip_prefix(&series)?.parse().ok())
     };
-    let count = (100 * at) as f64;
+    let count = (100 * snapshot) as f64;
     for (name, expected) in [
         ("push_failure_time_seconds", 0.0),
-        ("raft_commits_total", at as f64),
-        ("raft_balance", load::balance(at)),
+        ("raft_commits_total", snapshot as f64),
+        ("raft_balance", load::balance(snapshot)),
         ("raft_commit_latency_seconds_count", count),
-        ("raft_commit_latency_seconds_sum", load::sum(at)),
+        ("raft_commit_latency_seconds_sum", load::sum(snapshot)),
     ] {
         let found = value(name, "");
         if !found.is_some_and(|found| load::is_near(found, expected)) {
-            return Err(format!("{name} of {at} is {found:?}"));
+            return Err(format!("{name} of {snapshot} is {found:?}"));
         }
     }
     // Values of exactly 50 ms may be counted as slightly larger.
@@ -108,11 +112,12 @@ fn check_gateway(address: SocketAddr, at: u64, next: u64) -> Result<(), String> 
     // The gateway must have only the recent peers, each with its final value.
     let peers = page.lines().filter(|line| line.starts_with("peers_total{")).count();
     let has_final_value =
-        |&at: &u64| value("peers_total", &format!(",peer=\"{}\"", at % PEERS)) == Some(at as f64);
-    let oldest = next.saturating_sub(LEAVING + 1).max(1);
-    let matching_peers = (oldest..=at).rev().take_while(has_final_value).count();
+        |&n: &u64| value("peers_total", &format!(",peer=\"{}\"", n % PEERS)) == Some(n as f64);
+    // A removed peer can remain in `LEAVING` further snapshots.
+    let oldest = first_new.saturating_sub(LEAVING + 1).max(1);
+    let matching_peers = (oldest..=snapshot).rev().take_while(has_final_value).count();
     if matching_peers == 0 || matching_peers != peers {
-        return Err(format!("{matching_peers} of {peers} peers match snapshot {at}: {page}"));
+        return Err(format!("{matching_peers} of {peers} peers match snapshot {snapshot}: {page}"));
     }
     Ok(())
 }

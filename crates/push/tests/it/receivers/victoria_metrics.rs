@@ -8,7 +8,8 @@ use test_support::push::load::{Load, SNAPSHOTS, Samples};
 use test_support::push::real::{Real, get};
 use test_support::servers;
 
-/// A query for the histogram's median, and its tolerance: bucket bounds differ by a factor of 2.5.
+/// A query for the histogram's median, and the factor by which the result may be off. Adjacent
+/// bucket bounds differ by up to that factor.
 const BUCKET_MEDIAN: (&str, f64) =
     ("histogram_quantile(0.5,raft_commit_latency_seconds_bucket)", 2.5);
 
@@ -35,7 +36,8 @@ fn victoria_metrics_stores_influx_v2_writes() {
         assert!(!format!("{target:?}").contains("hunter2"));
         target
     };
-    // Each field becomes a separate series.
+    // VictoriaMetrics stores each InfluxDB field as a series named `measurement_field`. The field
+    // of a counter or gauge is `value`.
     let field = |name: &str| match name.strip_prefix("raft_commit_latency_seconds") {
         Some(_) => name.to_owned(),
         None => format!("{name}_value"),
@@ -48,6 +50,8 @@ fn victoria_metrics_stores_influx_v2_writes() {
     );
 }
 
+/// Pushes a [`Load`] across a restart of VictoriaMetrics, and asserts that all of it is stored.
+///
 /// `stored_name` maps a metric name to its name in VictoriaMetrics. `median` is a query and the
 /// factor by which its result may be off.
 fn assert_victoria_metrics_stores_all(
@@ -67,6 +71,7 @@ fn assert_victoria_metrics_stores_all(
     });
     let (query, factor) = median;
     let found = promql(address, query, load.steps.time(SNAPSHOTS)).unwrap();
+    // The load's values are spread evenly from 1 ms to 100 ms, so the median is 50 ms.
     assert!((0.05 / factor..0.05 * factor).contains(&found), "{found}");
 }
 
