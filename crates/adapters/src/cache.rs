@@ -1,9 +1,9 @@
-//! A concurrent map in which an adapter finds the handle of a series by another library's key.
-//! Lookups take no lock.
+//! A concurrent map from another library's key, such as a list of attributes, to the handle of a
+//! series. Lookups take no lock.
 //!
-//! Every update looks up a handle, but only a new series changes the map. The map is therefore
-//! partitioned by the caller's hash, and each partition is an immutable map behind an atomic
-//! pointer, which a writer replaces with a copy.
+//! Every metric update reads the map, but the map changes only when a series is added or removed.
+//! It is therefore copy-on-write: a writer changes a copy, and then swaps an atomic pointer. To
+//! keep the copies small, the map is partitioned by the hash of the key.
 
 #![cfg_attr(
     not(all(feature = "metrics", feature = "opentelemetry", feature = "tracing")),
@@ -18,10 +18,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tachometer_support::sync::Mutex;
 
-/// The number of partitions. Adding a series copies one of them.
+/// The number of partitions. Each change to the map copies one partition.
 const PARTITIONS: usize = 64;
 
-/// The hasher for callers without a hash of their own. A fixed seed is safe because the number of
+/// The hasher for keys without a precomputed hash. A fixed seed is safe because the number of
 /// entries is bounded, which limits the cost of deliberate collisions.
 pub(crate) const HASHER: foldhash::quality::FixedState =
     foldhash::quality::FixedState::with_seed(0x7461_6368_6F6D_6574);
@@ -30,8 +30,8 @@ pub(crate) const HASHER: foldhash::quality::FixedState =
 pub(crate) struct Cache<K, V> {
     partitions: Box<[ArcSwap<Partition<K, V>>]>,
     write_lock: Mutex<()>,
-    /// The number of entries. Relaxed everywhere: it is written under the lock and publishes
-    /// nothing.
+    /// The number of entries. All accesses are relaxed, because the number is written only under
+    /// `write_lock`, and no reader uses it to synchronize access to other data.
     len: AtomicUsize,
 }
 
@@ -95,8 +95,9 @@ impl<K: Clone, V: Clone> Cache<K, V> {
 
     /// Like [`Cache::with`], but creates the value if it is missing.
     ///
-    /// `create` returns the value, with a key if it should be cached, or `None` if the value cannot
-    /// be created. It is called under a lock, so that no series is created twice.
+    /// `create` returns the new value and an optional key, or `None` if it fails. The value is
+    /// cached only if there is a key. `create` runs under a lock, so that no series is created
+    /// twice.
     #[inline]
     pub(crate) fn with_or_insert<R>(
         &self,
@@ -145,8 +146,8 @@ impl<K: Clone, V: Clone> Cache<K, V> {
         self.update(hash, |entries| entries.retain(|(other, _)| other != key));
     }
 
-    /// Replaces a partition with a copy in which the entries of `hash` are changed. The caller
-    /// holds the lock.
+    /// Copies the partition of `hash`, applies `change` to the entries with that hash, and swaps in
+    /// the copy. The caller must hold `write_lock`.
     fn update(&self, hash: u64, change: impl FnOnce(&mut Vec<(K, V)>)) {
         let partition = self.partition(hash);
         let mut changed = Partition::clone(&partition.load());

@@ -43,10 +43,10 @@
 //!
 //! Label names are sanitized in the same way. In addition, leading underscores are collapsed into
 //! one, and a histogram's `le` label becomes `exported_le`. If two label names collide, the later
-//! one wins. Names and values are truncated to the [limits](tachometer_engine::limits). A label
-//! with an empty value is equivalent to no label. A metric's own label takes precedence over a
-//! label of the registry's [scope](Registry::scope). If their values differ, the series is not part
-//! of that scope.
+//! label wins. Names and values are truncated to the [limits](tachometer_engine::limits). A label
+//! with an empty value is equivalent to no label. A metric's own label overrides a label of the
+//! same name in the registry's [scope](Registry::scope). If the two values differ, the series is
+//! not part of that scope.
 //!
 //! Describe a metric before its first use. Later descriptions are ignored.
 //!
@@ -56,8 +56,8 @@
 //! requested, by reason:
 //!
 //! - `conflict`: an update to a metric whose name is already used by another type, such as a gauge
-//!   with the name of a counter. A second copy of a `process_*` counter or gauge is ignored without
-//!   being counted.
+//!   with the name of a counter. A standard `process_*` counter or gauge that the registry already
+//!   exports from another source is ignored without being counted.
 //! - `value`: a value that a histogram cannot hold because it is negative, infinite, NaN or too
 //!   large.
 //! - `limit`: a request for a series beyond the metric's [limit](Recorder::limit). The series
@@ -65,7 +65,7 @@
 //!
 //! # Cost
 //!
-//! On a stored handle, a counter's `increment` costs a virtual call and
+//! If the application keeps a counter's handle, `increment` costs a virtual call and
 //! [`Counter::add`](tachometer_engine::Counter::add). A macro call also looks up the handle in a
 //! thread-local table, without locking or allocating, and increments and decrements the handle's
 //! reference count. The lookup uses the key's address if the key is a `static`, and its contents
@@ -84,7 +84,7 @@ pub use compat::{Matcher, PrometheusCompat};
 
 use super::cache::Cache;
 use super::names::{Labels, Names, NativeMetric};
-use handle::{Handle, Refused};
+use handle::{Handle, RefusedHandle};
 use key::{AnyKey, Key};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -103,37 +103,38 @@ use tachometer_support::sync::Mutex;
 pub struct Recorder {
     /// Distinguishes this recorder's entries in the thread-local tables, which all recorders share.
     id: u64,
-    series: Arc<Series>,
+    series: Arc<SeriesStore>,
 }
 
 /// The series of a recorder.
 #[derive(Debug)]
-struct Series {
+struct SeriesStore {
     names: Arc<Names>,
-    /// The idle timeout, if series expire.
-    idle: OnceLock<Duration>,
+    /// Unset if series do not expire.
+    idle_timeout: OnceLock<Duration>,
     counters: HandleStore<Counter>,
     gauges: HandleStore<Gauge>,
     histograms: HandleStore<Histogram>,
     /// The histograms for which `compat` configures buckets.
     float_histograms: HandleStore<FloatHistogram>,
-    /// If set, these summaries and `float_histograms` replace `histograms`.
+    /// Set by [`Recorder::prometheus_compat`]. `histogram!` then records into these summaries or
+    /// into `float_histograms`, and `histograms` is unused.
     compat: OnceLock<CompatSummaries>,
 }
 
 /// The handles of one type of metric.
 #[derive(Debug)]
 struct HandleStore<M> {
-    /// Each series by the key that created it.
+    /// Maps the key that created each series to the series' handle. Lookups take no lock.
     cache: Cache<AnyKey, Arc<Handle<M>>>,
-    /// Each series by its name and sanitized labels, so that equivalent keys share a handle. Locked
-    /// while a series is created.
+    /// Maps the name and sanitized labels of each series to its handle, so that equivalent keys
+    /// share a handle. Locked while a series is created.
     by_series: Mutex<HashMap<(String, Labels), StoredHandle<M>>>,
 }
 
 #[derive(Debug)]
 struct StoredHandle<M> {
-    /// `None` only during a sweep.
+    /// `None` only while `HandleStore::sweep` has moved the handle out.
     handle: Option<Arc<Handle<M>>>,
     /// Whether the handle is also in `HandleStore::cache`.
     is_cached: bool,
@@ -146,9 +147,9 @@ impl Recorder {
     /// Returns an error if the recorder's own metrics cannot be registered.
     pub fn new(registry: &Registry) -> Result<Recorder, Error> {
         static IDS: AtomicU64 = AtomicU64::new(0);
-        let series = Series {
+        let series = SeriesStore {
             names: Arc::new(Names::new(registry, "metrics")?),
-            idle: OnceLock::new(),
+            idle_timeout: OnceLock::new(),
             counters: HandleStore::new(),
             gauges: HandleStore::new(),
             histograms: HandleStore::new(),
@@ -174,13 +175,13 @@ impl Recorder {
     /// has been called before.
     pub fn prometheus_compat(self, settings: PrometheusCompat) -> Result<Self, Error> {
         settings.check()?;
-        let Series { names, counters, gauges, histograms, compat, .. } = &*self.series;
+        let SeriesStore { names, counters, gauges, histograms, compat, .. } = &*self.series;
         let is_used = counters.cache.len() + gauges.cache.len() + histograms.cache.len() > 0;
         if is_used || compat.set(CompatSummaries::new(settings)).is_err() {
             let reason = "set it once, before the first metric is recorded".to_owned();
             return Err(Error::InvalidSetting { setting: "prometheus_compat", reason });
         }
-        names.use_exporter_names();
+        names.enable_exporter_names();
         Ok(self)
     }
 
@@ -219,7 +220,7 @@ impl Recorder {
     /// ```
     pub fn idle_timeout(self, idle: Duration) -> Self {
         let registry = self.series.names.registry.upgrade();
-        if let Some(registry) = registry.filter(|_| self.series.idle.set(idle).is_ok()) {
+        if let Some(registry) = registry.filter(|_| self.series.idle_timeout.set(idle).is_ok()) {
             let sweeper: Arc<dyn Sweep> = self.series.clone();
             add_sweeper(&registry, Arc::downgrade(&sweeper));
         }
@@ -252,9 +253,10 @@ impl Recorder {
         Ok(())
     }
 
-    /// Returns the handle of `key`. Returns `None` if the name is registered with another type, or
-    /// if `M` is `Histogram` and the recorder is in `prometheus_compat` mode, which does not use
-    /// that type.
+    /// Returns the handle of `key`, and creates the series if it is new.
+    ///
+    /// Returns `None` if the name is registered with another type. In `prometheus_compat` mode,
+    /// also returns `None` if `M` is `Histogram`, because that mode does not use that type.
     #[inline(always)]
     fn handle<M: ThreadCached<K>, K: Key>(
         &self,
@@ -264,7 +266,7 @@ impl Recorder {
         table::find(self.id, key).or_else(|| self.find_or_create(store, key))
     }
 
-    /// Like `handle`, for a key that is not in the thread's table.
+    /// Like `handle`, for a key that is not in the thread-local table.
     #[cold]
     #[inline(never)]
     fn find_or_create<M: ThreadCached<K>, K: Key>(
@@ -289,15 +291,16 @@ impl Recorder {
     /// Returns a handle that counts the updates of a metric that cannot be registered. Returns
     /// `None` for a duplicate process metric, whose updates are ignored without being counted.
     #[cold]
-    fn refused(&self, kind: Kind, name: &str) -> Option<Arc<Refused>> {
+    fn refused_handle(&self, kind: Kind, name: &str) -> Option<Arc<RefusedHandle>> {
         let names = &self.series.names;
         let is_ignored = kind != Kind::Histogram && names.is_duplicate_process_metric(name);
-        (!is_ignored).then(|| Arc::new(Refused(names.refused.conflict.clone())))
+        (!is_ignored).then(|| Arc::new(RefusedHandle(names.refused.conflict.clone())))
     }
 }
 
-impl Series {
-    /// Finds or creates the handle of `key`. Also returns whether it is the overflow series.
+impl SeriesStore {
+    /// Finds or creates the handle of `key`. The `bool` is `true` if the metric is at its series
+    /// limit, so that the handle belongs to the shared series `overflow="true"`.
     fn find_or_register<M: NativeMetric>(
         &self,
         store: &HandleStore<M>,
@@ -308,28 +311,29 @@ impl Series {
             _ => None,
         };
         let mut by_series = store.by_series.lock();
+        // Another thread may have created the series while this thread waited for the lock.
         if let Some(handle) = store.cache.with(key.hash(), |other| key.matches(other), Arc::clone) {
             return Some((handle, false));
         }
-        let canonical = (key.name().to_owned(), self.names.labels(M::KIND, key.labels()));
+        let name_and_labels = (key.name().to_owned(), self.names.labels(M::KIND, key.labels()));
         if let Some(StoredHandle { handle: Some(handle), is_cached }) =
-            by_series.get_mut(&canonical)
+            by_series.get_mut(&name_and_labels)
         {
             if !std::mem::replace(is_cached, true) {
                 store.cache.insert(handle.key.hash(), handle.key.clone(), handle.clone());
             }
             return Some((handle.clone(), false));
         }
-        let resolved = self.names.slot(M::KIND, key.name(), key.labels(), bounds)?;
-        let overflow = resolved.overflow;
+        let resolved = self.names.find_or_register_slot(M::KIND, key.name(), key.labels(), bounds)?;
+        let is_overflow = resolved.is_overflow;
         let key = key.retained().into_any();
         let handle = Arc::new(Handle::new(key.clone(), resolved, self.names.clone()));
-        if !overflow {
+        if !is_overflow {
             store.cache.insert(key.hash(), key, handle.clone());
             by_series
-                .insert(canonical, StoredHandle { handle: Some(handle.clone()), is_cached: true });
+                .insert(name_and_labels, StoredHandle { handle: Some(handle.clone()), is_cached: true });
         }
-        Some((handle, overflow))
+        Some((handle, is_overflow))
     }
 }
 
@@ -338,8 +342,11 @@ impl<M: NativeMetric> HandleStore<M> {
         HandleStore { cache: Cache::new(), by_series: Mutex::default() }
     }
 
-    /// Advances the expiry of every series. The handle of an expired series is first removed from
-    /// `cache`. A later sweep drops it if nothing else owns it.
+    /// Expires the series that have not been updated for the duration `idle`. Called for each
+    /// snapshot, which `generation` describes.
+    ///
+    /// The handle of an expired series is first removed from `cache`. A later sweep drops the
+    /// handle if it has no other owner.
     fn sweep(&self, idle: Duration, generation: &Generation<'_>) {
         // The thread that holds the lock may be waiting for the current snapshot, so skip this
         // sweep instead of blocking.
@@ -353,7 +360,8 @@ impl<M: NativeMetric> HandleStore<M> {
                 stored.handle = Some(handle);
             } else {
                 // The handle is no longer in the shared cache, so no thread can add it to its
-                // thread-local table again.
+                // thread-local table again. Drop it unless it has another owner, or an update has
+                // restored its series in the meantime.
                 stored.handle = match Arc::try_unwrap(handle) {
                     Ok(last) => (!last.is_expired()).then(|| Arc::new(last)),
                     Err(handle) => Some(handle),
@@ -364,9 +372,9 @@ impl<M: NativeMetric> HandleStore<M> {
     }
 }
 
-impl Sweep for Series {
+impl Sweep for SeriesStore {
     fn sweep(&self, generation: &Generation<'_>) {
-        let Some(&idle) = self.idle.get() else { return };
+        let Some(&idle) = self.idle_timeout.get() else { return };
         self.counters.sweep(idle, generation);
         self.histograms.sweep(idle, generation);
         self.float_histograms.sweep(idle, generation);

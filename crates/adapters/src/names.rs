@@ -1,6 +1,6 @@
 //! Translates the names, labels and values of other libraries into those of the engine. The rules
-//! are in the documentation of `crate::metrics`. In addition, a histogram without a unit whose name
-//! ends in `_count`, `_sum` or `_bucket` gets the suffix `_values`.
+//! are in the documentation of `crate::metrics`. There is one more rule: if a histogram has no unit
+//! and its name ends in `_count`, `_sum` or `_bucket`, the name gets the suffix `_values`.
 
 #![cfg_attr(
     not(all(feature = "metrics", feature = "opentelemetry", feature = "tracing")),
@@ -37,11 +37,13 @@ use tachometer_support::sync::Mutex;
 pub(crate) trait NativeMetric: Sized + 'static {
     const KIND: Kind;
 
-    /// The handle of a series of this kind.
+    /// Converts a series' slot, which is its storage in the engine, to a typed handle.
     fn from_slot(held: HeldSlot) -> Option<Self>;
 }
 
-macro_rules! native {
+/// Implements `NativeMetric` for each `$metric`. `$convert` is the method of `HeldSlot` that
+/// returns a handle of that type.
+macro_rules! impl_native_metric {
     ($($metric:ident $convert:ident,)*) => { $(
         impl NativeMetric for $metric {
             const KIND: Kind = Kind::$metric;
@@ -52,7 +54,7 @@ macro_rules! native {
         }
     )* };
 }
-native! {
+impl_native_metric! {
     Counter into_handle, UpDownCounter into_handle, Gauge into_handle, Histogram into_handle,
     FloatCounter into_float_counter, FloatHistogram into_float_histogram,
 }
@@ -80,7 +82,7 @@ pub(crate) struct Names {
     limit: AtomicUsize,
     /// Whether names are sanitized by [`exporter_name`]. If so, two names that are equal after
     /// sanitizing refer to one metric.
-    like_exporter: AtomicBool,
+    uses_exporter_names: AtomicBool,
     /// Whether names are case-insensitive, as in OpenTelemetry.
     ignores_case: bool,
     pub(crate) refused: Refused,
@@ -92,22 +94,24 @@ pub(crate) struct Names {
 /// The value of `Names::limit` until a limit is set.
 const UNSET_LIMIT: usize = usize::MAX;
 
-/// The descriptions, metrics and series that an adapter knows.
+/// The descriptions, metrics and series of an adapter. Metric names in the keys of the maps have
+/// been normalized by [`Names::key`].
 #[derive(Debug, Default)]
 struct Table {
-    /// The bounds that were requested for histograms, in recorded units.
+    /// The bucket bounds that were requested for each histogram, in the unit of the recorded
+    /// integers, such as nanoseconds.
     bounds: HashMap<String, Vec<f64>>,
-    /// The help text and the measure of each described metric.
+    /// The help text of each described metric, and how its values are converted to integers.
     described: HashMap<(Kind, String), (String, Option<Measure>)>,
-    /// The metrics in use, by the key that `Names::key` returns.
+    /// The metrics in use.
     names: HashMap<String, MetricInfo>,
     /// The exported names that are in use.
     exported_names: HashSet<String>,
-    /// The series that count towards the limit, by the keys of `names`.
+    /// The label sets of each metric that count towards the metric's series limit.
     series: HashMap<String, HashSet<Labels>>,
 }
 
-/// Labels as [`Names::labels`] returns them.
+/// Sanitized label names and values, sorted by name. See [`Names::labels`].
 pub(crate) type Labels = Vec<(String, String)>;
 
 /// How many cache entries a series may take on average. One series can have several entries, which
@@ -130,9 +134,9 @@ struct MetricInfo {
 pub(crate) struct ResolvedSeries<M> {
     pub(crate) metric: M,
     pub(crate) measure: Measure,
-    /// Whether this is the overflow series, which must not be cached because it represents many
-    /// label sets.
-    pub(crate) overflow: bool,
+    /// Whether this is the series `overflow="true"`, which all label sets beyond the metric's limit
+    /// share. It must not be cached, because it does not belong to one label set.
+    pub(crate) is_overflow: bool,
     /// Whether this lookup created the series.
     is_new: bool,
 }
@@ -150,7 +154,7 @@ impl Names {
             registry: registry.downgrade(),
             scope: registry.constant_labels().to_vec(),
             limit: AtomicUsize::new(UNSET_LIMIT),
-            like_exporter: AtomicBool::new(false),
+            uses_exporter_names: AtomicBool::new(false),
             ignores_case: facade == "opentelemetry",
             refused: Refused {
                 conflict: refused("conflict")?,
@@ -162,7 +166,7 @@ impl Names {
     }
 
     pub(crate) fn set_limit(&self, series: usize) {
-        // Relaxed, here and where it is read: the number publishes nothing else.
+        // All accesses are relaxed, because the limit synchronizes no other data.
         self.limit.store(series.min(UNSET_LIMIT - 1), Ordering::Relaxed);
     }
 
@@ -175,32 +179,35 @@ impl Names {
     }
 
     /// Gives metrics the names that `metrics-exporter-prometheus` gives them.
-    pub(crate) fn use_exporter_names(&self) {
-        // Relaxed, here and in `is_like_exporter`: the flag publishes nothing else.
-        self.like_exporter.store(true, Ordering::Relaxed);
+    pub(crate) fn enable_exporter_names(&self) {
+        // All accesses are relaxed, because the flag synchronizes no other data.
+        self.uses_exporter_names.store(true, Ordering::Relaxed);
     }
 
-    fn is_like_exporter(&self) -> bool {
-        self.like_exporter.load(Ordering::Relaxed)
+    fn uses_exporter_names(&self) -> bool {
+        self.uses_exporter_names.load(Ordering::Relaxed)
     }
 
     /// Whether `resolved` may be added to a per-metric cache that already has `entries` entries.
     pub(crate) fn may_cache<M>(&self, resolved: &ResolvedSeries<M>, entries: usize) -> bool {
-        !resolved.overflow
+        !resolved.is_overflow
             && (resolved.is_new || entries < self.limit().saturating_mul(CACHE_ENTRIES_PER_SERIES))
     }
 
-    /// Returns the key of `name` in the maps of `Table`.
+    /// Normalizes `name`, so that all names that refer to one metric give the same result. The
+    /// result is the metric's key in the maps of `Table`.
     pub(crate) fn key(&self, name: &str) -> String {
         match name {
             _ if self.ignores_case => name.to_ascii_lowercase(),
-            _ if self.is_like_exporter() => exporter_name(name),
+            _ if self.uses_exporter_names() => exporter_name(name),
             _ => name.to_owned(),
         }
     }
 
-    /// Returns the labels that identify a series in this scope. A metric's label takes precedence
-    /// over the scope's label of the same name.
+    /// Returns the sanitized labels that identify a series in this scope.
+    ///
+    /// A label is left out if the scope has the same name and value. A label with a different value
+    /// is kept, and overrides the scope's label.
     pub(crate) fn labels<'a>(
         &self,
         kind: Kind,
@@ -211,8 +218,8 @@ impl Names {
         labels
     }
 
-    /// Whether `name` is a standard metric of the process that something other than this adapter
-    /// exports already.
+    /// Whether `name` is a standard `process_*` metric that is already registered, but not by this
+    /// adapter.
     pub(crate) fn is_duplicate_process_metric(&self, name: &str) -> bool {
         let exported = clean_name(name, true);
         is_process_metric(&exported)
@@ -226,14 +233,14 @@ impl Names {
         self.table.lock().described.insert((kind, self.key(name)), (help, measure));
     }
 
-    /// Stores the bounds of a histogram, to be applied when it is first used. They are in the
-    /// caller's unit, which `measure` describes.
+    /// Stores the bucket bounds of a histogram, to be applied when the histogram is first used.
+    /// `bounds` are in the caller's unit, which `measure` describes.
     pub(crate) fn set_bounds(&self, name: &str, bounds: &[f64], measure: Measure) {
         let scaled = bounds.iter().map(|bound| bound * measure.scale).collect();
         self.table.lock().bounds.insert(self.key(name), scaled);
     }
 
-    /// The description of a metric, or else its name.
+    /// Returns the help text of a metric, or the metric's name if it has no help text.
     pub(crate) fn help(&self, kind: Kind, name: &str) -> String {
         let described = self.table.lock().described.get(&(kind, self.key(name))).cloned();
         let help = described.map(|(help, _)| help).filter(|help| !help.is_empty());
@@ -252,14 +259,14 @@ impl Names {
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
     ) -> Option<ResolvedSeries<M>> {
-        let ResolvedSeries { metric: slot_handle, measure, overflow, is_new } =
-            self.slot(M::KIND, name, labels, None)?;
-        Some(ResolvedSeries { metric: M::from_slot(slot_handle)?, measure, overflow, is_new })
+        let ResolvedSeries { metric: slot_handle, measure, is_overflow, is_new } =
+            self.find_or_register_slot(M::KIND, name, labels, None)?;
+        Some(ResolvedSeries { metric: M::from_slot(slot_handle)?, measure, is_overflow, is_new })
     }
 
-    /// Like `series`, but returns the slot without a handle. `bounds` is set only for a float
-    /// histogram.
-    pub(crate) fn slot<'a>(
+    /// Like `series`, but returns the series' slot (its storage in the engine) instead of a typed
+    /// handle. `bounds` is set only for a float histogram.
+    pub(crate) fn find_or_register_slot<'a>(
         &self,
         kind: Kind,
         name: &str,
@@ -268,15 +275,15 @@ impl Names {
     ) -> Option<ResolvedSeries<HeldSlot>> {
         let registry = self.registry.upgrade()?;
         let key = self.key(name);
-        let name = if self.is_like_exporter() { &key } else { name };
+        let name = if self.uses_exporter_names() { &key } else { name };
         let mut table = self.table.lock();
         let info = table.find_or_derive(kind, name, &key)?;
         let labels = self.labels(kind, labels);
         let series = table.series.get(&key);
         let is_known = series.is_some_and(|series| series.contains(&labels));
-        let overflow = !is_known && series.map_or(0, HashSet::len) >= self.limit();
+        let is_overflow = !is_known && series.map_or(0, HashSet::len) >= self.limit();
         let unit = if kind == Kind::Histogram { info.measure.unit } else { Unit::None };
-        let labels = if overflow { overflow_labels() } else { labels };
+        let labels = if is_overflow { overflow_labels() } else { labels };
         let scope = overridden_scope(&registry, &labels);
         let buckets = bounds.map_or(info.buckets, Buckets::computed);
         let builder = scope.metric(&info.exported, &info.help).unit(unit).buckets(buckets);
@@ -284,12 +291,12 @@ impl Names {
             labels.iter().fold(builder, |builder, (key, value)| builder.label(key, value));
         let metric = register_slot(builder, kind).ok()?;
         let measure = info.measure;
-        // A metric keeps its name even if it only has the overflow series.
+        // Reserve the metric's name even if the overflow series is its only series.
         table.exported_names.insert(info.exported.clone());
         table.names.entry(key.clone()).or_insert(info);
-        self.refused.limit.add(overflow.into());
-        let is_new = !overflow && table.series.entry(key).or_default().insert(labels);
-        Some(ResolvedSeries { metric, measure, overflow, is_new })
+        self.refused.limit.add(is_overflow.into());
+        let is_new = !is_overflow && table.series.entry(key).or_default().insert(labels);
+        Some(ResolvedSeries { metric, measure, is_overflow, is_new })
     }
 
     /// Returns the definition of a metric whose values the adapter publishes itself instead of
@@ -305,8 +312,8 @@ impl Names {
         Some(Definition { name, help, kind, unit, precision, buckets })
     }
 
-    /// Unregisters a series that has no other owner. Returns `false` without waiting if the series
-    /// has another owner or the table is locked.
+    /// Unregisters the series of `held`, if no other handle uses that series. Returns `false`
+    /// without waiting if another handle uses it or the table is locked.
     pub(crate) fn try_unregister<'a>(
         &self,
         name: &str,
@@ -344,6 +351,8 @@ impl Table {
         }
     }
 
+    /// Chooses the exported name, help text, unit and buckets of a new metric. The arguments are
+    /// those of `find_or_derive`.
     fn derive_info(&self, kind: Kind, raw: &str, key: &str) -> MetricInfo {
         // All kinds of histogram are described as `Kind::Histogram`.
         let described_kind = if is_histogram(kind) { Kind::Histogram } else { kind };
@@ -362,12 +371,13 @@ impl Table {
             }
         }
         // Leave space for an underscore and the eight digits of the hash.
-        let short = truncate(stem, MAX_NAME_BYTES - suffix.len() - 9);
-        let mut exported = format!("{short}{suffix}");
-        if short.len() < stem.len() || self.exported_names.contains(&exported) {
-            // Another metric may already be exported under the name with the hash.
+        let short_stem = truncate(stem, MAX_NAME_BYTES - suffix.len() - 9);
+        let mut exported = format!("{short_stem}{suffix}");
+        if short_stem.len() < stem.len() || self.exported_names.contains(&exported) {
+            // The name was truncated or is taken, so add a hash of the original name. The hashed
+            // name may be taken too, so increment the hash until the name is free.
             let hashes = (0..).map(|attempt| fingerprint(raw).wrapping_add(attempt));
-            let mut names = hashes.map(|hash| format!("{short}_{hash:08x}{suffix}"));
+            let mut names = hashes.map(|hash| format!("{short_stem}_{hash:08x}{suffix}"));
             exported = names.find(|name| !self.exported_names.contains(name)).expect("a free name");
         }
         let help = if help.is_empty() { raw.to_owned() } else { help };
@@ -378,21 +388,24 @@ impl Table {
     }
 }
 
-/// The labels of the series that takes the updates of all series beyond a metric's limit.
+/// The labels of the overflow series, which receives the updates for all label sets beyond a
+/// metric's limit.
 pub(crate) fn overflow_labels() -> Labels {
     vec![("overflow".to_owned(), "true".to_owned())]
 }
 
-/// Converts `bounds` from recorded units to buckets in the exported unit. Negative bounds are left
-/// out, because no value can be below them.
+/// Converts `bounds` from the recorded unit, such as nanoseconds, to buckets in the exported unit,
+/// such as seconds. Negative bounds are left out, because no value can be below them. `+Inf` is
+/// left out, because every histogram gets that bucket anyway.
 fn buckets_of(name: &str, bounds: &[f64], unit: Unit) -> Buckets {
     let is_kept = |bound: &&f64| !(**bound < 0.0 || **bound == f64::INFINITY);
-    let exported = |bound: &f64| {
-        // Removes the rounding error of scaling, which would show in the `le` label.
+    let to_exported_unit = |bound: &f64| {
+        // Round to 15 significant digits. This removes the rounding error of scaling, which would
+        // show in the `le` label.
         let rounded = format!("{:.14e}", bound / unit.divisor() as f64);
         rounded.parse().unwrap_or(f64::NAN)
     };
-    let bounds: Vec<f64> = bounds.iter().filter(is_kept).map(exported).collect();
+    let bounds: Vec<f64> = bounds.iter().filter(is_kept).map(to_exported_unit).collect();
     let buckets = Buckets::computed(&bounds);
     check_buckets(buckets, name).map(|()| buckets).unwrap_or_else(|error| {
         log_message(Level::Warn, format_args!("{error}; using the default bounds"));
@@ -416,6 +429,7 @@ mod tests {
         let hashed = format!("a_b_{:08x}", fingerprint("a.b"));
         assert_eq!(register(&hashed), hashed);
         assert_ne!(register("a.b"), hashed);
+        // These two names are equal after truncation, but must be exported under different names.
         assert_eq!(register(&"x".repeat(1_000)).len(), MAX_NAME_BYTES);
         register(&"x".repeat(1_001));
     }

@@ -30,9 +30,9 @@
 //! | Any other observable instrument | [`Gauge`] |
 //!
 //! A histogram is exported with the bounds of `with_boundaries`, converted to its exported unit.
-//! Negative bounds are left out, and invalid ones are replaced by the default with a warning. The
-//! callbacks of observable instruments run before each snapshot, and the snapshot contains only the
-//! series that they observed.
+//! Negative bounds are left out. If the remaining bounds are invalid, the default bounds are used
+//! and a warning is logged. The callbacks of observable instruments run before each snapshot, and
+//! the snapshot contains only the series that the callbacks observed.
 //!
 //! # Names and labels
 //!
@@ -52,19 +52,20 @@
 //! the instrument once and reuse it.
 //!
 //! Building an observable instrument again adds its callbacks. If several callbacks observe the
-//! same attributes, the newest wins. When an instrument has more than 64 callbacks, those whose
-//! observations have all been superseded are dropped, and a warning is logged. When it has more
-//! than 16,384, the oldest callback that has not run yet is dropped and counted as refused.
+//! same attributes, the newest callback wins. When an instrument has more than 64 callbacks, a
+//! callback is dropped if newer callbacks have overwritten all of its observations, and a warning
+//! is logged. When an instrument has more than 16,384 callbacks, the oldest callback that has not
+//! run yet is dropped and counted as refused.
 //!
 //! # Cost
 //!
 //! The stable API passes the attributes with every update. Without attributes, an update costs a
-//! virtual call and a lookup in addition to the native update. With attributes, it also hashes all
-//! of them, without locking or allocating. The same attributes in a different order are cached
-//! separately but refer to the same series.
+//! virtual call and a lookup in addition to the update of tachometer's own metric. With attributes,
+//! the lookup also hashes every attribute, without locking or allocating. The same attributes in a
+//! different order are cached separately but refer to the same series.
 //!
 //! Bound instruments (`counter.bind(&attributes)`) cost only a virtual call in addition to the
-//! native update. They are experimental in OpenTelemetry and require this crate's
+//! update itself. They are experimental in OpenTelemetry and require this crate's
 //! `opentelemetry-bound` feature. **Do not enable only OpenTelemetry's own feature**
 //! (`opentelemetry/experimental_metrics_bound_instruments`): the API then returns handles that
 //! record nothing.
@@ -147,14 +148,15 @@ impl<M, T, F: Fn(&ResolvedSeries<M>, T, &Refused) + Copy + Send + Sync + 'static
     }
 }
 
-/// Adds floats. It refuses values that are not finite, and also negative values for a counter.
+/// A `Record` implementation that adds floats. It refuses values that are not finite. A counter
+/// also refuses negative values.
 #[derive(Clone, Copy)]
-struct Sum;
+struct AddFloat;
 
-/// Implements `Record` for `Sum` on `$metric`. `$minimum` is the smallest value that is accepted.
-macro_rules! sum {
+/// Implements `Record` for `AddFloat` on `$metric`. `$minimum` is the smallest accepted value.
+macro_rules! impl_add_float {
     ($metric:ident, $minimum:expr) => {
-        impl Record<$metric, f64> for Sum {
+        impl Record<$metric, f64> for AddFloat {
             #[inline(always)]
             fn accepts(self, value: f64) -> bool {
                 ($minimum..=f64::MAX).contains(&value)
@@ -171,8 +173,8 @@ macro_rules! sum {
         }
     };
 }
-sum!(FloatCounter, 0.0);
-sum!(Gauge, f64::MIN);
+impl_add_float!(FloatCounter, 0.0);
+impl_add_float!(Gauge, f64::MIN);
 
 fn add(resolved: &ResolvedSeries<Counter>, value: u64, _: &Refused) {
     resolved.metric.add(value);
@@ -220,7 +222,7 @@ struct Instrument<M, F> {
 impl<M: NativeMetric, F> Instrument<M, F> {
     /// Applies `read` to the series of `attributes`, which is created if it is new. Returns `None`
     /// if the name is registered with another type.
-    fn find<R>(
+    fn with_series<R>(
         &self,
         attributes: &[KeyValue],
         read: impl Fn(&ResolvedSeries<M>) -> R,
@@ -231,7 +233,7 @@ impl<M: NativeMetric, F> Instrument<M, F> {
             let labels = keys.zip(values.iter().map(|value| &**value));
             let mut resolved = self.names.series::<M>(&self.name, labels)?;
             // Instruments with the same name may have different units, such as seconds and
-            // milliseconds.
+            // milliseconds. If both convert to the same recorded unit, use this instrument's scale.
             if let Some(measure) = self.measure
                 && measure.unit == resolved.measure.unit
             {
@@ -257,7 +259,7 @@ where
         let record = |resolved: &ResolvedSeries<M>| self.record.record(resolved, value, refused);
         if !self.record.accepts(value) {
             refused.value.inc();
-        } else if self.find(attributes, record).is_none() {
+        } else if self.with_series(attributes, record).is_none() {
             refused.conflict.inc();
         }
     }
@@ -265,14 +267,14 @@ where
     #[cfg(feature = "opentelemetry-bound")]
     fn bind(&self, attributes: &[KeyValue]) -> Box<dyn api::BoundSyncInstrument<T> + Send + Sync> {
         let (names, record) = (self.names.clone(), self.record);
-        match self.find(attributes, ResolvedSeries::clone) {
+        match self.with_series(attributes, ResolvedSeries::clone) {
             Some(resolved) => Box::new(Bound { resolved, names, record }),
             None => Box::new(ConflictingBound(names)),
         }
     }
 }
 
-/// A bound series of an instrument.
+/// The result of `bind`: one series of an instrument, whose attributes were looked up in advance.
 #[cfg(feature = "opentelemetry-bound")]
 struct Bound<M, F> {
     resolved: ResolvedSeries<M>,
@@ -299,9 +301,9 @@ impl<T> api::BoundSyncInstrument<T> for ConflictingBound {
     }
 }
 
-/// Returns the measure of a histogram with this unit. OpenTelemetry writes units in the notation of
-/// the Unified Code for Units of Measure (UCUM).
-fn measure(unit: &str) -> Option<Measure> {
+/// Returns how a histogram converts values in `unit` to integers. OpenTelemetry writes units in the
+/// notation of the Unified Code for Units of Measure (UCUM).
+fn measure_of_unit(unit: &str) -> Option<Measure> {
     Some(match unit {
         "s" => Measure::time(1e9),
         "ms" => Measure::time(1e6),
@@ -328,15 +330,16 @@ struct InstrumentKey {
     /// The type of the [`Instrument`].
     instrument_type: TypeId,
     name: Cow<'static, str>,
-    /// The unit, and the bits of the scale.
+    /// The fields of the instrument's `Measure`. The scale is stored as bits, so that it can be
+    /// hashed.
     measure: Option<(Unit, u64)>,
     has_help: bool,
     has_bounds: bool,
 }
 
 impl Instruments {
-    /// Finds or creates an instrument. `fallback` is how a histogram is recorded if neither `unit`
-    /// nor its name gives a unit.
+    /// Finds or creates an instrument. `record` is its `Record` implementation. `fallback` converts
+    /// a histogram's values to integers if neither `unit` nor the suffix of `name` gives a unit.
     fn instrument<M: NativeMetric + Send + Sync, F: Send + Sync + 'static>(
         &self,
         name: Cow<'static, str>,
@@ -345,7 +348,7 @@ impl Instruments {
         bounds: Option<Vec<f64>>,
         (record, fallback): (F, Measure),
     ) -> Arc<Instrument<M, F>> {
-        let measure = unit.as_deref().and_then(measure);
+        let measure = unit.as_deref().and_then(measure_of_unit);
         let key = InstrumentKey {
             instrument_type: TypeId::of::<Instrument<M, F>>(),
             name,
@@ -355,14 +358,13 @@ impl Instruments {
         };
         let create = || {
             let (names, name) = (self.names.clone(), key.name.clone());
-            let recorded = measure.unwrap_or_else(|| Measure::from_name(&name, fallback));
+            let effective_measure = measure.unwrap_or_else(|| Measure::from_name(&name, fallback));
             if let Some(bounds) = &bounds {
-                names.set_bounds(&name, bounds, recorded);
+                names.set_bounds(&name, bounds, effective_measure);
             }
-            // If the instrument is built without a description or a unit, keep any earlier
-            // description.
+            // Keep an earlier description if this instrument has neither a description nor a unit.
             if help.is_some() || unit.is_some() || !names.is_described(M::KIND, &name) {
-                names.describe(M::KIND, &name, help.as_deref().unwrap_or_default(), Some(recorded));
+                names.describe(M::KIND, &name, help.as_deref().unwrap_or_default(), Some(effective_measure));
             }
             let instrument: Arc<dyn Any + Send + Sync> =
                 Arc::new(Instrument::<M, F> { names, name, measure, series: Cache::new(), record });
@@ -388,7 +390,8 @@ macro_rules! instruments {
     )* };
 }
 
-/// Implements the methods for observable instruments. All but counters become gauges.
+/// Implements the methods for observable instruments. Each row gives the method, the API's handle
+/// type, and the `Kind` of metric that is exported.
 macro_rules! observed {
     ($($name:ident: $handle:ident<$number:ty>, $kind:ident;)*) => { $(
         fn $name(
@@ -408,9 +411,9 @@ macro_rules! observed {
 impl InstrumentProvider for Instruments {
     instruments! {
         u64_counter: Counter<u64>, InstrumentBuilder, Counter, add, PLAIN;
-        f64_counter: Counter<f64>, InstrumentBuilder, FloatCounter, Sum, PLAIN;
+        f64_counter: Counter<f64>, InstrumentBuilder, FloatCounter, AddFloat, PLAIN;
         i64_up_down_counter: UpDownCounter<i64>, InstrumentBuilder, UpDownCounter, add_signed, PLAIN;
-        f64_up_down_counter: UpDownCounter<f64>, InstrumentBuilder, Gauge, Sum, PLAIN;
+        f64_up_down_counter: UpDownCounter<f64>, InstrumentBuilder, Gauge, AddFloat, PLAIN;
         u64_gauge: Gauge<u64>, InstrumentBuilder, Gauge, set!(u64), PLAIN;
         i64_gauge: Gauge<i64>, InstrumentBuilder, Gauge, set!(i64), PLAIN;
         f64_gauge: Gauge<f64>, InstrumentBuilder, Gauge, set!(f64), PLAIN;

@@ -57,7 +57,7 @@ const NETWORK_INTERVAL: Duration = Duration::from_secs(5);
 /// clock is assumed to have been set.
 const CLOCK_STEP: Duration = Duration::from_millis(500);
 
-/// The numbers of the fields of `stat`.
+/// The field numbers of `/proc/<pid>/stat`, which start at 1, as in proc_pid_stat(5).
 mod field {
     pub const PID: usize = 1;
     pub const NAME: usize = 2;
@@ -66,9 +66,10 @@ mod field {
     pub const USER_TICKS: usize = 14;
     pub const SYSTEM_TICKS: usize = 15;
     pub const THREADS: usize = 20;
-    /// The start time, since the machine booted.
+    /// The start time of the process, in clock ticks since the machine booted.
     pub const START_TICKS: usize = 22;
     pub const VIRTUAL_BYTES: usize = 23;
+    /// The length of an array that can be indexed by each of the numbers above.
     pub const LEN: usize = 24;
 }
 
@@ -92,6 +93,7 @@ pub fn register(registry: &Registry) -> Result<(), Error> {
 /// # Errors
 /// See [`register`].
 pub fn register_at(registry: &Registry, directory: &Path) -> Result<(), Error> {
+    // `attached` returns the one value of this type that the registry's scope stores.
     let registered = attached(registry, "", RegisteredDirectories::default);
     let mut registered = registered.0.lock();
     let identity = Procfs::new(directory).identity();
@@ -109,6 +111,8 @@ pub fn register_at(registry: &Registry, directory: &Path) -> Result<(), Error> {
 #[derive(Default)]
 struct RegisteredDirectories(Mutex<Vec<PathBuf>>);
 
+/// Registers a series for each readable value, and a callback that updates the series before each
+/// snapshot.
 fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
     let mut source = Procfs::new(directory);
     let declared = ProcessMetrics::declaration();
@@ -142,7 +146,7 @@ enum Handle {
     /// The value was unavailable at registration, so it has no series.
     Absent,
     Gauge(Gauge),
-    /// A counter and its current value.
+    /// A counter, and the total at the previous reading.
     Counter(Counter, u64),
 }
 
@@ -150,32 +154,33 @@ struct ProcessSeries {
     source: Procfs,
     /// The ID of the process that last updated the series. It changes in a forked child.
     pid: u32,
-    /// One for each element of a `Reading`, in the same order.
+    /// One handle for each element of a `Reading`, in the same order.
     handles: Vec<Handle>,
 }
 
-/// All series of [`ProcessMetrics`] in a fixed order: the name, the label value if there is one,
-/// and the value that was read. Counters are in their recorded unit.
+/// The values of all series of [`ProcessMetrics`], in a fixed order. Each element holds the series'
+/// name, its label value if it has a label, and the value if it could be read. CPU time is in
+/// nanoseconds, although it is exported in seconds.
 type Reading = [(&'static str, Option<&'static str>, Option<f64>); 16];
 
 impl ProcessSeries {
     fn update(&mut self) {
         // In a forked child, both the kernel's statistics and the counters restart from zero.
         let pid = std::process::id();
-        let forked = std::mem::replace(&mut self.pid, pid) != pid;
-        if forked {
-            self.source.last = None;
+        let has_forked = std::mem::replace(&mut self.pid, pid) != pid;
+        if has_forked {
+            self.source.last_reading = None;
         }
         let reading = self.source.read();
         for (handle, (.., value)) in self.handles.iter_mut().zip(reading) {
             match handle {
                 Handle::Absent => {}
                 Handle::Gauge(gauge) => gauge.set(value.unwrap_or(f64::NAN)),
-                Handle::Counter(counter, last) => {
-                    *last = if forked { 0 } else { *last };
-                    let Some(now) = value else { continue };
-                    counter.add((now as u64).saturating_sub(*last));
-                    *last = now as u64;
+                Handle::Counter(counter, previous_total) => {
+                    *previous_total = if has_forked { 0 } else { *previous_total };
+                    let Some(total) = value else { continue };
+                    counter.add((total as u64).saturating_sub(*previous_total));
+                    *previous_total = total as u64;
                 }
             }
         }
@@ -191,7 +196,7 @@ struct Procfs {
     /// times at which it was read.
     boot: Option<(f64, SystemTime, Instant)>,
     /// The last reading and its time.
-    last: Option<(Reading, Instant)>,
+    last_reading: Option<(Reading, Instant)>,
     /// The bytes received and sent over the network, and when they were read.
     network: Option<([Option<f64>; 2], Instant)>,
     /// A reusable buffer with the contents of the last file.
@@ -203,13 +208,14 @@ impl Procfs {
         let is_self = directory == Path::new(PROC_SELF);
         let directory = directory.to_owned();
         let buffer = Vec::with_capacity(INITIAL_BUFFER_BYTES);
-        Procfs { directory, is_self, boot: None, last: None, network: None, buffer }
+        Procfs { directory, is_self, boot: None, last_reading: None, network: None, buffer }
     }
 
     /// Returns the contents of a file, or an empty string if it cannot be read.
-    fn text(&mut self, file: &str) -> Cow<'_, str> {
+    fn read_file(&mut self, file: &str) -> Cow<'_, str> {
         self.buffer.clear();
-        // Files in procfs report no length. A large enough buffer lets one call read them.
+        // Files in procfs report a length of 0, so the buffer cannot be sized from the file. It is
+        // allocated large enough in advance that one system call can read a whole file.
         let file = File::open(self.directory.join(file));
         let read = file.and_then(|file| file.take(MAX_FILE_BYTES).read_to_end(&mut self.buffer));
         // The name of a process need not be valid UTF-8.
@@ -218,7 +224,7 @@ impl Procfs {
 
     /// Returns the numbers in `stat`, indexed by their field numbers in proc_pid_stat(5).
     fn stat(&mut self) -> [Option<f64>; field::LEN] {
-        let text = self.text("stat");
+        let text = self.read_file("stat");
         let mut numbers = [None; field::LEN];
         numbers[field::PID] = text.split_whitespace().next().and_then(|pid| pid.parse().ok());
         // The name, in parentheses, may contain anything, so split at the last parenthesis.
@@ -240,12 +246,13 @@ impl Procfs {
     fn read(&mut self) -> Reading {
         let rusage = self.is_self.then(usage).flatten();
         // `is_tick` is true during the engine's periodic snapshots.
-        if let Some((mut reading, at)) = self.last
+        if let Some((mut reading, read_at)) = self.last_reading
             && let Some(rusage) = rusage
             && is_tick()
-            && at.elapsed() < FILES_INTERVAL
+            && read_at.elapsed() < FILES_INTERVAL
         {
-            // Reuse the last reading, and update only its first three entries, which need no file.
+            // Reuse the last reading. Update only its first three entries, which come from
+            // `getrusage` instead of a file.
             let values = [rusage.cpu_ns, rusage.voluntary_switches, rusage.involuntary_switches];
             for (entry, value) in reading.iter_mut().zip(values) {
                 entry.2 = Some(value);
@@ -258,14 +265,14 @@ impl Procfs {
             let ticks = stat[field::USER_TICKS]? + stat[field::SYSTEM_TICKS]?;
             Some((ticks / ticks_per_second * Unit::Nanoseconds.divisor() as f64).floor())
         });
-        let io = self.text("io");
+        let io = self.read_file("io");
         let disk = [number_after(&io, "read_bytes:"), number_after(&io, "write_bytes:")];
         let resident_pages =
-            self.text("statm").split_whitespace().nth(1).and_then(|n| n.parse::<f64>().ok());
+            self.read_file("statm").split_whitespace().nth(1).and_then(|n| n.parse::<f64>().ok());
         let [received, sent] = self.network();
         let [max_files, max_address_space] = self.limits();
         let since_boot = stat[field::START_TICKS].map(|ticks| ticks / ticks_per_second);
-        let start = since_boot.and_then(|seconds| Some(self.boot()? + seconds));
+        let start = since_boot.and_then(|seconds| Some(self.boot_time()? + seconds));
         let switches = "context_switches_total";
         let reading = [
             ("cpu_seconds_total", None, cpu_ns),
@@ -285,34 +292,35 @@ impl Procfs {
             ("virtual_memory_max_bytes", None, max_address_space),
             ("open_fds", None, self.open_files()),
         ];
-        self.last = Some((reading, Instant::now()));
+        self.last_reading = Some((reading, Instant::now()));
         reading
     }
 
     /// Returns the bytes received and sent over the network.
     fn network(&mut self) -> [Option<f64>; 2] {
-        let recent = self.network.filter(|(_, read)| read.elapsed() < NETWORK_INTERVAL);
+        let recent = self.network.filter(|(_, read_at)| read_at.elapsed() < NETWORK_INTERVAL);
         if let Some((octets, _)) = recent {
             return octets;
         }
-        let netstat = self.text("net/netstat");
+        let netstat = self.read_file("net/netstat");
         let octets = ["InOctets", "OutOctets"].map(|column| ip_octets(&netstat, column));
         self.network = Some((octets, Instant::now()));
         octets
     }
 
-    /// Returns the boot time on the wall clock, which changes when that clock is set.
-    fn boot(&mut self) -> Option<f64> {
+    /// Returns the boot time in seconds since the Unix epoch. The value is cached, and is read
+    /// again if the wall clock has been set, because that shifts the boot time.
+    fn boot_time(&mut self) -> Option<f64> {
         let (wall_now, steady_now) = (SystemTime::now(), Instant::now());
         let was_clock_set = |(_, wall, steady): &(f64, SystemTime, Instant)| {
-            let passed = steady_now.duration_since(*steady);
+            let elapsed = steady_now.duration_since(*steady);
             let wall_advanced_by = |by: Duration| wall_now.duration_since(*wall + by).is_ok();
-            wall_advanced_by(passed + CLOCK_STEP)
-                || !wall_advanced_by(passed.saturating_sub(CLOCK_STEP))
+            wall_advanced_by(elapsed + CLOCK_STEP)
+                || !wall_advanced_by(elapsed.saturating_sub(CLOCK_STEP))
         };
         if self.boot.as_ref().is_none_or(was_clock_set) {
             let parse_boot_time = |text: &str| number_after(text, "btime ");
-            let from_directory = parse_boot_time(&self.text("../stat"));
+            let from_directory = parse_boot_time(&self.read_file("../stat"));
             let boot =
                 from_directory.or_else(|| parse_boot_time(&fs::read_to_string("/proc/stat").ok()?));
             self.boot = boot.map(|boot| (boot, wall_now, steady_now));
@@ -327,7 +335,7 @@ impl Procfs {
                 |resource| getrlimit(resource).current.map_or(f64::INFINITY, |limit| limit as f64);
             return [Resource::Nofile, Resource::As].map(|resource| Some(limit(resource)));
         }
-        let limits = self.text("limits");
+        let limits = self.read_file("limits");
         ["Max open files", "Max address space"].map(|name| number_after(&limits, name))
     }
 
@@ -345,15 +353,16 @@ impl Procfs {
     }
 }
 
-/// Returns a column of `IpExt`, which consists of a line of names and a line of numbers.
+/// Returns the value of `column` in the `IpExt` section of `net/netstat`. That section consists of
+/// a line of column names and a line of numbers.
 fn ip_octets(netstat: &str, column: &str) -> Option<f64> {
     let mut lines = netstat.lines().filter_map(|line| line.strip_prefix("IpExt:"));
     let (names, numbers) = (lines.next()?, lines.next()?);
-    let at = names.split_whitespace().position(|name| name == column)?;
-    numbers.split_whitespace().nth(at)?.parse().ok()
+    let position = names.split_whitespace().position(|name| name == column)?;
+    numbers.split_whitespace().nth(position)?.parse().ok()
 }
 
-/// Returns the first number on the line that starts with `name`.
+/// Returns the first number on the line that starts with `name`. `unlimited` becomes infinity.
 fn number_after(text: &str, name: &str) -> Option<f64> {
     let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
     match rest.split_whitespace().next()? {

@@ -1,4 +1,5 @@
-//! Process metrics are read from procfs and `getrusage`, which this system does not have.
+//! Stands in for the process metrics on systems without procfs and `getrusage`. Registering the
+//! metrics always fails.
 
 use std::path::Path;
 use tachometer_engine::{Error, Registry};

@@ -34,6 +34,7 @@ use tokio::runtime::{Handle, Id};
 /// Returns an error if one of the metrics is already registered with a different definition, or if
 /// there are too many series.
 pub fn register(registry: &Registry, handle: &Handle) -> Result<(), Error> {
+    // `attached` returns the one value of this type that the registry's scope stores.
     let registered = attached(registry, "", RegisteredRuntimes::default);
     let mut registered = registered.0.lock();
     if !registered.contains(&handle.id()) {
@@ -47,9 +48,10 @@ pub fn register(registry: &Registry, handle: &Handle) -> Result<(), Error> {
 #[derive(Default)]
 struct RegisteredRuntimes(Mutex<Vec<Id>>);
 
-/// A counter that follows a total of the runtime.
+/// A counter that mirrors a cumulative total that the runtime reports.
 struct Total {
     counter: Counter,
+    /// The runtime's total at the previous reading.
     recorded: u64,
 }
 
@@ -60,6 +62,7 @@ impl Total {
     }
 }
 
+/// Registers the series, and a callback that updates them before each snapshot.
 fn add_collector(registry: &Registry, handle: &Handle) -> Result<(), Error> {
     let workers = registry.gauge("tokio_workers", "Worker threads.")?;
     let tasks =

@@ -1,4 +1,5 @@
-//! Reads the trace and span of an exemplar from a request's header or a span's fields.
+//! Parses trace and span IDs from a request's header or a span's fields. The IDs are used in
+//! exemplars, which link a histogram bucket to a trace.
 
 /// The trace ID and span ID of an [exemplar](tachometer_engine::Exemplar). A valid ID is not all
 /// zeros.
@@ -38,8 +39,8 @@ impl TraceContext {
     pub fn from_traceparent(header: impl AsRef<[u8]>) -> Option<TraceContext> {
         let mut fields = header.as_ref().split(|&byte| byte == b'-');
         let [version] = parse_lowercase_hex(fields.next()?)?;
-        let (trace_id, span_id) =
-            (parse_lowercase_hex(fields.next()?)?, parse_lowercase_hex(fields.next()?)?);
+        let trace_id = parse_lowercase_hex(fields.next()?)?;
+        let span_id = parse_lowercase_hex(fields.next()?)?;
         let [flags] = parse_lowercase_hex(fields.next()?)?;
         // The specification forbids version `ff`.
         let is_valid_version = version != 0xff && (version != 0 || fields.next().is_none());
@@ -53,7 +54,7 @@ impl TraceContext {
         TraceContext::new(parse_hex(trace_id.as_ref())?, parse_hex(span_id.as_ref())?)
     }
 
-    /// Returns the IDs for an exemplar, if the trace is sampled.
+    /// Returns the trace ID and the span ID for an exemplar, if the trace is sampled.
     pub(crate) fn exemplar(self) -> Option<([u8; 16], [u8; 8])> {
         self.sampled.then_some((self.trace_id, self.span_id))
     }

@@ -32,7 +32,7 @@
 //!
 //! # Exemplars
 //!
-//! An exemplar links a histogram bucket, such as a slow one, to a trace. The span IDs of the
+//! An exemplar links a histogram bucket to the trace of one of its values. The span IDs of the
 //! `tracing` crate are not distributed trace IDs, so the layer needs one of these sources:
 //!
 //! - The hexadecimal fields `trace_id` and `span_id` of the span, or of its nearest ancestor that
@@ -63,9 +63,9 @@ use tracing_core::{Dispatch, Event, Level, Subscriber};
 use tracing_subscriber::layer::{Context, Layer};
 use tracing_subscriber::registry::{LookupSpan, SpanRef};
 
-const DURATION: &str = "tracing_span_duration_seconds";
-const BUSY: &str = "tracing_span_busy_seconds";
-const EVENTS: &str = "tracing_events_total";
+const DURATION_METRIC: &str = "tracing_span_duration_seconds";
+const BUSY_METRIC: &str = "tracing_span_busy_seconds";
+const EVENTS_METRIC: &str = "tracing_events_total";
 const LEVELS: [&str; 5] = ["error", "warn", "info", "debug", "trace"];
 
 /// A builder for a [`MetricsLayer`].
@@ -129,8 +129,9 @@ impl Builder {
         /// Records exemplars with the trace that the function `trace` returns for a span and its
         /// subscriber.
         ///
-        /// The function is called each time the span is exited and when it closes, until it returns
-        /// a trace. Its result takes precedence over the span's fields. It must not enter a span.
+        /// The function is called each time the span is exited, and when the span closes. Once it
+        /// has returned a trace, it is not called again for that span. The returned trace takes
+        /// precedence over the span's fields. The function must not enter a span.
         ///
         /// This example works with `tracing-opentelemetry` 0.33 and later, with the two layers in
         /// either order:
@@ -158,14 +159,15 @@ impl Builder {
         }
         let nanoseconds = Some(Measure::time(1.0));
         let help = "Time from a span's creation until it closes.";
-        names.describe(Kind::Histogram, DURATION, help, nanoseconds);
-        names.describe(Kind::Histogram, BUSY, "Time during which a span was entered.", nanoseconds);
+        names.describe(Kind::Histogram, DURATION_METRIC, help, nanoseconds);
+        let help = "Time during which a span was entered.";
+        names.describe(Kind::Histogram, BUSY_METRIC, help, nanoseconds);
         let help = "Events, by level.";
-        names.describe(Kind::Counter, EVENTS, help, None);
+        names.describe(Kind::Counter, EVENTS_METRIC, help, None);
         let mut levels = Vec::new();
         if !self.targets {
             for level in LEVELS {
-                levels.push(registry.metric(EVENTS, help).label("level", level).counter()?);
+                levels.push(registry.metric(EVENTS_METRIC, help).label("level", level).counter()?);
             }
         }
         Ok(MetricsLayer {
@@ -218,9 +220,11 @@ struct Durations {
 struct Timing {
     key: SpanKey,
     began: TimerInstant,
+    /// When the current busy period began, or `None` while the span is not entered.
     entered: Option<TimerInstant>,
     /// How many times the span is currently entered. Several threads may be in a span at once.
     depth: u32,
+    /// The total time of the finished busy periods.
     busy: Duration,
     /// The trace that the [`Builder::exemplars_from`] callback returned.
     trace: Option<TraceContext>,
@@ -240,7 +244,8 @@ impl TraceFields {
     }
 }
 
-/// Reads the chosen fields, and the trace's IDs if exemplars are enabled.
+/// Copies the values of the span fields named in `fields` to the same positions in `values`. Also
+/// reads the trace's IDs into `trace` if exemplars are enabled.
 struct FieldVisitor<'a> {
     fields: &'a [String],
     values: &'a mut [String],
@@ -249,8 +254,8 @@ struct FieldVisitor<'a> {
 
 impl FieldVisitor<'_> {
     fn record_field(&mut self, field: &Field, value: impl fmt::Display) {
-        if let Some(at) = self.fields.iter().position(|name| name == field.name()) {
-            self.values[at] = value.to_string();
+        if let Some(position) = self.fields.iter().position(|name| name == field.name()) {
+            self.values[position] = value.to_string();
         }
         if let Some(trace) = &mut self.trace {
             match field.name() {
@@ -306,8 +311,8 @@ impl MetricsLayer {
             let fields = self.settings.fields.iter().zip(&timing.key.values);
             let fields = fields.map(|(name, value)| (name.as_str(), value.as_str()));
             let labels = [("span", timing.key.name)].into_iter().chain(fields);
-            let total = self.names.series(DURATION, labels.clone())?;
-            let busy = self.settings.busy.then(|| self.names.series(BUSY, labels)).flatten();
+            let total = self.names.series(DURATION_METRIC, labels.clone())?;
+            let busy = self.settings.busy.then(|| self.names.series(BUSY_METRIC, labels)).flatten();
             let key = self.names.may_cache(&total, self.spans.len()).then(|| timing.key.clone());
             let durations =
                 Durations { total: total.metric, busy: busy.map(|resolved| resolved.metric) };
@@ -320,9 +325,9 @@ impl MetricsLayer {
         }
     }
 
-    /// Calls the [`Builder::exemplars_from`] callback to get a span's trace. Returns `None` without
-    /// calling it if the trace is already known. The span's extensions are not locked during the
-    /// call, because the callback may read them.
+    /// Calls the [`Builder::exemplars_from`] callback to get a span's trace. If the trace is
+    /// already known, skips the callback and returns `None`. The span's extensions are not locked
+    /// during the call, because the callback may read them.
     fn trace_from_callback<'a, R: LookupSpan<'a>>(
         &self,
         span: &SpanRef<'a, R>,
@@ -334,8 +339,9 @@ impl MetricsLayer {
         trace_callback(&span.id(), &self.dispatch.get()?.upgrade()?)
     }
 
-    /// Returns the trace of a closing span: the one that the [`Builder::exemplars_from`] callback
-    /// returned earlier, or else the IDs in the fields of the nearest span that has them.
+    /// Returns the trace of a closing span. Prefers the trace that the [`Builder::exemplars_from`]
+    /// callback returned earlier. Otherwise uses the `trace_id` and `span_id` fields of the span,
+    /// or of its nearest ancestor that has both.
     fn trace_of<'a, R: LookupSpan<'a>>(&self, span: &SpanRef<'a, R>) -> Option<TraceContext> {
         let known_trace = span.extensions().get::<Timing>().and_then(|timing| timing.trace);
         if known_trace.is_some() || !self.settings.exemplars {
@@ -349,7 +355,7 @@ impl MetricsLayer {
         let key = (level, target);
         let create = || {
             let labels = [("level", LEVELS[level_index(level)]), ("target", target)];
-            let resolved = self.names.series::<Counter>(EVENTS, labels.into_iter())?;
+            let resolved = self.names.series::<Counter>(EVENTS_METRIC, labels.into_iter())?;
             let key = self.names.may_cache(&resolved, self.events.len()).then_some(key);
             Some((resolved.metric, key))
         };
@@ -421,6 +427,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
         let new_trace = self.trace_from_callback(&span);
         if let Some(timing) = span.extensions_mut().get_mut::<Timing>() {
             timing.trace = timing.trace.or(new_trace);
+            // `on_enter` increments the depth only if `busy` is enabled.
             timing.depth = timing.depth.saturating_sub(u32::from(self.settings.busy));
             if timing.depth == 0
                 && let Some(entered) = timing.entered.take()

@@ -1,4 +1,4 @@
-//! The system call `getrusage`, which `rustix` does not have.
+//! A safe wrapper for the system call `getrusage`, which `rustix` does not provide.
 
 use std::mem::MaybeUninit;
 
@@ -10,6 +10,7 @@ pub(crate) struct Usage {
     pub(crate) involuntary_switches: f64,
 }
 
+/// Returns the resource usage of this process, or `None` if the system call fails.
 pub(crate) fn usage() -> Option<Usage> {
     let mut raw = MaybeUninit::<libc::rusage>::zeroed();
     // SAFETY: the pointer is to a local `rusage`, which the call fills or leaves unchanged.

@@ -1,22 +1,22 @@
-//! Sets the gauges that only a leader knows: the lag of each follower, and the number of replicas
-//! that are in sync.
+//! Sets the gauges that only a Raft leader can compute: the lag of each follower, and the number of
+//! replicas that are in sync.
 
 use super::marks::AppendHistory;
 use super::member::Peer;
 use tachometer_catalogue::raft::RaftMetrics;
 
 /// A follower that is missing more entries than this is not in sync.
-const IN_SYNC_ENTRIES: u64 = 1_000;
+const MAX_IN_SYNC_LAG: u64 = 1_000;
 
 /// The state of a leader.
 pub(crate) struct Leader<'a> {
     /// The append times of the leader's log entries.
-    pub marks: &'a AppendHistory,
+    pub append_history: &'a AppendHistory,
     pub last_index: u64,
     /// The last index of the leader's log at its election.
     pub last_index_at_election: u64,
-    /// Whether the election was too recent for the leader to know its followers' progress.
-    pub is_new: bool,
+    /// Whether the election was so recent that followers may not have reported their progress yet.
+    pub is_newly_elected: bool,
     pub is_voter: bool,
     /// The highest index that a quorum has replicated.
     pub quorum_acked_index: u64,
@@ -25,9 +25,10 @@ pub(crate) struct Leader<'a> {
 /// A leader's view of one follower.
 pub(crate) struct Follower<'a> {
     pub peer: &'a Peer,
-    /// The last entry that the follower has confirmed to this leader.
+    /// The index of the last entry that the follower has confirmed to this leader.
     pub matched: Option<u64>,
     pub is_voter: bool,
+    /// Whether the follower has responded to this leader recently.
     pub is_responsive: bool,
 }
 
@@ -39,22 +40,23 @@ impl Leader<'_> {
         followers: impl Iterator<Item = Follower<'f>>,
     ) {
         let mut largest_lag = 0;
-        let mut in_sync = u32::from(self.is_voter);
+        let mut in_sync_replicas = u32::from(self.is_voter);
         for Follower { peer, matched, is_voter, is_responsive } in followers {
-            // A follower that has confirmed nothing is missing at least the entries appended since
-            // the election. Older entries count as missing only if the election is no longer recent
-            // and the follower has responded without confirming any, as a new member does.
-            let is_progress_unknown = self.is_new || !peer.silence.has_answered();
-            let assumed = if is_progress_unknown { self.last_index_at_election } else { 0 };
-            let replicated = matched.unwrap_or(assumed);
-            let lag = self.last_index.saturating_sub(replicated);
-            peer.publish_progress(matched, replicated + 1, lag, self.marks);
+            // If a follower has confirmed no entry, estimate its progress. Right after the
+            // election, or before the follower's first response, assume that it is missing only the
+            // entries appended since the election. Otherwise, assume that its log is empty, as on a
+            // new member.
+            let is_progress_unknown = self.is_newly_elected || !peer.silence.has_answered();
+            let assumed_index = if is_progress_unknown { self.last_index_at_election } else { 0 };
+            let replicated_index = matched.unwrap_or(assumed_index);
+            let lag = self.last_index.saturating_sub(replicated_index);
+            peer.publish_progress(matched, replicated_index + 1, lag, self.append_history);
             largest_lag = largest_lag.max(lag);
-            in_sync +=
-                u32::from(is_voter && is_responsive && matched.is_some() && lag <= IN_SYNC_ENTRIES);
+            in_sync_replicas +=
+                u32::from(is_voter && is_responsive && matched.is_some() && lag <= MAX_IN_SYNC_LAG);
         }
         metrics.max_follower_lag_entries.set(largest_lag as f64);
-        metrics.isr_size.set(in_sync.into());
+        metrics.isr_size.set(in_sync_replicas.into());
         metrics.last_quorum_acked_index.set(self.quorum_acked_index as f64);
     }
 }

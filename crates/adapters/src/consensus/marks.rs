@@ -1,11 +1,13 @@
 //! Tracks the append times and sizes of log entries in bounded memory.
 //!
-//! A *mark* summarizes consecutive entries, initially those appended within one millisecond. A Raft
-//! library only reports how many entries a follower lacks. The marks provide what it does not
-//! report: the age of those entries, the size of the log, and the time from append to commit. When
-//! there are [`MAX_OPENRAFT_MARKS`](crate::limits::MAX_OPENRAFT_MARKS) marks, neighbours are joined
-//! as long as the time that a mark spans stays a small fraction of its age. The age of an entry
-//! therefore has a small relative error, however old the log is.
+//! A Raft library reports how many entries a follower lacks. It does not report the age of those
+//! entries, the size of the log, or the time from append to commit. This module computes these
+//! values from *marks*. A mark summarizes a run of consecutive entries, initially the entries that
+//! were appended within one millisecond.
+//!
+//! When there are [`MAX_OPENRAFT_MARKS`](crate::limits::MAX_OPENRAFT_MARKS) marks, neighbouring
+//! marks are joined. A joined mark may span only a small fraction of its own age, so the computed
+//! age of an entry has a small relative error, however old the log is.
 //!
 //! Entries that were in the log when the process started are not read. Their age is measured from
 //! startup, and their size is taken to be the mean size of the entries appended since then.
@@ -16,11 +18,12 @@ use tachometer_engine::Stamp;
 
 use crate::limits::MAX_OPENRAFT_MARKS;
 
-/// Appends within this time of each other always share a mark.
+/// An append extends the newest mark if that mark began less than this long ago.
 const RESOLUTION_NS: u64 = 1_000_000;
 
-/// A joined mark spans at most `age / divisor`. The divisors are tried in order until enough marks
-/// are freed. The second divisor suffices for a log that spans a year.
+/// The time that a joined mark spans is at most its age divided by one of these numbers. They are
+/// tried in order until at most `MARKS_AFTER_JOINING` marks remain. The second divisor suffices for
+/// a log that spans a year.
 const AGE_DIVISORS: [u64; 2] = [16, 8];
 
 /// The maximum number of marks that remain after joining.
@@ -35,12 +38,14 @@ pub(crate) struct AppendHistory {
     list: VecDeque<Mark>,
     /// The number of entries appended since startup.
     appended_entries: u64,
-    /// The size of those entries or, while there are none, the assumed size of one entry.
+    /// The total size of the entries appended since startup. Until the first append, this holds the
+    /// assumed size of one entry instead.
     appended_bytes: u64,
-    /// The entries that were in the log at startup.
+    /// The indexes of the entries that were in the log at startup. No mark covers them.
     preexisting: Range<u64>,
+    /// The time of startup, which is used as the append time of the `preexisting` entries.
     opened_at: Option<Stamp>,
-    /// The last entry that was reported as committed.
+    /// The index of the last entry that was reported as committed.
     last_committed: u64,
     /// The number of committed entries that no latency sample represents yet.
     untimed_commits: u64,
@@ -60,6 +65,7 @@ struct Mark {
 }
 
 impl Mark {
+    /// Returns the index after the mark's last entry.
     #[inline]
     fn end(&self) -> u64 {
         self.first + self.entries
@@ -85,19 +91,22 @@ impl Mark {
 }
 
 impl AppendHistory {
-    /// Called when a node starts with `entries` in its log. The marks from before a restart are
-    /// kept if they cover exactly those entries. Otherwise, each entry is assumed to be `bytes`
-    /// long until an entry is appended.
-    pub fn open(&mut self, entries: Range<u64>, bytes: u64, now: Stamp) {
+    /// Called when a node starts with the indexes `entries` in its log.
+    ///
+    /// The marks from before a restart are kept if they cover all of `entries`. Otherwise, the
+    /// marks are discarded and `entries` become the preexisting entries. Until the first append,
+    /// each preexisting entry is assumed to be `assumed_entry_bytes` long.
+    pub fn open(&mut self, entries: Range<u64>, assumed_entry_bytes: u64, now: Stamp) {
         self.truncate(entries.end);
         if let Some(purged) = entries.start.checked_sub(1) {
             self.purge(purged);
         }
-        if self.size().0 != entries.end.saturating_sub(entries.start) {
+        let (tracked_entries, _) = self.size();
+        if tracked_entries != entries.end.saturating_sub(entries.start) {
             *self = Self {
                 appended_entries: self.appended_entries,
                 appended_bytes: if self.appended_entries == 0 {
-                    bytes
+                    assumed_entry_bytes
                 } else {
                     self.appended_bytes
                 },
@@ -112,6 +121,7 @@ impl AppendHistory {
     /// total size is `bytes`.
     #[inline]
     pub fn append(&mut self, first: u64, entries: u64, bytes: u64, now: Stamp) {
+        // The first append replaces the assumed entry size in `appended_bytes`.
         let bytes_before = if self.appended_entries == 0 { 0 } else { self.appended_bytes };
         self.appended_bytes = bytes_before + bytes;
         self.appended_entries += entries;
@@ -134,21 +144,22 @@ impl AppendHistory {
     /// Joins neighbouring marks until at most `MARKS_AFTER_JOINING` remain.
     fn coarsen(&mut self, now: Stamp) {
         for divisor in AGE_DIVISORS {
-            let mut last = 0;
-            for at in 1..self.list.len() {
-                let mark = self.list[at];
-                if !self.list[last].join(&mark, now.ns_since(mark.last_at) / divisor) {
-                    last += 1;
-                    self.list[last] = mark;
+            let mut last_kept = 0;
+            for position in 1..self.list.len() {
+                let mark = self.list[position];
+                if !self.list[last_kept].join(&mark, now.ns_since(mark.last_at) / divisor) {
+                    last_kept += 1;
+                    self.list[last_kept] = mark;
                 }
             }
-            self.list.truncate(last + 1);
+            self.list.truncate(last_kept + 1);
             if self.list.len() <= MARKS_AFTER_JOINING {
                 return;
             }
         }
-        // Only a log with hundreds of gaps has too many marks now. Gaps arise while recording is
-        // paused, so the log's size is already incomplete, and the oldest marks can be dropped.
+        // Marks cannot be joined across a gap in the indexes, so too many remain if there are
+        // hundreds of gaps. Drop the oldest marks. This understates the log's size, but the size is
+        // already too low: a gap consists of entries that were appended while recording was paused.
         self.list.drain(..self.list.len() - MARKS_AFTER_JOINING);
     }
 
@@ -198,14 +209,18 @@ impl AppendHistory {
         (preexisting + sum(|mark| mark.entries), preexisting_bytes as u64 + sum(|mark| mark.bytes))
     }
 
-    /// Returns when the entry at `index`, or else the next one in the log, was appended. For an
-    /// entry inside a mark, returns the latest possible time.
+    /// Returns when the entry at `index` was appended. If that entry is not tracked, as after a
+    /// purge, returns the time of the next tracked entry.
+    ///
+    /// Only the first entry of a mark has an exact time. For a later entry, returns the time of the
+    /// mark's last append.
     pub fn appended_at(&self, index: u64) -> Option<Stamp> {
         if !self.preexisting.is_empty() && index < self.preexisting.end {
             return self.opened_at;
         }
-        let at = self.list.partition_point(|mark| mark.end() <= index);
-        self.list.get(at).map(|mark| if index <= mark.first { mark.first_at } else { mark.last_at })
+        let position = self.list.partition_point(|mark| mark.end() <= index);
+        let mark = self.list.get(position)?;
+        Some(if index <= mark.first { mark.first_at } else { mark.last_at })
     }
 
     /// Called when entries up to and including `upto` are committed at `now`. Calls `record` with
@@ -226,20 +241,20 @@ impl AppendHistory {
         // commits are divided evenly among the samples.
         let first = self.list.partition_point(|mark| mark.first < from);
         let committed_marks = self.list.range(first..).take_while(|mark| mark.first <= upto);
-        let mut remaining = committed_marks.clone().count() as u64;
+        let mut remaining_samples = committed_marks.clone().count() as u64;
         for mark in committed_marks {
-            let weight = self.untimed_commits / remaining;
+            let weight = self.untimed_commits / remaining_samples;
             self.untimed_commits -= weight;
-            remaining -= 1;
+            remaining_samples -= 1;
             if weight > 0 {
                 record(now.ns_since(mark.first_at), weight);
             }
         }
     }
 
-    /// Like [`AppendHistory::committed`] without recording times, for a node that is not the
-    /// leader.
-    pub fn skip(&mut self, upto: u64) {
+    /// Treats the entries up to and including `upto` as committed, without recording their
+    /// latency. Used, for example, on a node that is not the leader.
+    pub fn skip_commits(&mut self, upto: u64) {
         self.last_committed = self.last_committed.max(upto);
         self.untimed_commits = 0;
     }

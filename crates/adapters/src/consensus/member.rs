@@ -23,19 +23,21 @@ pub(crate) struct Member {
 /// The series and the replication progress of a member other than this node.
 pub(crate) struct Peer {
     pub metrics: PeerMetrics,
+    /// How long this node, as the leader, has waited for a response from the peer.
     pub silence: Arc<Silence>,
-    /// Whether this node is the peer's leader. Relaxed: the flag only decides what is exported.
-    is_led: AtomicBool,
+    /// Whether this node is the peer's leader. Accesses are relaxed, because the flag only decides
+    /// what is exported.
+    is_our_follower: AtomicBool,
     progress: Mutex<Progress>,
 }
 
 /// The progress of a follower when the gauges were last set.
 #[derive(Default)]
 struct Progress {
-    /// The last entry that the follower had confirmed.
+    /// The index of the last entry that the follower had confirmed.
     matched: Option<u64>,
-    /// The first entry that the follower was missing, and the time of its append. The time is kept
-    /// here because a purge removes it from the marks.
+    /// The index of the first entry that the follower was missing, and the time of its append. The
+    /// time is copied here because [`AppendHistory`] loses it when the entry is purged.
     missing: Option<(u64, Stamp)>,
 }
 
@@ -49,13 +51,13 @@ impl Member {
         }
     }
 
-    /// Returns the metrics of calls to the member. The first call registers them with `name` as
+    /// Returns the member's [`Peer`]. On first use, registers the peer's series with `name` as
     /// their label value.
     pub fn peer(&self, metrics: &RaftMetrics, name: &impl ToString) -> &Peer {
         self.peer.get_or_init(|| Peer {
             metrics: metrics.peer(&name.to_string()),
             silence: Arc::new(Silence::new()),
-            is_led: AtomicBool::new(false),
+            is_our_follower: AtomicBool::new(false),
             progress: Mutex::default(),
         })
     }
@@ -73,30 +75,30 @@ impl Peer {
     /// Called when this node becomes the leader.
     pub fn reset_for_new_leader(&self) {
         self.silence.restart();
-        // Another leader may have replaced the missing entry.
+        // Discard the saved append time, because another leader may have replaced that entry.
         self.progress.lock().missing = None;
     }
 
-    /// Sets the gauges of a follower that has confirmed `matched`, and is missing `lag` entries
-    /// from `first_missing` on.
+    /// Sets the gauges of a follower. The follower has confirmed the entries up to the index
+    /// `matched`, and is missing `lag` entries, starting at the index `first_missing`.
     pub fn publish_progress(
         &self,
         matched: Option<u64>,
         first_missing: u64,
         lag: u64,
-        marks: &AppendHistory,
+        append_history: &AppendHistory,
     ) {
         let mut progress = self.progress.lock();
-        if let (Some(before), Some(now)) = (progress.matched, matched) {
-            self.metrics.entries_replicated.add(now.saturating_sub(before));
+        if let (Some(old_index), Some(new_index)) = (progress.matched, matched) {
+            self.metrics.entries_replicated.add(new_index.saturating_sub(old_index));
         }
-        let since = match progress.missing {
+        let missing_since = match progress.missing {
             _ if lag == 0 => None,
             Some((index, at)) if index == first_missing => Some(at),
-            _ => marks.appended_at(first_missing),
+            _ => append_history.appended_at(first_missing),
         };
-        *progress = Progress { matched, missing: since.map(|at| (first_missing, at)) };
-        let age = Duration::from_nanos(since.map_or(0, Stamp::elapsed_ns));
+        *progress = Progress { matched, missing: missing_since.map(|at| (first_missing, at)) };
+        let age = Duration::from_nanos(missing_since.map_or(0, Stamp::elapsed_ns));
         self.publish(true, matched.unwrap_or(0), lag, age);
     }
 
@@ -106,18 +108,22 @@ impl Peer {
         self.publish(false, 0, 0, Duration::ZERO);
     }
 
-    fn publish(&self, is_led: bool, matched: u64, lag: u64, age: Duration) {
-        self.is_led.store(is_led, Ordering::Relaxed);
+    fn publish(&self, is_our_follower: bool, matched: u64, lag: u64, age: Duration) {
+        self.is_our_follower.store(is_our_follower, Ordering::Relaxed);
         self.metrics.matched_index.set(matched as f64);
         self.metrics.lag_entries.set(lag as f64);
         self.metrics.lag_seconds.set(age.as_secs_f64());
     }
 
-    /// Sets the time of the peer's last response. `now` is the current time since the Unix epoch.
-    /// Called before each metrics snapshot.
+    /// Sets the gauge for the time of the peer's last response, or sets it to 0 if this node is not
+    /// the peer's leader. `now` is the current time since the Unix epoch. Called before each
+    /// metrics snapshot.
     pub fn publish_last_response(&self, now: Duration) {
-        let is_led = self.is_led.load(Ordering::Relaxed);
-        let at = if is_led { now.saturating_sub(self.silence.duration()) } else { Duration::ZERO };
-        self.metrics.last_heartbeat.set(at.as_secs_f64());
+        let responded_at = if self.is_our_follower.load(Ordering::Relaxed) {
+            now.saturating_sub(self.silence.duration())
+        } else {
+            Duration::ZERO
+        };
+        self.metrics.last_heartbeat.set(responded_at.as_secs_f64());
     }
 }

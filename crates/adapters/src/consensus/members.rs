@@ -1,4 +1,5 @@
-//! The metrics of each member of the group, from the first contact until it leaves the membership.
+//! Keeps the series of each member of a Raft group registered, from the first contact with the
+//! member until the member leaves the group.
 
 use super::NO_LEADER;
 use super::leader::publish_no_followers;
@@ -10,12 +11,12 @@ use tachometer_engine::Counter;
 use tachometer_engine::adapter::wall_time;
 use tachometer_support::sync::{Mutex, RwLock};
 
-/// The members of one Raft group that this node knows.
+/// The known members of this node's Raft group.
 pub(crate) struct Members<Id> {
-    /// A list, because a group has few members.
+    /// Searched linearly, because a group has few members.
     list: RwLock<Vec<(Id, Arc<Member>)>>,
     /// The sender of the last append-entries request, and the counter of its requests. Code that
-    /// needs both locks takes this one before `list`.
+    /// needs both locks must lock `last_sender` before `list`.
     last_sender: Mutex<Option<(Id, Counter)>>,
 }
 
@@ -35,14 +36,15 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         }
         drop(members);
         let mut members = self.list.write();
-        let at = members.iter().position(has_id).unwrap_or_else(|| {
+        let position = members.iter().position(has_id).unwrap_or_else(|| {
             members.push((id.clone(), Arc::new(Member::new(metrics, &id.to_string()))));
             members.len() - 1
         });
-        f(&members[at].1)
+        f(&members[position].1)
     }
 
-    /// Counts an append-entries request from `sender`. Only a change of the sender needs a lookup.
+    /// Counts an append-entries request from `sender`. The last sender's counter is cached, so
+    /// `list` is searched only when the sender changes.
     #[inline]
     pub fn count_append_from(&self, metrics: &RaftMetrics, sender: &Id) {
         match &mut *self.last_sender.lock() {
@@ -55,6 +57,7 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         }
     }
 
+    /// Returns the counter of the append-entries requests received from the member `id`.
     #[cold]
     fn appends_received(&self, metrics: &RaftMetrics, id: &Id) -> Counter {
         self.with(metrics, id, |member| {
@@ -83,43 +86,46 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
             member.publish(NodeState::None);
         }
         publish_no_followers(metrics, members.iter().filter_map(|(_, member)| member.peer.get()));
-        // The probe may be dropped before the next snapshot, and then its collector does not run.
+        // These gauges are normally set by a callback before each metrics snapshot. Set them now,
+        // because the callback stops if the adapter is dropped before the next snapshot.
         self.publish_last_responses();
     }
 
     /// Sets the time of each follower's last response. Called before each metrics snapshot.
     ///
     /// The exported time is the current time minus the time spent waiting for the follower. An idle
-    /// node is not waiting, so the exported time advances even without new responses.
+    /// leader sends no requests and so is not waiting. Its exported times therefore advance even
+    /// without new responses.
     pub fn publish_last_responses(&self) {
         let now = wall_time();
         self.for_each_peer(|peer| peer.publish_last_response(now));
     }
 
-    /// Removes each node for which `is_member` returns `false`, unless it has an open connection. A
-    /// connected node may be about to join, because a connection can be opened before the node
-    /// appears in the membership.
+    /// Removes each node for which `is_member` returns `false`, unless there is an open connection
+    /// to that node. Such a node may be about to join, because a connection can be opened before
+    /// the node appears in the membership.
     pub fn retain(&self, is_member: impl Fn(&Id) -> bool) {
-        // An open connection holds a reference to its member.
+        // An open connection holds a clone of the `Arc`, so a count of 1 means no connection.
         let has_left = |(id, member): &(_, _)| !is_member(id) && Arc::strong_count(member) == 1;
-        // A write lock would block the threads that are recording, so take it only if a member has
-        // left.
+        // Take the write lock only if a member has left, because it blocks the threads that are
+        // recording.
         let members = self.list.read();
         if members.iter().any(has_left) {
             drop(members);
             self.list.write().retain(|entry| !has_left(entry));
-            // The cached counter would keep a series of a removed member registered.
+            // Drop the cached counter, which could keep a series of a removed member registered.
             *self.last_sender.lock() = None;
         }
     }
 }
 
-/// The members of a group, and whether each votes.
+/// Maps each member of a group to `true` if it is a voter, or to `false` if it is a learner.
 pub(crate) type Roles<Id> = BTreeMap<Id, bool>;
 
 /// Counts the members that joined or were promoted, and those that left or were demoted.
 pub(crate) fn count_changes<Id: Ord>(metrics: &RaftMetrics, before: &Roles<Id>, after: &Roles<Id>) {
-    // The order is: absent (`None`), learner (`Some(false)`), voter (`Some(true)`).
+    // Roles compare as absent (`None`) < learner (`Some(false)`) < voter (`Some(true)`), so joining
+    // is a promotion too. Swapping the arguments counts the demotions.
     let count_promotions = |from: &Roles<Id>, to: &Roles<Id>| {
         to.iter().filter(|(id, is_voter)| from.get(id) < Some(is_voter)).count() as u64
     };

@@ -1,25 +1,28 @@
-//! The operations that a node has in progress, and the gauges that show them in each metrics
-//! snapshot.
+//! Tracks the operations that a Raft node has in progress, such as log writes. For each kind of
+//! operation, gauges report the number in progress and the age of the oldest, which reveals stalls.
 
 use std::sync::Arc;
 use tachometer_catalogue::raft::{RaftOperationMetrics, WriteStage};
 use tachometer_engine::adapter::{add_weak_collector, attached};
 use tachometer_engine::{Collector, Error, Gauge, Operations, Registry, Stages, Unregister as _};
 
-/// The number of simultaneous operations of one kind whose age is known. Further operations are
-/// only counted. They are younger than the timed ones, so the oldest age still reveals a stall.
+/// The maximum number of simultaneous operations of one kind whose age is tracked. Further
+/// operations are only counted. They are younger than the timed operations, so the age of the
+/// oldest timed operation still reveals a stall.
 const MAX_TIMED_OPERATIONS: u16 = 32;
 
 // The label values for the kinds of operation.
 pub(crate) const LOG_WRITE: &str = "log_write";
 pub(crate) const APPLY: &str = "apply";
 pub(crate) const SNAPSHOT_INSTALL: &str = "snapshot_install";
+/// The handling of a `Ready`, which is a batch of work from tikv's `raft`.
 pub(crate) const READY: &str = "ready";
 
 /// The metrics of a node's operations in progress, for `N` kinds of operation.
 pub(crate) struct NodeOperations<const N: usize> {
     metrics: RaftOperationMetrics,
     kinds: Arc<[Kind; N]>,
+    /// The callback that sets the gauges of `kinds` before each metrics snapshot.
     collector: Collector,
 }
 
@@ -31,16 +34,16 @@ struct Kind {
 }
 
 impl<const N: usize> NodeOperations<N> {
-    /// Registers the series of the operations `names`, and returns a tracker for each. All callers
-    /// that use the same registry scope share the trackers.
+    /// Registers the series for each kind of operation in `names`. Also returns a tracker for each
+    /// kind, in the same order. All callers that use the same registry scope share the trackers.
     pub fn register(
         registry: &Registry,
         names: [&str; N],
     ) -> Result<(Self, [Operations; N]), Error> {
         let metrics = RaftOperationMetrics::register(registry)?;
-        let tracker = || Operations::with_capacity(MAX_TIMED_OPERATIONS);
+        let new_tracker = || Operations::with_capacity(MAX_TIMED_OPERATIONS);
         let kinds = Arc::new(names.map(|name| Kind {
-            operations: Operations::clone(&attached(registry, name, tracker)),
+            operations: Operations::clone(&attached(registry, name, new_tracker)),
             in_progress: metrics.in_progress.member([name]),
             oldest_age: metrics.oldest_age.member([name]),
         }));

@@ -1,10 +1,12 @@
 //! Measures how long a leader has waited for a response from one follower.
 //!
-//! The waiting time is the time since the last response, minus periods in which the leader sent no
-//! requests, because its group was idle or the leader itself hung. Each tick of the leader and each
-//! failed call is a report that the leader is still waiting. Of the time after the last report, at
-//! most [`GRACE`] counts. If requests have no timeout, the adapter also reports open requests,
-//! whose whole duration counts.
+//! The waiting time is the time since the last response, minus the periods in which the leader sent
+//! no requests. A leader sends no requests while its group is idle, or while the leader hangs.
+//!
+//! To exclude those periods, the adapter reports each sign that the leader is still sending: a tick
+//! of its Raft timer, or a failed call. The waiting time stops growing [`GRACE`] after the last
+//! report. A request without a timeout can hang without ever failing, so the adapter reports such
+//! requests too. The waiting time keeps growing for as long as such a request is open.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -14,21 +16,24 @@ use tachometer_engine::Stamp;
 /// equals TiKV's tick interval, which is longer than the tick interval of most applications.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// Responses closer to each other than this count as one.
+/// [`Silence::answered_call`] skips the reset if the call began at most this long after the
+/// previous reset.
 const RESOLUTION_NS: u64 = 10_000_000;
 
 /// The value of `requested_at` while no request is open.
 const NO_REQUEST: u64 = u64::MAX;
 
-/// The waiting time for one follower. All accesses are relaxed: these are statistics that publish
-/// nothing else. A reading that overlaps an update can be off by [`GRACE`].
+/// The waiting time for one follower.
+///
+/// All accesses are relaxed, because the fields are statistics that synchronize no other data. A
+/// reading that overlaps an update can be off by [`GRACE`].
 pub(crate) struct Silence {
     /// The time at which `waited_ns` was last updated, as the bits of a [`Stamp`].
     counted_at: AtomicU64,
     /// The waiting time from the last response until `counted_at`.
     waited_ns: AtomicU64,
-    /// When the first open request since the last response or failure was sent, as the bits of a
-    /// [`Stamp`], or [`NO_REQUEST`].
+    /// The send time of the first request after the last response or failure, as the bits of a
+    /// [`Stamp`]. [`NO_REQUEST`] if no request is open.
     requested_at: AtomicU64,
     has_answered: AtomicBool,
 }
@@ -65,9 +70,10 @@ impl Silence {
         }
     }
 
-    /// Called when a request is sent that may remain open without ever failing.
-    pub fn requested(&self, at: Stamp) {
-        let _ = self.requested_at.compare_exchange(NO_REQUEST, at.to_bits(), Relaxed, Relaxed);
+    /// Called when the leader sends a request that may remain open without ever failing. Does
+    /// nothing if an earlier request is still open.
+    pub fn requested(&self, sent_at: Stamp) {
+        let _ = self.requested_at.compare_exchange(NO_REQUEST, sent_at.to_bits(), Relaxed, Relaxed);
     }
 
     /// Called when a request ends or is cancelled.
@@ -78,7 +84,7 @@ impl Silence {
         }
     }
 
-    /// Called when the leader ticks, which makes it send heartbeats.
+    /// Called at each tick of the leader's Raft timer. Ticks make the leader send heartbeats.
     pub fn ticked(&self) {
         self.add_waiting_time(GRACE);
     }
@@ -86,8 +92,10 @@ impl Silence {
     /// Called when a call fails. The time between two failures counts in full, however long the
     /// leader backs off.
     pub fn call_failed(&self) {
-        let is_first = self.waited_ns.load(Relaxed) == 0;
-        self.add_waiting_time(if is_first { self.max_uncounted_wait() } else { Duration::MAX });
+        // The leader may have been idle before the first failure, so that time is capped.
+        let is_first_failure = self.waited_ns.load(Relaxed) == 0;
+        let at_most = if is_first_failure { self.max_uncounted_wait() } else { Duration::MAX };
+        self.add_waiting_time(at_most);
         self.close_request();
     }
 
@@ -99,11 +107,11 @@ impl Silence {
 
     /// Returns how long the leader has waited for a response.
     pub fn duration(&self) -> Duration {
-        let recent = Duration::from_nanos(self.counted_at().elapsed_ns());
-        Duration::from_nanos(self.waited_ns.load(Relaxed)) + recent.min(self.max_uncounted_wait())
+        let uncounted = Duration::from_nanos(self.counted_at().elapsed_ns());
+        Duration::from_nanos(self.waited_ns.load(Relaxed)) + uncounted.min(self.max_uncounted_wait())
     }
 
-    /// Returns how much of the time since the last report counts as waiting.
+    /// Returns the maximum time since `counted_at` that may count as waiting.
     fn max_uncounted_wait(&self) -> Duration {
         match self.requested_at.load(Relaxed) {
             NO_REQUEST => GRACE,
@@ -116,10 +124,11 @@ impl Silence {
         Stamp::from_bits(self.counted_at.load(Relaxed))
     }
 
+    /// Adds the time since `counted_at`, capped at `at_most`, to the waiting time.
     fn add_waiting_time(&self, at_most: Duration) {
         let now = Stamp::now();
-        let before = Stamp::from_bits(self.counted_at.swap(now.to_bits(), Relaxed));
-        let waited = Duration::from_nanos(now.ns_since(before)).min(at_most);
+        let last_counted_at = Stamp::from_bits(self.counted_at.swap(now.to_bits(), Relaxed));
+        let waited = Duration::from_nanos(now.ns_since(last_counted_at)).min(at_most);
         self.waited_ns.fetch_add(waited.as_nanos() as u64, Relaxed);
     }
 

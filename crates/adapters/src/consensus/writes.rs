@@ -1,4 +1,5 @@
-//! Follows the entries that a leader appends until they are applied, to time each write by stage.
+//! Records when a leader's entries are appended, become durable, are committed and are applied.
+//! These times divide the latency of each client write into stages.
 //!
 //! A Raft library works on batches of entries, so the times are kept per batch, and only while a
 //! write may still need them.
@@ -8,7 +9,7 @@ use std::ops::Range;
 use tachometer_catalogue::raft::WriteStage;
 use tachometer_engine::{StageTimer, Stamp};
 
-/// The maximum number of batches of one node.
+/// The maximum number of batches that are tracked for one node.
 const MAX_BATCHES: usize = 4_096;
 
 /// The capacity to which the list of batches shrinks when it is cleared.
@@ -20,8 +21,8 @@ pub(crate) struct Batch {
     indexes: Range<u64>,
     /// The sequence number of the append. Appends become durable in this order.
     number: u64,
-    /// The number of entries in the batch whose client writes have ended and called
-    /// `Batches::claim`.
+    /// The number of entries for which `Batches::claim` has been called. Each client write claims
+    /// its entry when the write ends.
     claimed: u64,
     /// The time of the batch's first proposal, or the time of the append if that is unknown.
     proposed: Stamp,
@@ -38,16 +39,18 @@ impl Batch {
     /// Returns the stages of one write in this batch, which lasted from `proposed` until `now`.
     /// `log_ticks` is the value of [`Batches::log_ticks`] at the proposal.
     ///
-    /// A node may delay an append until earlier entries are written. That delay counts as part of
-    /// the log write.
+    /// A node may delay an append until earlier entries are written. That delay counts as the
+    /// `LogWrite` stage instead of the `Waiting` stage.
     ///
-    /// A log write can overlap replication. The overlap counts as the log write, unless the
-    /// entry was applied before it was durable on this node, in which case the write did not wait
-    /// for the log.
+    /// Writing the log can overlap replication. The overlap normally counts as `LogWrite`. If the
+    /// entry was applied before it was durable on this node, the client did not wait for the log,
+    /// so the overlap counts as `Replication`.
     pub fn timer(&self, proposed: Stamp, log_ticks: u64, now: Stamp) -> StageTimer<WriteStage> {
-        // A state machine may respond before it has finished the batch.
+        // `applied` may be unset, because a state machine can respond to a client before it has
+        // applied the whole batch.
         let applied = self.applied.unwrap_or(now);
         let mut timer = StageTimer::start_at(proposed);
+        // The time that the log spent on earlier entries between the proposal and the append.
         let earlier_write_ticks = self.log_ticks.saturating_sub(log_ticks);
         let waiting_ended =
             Stamp::from_bits(self.appended.to_bits().saturating_sub(earlier_write_ticks));
@@ -67,22 +70,23 @@ impl Batch {
 #[derive(Debug, Default)]
 pub(crate) struct Batches {
     list: VecDeque<Batch>,
-    /// The number of the latest append that became durable, and the time. The log can report this
-    /// before [`Batches::append`] is called for that append.
+    /// The sequence number of the latest append that became durable, and when it did. This is kept
+    /// because the log can report an append as durable before [`Batches::append`] is called for it.
     durable: Option<(u64, Stamp)>,
     /// The total time of finished log writes, in clock ticks.
     log_ticks: u64,
     /// When the latest finished log write ended, in clock ticks.
-    log_until: u64,
+    last_write_end_ticks: u64,
 }
 
 impl Batches {
-    /// Adds the entries of the append `number`, which began at `appended`. They replace any earlier
-    /// entries from `indexes.start` on.
+    /// Adds a batch for the append with the sequence number `number`, which began at `appended`.
+    /// The new entries replace any tracked entries from `indexes.start` on.
     pub fn append(&mut self, number: u64, indexes: Range<u64>, proposed: Stamp, appended: Stamp) {
         while self.list.back().is_some_and(|last| last.indexes.start >= indexes.start) {
             self.list.pop_back();
         }
+        // At the limit, try to make room by dropping the oldest batch.
         let is_full = self.list.len() >= MAX_BATCHES && self.pop_applied().is_none();
         if let Some(last) = self.list.back_mut() {
             if is_full {
@@ -113,15 +117,16 @@ impl Batches {
         }
     }
 
-    /// Returns the total time of finished log writes, in ticks. Time during which several writes
-    /// overlap counts once.
+    /// Returns the total time of finished log writes, in clock ticks. Time during which several
+    /// writes overlap counts once.
     pub fn log_ticks(&self) -> u64 {
         self.log_ticks
     }
 
+    /// Adds a finished log write to `log_ticks`, except for the part that overlaps earlier writes.
     fn add_log_time(&mut self, from: Stamp, to: Stamp) {
-        self.log_ticks += to.to_bits().saturating_sub(from.to_bits().max(self.log_until));
-        self.log_until = self.log_until.max(to.to_bits());
+        self.log_ticks += to.to_bits().saturating_sub(from.to_bits().max(self.last_write_end_ticks));
+        self.last_write_end_ticks = self.last_write_end_ticks.max(to.to_bits());
     }
 
     pub fn is_empty(&self) -> bool {
@@ -132,8 +137,9 @@ impl Batches {
     pub fn durable(&mut self, number: u64, now: Stamp) {
         self.durable = Some((number, now));
         let end = self.list.partition_point(|batch| batch.number <= number);
-        let written = self.list.range(..end).rev().take_while(|batch| batch.durable.is_none());
-        if let Some(from) = written.last().map(|first| first.appended) {
+        let newly_durable =
+            self.list.range(..end).rev().take_while(|batch| batch.durable.is_none());
+        if let Some(from) = newly_durable.last().map(|oldest| oldest.appended) {
             self.add_log_time(from, now);
         }
         self.set_time(end, |batch| &mut batch.durable, now);
@@ -161,7 +167,8 @@ impl Batches {
         self.set_time(end, |batch| &mut batch.applied, now);
     }
 
-    /// Sets the timestamp that `time` selects in the first `end` batches, unless it is already set.
+    /// Sets one timestamp of the first `end` batches to `now`. `time` selects the field. Works
+    /// backwards, and stops at the first batch in which that field is already set.
     #[inline]
     fn set_time(
         &mut self,
@@ -175,16 +182,16 @@ impl Batches {
         }
     }
 
-    /// Returns the batch of the entry `index`, whose write has ended. Removes the batch once all of
-    /// its entries have been claimed.
+    /// Called when the client write of the entry at `index` ends. Returns the entry's batch.
+    /// Removes the batch once this has been called for each of its entries.
     pub fn claim(&mut self, index: u64) -> Option<Batch> {
-        let at = self.list.partition_point(|batch| batch.indexes.end <= index);
-        let batch = self.list.get_mut(at).filter(|batch| batch.indexes.contains(&index))?;
+        let position = self.list.partition_point(|batch| batch.indexes.end <= index);
+        let batch = self.list.get_mut(position).filter(|batch| batch.indexes.contains(&index))?;
         batch.claimed += 1;
         if batch.claimed < batch.indexes.end - batch.indexes.start {
             return Some(batch.clone());
         }
-        self.list.remove(at)
+        self.list.remove(position)
     }
 
     /// Like [`Batches::applied`], for adapters that never claim batches. Removes each applied batch
@@ -252,6 +259,7 @@ mod tests {
         batches.durable(2, at(30));
         batches.durable(3, at(45));
         batches.append(3, 3..4, at(0), at(40));
+        // Writes 1 and 2 cover ticks 10 to 30, and write 3 adds ticks 40 to 45.
         assert_eq!((batches.claim(3).unwrap().log_ticks, batches.log_ticks()), (20, 25));
     }
 
@@ -273,6 +281,7 @@ mod tests {
         }
         batches.committed(last - 1, at(last));
         assert_eq!(batches.list.len(), MAX_BATCHES);
+        // All appends beyond the limit were merged into the batch appended at tick `MAX_BATCHES`.
         assert_eq!(times(batches.claim(last))[0], Some(MAX_BATCHES as u64));
         batches.applied(2, at(last));
         batches.append(last + 1, last + 1..last + 2, at(last), at(last));

@@ -1,4 +1,4 @@
-//! The settings with which the recorder exports the series of `metrics-exporter-prometheus`.
+//! Settings that make the recorder export the same series as `metrics-exporter-prometheus`.
 
 use crate::names::sanitize::exporter_name;
 use std::collections::BTreeMap;
@@ -8,7 +8,7 @@ use tachometer_engine::limits::MAX_ADAPTER_BUCKETS;
 use tachometer_engine::naming::check_summary;
 use tachometer_engine::{Error, Registry, SummarySettings, Unit};
 
-/// Makes a [`Recorder`](super::Recorder) export the series of `metrics-exporter-prometheus`.
+/// Makes a [`Recorder`](super::Recorder) export the same series as `metrics-exporter-prometheus`.
 ///
 /// ```
 /// use tachometer::Registry;
@@ -32,8 +32,8 @@ use tachometer_engine::{Error, Registry, SummarySettings, Unit};
 ///
 /// Label names, series limits and rejected updates are as in the [default mode](super), and a
 /// summary's own `quantile` label becomes `exported_quantile`. Summaries are recorded in atomics
-/// that all threads share, so they are slower than histograms, and a snapshot does not read them at
-/// the same instant as other metrics (they are outside its consistent cut).
+/// that all threads share, so they are slower than histograms. A snapshot also does not read
+/// summaries at the same instant as the other metrics.
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct PrometheusCompat {
@@ -42,8 +42,11 @@ pub struct PrometheusCompat {
     buckets_by_matcher: BTreeMap<Matcher, Arc<[f64]>>,
 }
 
-/// Selects metrics by name. If several match, a full name wins over a prefix and a prefix over a
-/// suffix, and otherwise the first in alphabetical order wins, as in `metrics-exporter-prometheus`.
+/// Selects metrics by name.
+///
+/// If several matchers select one metric, `Full` wins over `Prefix`, and `Prefix` wins over
+/// `Suffix`. Among matchers of the same kind, the first in alphabetical order wins. These are the
+/// rules of `metrics-exporter-prometheus`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Matcher {
@@ -73,6 +76,7 @@ impl PrometheusCompat {
     /// [`buckets_of`](tachometer_engine::RegistrySettings::buckets_of) takes precedence.
     pub fn buckets_for(mut self, mut matcher: Matcher, bounds: &[f64]) -> Self {
         let (Matcher::Full(text) | Matcher::Prefix(text) | Matcher::Suffix(text)) = &mut matcher;
+        // Metric names are matched after sanitizing, so sanitize the matcher in the same way.
         if !text.is_empty() {
             *text = exporter_name(text);
         }
@@ -85,6 +89,7 @@ impl PrometheusCompat {
         summaries(settings: SummarySettings) => summaries;
     }
 
+    /// Returns an error if any bucket bounds or summary settings are invalid.
     pub(super) fn check(&self) -> Result<(), Error> {
         for bounds in self.buckets_by_matcher.values().chain(&self.buckets) {
             let is_finite = bounds.iter().all(|bound| bound.is_finite());
@@ -117,7 +122,7 @@ impl PrometheusCompat {
     }
 }
 
-/// `bounds` without a final `+Inf`, which is always exported.
+/// Removes a final `+Inf` from `bounds`, because every histogram gets that bucket anyway.
 fn without_infinity(bounds: &[f64]) -> Arc<[f64]> {
     bounds.strip_suffix(&[f64::INFINITY]).unwrap_or(bounds).into()
 }

@@ -1,11 +1,13 @@
-//! The handle that a `metrics` macro returns: a slot in the engine that is released while the
-//! series is idle, and acquired again by the next update.
+//! The handle that a `metrics` macro returns. The handle records into a *slot*, which is the
+//! series' storage in the engine. An idle series can release its slot, and the next update then
+//! acquires a slot again.
 //!
 //! With an [idle timeout](super::Recorder::idle_timeout) a series expires in two steps (see
-//! [`Idle`]): first the [`Lease`], which permits the handle to write to its slot, is revoked, and
-//! then the series is unregistered. If an update finds the lease revoked, it restores the series
-//! before recording, either with the same slot or with a new one that starts at zero, so no update
-//! is lost. Gauges do not expire.
+//! [`Idle`]). The first step revokes the [`Lease`], which is the handle's permission to write to
+//! the slot. The second step unregisters the series. An update that finds the lease revoked
+//! restores the series before recording, so no update is lost. The restored series keeps its slot
+//! if it was still registered, and otherwise gets a new slot that starts at zero. Gauges do not
+//! expire.
 
 use super::key::AnyKey;
 use crate::names::{Measure, Names, NativeMetric, ResolvedSeries};
@@ -29,7 +31,8 @@ pub(super) struct Handle<M> {
     /// How a histogram converts its values to integers.
     measure: Measure,
     /// The largest value that was passed to a counter's `absolute`.
-    absolute: AtomicU64,
+    max_absolute: AtomicU64,
+    /// The recorder's table of metric names, through which the series is registered.
     names: Arc<Names>,
     pub(super) key: AnyKey,
     registration: Mutex<Registration>,
@@ -56,7 +59,7 @@ impl<M: NativeMetric> Handle<M> {
             buckets: (M::KIND == Kind::FloatHistogram)
                 .then(|| Box::new(LeasedBuckets::new(&resolved.metric))),
             measure: resolved.measure,
-            absolute: AtomicU64::new(0),
+            max_absolute: AtomicU64::new(0),
             names,
             key,
             registration: Mutex::new(Registration::new(resolved.metric)),
@@ -80,18 +83,18 @@ impl<M: NativeMetric> Handle<M> {
         if registration.slot.is_none() {
             let bounds = self.buckets.as_ref().map(|buckets| buckets.bounds());
             let Some(resolved) =
-                self.names.slot(M::KIND, self.key.name(), self.key.labels(), bounds)
+                self.names.find_or_register_slot(M::KIND, self.key.name(), self.key.labels(), bounds)
             else {
                 return false;
             };
-            let total = registration.idle.counted();
+            let total_at_expiry = registration.idle.counted();
             *registration = Registration::new(resolved.metric);
             self.renew(&registration);
-            // A counter that is set with `absolute` continues from its old total, because later
-            // calls add only the difference. Relaxed: the load only tests whether `absolute` was
-            // ever called.
-            if M::KIND == Kind::Counter && self.absolute.load(Ordering::Relaxed) > 0 {
-                self.lease.add(total);
+            // Restore the old total of a counter that is set with `absolute`, because later calls
+            // add only the increase over that total. The load is relaxed, because it only tests
+            // whether `absolute` was ever called.
+            if M::KIND == Kind::Counter && self.max_absolute.load(Ordering::Relaxed) > 0 {
+                self.lease.add(total_at_expiry);
             }
         }
         registration.idle.keep();
@@ -99,7 +102,8 @@ impl<M: NativeMetric> Handle<M> {
         true
     }
 
-    /// Renews the lease with the slot in `registration`, which belongs to this handle.
+    /// Renews the lease with the slot in `registration`. The caller passes the locked contents of
+    /// `self.registration`.
     fn renew(&self, registration: &Registration) {
         if let Some(slot) = &registration.slot {
             if let Some(buckets) = &self.buckets {
@@ -114,15 +118,16 @@ impl<M: NativeMetric> Handle<M> {
         self.registration.lock().slot.is_none()
     }
 
-    /// Advances the series' expiry after a snapshot. Returns `true` when the series has expired.
-    pub(super) fn advance_expiry(&self, idle: Duration, generation: &Generation<'_>) -> bool {
+    /// Takes the next step toward expiry if the series has been idle for `timeout`. Called for each
+    /// snapshot, which `generation` describes. Returns `true` if the series has expired.
+    pub(super) fn advance_expiry(&self, timeout: Duration, generation: &Generation<'_>) -> bool {
         // Do not block, because the lock's owner may be waiting for the current snapshot.
         let Some(mut registration) = self.registration.try_lock() else { return false };
         let Some(count) = registration.slot.as_ref().map(|slot| generation.count_of(slot)) else {
             return true;
         };
         let was_updated = registration.idle.count(count);
-        match registration.idle.step(generation, was_updated, |time| time >= idle) {
+        match registration.idle.step(generation, was_updated, |idle_time| idle_time >= timeout) {
             Step::Keep => {}
             Step::Revoke => self.lease.revoke(),
             Step::Renew => self.renew(&registration),
@@ -134,6 +139,7 @@ impl<M: NativeMetric> Handle<M> {
                     return true;
                 }
                 // The series was just used, or has another owner, or the table of names is locked.
+                // Cancel the expiry; a later snapshot starts it again if the series stays idle.
                 registration.slot = Some(slot);
                 registration.idle.keep();
                 self.renew(&registration);
@@ -165,10 +171,10 @@ impl Handle<Counter> {
 
     /// Implements `absolute`: adds the amount by which `value` exceeds the largest value so far.
     pub(super) fn raise_to(&self, value: u64) {
-        // Relaxed: the value publishes nothing else, and each thread adds only the increase that
+        // Relaxed: the value guards no other data, and each thread adds only the increase that
         // its own `fetch_max` made.
-        let before = self.absolute.fetch_max(value, Ordering::Relaxed);
-        self.add(value.saturating_sub(before));
+        let previous_max = self.max_absolute.fetch_max(value, Ordering::Relaxed);
+        self.add(value.saturating_sub(previous_max));
     }
 }
 
@@ -213,4 +219,4 @@ impl Handle<FloatHistogram> {
 }
 
 /// The handle of a metric that cannot be registered. It counts the refused updates.
-pub(super) struct Refused(pub(super) Counter);
+pub(super) struct RefusedHandle(pub(super) Counter);

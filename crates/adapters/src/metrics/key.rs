@@ -1,8 +1,8 @@
-//! The keys of the supported versions of `metrics`, which are different types.
+//! A common interface to the `Key` types of `metrics` 0.24 and 0.25.
 
 /// A metric's name and labels, as one version of `metrics` passes them.
 pub(super) trait Key: Clone + PartialEq + 'static {
-    /// The hash that the key has computed in advance.
+    /// Returns the precomputed hash that is stored in the key.
     fn hash(&self) -> u64;
     fn name(&self) -> &str;
     fn labels(&self) -> impl Iterator<Item = (&str, &str)>;
@@ -21,8 +21,10 @@ pub(super) trait Key: Clone + PartialEq + 'static {
     }
 }
 
-/// A key of any version. Keys of different versions are unequal but can name the same series, as
-/// can keys whose labels differ in order.
+/// A key of any version.
+///
+/// Unequal keys can name the same series: they may differ only in their version, or in the order of
+/// their labels.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum AnyKey {
     V24(metrics::Key),
@@ -45,13 +47,15 @@ impl AnyKey {
     }
 
     pub(super) fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
+        // The two versions have different iterator types, so chain both. One of them is empty.
         let v24 = metrics::Key::from_any(self).into_iter().flat_map(Key::labels);
         v24.chain(metrics_0_25::Key::from_any(self).into_iter().flat_map(Key::labels))
     }
 }
 
-/// Implements `Key` for the key type of the crate `$metrics`.
-macro_rules! key {
+/// Implements `Key` for the key type of the crate `$metrics`. `$variant` is the matching variant of
+/// `AnyKey`, and `$is_identical` is the function that implements `Key::is_identical`.
+macro_rules! impl_key {
     ($metrics:ident $variant:ident, $is_identical:expr) => {
         impl Key for $metrics::Key {
             #[inline(always)]
@@ -86,10 +90,11 @@ macro_rules! key {
         }
     };
 }
-key!(metrics V24, have_same_addresses);
+impl_key!(metrics V24, have_same_addresses);
 // For 0.25, compare only the addresses of the keys themselves. Getting the address of the labels
-// can allocate in that version, and its `==` compares that address first anyway.
-key!(metrics_0_25 V25, std::ptr::eq);
+// can allocate in that version. Callers fall back to `==`, which in 0.25 starts by comparing the
+// addresses of the labels anyway.
+impl_key!(metrics_0_25 V25, std::ptr::eq);
 
 #[inline(always)]
 fn have_same_addresses(a: &metrics::Key, b: &metrics::Key) -> bool {

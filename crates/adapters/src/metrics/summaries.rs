@@ -1,4 +1,5 @@
-//! The summaries of a recorder that exports the series of `metrics-exporter-prometheus`.
+//! Records `histogram!` values in summaries, as `metrics-exporter-prometheus` does for histograms
+//! without buckets. Used only in the recorder's `prometheus_compat` mode.
 
 use super::PrometheusCompat;
 use super::key::{AnyKey, Key};
@@ -14,8 +15,9 @@ use tachometer_support::sync::Mutex;
 pub(super) struct CompatSummaries {
     settings: PrometheusCompat,
     cache: Cache<AnyKey, Arc<Handle>>,
-    /// The entries of `cache`, and whether each created its series. Locked while an entry is added.
-    cached: Mutex<Vec<(AnyKey, Arc<Handle>, bool)>>,
+    /// A list of the entries in `cache`, which cannot be iterated. The `bool` is `true` for the key
+    /// that created the series. Locked while an entry is added.
+    entries: Mutex<Vec<(AnyKey, Arc<Handle>, bool)>>,
 }
 
 /// The handle that `histogram!` returns for a summary.
@@ -28,7 +30,7 @@ pub(super) struct Handle {
 
 impl CompatSummaries {
     pub(super) fn new(settings: PrometheusCompat) -> Self {
-        CompatSummaries { settings, cache: Cache::new(), cached: Mutex::default() }
+        CompatSummaries { settings, cache: Cache::new(), entries: Mutex::default() }
     }
 
     /// The bounds of the histogram `name`, or `None` if it is a summary.
@@ -42,15 +44,15 @@ impl CompatSummaries {
     }
 
     /// Finds or creates the summary of `key`. Returns `None` if the metric has buckets, or cannot
-    /// be registered.
+    /// be registered. The series expires once it has not been updated for `idle_timeout`.
     #[cold]
     pub(super) fn find_or_create(
         &self,
         names: &Names,
         key: &impl Key,
-        idle: Option<Duration>,
+        idle_timeout: Option<Duration>,
     ) -> Option<Arc<Handle>> {
-        let mut cached = self.cached.lock();
+        let mut entries = self.entries.lock();
         if let Some(handle) = self.find(key) {
             return Some(handle);
         }
@@ -66,21 +68,23 @@ impl CompatSummaries {
         let help = names.help(Kind::Histogram, key.name());
         let settings = self.settings.summaries.clone();
         // `true` makes the summaries behave like those of `metrics-exporter-prometheus`.
-        let family = Summaries::register(&registry, &name, &help, settings, true, idle).ok()?;
-        let handle = |series| Arc::new(Handle { series, refused: names.refused.value.clone() });
+        let family =
+            Summaries::register(&registry, &name, &help, settings, true, idle_timeout).ok()?;
+        let new_handle = |series| Arc::new(Handle { series, refused: names.refused.value.clone() });
         let Some((series, is_new)) = family.series(labels, names.limit()).ok()? else {
+            // The metric is at its series limit. Use the overflow series, which is exempt from it.
             names.refused.limit.inc();
             let (overflow, _) = family.series(overflow_labels(), usize::MAX).ok()??;
-            return Some(handle(overflow));
+            return Some(new_handle(overflow));
         };
-        let handle = handle(series);
+        let handle = new_handle(series);
         // Several keys can name one series. Always cache the key that created the series, but limit
         // the number of other keys.
-        let series_count = || cached.iter().filter(|(.., is_new)| *is_new).count();
-        if is_new || cached.len() < (series_count() + 1) * CACHE_ENTRIES_PER_SERIES {
+        let series_count = || entries.iter().filter(|(.., is_new)| *is_new).count();
+        if is_new || entries.len() < (series_count() + 1) * CACHE_ENTRIES_PER_SERIES {
             let key = key.retained().into_any();
             self.cache.insert(key.hash(), key.clone(), handle.clone());
-            cached.push((key, handle.clone(), is_new));
+            entries.push((key, handle.clone(), is_new));
         }
         Some(handle)
     }
@@ -88,8 +92,8 @@ impl CompatSummaries {
     /// Drops the cached handles of expired series, so that the engine can free them.
     pub(super) fn sweep(&self) {
         // Do not block, because the lock's owner may be waiting for the current snapshot.
-        let Some(mut cached) = self.cached.try_lock() else { return };
-        for (key, ..) in cached.extract_if(.., |(_, handle, _)| has_expired(&handle.series)) {
+        let Some(mut entries) = self.entries.try_lock() else { return };
+        for (key, ..) in entries.extract_if(.., |(_, handle, _)| has_expired(&handle.series)) {
             self.cache.remove(key.hash(), &key);
         }
     }

@@ -1,10 +1,12 @@
-//! A thread-local table from a macro's key to its handle, without locks, shared cache lines or
-//! allocations.
+//! A thread-local cache from the key of a `metrics` macro to its handle. Searching the cache takes
+//! no lock and does not allocate, and its entries share no cache lines with other threads.
 //!
-//! Every update through a macro looks up its handle. The table caches recent handles by the hash in
-//! the key. A key in a `static` is recognized by its address, others by their text. Handles are
-//! held weakly: a table keeps neither series nor recorder alive, and a dropped handle counts as a
-//! miss. Each entry also stores its recorder's ID, so that several recorders can share the table.
+//! Every update through a macro looks up its handle. The table is indexed by the key's precomputed
+//! hash. A key in a `static` is compared by its address, and any other key by its text.
+//!
+//! Handles are held weakly, so a table keeps neither series nor recorders alive. A dropped handle
+//! counts as a miss. Each entry also stores its recorder's ID, so that several recorders can share
+//! the table.
 
 use super::handle::Handle;
 use super::key::Key;
@@ -15,12 +17,14 @@ use std::sync::{Arc, Weak};
 use std::thread::LocalKey;
 use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram};
 
-/// The initial size of a table. Each key can be in one of two adjacent slots.
+/// The initial number of slots in a table.
 const INITIAL_SIZE: usize = 32;
 const _: () =
     assert!(INITIAL_SIZE <= METRICS_THREAD_HANDLES && METRICS_THREAD_HANDLES.is_power_of_two());
 
-/// The table of one thread, type of metric and version of `metrics`.
+/// The table of one thread, for the metric type `M` and the key type `K`.
+///
+/// Each key can be in one of two adjacent slots: `first_slot(key)` or `first_slot(key) ^ 1`.
 #[derive(Debug)]
 pub(super) struct Table<M, K> {
     entries: Vec<Option<CachedHandle<M, K>>>,
@@ -66,7 +70,8 @@ pub(super) fn find<M: ThreadCached<K>, K: Key>(recorder: u64, key: &K) -> Option
 pub(super) fn insert<M: ThreadCached<K>, K: Key>(recorder: u64, key: &K, handle: &Arc<Handle<M>>) {
     let _ = M::table().try_with(|table| {
         let Ok(mut table) = table.try_borrow_mut() else { return };
-        // The handle may have been created through a different key for the same series.
+        // Reuse the handle's own key if it is equal to `key`. It can be unequal, because several
+        // keys can name the same series.
         let handle_key = K::from_any(&handle.key).filter(|handle_key| *handle_key == key);
         let key = handle_key.map_or_else(|| key.retained(), K::clone);
         let handle = Arc::downgrade(handle);
@@ -77,13 +82,13 @@ pub(super) fn insert<M: ThreadCached<K>, K: Key>(recorder: u64, key: &K, handle:
 impl<M, K: Key> Table<M, K> {
     #[inline(always)]
     fn find(&self, recorder: u64, key: &K) -> Option<Arc<Handle<M>>> {
-        let at = first_slot(key, self.entries.len());
+        let first = first_slot(key, self.entries.len());
         let matches =
             |entry: &&CachedHandle<M, K>| entry.recorder == recorder && keys_equal(&entry.key, key);
-        if let Some(entry) = self.entries.get(at)?.as_ref().filter(matches) {
+        if let Some(entry) = self.entries.get(first)?.as_ref().filter(matches) {
             return entry.handle.upgrade();
         }
-        self.entries.get(at ^ 1)?.as_ref().filter(matches)?.handle.upgrade()
+        self.entries.get(first ^ 1)?.as_ref().filter(matches)?.handle.upgrade()
     }
 
     /// Adds an entry. If both of its slots are taken, the table grows. If the table already has its
@@ -93,8 +98,8 @@ impl<M, K: Key> Table<M, K> {
             self.entries.resize_with(INITIAL_SIZE, || None);
         }
         loop {
-            let at = first_slot(&entry.key, self.entries.len());
-            let is_usable = |at: &usize| match &self.entries[*at] {
+            let first = first_slot(&entry.key, self.entries.len());
+            let is_usable = |slot: &usize| match &self.entries[*slot] {
                 Some(occupant) => {
                     let is_same_key = occupant.recorder == entry.recorder
                         && keys_equal(&occupant.key, &entry.key);
@@ -102,31 +107,31 @@ impl<M, K: Key> Table<M, K> {
                 }
                 None => true,
             };
-            let is_full = self.entries.len() >= METRICS_THREAD_HANDLES;
-            match [at, at ^ 1].into_iter().find(is_usable) {
+            let is_max_size = self.entries.len() >= METRICS_THREAD_HANDLES;
+            match [first, first ^ 1].into_iter().find(is_usable) {
                 Some(slot) => return self.entries[slot] = Some(entry),
-                None if is_full => return self.entries[at] = Some(entry),
+                None if is_max_size => return self.entries[first] = Some(entry),
                 None => self.grow(),
             }
         }
     }
 
-    /// Doubles the table. If entries collide in the new table, one is dropped, and is added again
-    /// when it is next used.
+    /// Doubles the table. If entries collide in the new table, one entry is dropped. The next use
+    /// of its key adds it again.
     fn grow(&mut self) {
         let mut larger = Vec::new();
         larger.resize_with(2 * self.entries.len(), || None);
         let old = std::mem::replace(&mut self.entries, larger);
         for entry in old.into_iter().flatten().filter(|entry| entry.handle.strong_count() > 0) {
-            let at = first_slot(&entry.key, self.entries.len());
-            let at = if self.entries[at].is_none() { at } else { at ^ 1 };
-            self.entries[at] = Some(entry);
+            let first = first_slot(&entry.key, self.entries.len());
+            let slot = if self.entries[first].is_none() { first } else { first ^ 1 };
+            self.entries[slot] = Some(entry);
         }
     }
 }
 
-/// Returns the first slot of a key in a table of size `len`, a power of two. It is out of bounds if
-/// `len` is zero.
+/// Returns the first slot of a key in a table of size `len`, which is zero or a power of two. If
+/// `len` is zero, the result is out of bounds.
 #[inline(always)]
 fn first_slot(key: &impl Key, len: usize) -> usize {
     let hash = key.hash();

@@ -2,19 +2,21 @@
 //! series.
 
 use super::Recorder;
-use super::handle::{Handle, Refused};
+use super::handle::{Handle, RefusedHandle};
 use super::summaries;
 use super::table;
 use crate::names::Measure;
 use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
 
-/// Implements the methods of a recorder for one type of metric. Only histograms use the unit.
-/// `$fallback` is tried if `$store_field` has no handle for a key.
+/// Implements a recorder's `describe_*` and `register_*` methods for one type of metric.
+///
+/// `$store_field` names the field that stores the handles of that type. If it cannot provide a
+/// handle for a key, the function `$fallback` is tried. The described unit only affects histograms.
 macro_rules! recorder_methods {
     ($describe:ident $register:ident $metric:ident $store_field:ident $($fallback:ident)?) => {
         fn $describe(&self, name: api::KeyName, unit: Option<api::Unit>, help: api::SharedString) {
             let names = &self.series.names;
-            names.describe(Kind::$metric, name.as_str(), &help, unit.map(measure));
+            names.describe(Kind::$metric, name.as_str(), &help, unit.map(measure_of_unit));
         }
 
         #[inline]
@@ -25,7 +27,7 @@ macro_rules! recorder_methods {
                     $(if let Some(fallback_handle) = $fallback(self, key) {
                         return fallback_handle;
                     })?
-                    match self.refused(Kind::$metric, key.name()) {
+                    match self.refused_handle(Kind::$metric, key.name()) {
                         Some(refused) => api::$metric::from_arc(refused),
                         None => api::$metric::noop(),
                     }
@@ -52,10 +54,10 @@ macro_rules! impl_histogram_fn {
     )* };
 }
 
-/// Implements the handle traits for `Refused`, so that every method counts one refused update.
+/// Implements the handle traits for `RefusedHandle`. Every method counts one refused update.
 macro_rules! impl_refused {
     ($($trait:ident: $($method:ident($number:ty))*;)*) => { $(
-        impl api::$trait for Refused {
+        impl api::$trait for RefusedHandle {
             $(fn $method(&self, _: $number) {
                 self.0.inc();
             })*
@@ -63,7 +65,7 @@ macro_rules! impl_refused {
     )* };
 }
 
-/// Implements everything for the crate that is imported as `api`.
+/// Implements the recorder and handle traits of the `metrics` version that is imported as `api`.
 macro_rules! impl_version {
     () => {
         impl api::Recorder for Recorder {
@@ -77,6 +79,8 @@ macro_rules! impl_version {
         fn compat_histogram(recorder: &Recorder, key: &api::Key) -> Option<api::Histogram> {
             let series = &recorder.series;
             let compat = series.compat.get()?;
+            // The histogram is a float histogram if it has buckets, and otherwise a summary. Check
+            // the caches of both types before creating either.
             if let Some(handle) = table::find::<FloatHistogram, _>(recorder.id, key) {
                 return Some(api::Histogram::from_arc(handle));
             }
@@ -86,11 +90,12 @@ macro_rules! impl_version {
             if let Some(handle) = recorder.find_or_create(&series.float_histograms, key) {
                 return Some(api::Histogram::from_arc(handle));
             }
-            let summary = compat.find_or_create(&series.names, key, series.idle.get().copied())?;
+            let summary = compat.find_or_create(&series.names, key, series.idle_timeout.get().copied())?;
             Some(api::Histogram::from_arc(summary))
         }
 
-        fn measure(unit: api::Unit) -> Measure {
+        /// Returns how a histogram converts values in `unit` to integers.
+        fn measure_of_unit(unit: api::Unit) -> Measure {
             match unit {
                 api::Unit::Seconds => Measure::time(1e9),
                 api::Unit::Milliseconds => Measure::time(1e6),
@@ -106,9 +111,9 @@ macro_rules! impl_version {
             }
         }
 
-        // These methods and their callers are `inline`, so that they are compiled into the
-        // application, where reading a thread-local is one load. In a library, which may become
-        // part of a shared object, that read is a function call.
+        // The recording methods and their callers are `#[inline]`, so that they are compiled into
+        // the application instead of this library. In an application, reading a thread-local is one
+        // load. A library may become part of a shared object, so there the read is a function call.
         impl api::CounterFn for Handle<Counter> {
             #[inline]
             fn increment(&self, value: u64) {

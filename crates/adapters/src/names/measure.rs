@@ -3,18 +3,20 @@
 use super::sanitize::clean_name;
 use tachometer_engine::Unit;
 
-/// How a histogram of floats is recorded in integers.
+/// How a caller's float values are converted to the integers that a histogram records.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Measure {
+    /// The unit of the recorded integers.
     pub(crate) unit: Unit,
-    /// The number of recorded units in one of the caller's units.
+    /// The factor from the caller's values to the recorded integers, such as 1e9 from seconds to
+    /// nanoseconds.
     pub(crate) scale: f64,
 }
 
 impl Measure {
     /// For whole numbers.
     pub(crate) const PLAIN: Measure = Measure { unit: Unit::None, scale: 1.0 };
-    /// For fractional values up to 18 billion.
+    /// For fractional values. They are recorded in billionths, so a `u64` holds up to 18 billion.
     pub(crate) const FRACTION: Measure = Measure { unit: Unit::Billionths, scale: 1e9 };
 
     /// For durations. `nanoseconds` is the length of the caller's unit, such as 1e6 for
@@ -28,19 +30,21 @@ impl Measure {
         Measure { unit: Unit::Bytes, scale: bytes }
     }
 
-    /// Infers the measure from the suffix of `name`, and falls back to `fallback`.
+    /// Infers the measure from the suffix of `name`. Returns `fallback` if the suffix is unknown.
     pub(crate) fn from_name(name: &str, fallback: Measure) -> Measure {
         match clean_name(name, true) {
             name if name.ends_with("_seconds") => Measure::time(1e9),
             name if name.ends_with("_bytes") => Measure::size(1.0),
-            // These values are large and have no meaningful fractions.
+            // Nanosecond values are too large for `FRACTION`, and have no meaningful fractions.
             name if name.ends_with("_ns") || name.ends_with("_nanoseconds") => Measure::PLAIN,
             _ => fallback,
         }
     }
 
-    /// Converts `value` to the nearest recorded unit. `None` if it is negative, infinite or NaN, or
-    /// too large after scaling. Unscaled values saturate at 2⁶⁴ - 1 instead.
+    /// Scales `value` and rounds it to the nearest integer.
+    ///
+    /// Returns `None` if `value` is negative, infinite or NaN, or if the result exceeds `u64::MAX`.
+    /// With a scale of 1, a result that is too large saturates instead.
     #[inline]
     pub(crate) fn recorded(self, value: f64) -> Option<u64> {
         const TWO_POW_64: f64 = 18_446_744_073_709_551_616.0;
@@ -62,6 +66,8 @@ impl Measure {
         // Positive floats are ordered like their bits. Negative, infinite and NaN values have
         // larger bit patterns than any finite positive value.
         let is_in_range = scaled.to_bits() < TWO_POW_52.to_bits();
+        // Between 2⁵² and 2⁵³, consecutive bit patterns are consecutive integers. Subtracting the
+        // bits of 2⁵² therefore leaves the rounded value.
         is_in_range.then(|| (scaled + TWO_POW_52).to_bits() - TWO_POW_52.to_bits())
     }
 }
@@ -87,6 +93,7 @@ mod tests {
             two_pow_52,
             two_pow_52 + 1.0,
         ];
+        // One value of each magnitude. The factor is arbitrary, and only provides a fraction.
         let magnitudes = (0..64).map(|bits| 1.371_828 * 2_f64.powi(bits));
         for value in boundaries.into_iter().chain(magnitudes) {
             let expected = value.round_ties_even() as u64;

@@ -6,18 +6,19 @@ use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_NAME_BYTE
 use tachometer_engine::{Kind, Unit};
 use tachometer_support::input::text::truncate;
 
-/// Sanitizes a metric name as `metrics-exporter-prometheus` does. Unlike `clean_name`, this
-/// replaces a leading digit with an underscore.
+/// Sanitizes a metric name as `metrics-exporter-prometheus` does. A leading digit is replaced by an
+/// underscore: `2xx` becomes `_xx`, whereas `clean_name` returns `_2xx`.
 pub(crate) fn exporter_name(raw: &str) -> String {
     let mut name = clean_name(raw, true);
     if raw.starts_with(|first: char| first.is_ascii_digit()) {
-        // `clean_name` has put an underscore before the digit.
+        // Remove the digit, which follows the underscore that `clean_name` has prepended.
         name.remove(1);
     }
     name
 }
 
-/// Returns `name` without its unit suffix, which the engine replaces with its own.
+/// Removes a suffix such as `_ms` or `_bytes` from `name`, so that the caller can append the suffix
+/// of the exported unit. A size loses only `_bytes`, and any other `unit` loses only time suffixes.
 pub(super) fn without_unit(name: &str, unit: Unit) -> &str {
     let Some((stem, end)) = name.rsplit_once('_').filter(|(stem, _)| !stem.is_empty()) else {
         return name;
@@ -42,8 +43,8 @@ pub(super) fn clean_name(raw: &str, allow_colons: bool) -> String {
     clean
 }
 
-/// The labels that identify a series: valid, within the limits, sorted by name, and without those
-/// whose value is empty.
+/// Sanitizes labels, truncates them to the limits, and sorts them by name. Labels with an empty
+/// value are dropped. If two labels end up with the same name, the later value wins.
 pub(super) fn clean_labels<'a>(
     kind: Kind,
     labels: impl Iterator<Item = (&'a str, &'a str)>,
@@ -51,9 +52,11 @@ pub(super) fn clean_labels<'a>(
     let mut clean = Labels::new();
     for (key, value) in labels.filter(|(_, value)| !value.is_empty()) {
         let mut key = clean_name(key, false);
+        // Prometheus reserves label names that start with two underscores.
         if key.starts_with("__") {
             key = format!("_{}", key.trim_start_matches('_'));
         }
+        // A histogram uses the `le` label for its bucket bounds.
         if key == "le" && is_histogram(kind) {
             key = "exported_le".to_owned();
         }
@@ -69,7 +72,8 @@ pub(super) fn clean_labels<'a>(
     clean
 }
 
-/// FNV-1a of 32 bits: the same in every process, so that exported names are stable.
+/// Returns the 32-bit FNV-1a hash of `text`. The hash is the same in every process, so exported
+/// names that contain it are stable.
 pub(super) fn fingerprint(text: &str) -> u32 {
     text.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
 }

@@ -1,4 +1,4 @@
-//! Lets an application describe its entries, whose contents openraft does not know.
+//! Lets an application describe its log entries, whose contents are opaque to openraft.
 
 use super::{Commit, Plain};
 use openraft::RaftTypeConfig;
@@ -8,15 +8,15 @@ use std::any::Any;
 use std::io::Cursor;
 use tachometer_catalogue::raft::RpcError;
 
-/// Describes an application's entries, snapshots and errors to the probe. Every method has a
-/// default that works for any application.
+/// Describes an application's entries, snapshots and errors to the [`Probe`](super::Probe). Every
+/// method has a default that works for any application.
 ///
 /// The methods are called on the replication path, so they should be cheap.
 pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
     /// Whether entries carry the time at which they were proposed (see [`Contents::proposed_at`]).
     ///
     /// If `false`, commit latency is measured from the leader's append. One entry per millisecond
-    /// is timed, and it represents all entries committed since the previous timed entry.
+    /// is timed, and its latency is recorded for all entries committed since the last timed entry.
     const STAMPED: bool = false;
 
     /// Returns the number of commands in a proposal. The default is 1.
@@ -34,7 +34,7 @@ pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
     /// data it points to.
     ///
     /// This is called for each appended entry. Entries that are already in the log when the node
-    /// starts are assumed to have the mean size of the appended ones.
+    /// starts are assumed to have the mean size of the entries appended since then.
     fn bytes(&self, entry: &C::Entry) -> u64 {
         size_of_val(entry) as u64
     }

@@ -41,6 +41,7 @@ where
 {
     type LogReader = L::LogReader;
 
+    // The methods that `RaftLogStorage` shares with `RaftStorage`, such as `save_vote`.
     log_methods!(log, hooks);
 
     async fn append<I>(&mut self, entries: I, callback: LogFlushed<C>) -> StorageResult<C, ()>
@@ -48,10 +49,10 @@ where
         I: IntoIterator<Item = C::Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let Some(mut append) = self.hooks.append() else {
+        let Some(mut append) = self.hooks.start_append() else {
             return self.log.append(entries, callback).await;
         };
-        let record = |entry: &C::Entry| translate::appended::<C, K>(&mut append, entry);
+        let record = |entry: &C::Entry| translate::add_to_append::<C, K>(&mut append, entry);
         self.log.append(entries.into_iter().inspect(record), callback).await?;
         append.done();
         Ok(())
@@ -59,13 +60,13 @@ where
 
     async fn truncate(&mut self, from: LogId<C::NodeId>) -> StorageResult<C, ()> {
         self.hooks.truncated(from.index);
-        let _write = self.hooks.write();
+        let _write = self.hooks.start_write();
         self.log.truncate(from).await
     }
 
     async fn purge(&mut self, upto: LogId<C::NodeId>) -> StorageResult<C, ()> {
         let index = upto.index;
-        let _write = self.hooks.write();
+        let _write = self.hooks.start_write();
         self.log.purge(upto).await.inspect(|()| self.hooks.purged(index))
     }
 }

@@ -1,7 +1,10 @@
-//! The methods that `RaftStorage` has in common with `RaftLogStorage` and `RaftStateMachine`, the
-//! two traits that replace it with openraft's `storage-v2` feature.
+//! Macros for the methods that several storage wrappers have in common.
 //!
-//! `$inner` and `$hooks` are the wrapper's fields that hold the wrapped value and its hooks.
+//! With openraft's `storage-v2` feature, `RaftLogStorage` and `RaftStateMachine` replace the single
+//! trait `RaftStorage`. Many methods are the same in both interfaces.
+//!
+//! `$inner` is the wrapper's field with the wrapped storage. `$hooks` is the field with the
+//! `LogHooks` or `MachineHooks` that record the metrics.
 
 /// Implements `RaftLogReader` for a wrapper around an implementation of `$storage`.
 macro_rules! impl_log_reader {
@@ -19,6 +22,7 @@ macro_rules! impl_log_reader {
     };
 }
 
+/// Implements the methods that `RaftStorage` shares with `RaftLogStorage`.
 macro_rules! log_methods {
     ($inner:ident, $hooks:ident) => {
         async fn get_log_state(&mut self) -> StorageResult<C, LogState<C>> {
@@ -33,7 +37,7 @@ macro_rules! log_methods {
         }
 
         async fn save_vote(&mut self, vote: &Vote<C::NodeId>) -> StorageResult<C, ()> {
-            let _write = self.$hooks.write();
+            let _write = self.$hooks.start_write();
             self.$inner.save_vote(vote).await?;
             self.$hooks.vote_saved(translate::vote(vote));
             Ok(())
@@ -46,7 +50,7 @@ macro_rules! log_methods {
 
         async fn save_committed(&mut self, last: Option<LogId<C::NodeId>>) -> StorageResult<C, ()> {
             self.$hooks.committed(index_of(&last).unwrap_or(0));
-            let _write = self.$hooks.write();
+            let _write = self.$hooks.start_write();
             self.$inner.save_committed(last).await
         }
 
@@ -57,10 +61,11 @@ macro_rules! log_methods {
     };
 }
 
+/// Implements the methods that `RaftStorage` shares with `RaftStateMachine`.
 macro_rules! snapshot_methods {
     ($inner:ident, $hooks:ident) => {
         async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
-            let build = self.$hooks.build(Stamp::now());
+            let build = self.$hooks.start_snapshot_build(Stamp::now());
             ProbedSnapshotBuilder { builder: self.$inner.get_snapshot_builder().await, build }
         }
 
@@ -73,13 +78,13 @@ macro_rules! snapshot_methods {
             meta: &SnapshotMeta<C::NodeId, C::Node>,
             snapshot: Box<C::SnapshotData>,
         ) -> StorageResult<C, ()> {
-            let install = self.$hooks.install();
-            let installed = self.$inner.install_snapshot(meta, snapshot).await;
+            let install = self.$hooks.start_install();
+            let result = self.$inner.install_snapshot(meta, snapshot).await;
             let last = index_of(&meta.last_log_id).unwrap_or(0);
             let stored = &meta.last_membership;
             let membership = (index_of(stored.log_id()), translate::roles(stored.membership()));
-            self.$hooks.installed(last, membership, install, installed.is_ok());
-            installed
+            self.$hooks.installed(last, membership, install, result.is_ok());
+            result
         }
 
         async fn get_current_snapshot(&mut self) -> StorageResult<C, Option<Snapshot<C>>> {

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! `examples/openraft` is a complete application. For openraft 0.10, enable `openraft-0-10`
-//! instead. Each hook records the following:
+//! instead. A [`Probe`] holds the metrics of one node, and hooks into the node at these points:
 //!
 //! | Hook | Records |
 //! |---|---|
@@ -21,20 +21,20 @@
 //! | [`ProbedRaft`], which replaces `Raft` | Proposals, append-entries requests received and rejected, and what triggered each Raft snapshot |
 //! | [`Probe::follow`] | Gauges, updated before each metrics snapshot: the values of `Raft::metrics`, and follower lag in entries and seconds |
 //!
-//! The adapter cannot see an entry's size, how many application commands it contains or when they
-//! were proposed. Implement [`Contents`] to provide these. By default, an entry counts as one
-//! command, its size is the size of its type, and commit latency is measured from the leader's
-//! append, which excludes the time in openraft's own queue.
+//! The adapter cannot see an entry's size, how many application commands the entry contains, or
+//! when the commands were proposed. Implement [`Contents`] to provide this information. By default,
+//! an entry counts as one command, and its size is the size of its type. Commit latency is then
+//! measured from the leader's append, which excludes the time in openraft's own queue.
 //!
 //! The series of a member (`node_state{node}` and all series with a `peer` or `follower` label)
 //! follow the cluster membership. They are created when the member is first seen and removed when
-//! it leaves (see [`Family::member`](tachometer_engine::Family::member)). If it rejoins, they start
-//! from zero.
+//! it leaves (see [`Family::member`](tachometer_engine::Family::member)). If the member rejoins,
+//! its series start from zero.
 //!
 //! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics) tracks the log
-//! writes, applies and snapshot installations in progress, and its alert fires if one hangs. If the
-//! log makes entries durable after `append` has returned, use an [`AppendTimer`] to track its
-//! writes.
+//! writes, applies and snapshot installations in progress. Its alert fires if such an operation
+//! hangs. If the log makes entries durable after `append` has returned, use an [`AppendTimer`] to
+//! track the log's writes.
 //!
 //! [`ProbedRaft::client_write`] times each successful write by
 //! [stage](tachometer_catalogue::raft::WriteStage), and each metrics snapshot includes the slowest
@@ -89,8 +89,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// Wraps a `RaftStorage`, which is both the log and the state machine. Pass the result to
     /// openraft's `Adaptor::new`.
     pub fn storage<S>(&self, storage: S) -> ProbedStorage<C, S, K> {
-        let log = LogHooks::new(self.shared.clone());
-        ProbedStorage { storage, log, machine: MachineHooks::new(self.shared.clone()) }
+        let log_hooks = LogHooks::new(self.shared.clone());
+        ProbedStorage { storage, log_hooks, machine_hooks: MachineHooks::new(self.shared.clone()) }
     }
 
     /// Wraps a state machine to record applied entries and Raft snapshots.
@@ -110,7 +110,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// With `singlethreaded`, panics if the runtime of `C` cannot spawn a task.
     pub fn follow(&self, raft: Raft<C>) -> ProbedRaft<C, K> {
         if let Some(shared) = &self.shared {
-            translate::follow(shared, &raft);
+            translate::start_gauge_updates(shared, &raft);
         }
         ProbedRaft { raft, shared: self.shared.clone() }
     }

@@ -27,6 +27,7 @@ type RaftErrorOf<C, E> = RaftError<<C as RaftTypeConfig>::NodeId, E>;
 /// A network wrapper that records RPCs. Created by [`Probe::network`](super::Probe::network).
 pub struct ProbedNetwork<C: RaftTypeConfig, N, K> {
     pub(super) network: N,
+    /// `None` if the probe is off.
     pub(super) shared: Option<Arc<ProbeState<C::NodeId, K>>>,
 }
 
@@ -50,11 +51,13 @@ where
 /// A connection to one peer that records its RPCs.
 ///
 /// openraft enforces an RPC's timeout by dropping its future. An RPC that is dropped at its
-/// deadline is therefore counted as timed out. One that is dropped earlier, because the caller is
-/// no longer the leader, is not counted.
+/// deadline is therefore counted as timed out. An RPC is dropped earlier if the caller is no longer
+/// the leader, and is then not counted.
 pub struct ProbedLink<C: RaftTypeConfig, N, K> {
     link: N,
+    /// `None` if the probe is off.
     connection: Option<Connection<C::NodeId, K>>,
+    /// Chooses the append-entries requests to time.
     sampler: Sampler,
 }
 
@@ -71,18 +74,18 @@ where
         request: AppendEntriesRequest<C>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<C::NodeId>, CallError<C, Infallible>> {
-        let recording = self.connection.as_ref().filter(|link| !link.state.is_paused());
+        let recording = self.connection.as_ref().filter(|connection| !connection.state.is_paused());
         let Some(connection) = recording else {
             return self.link.append_entries(request, option).await;
         };
-        // A weight of 0 means that this call is not timed. Other RPCs are rare, so each is timed,
-        // with a weight of 1.
+        // The weight is the number of calls that this call's duration represents, or 0 if this call
+        // is not timed. The other RPCs are rare, so they are always timed, with a weight of 1.
         let weight = self.sampler.draw().map_or(0, NonZeroU32::get);
         let contents = &connection.state.contents;
         connection.append_sent(request.entries.iter().map(|entry| contents.bytes(entry)).sum());
-        let call = connection.call(Rpc::AppendEntries, option.hard_ttl(), weight);
+        let call = connection.start_call(Rpc::AppendEntries, option.hard_ttl(), weight);
         let response = self.link.append_entries(request, option).await;
-        finish::<C, K, _, _>(call, &response);
+        finish_call::<C, K, _, _>(call, &response);
         response
     }
 
@@ -94,10 +97,10 @@ where
         let Some(connection) = &self.connection else {
             return self.link.vote(request, option).await;
         };
-        let call = connection.call(Rpc::Vote, option.hard_ttl(), 1);
+        let call = connection.start_call(Rpc::Vote, option.hard_ttl(), 1);
         let term = request.vote.leader_id().term;
         let response = self.link.vote(request, option).await;
-        finish::<C, K, _, _>(call, &response);
+        finish_call::<C, K, _, _>(call, &response);
         if response.as_ref().is_ok_and(|response| response.vote_granted) {
             connection.state.vote_granted(term);
         }
@@ -113,9 +116,9 @@ where
         let Some(connection) = &self.connection else {
             return self.link.install_snapshot(request, option).await;
         };
-        let call = connection.call(Rpc::InstallSnapshot, option.hard_ttl(), 1);
+        let call = connection.start_call(Rpc::InstallSnapshot, option.hard_ttl(), 1);
         let response = self.link.install_snapshot(request, option).await;
-        finish::<C, K, _, _>(call, &response);
+        finish_call::<C, K, _, _>(call, &response);
         response
     }
 
@@ -129,9 +132,10 @@ where
         let Some(connection) = &self.connection else {
             return self.link.full_snapshot(vote, snapshot, cancel, option).await;
         };
-        let transfer = connection.snapshot_transfer();
+        let transfer = connection.start_snapshot_transfer();
         let result = self.link.full_snapshot(vote, snapshot, cancel, option).await;
         transfer.finish_snapshot(result.as_ref().map(drop).map_err(|error| match error {
+            // These are local failures, which do not count against the peer.
             StreamingError::Closed(_) | StreamingError::StorageError(_) => None,
             StreamingError::Timeout(_) => Some(RpcError::Timeout),
             StreamingError::Unreachable(error) => {
@@ -150,7 +154,7 @@ where
 
 /// Records the result of `call`, and classifies its error if it failed.
 #[inline]
-fn finish<C: RaftTypeConfig, K: Contents<C>, T, E: Error>(
+fn finish_call<C: RaftTypeConfig, K: Contents<C>, T, E: Error>(
     call: Call<'_, C::NodeId, K>,
     response: &Result<T, RPCError<C::NodeId, C::Node, E>>,
 ) {

@@ -25,6 +25,7 @@ type WriteError<C> = ClientWriteError<<C as RaftTypeConfig>::NodeId, <C as RaftT
 /// Use it in place of the `Raft`, whose other methods are available through `Deref`.
 pub struct ProbedRaft<C: RaftTypeConfig, K> {
     pub(super) raft: Raft<C>,
+    /// `None` if the probe is off.
     pub(super) shared: Option<Arc<ProbeState<C::NodeId, K>>>,
 }
 
@@ -83,7 +84,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
     /// Requests a Raft snapshot like `trigger().snapshot()`, and records `trigger` as its reason.
     ///
     /// Snapshots that are not requested through this method have the log size as their reason. If
-    /// no snapshot is needed now, `trigger` applies to the next one.
+    /// openraft takes no snapshot now, `trigger` is recorded for the next snapshot that it takes.
     ///
     /// # Errors
     /// Returns an error if the node has stopped.

@@ -4,7 +4,8 @@ use super::contents::Contents;
 use crate::openraft_common::{SnapshotBuild, debug_as};
 use openraft::{RaftSnapshotBuilder, RaftTypeConfig, Snapshot, StorageError};
 
-/// A snapshot builder that is timed from the moment it was requested from the state machine.
+/// A snapshot builder wrapper that records the size of each snapshot and the time to build it. The
+/// time starts when openraft requests the builder from the state machine.
 pub struct ProbedSnapshotBuilder<C: RaftTypeConfig, B, K> {
     pub(super) builder: B,
     pub(super) build: SnapshotBuild<C::NodeId, K>,

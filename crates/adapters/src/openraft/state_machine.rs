@@ -26,11 +26,12 @@ where
 {
     type SnapshotBuilder = ProbedSnapshotBuilder<C, M::SnapshotBuilder, K>;
 
+    // The methods that `RaftStateMachine` shares with `RaftStorage`, such as `install_snapshot`.
     snapshot_methods!(machine, hooks);
 
     async fn applied_state(&mut self) -> StorageResult<C, AppliedState<C>> {
         let state = self.machine.applied_state().await?;
-        translate::applied_state::<C, K>(&self.hooks, &state);
+        translate::report_applied_state::<C, K>(&self.hooks, &state);
         Ok(state)
     }
 
@@ -39,11 +40,11 @@ where
         I: IntoIterator<Item = C::Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let Some(mut apply) = self.hooks.apply() else {
+        let Some(mut apply) = self.hooks.start_apply() else {
             return self.machine.apply(entries).await;
         };
         let entries =
-            entries.into_iter().inspect(|entry| translate::applied::<C, K>(&mut apply, entry));
+            entries.into_iter().inspect(|entry| translate::add_to_apply::<C, K>(&mut apply, entry));
         let responses = self.machine.apply(entries).await?;
         apply.done();
         Ok(responses)

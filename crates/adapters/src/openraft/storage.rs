@@ -16,8 +16,8 @@ use tachometer_engine::Stamp;
 /// Created by [`Probe::storage`](super::Probe::storage).
 pub struct ProbedStorage<C: RaftTypeConfig, S, K> {
     pub(super) storage: S,
-    pub(super) log: LogHooks<C::NodeId, K>,
-    pub(super) machine: MachineHooks<C::NodeId, K>,
+    pub(super) log_hooks: LogHooks<C::NodeId, K>,
+    pub(super) machine_hooks: MachineHooks<C::NodeId, K>,
 }
 
 debug_as! { ProbedStorage, storage }
@@ -33,19 +33,19 @@ where
     type LogReader = S::LogReader;
     type SnapshotBuilder = ProbedSnapshotBuilder<C, S::SnapshotBuilder, K>;
 
-    log_methods!(storage, log);
-    snapshot_methods!(storage, machine);
+    log_methods!(storage, log_hooks);
+    snapshot_methods!(storage, machine_hooks);
 
     async fn append_to_log<I>(&mut self, entries: I) -> StorageResult<C, ()>
     where
         I: IntoIterator<Item = C::Entry> + OptionalSend,
     {
-        let Some(mut append) = self.log.append() else {
+        let Some(mut append) = self.log_hooks.start_append() else {
             return self.storage.append_to_log(entries).await;
         };
-        // Collect the entries, because this interface does not promise that their iterator is
-        // `Send`.
-        let record = |entry: &C::Entry| translate::appended::<C, K>(&mut append, entry);
+        // Collect the entries into a `Vec`. The wrapped method needs a `Send` value, and
+        // `RaftStorage` does not require `I::IntoIter` to be `Send`.
+        let record = |entry: &C::Entry| translate::add_to_append::<C, K>(&mut append, entry);
         let entries: Vec<_> = entries.into_iter().inspect(record).collect();
         self.storage.append_to_log(entries).await?;
         append.done();
@@ -53,20 +53,20 @@ where
     }
 
     async fn delete_conflict_logs_since(&mut self, from: LogId<C::NodeId>) -> StorageResult<C, ()> {
-        self.log.truncated(from.index);
-        let _write = self.log.write();
+        self.log_hooks.truncated(from.index);
+        let _write = self.log_hooks.start_write();
         self.storage.delete_conflict_logs_since(from).await
     }
 
     async fn purge_logs_upto(&mut self, upto: LogId<C::NodeId>) -> StorageResult<C, ()> {
         let index = upto.index;
-        let _write = self.log.write();
-        self.storage.purge_logs_upto(upto).await.inspect(|()| self.log.purged(index))
+        let _write = self.log_hooks.start_write();
+        self.storage.purge_logs_upto(upto).await.inspect(|()| self.log_hooks.purged(index))
     }
 
     async fn last_applied_state(&mut self) -> StorageResult<C, AppliedState<C>> {
         let state = self.storage.last_applied_state().await?;
-        translate::applied_state::<C, K>(&self.machine, &state);
+        translate::report_applied_state::<C, K>(&self.machine_hooks, &state);
         Ok(state)
     }
 
@@ -74,11 +74,11 @@ where
         &mut self,
         entries: &[C::Entry],
     ) -> StorageResult<C, Vec<C::R>> {
-        let Some(mut apply) = self.machine.apply() else {
+        let Some(mut apply) = self.machine_hooks.start_apply() else {
             return self.storage.apply_to_state_machine(entries).await;
         };
         for entry in entries {
-            translate::applied::<C, K>(&mut apply, entry);
+            translate::add_to_apply::<C, K>(&mut apply, entry);
         }
         let responses = self.storage.apply_to_state_machine(entries).await?;
         apply.done();

@@ -1,4 +1,4 @@
-//! Translates the types of openraft 0.9 for the shared hooks.
+//! Converts the types of openraft 0.9 to the version-independent types in `openraft_common`.
 
 use super::contents::Contents;
 use super::probe::{node_state, update_gauges_from};
@@ -29,13 +29,14 @@ pub(super) fn vote<Id: NodeId>(vote: &openraft::Vote<Id>) -> Vote<Id> {
     Vote { term: leader.term, candidate: leader.voted_for(), is_committed: vote.is_committed() }
 }
 
+/// Maps each member to `true` if it is a voter, or to `false` if it is a learner.
 pub(super) fn roles<Id: NodeId, N: Node>(membership: &Membership<Id, N>) -> Roles<Id> {
     let learners = membership.learner_ids().map(|id| (id, false));
     learners.chain(membership.voter_ids().map(|id| (id, true))).collect()
 }
 
-/// Passes the state of the state machine, as read at startup, to `hooks`.
-pub(super) fn applied_state<C: RaftTypeConfig, K>(
+/// Passes the last applied index and the membership, as read at startup, to `hooks`.
+pub(super) fn report_applied_state<C: RaftTypeConfig, K>(
     hooks: &MachineHooks<C::NodeId, K>,
     (applied, membership): &AppliedState<C>,
 ) {
@@ -44,26 +45,26 @@ pub(super) fn applied_state<C: RaftTypeConfig, K>(
 
 /// Adds `entry` to an append in progress.
 #[inline]
-pub(super) fn appended<C: RaftTypeConfig, K: Contents<C>>(
+pub(super) fn add_to_append<C: RaftTypeConfig, K: Contents<C>>(
     append: &mut Append<'_, C::NodeId, K>,
     entry: &C::Entry,
 ) {
-    append.entry(entry.get_log_id().index, |contents| contents.bytes(entry));
+    append.add_entry(entry.get_log_id().index, |contents| contents.bytes(entry));
 }
 
 /// Adds `entry` to a batch that is being applied.
 #[inline]
-pub(super) fn applied<C: RaftTypeConfig, K: Contents<C>>(
+pub(super) fn add_to_apply<C: RaftTypeConfig, K: Contents<C>>(
     apply: &mut Apply<'_, C::NodeId, K>,
     entry: &C::Entry,
 ) {
-    apply.entry(
+    apply.add_entry(
         entry.get_log_id().index,
         |contents| contents.commands(entry),
         |contents, commit| contents.proposed_at(entry, commit),
     );
     if let Some(membership) = entry.get_membership() {
-        apply.membership(entry.get_log_id().index, roles(membership));
+        apply.add_membership(entry.get_log_id().index, roles(membership));
     }
 }
 
@@ -89,7 +90,7 @@ fn status<Id: NodeId, N: Node>(metrics: &RaftMetrics<Id, N>) -> Option<Status<Id
 
 /// Keeps the gauges up to date with the metrics of `raft`, until that node stops or the probe
 /// follows another node.
-pub(super) fn follow<C: RaftTypeConfig, K: Contents<C>>(
+pub(super) fn start_gauge_updates<C: RaftTypeConfig, K: Contents<C>>(
     state: &Arc<ProbeState<C::NodeId, K>>,
     raft: &Raft<C>,
 ) {
@@ -98,7 +99,8 @@ pub(super) fn follow<C: RaftTypeConfig, K: Contents<C>>(
     // All receivers of one channel borrow the same value, so its address identifies the node.
     let identity = std::ptr::from_ref(&*metrics.borrow()).addr();
     let read = move || {
-        // A node publishes its error before it closes the channel.
+        // Check for a closed channel before reading the value. A node publishes its error before it
+        // closes the channel, so this order cannot miss the error.
         let is_closed = metrics.has_changed().is_err();
         let metrics = metrics.borrow();
         let has_failed = !matches!(metrics.running_state, Ok(()) | Err(Fatal::Stopped));

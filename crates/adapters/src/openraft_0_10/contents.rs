@@ -1,4 +1,4 @@
-//! Lets an application describe its entries, whose contents openraft does not know.
+//! Lets an application describe its log entries, whose contents are opaque to openraft.
 
 use super::{Commit, Plain};
 use openraft_0_10::entry::RaftEntry;
@@ -9,15 +9,15 @@ use std::any::Any;
 use std::io::Cursor;
 use tachometer_catalogue::raft::RpcError;
 
-/// Describes an application's entries, snapshots and errors to the probe. Every method has a
-/// default that works for any application.
+/// Describes an application's entries, snapshots and errors to the [`Probe`](super::Probe). Every
+/// method has a default that works for any application.
 ///
 /// The methods are called on the replication path, so they should be cheap.
 pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
     /// Whether entries carry the time at which they were proposed (see [`Contents::proposed_at`]).
     ///
     /// If `false`, commit latency is measured from the leader's append. One entry per millisecond
-    /// is timed, and it represents all entries committed since the previous timed entry.
+    /// is timed, and its latency is recorded for all entries committed since the last timed entry.
     const STAMPED: bool = false;
 
     /// Returns the number of commands in a proposal. The default is 1.
@@ -28,9 +28,9 @@ pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
     /// Returns the number of commands in an entry. The default is 1, or 0 for a membership change
     /// and for a blank entry of openraft's own `Entry` type.
     fn commands(&self, entry: &C::Entry) -> u64 {
-        let standard =
+        let openraft_entry =
             (entry as &dyn Any).downcast_ref::<Entry<CommittedLeaderIdOf<C>, EntryPayloadOf<C>>>();
-        u64::from(match standard {
+        u64::from(match openraft_entry {
             Some(entry) => matches!(entry.payload, EntryPayload::Normal(_)),
             None => entry.get_membership().is_none(),
         })
@@ -40,7 +40,7 @@ pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
     /// data it points to.
     ///
     /// This is called for each appended entry. Entries that are already in the log when the node
-    /// starts are assumed to have the mean size of the appended ones.
+    /// starts are assumed to have the mean size of the entries appended since then.
     fn bytes(&self, entry: &C::Entry) -> u64 {
         size_of_val(entry) as u64
     }
@@ -53,8 +53,8 @@ pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
     /// Returns the size in bytes of a state machine's `SnapshotData`, if known. The default
     /// implementation handles `Vec<u8>` and `Cursor<Vec<u8>>`.
     fn snapshot_bytes(&self, snapshot: &dyn Any) -> Option<u64> {
-        let in_cursor = || snapshot.downcast_ref().map(Cursor::<Vec<u8>>::get_ref);
-        Some(snapshot.downcast_ref::<Vec<u8>>().or_else(in_cursor)?.len() as u64)
+        let vec_in_cursor = || snapshot.downcast_ref().map(Cursor::<Vec<u8>>::get_ref);
+        Some(snapshot.downcast_ref::<Vec<u8>>().or_else(vec_in_cursor)?.len() as u64)
     }
 
     /// Returns the reason why a peer was unreachable. The default is a refused connection.

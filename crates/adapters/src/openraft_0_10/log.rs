@@ -13,8 +13,8 @@ use std::io;
 /// [`Probe::log`](super::Probe::log).
 ///
 /// An append is timed until the log's `append` returns, because observing openraft's completion
-/// callback would take a task for each append. A log that makes entries durable later must time its
-/// own appends: see [`ProbedLog::times_itself`].
+/// callback would require spawning a task for each append. A log that makes entries durable later
+/// must time its own appends: see [`ProbedLog::times_itself`].
 pub struct ProbedLog<C: RaftTypeConfig, L, K> {
     pub(super) log: L,
     pub(super) hooks: LogHooks<C::NodeId, K>,
@@ -41,8 +41,8 @@ where
     type LogReader = L::LogReader;
 
     async fn get_log_state(&mut self) -> io::Result<LogState<C>> {
-        // openraft reads the vote through a `LogReader`, which is not wrapped, so read the vote
-        // here too.
+        // The hooks need the saved vote at startup. openraft reads the vote through a `LogReader`,
+        // which is not wrapped, so read the vote here too.
         if self.hooks.is_starting()
             && let Some(vote) = self.log.get_log_reader().await.read_vote().await?
         {
@@ -59,7 +59,7 @@ where
     }
 
     async fn save_vote(&mut self, vote: &C::Vote) -> io::Result<()> {
-        let _write = self.hooks.write();
+        let _write = self.hooks.start_write();
         self.log.save_vote(vote).await?;
         self.hooks.vote_saved(translate::vote::<C>(vote));
         Ok(())
@@ -67,7 +67,7 @@ where
 
     async fn save_committed(&mut self, committed: Option<LogIdOf<C>>) -> io::Result<()> {
         self.hooks.committed(index_of::<C>(&committed).unwrap_or(0));
-        let _write = self.hooks.write();
+        let _write = self.hooks.start_write();
         self.log.save_committed(committed).await
     }
 
@@ -80,11 +80,11 @@ where
         I: IntoIterator<Item = C::Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let Some(mut append) = self.hooks.append() else {
+        let Some(mut append) = self.hooks.start_append() else {
             return self.log.append(entries, callback).await;
         };
         let record =
-            |entry: &C::Entry| append.entry(entry.index(), |contents| contents.bytes(entry));
+            |entry: &C::Entry| append.add_entry(entry.index(), |contents| contents.bytes(entry));
         self.log.append(entries.into_iter().inspect(record), callback).await?;
         append.done();
         Ok(())
@@ -92,13 +92,13 @@ where
 
     async fn truncate_after(&mut self, last: Option<LogIdOf<C>>) -> io::Result<()> {
         self.hooks.truncated(index_of::<C>(&last).map_or(0, |index| index + 1));
-        let _write = self.hooks.write();
+        let _write = self.hooks.start_write();
         self.log.truncate_after(last).await
     }
 
     async fn purge(&mut self, upto: LogIdOf<C>) -> io::Result<()> {
         let index = upto.index();
-        let _write = self.hooks.write();
+        let _write = self.hooks.start_write();
         self.log.purge(upto).await.inspect(|()| self.hooks.purged(index))
     }
 }

@@ -9,7 +9,8 @@
 //! let raft = probe.follow(raft); // counts incoming RPCs; use it instead of the original
 //! ```
 //!
-//! `examples/openraft_0_10` is a complete application. Each hook records the following:
+//! `examples/openraft_0_10` is a complete application. A [`Probe`] holds the metrics of one node,
+//! and hooks into the node at these points:
 //!
 //! | Hook | Records |
 //! |---|---|
@@ -19,10 +20,10 @@
 //! | [`ProbedRaft`], which replaces `Raft` | Proposals, append-entries requests received and rejected, and what triggered each Raft snapshot |
 //! | [`Probe::follow`] | Gauges, updated before each metrics snapshot: the values of `Raft::metrics`, and follower lag in entries and seconds |
 //!
-//! The adapter cannot see an entry's size, how many application commands it contains or when they
-//! were proposed. Implement [`Contents`] to provide these. By default, an entry counts as one
-//! command, its size is the size of its type, and commit latency is measured from the leader's
-//! append, which excludes the time in openraft's own queue.
+//! The adapter cannot see an entry's size, how many application commands the entry contains, or
+//! when the commands were proposed. Implement [`Contents`] to provide this information. By default,
+//! an entry counts as one command, and its size is the size of its type. Commit latency is then
+//! measured from the leader's append, which excludes the time in openraft's own queue.
 //!
 //! Only writes through [`ProbedRaft::client_write`] are counted in `raft_proposals_total`. Count
 //! other writes through [`Probe::metrics`]. If the application defines its own membership type, the
@@ -30,13 +31,13 @@
 //!
 //! The series of a member (`node_state{node}` and all series with a `peer` or `follower` label)
 //! follow the cluster membership. They are created when the member is first seen and removed when
-//! it leaves (see [`Family::member`](tachometer_engine::Family::member)). If it rejoins, they start
-//! from zero.
+//! it leaves (see [`Family::member`](tachometer_engine::Family::member)). If the member rejoins,
+//! its series start from zero.
 //!
 //! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics) tracks the log
-//! writes, applies and snapshot installations in progress, and its alert fires if one hangs. If the
-//! log makes entries durable after `append` has returned, use an [`AppendTimer`] to track its
-//! writes.
+//! writes, applies and snapshot installations in progress. Its alert fires if such an operation
+//! hangs. If the log makes entries durable after `append` has returned, use an [`AppendTimer`] to
+//! track the log's writes.
 //!
 //! [`ProbedRaft::client_write`] times each successful write by
 //! [stage](tachometer_catalogue::raft::WriteStage), and each metrics snapshot includes the slowest
@@ -99,7 +100,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
         raft: Raft<C, ProbedStateMachine<C, M, K>>,
     ) -> ProbedRaft<C, M, K> {
         if let Some(shared) = &self.shared {
-            translate::follow(shared, &raft);
+            translate::start_gauge_updates(shared, &raft);
         }
         ProbedRaft { raft, shared: self.shared.clone() }
     }

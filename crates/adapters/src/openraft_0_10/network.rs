@@ -26,6 +26,7 @@ use tachometer_support::sync::Mutex;
 /// A network wrapper that records RPCs. Created by [`Probe::network`](super::Probe::network).
 pub struct ProbedNetwork<C: RaftTypeConfig, N, K> {
     pub(super) network: N,
+    /// `None` if the probe is off.
     pub(super) shared: Option<Arc<ProbeState<C::NodeId, K>>>,
 }
 
@@ -72,6 +73,7 @@ where
 /// leadership are not counted. An RPC that openraft drops after its deadline counts as timed out.
 pub struct ProbedLink<C: RaftTypeConfig, N, K> {
     transport: N,
+    /// The metrics of the connection, or `None` if the probe is off.
     link: Option<Arc<Link<C::NodeId, K>>>,
 }
 
@@ -79,7 +81,8 @@ debug_as! { ProbedLink, transport }
 
 type Responses<'s, C> = BoxStream<'s, Result<StreamResponse<C>, RPCError<C>>>;
 
-// Implementing the individual `Net*` traits would conflict with openraft's blanket implementations.
+// openraft derives the individual `Net*` traits from `RaftNetworkV2` through blanket
+// implementations. Implementing them directly would conflict with those implementations.
 impl<C, N, K> network::RaftNetworkV2<C> for ProbedLink<C, N, K>
 where
     C: RaftTypeConfig,
@@ -114,7 +117,8 @@ where
     {
         let Some(link) = &self.link else { return self.transport.stream_append(input, option) };
         let stream = Arc::new(AppendStream::new(link.clone(), option.hard_ttl()));
-        // A task of the transport may keep the input after openraft has dropped the stream.
+        // `input` holds `stream` only weakly, because a task of the transport may keep `input`
+        // after openraft has dropped the responses. `stream` must be dropped with the responses.
         let weak_stream = Arc::downgrade(&stream);
         let input = input.map(move |request| {
             if let Some(stream) =
@@ -122,8 +126,9 @@ where
             {
                 let contents = &stream.connection().state.contents;
                 let bytes = request.entries.iter().map(|entry| contents.bytes(entry)).sum();
-                let last = request.entries.last().map(|entry| entry.index());
-                stream.sent(last.or(index_of::<C>(&request.prev_log_id)), bytes);
+                let last_index = request.entries.last().map(|entry| entry.index());
+                // A request without entries ends at the preceding entry.
+                stream.sent(last_index.or(index_of::<C>(&request.prev_log_id)), bytes);
             }
             request
         });
@@ -150,7 +155,8 @@ where
         request: VoteRequest<C>,
         option: RPCOption,
     ) -> Result<VoteResponse<C>, RPCError<C>> {
-        let (link, term) = (self.link.as_deref(), translate::vote::<C>(&request.vote).term);
+        let link = self.link.as_deref();
+        let term = translate::vote::<C>(&request.vote).term;
         let response =
             record_vote(link, option.hard_ttl(), self.transport.vote(request, option)).await?;
         if let Some(link) = link.filter(|_| response.vote_granted) {
@@ -176,18 +182,19 @@ where
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<C>, StreamingError<C>> {
-        let transfer = self.link.as_ref().map(|link| link.connection.snapshot_transfer());
-        let sent = self.transport.full_snapshot(vote, snapshot, cancel, option).await;
+        let transfer = self.link.as_ref().map(|link| link.connection.start_snapshot_transfer());
+        let result = self.transport.full_snapshot(vote, snapshot, cancel, option).await;
         if let Some(transfer) = transfer {
             let contents = transfer.contents();
-            transfer.finish_snapshot(sent.as_ref().map(drop).map_err(|error| match error {
+            transfer.finish_snapshot(result.as_ref().map(drop).map_err(|error| match error {
+                // These are local failures, which do not count against the peer.
                 StreamingError::Closed(_) | StreamingError::StorageError(_) => None,
                 StreamingError::Timeout(_) => Some(RpcError::Timeout),
                 StreamingError::Unreachable(error) => Some(contents.unreachable(error)),
                 StreamingError::Network(_) => Some(RpcError::Network),
             }));
         }
-        sent
+        result
     }
 
     async fn transfer_leader(
@@ -215,8 +222,8 @@ async fn record_vote<C: RaftTypeConfig, K: Contents<C>>(
     timeout: Duration,
     rpc: impl Future<Output = Result<VoteResponse<C>, RPCError<C>>>,
 ) -> Result<VoteResponse<C>, RPCError<C>> {
-    // Every vote is timed, so the sampling weight is 1.
-    let call = link.map(|link| link.connection.call(Rpc::Vote, timeout, 1));
+    // The last argument is the number of calls that the duration represents. Every vote is timed.
+    let call = link.map(|link| link.connection.start_call(Rpc::Vote, timeout, 1));
     let response = rpc.await;
     if let Some(call) = call {
         let contents = call.contents();

@@ -26,6 +26,7 @@ use tachometer_catalogue::raft::SnapshotTrigger;
 /// application's state machine.
 pub struct ProbedRaft<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C> = super::Plain> {
     pub(super) raft: Raft<C, ProbedStateMachine<C, M, K>>,
+    /// `None` if the probe is off.
     pub(super) shared: Option<Arc<ProbeState<C::NodeId, K>>>,
 }
 
@@ -42,9 +43,10 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
             return self.raft.append_entries(request).await;
         };
         shared.append_received(request.vote.leader_id().node_id());
-        let previous = request.prev_log_id.clone();
+        let prev_log_id = request.prev_log_id.clone();
         let response = self.raft.append_entries(request).await?;
-        count_rejection::<C, K>(shared, &response.clone().into_stream_result(previous, None));
+        // `None` stands for the request's last log ID, which is irrelevant to a rejection.
+        count_rejection::<C, K>(shared, &response.clone().into_stream_result(prev_log_id, None));
         Ok(response)
     }
 
@@ -56,14 +58,15 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
     where
         S: Stream<Item = AppendEntriesRequest<C>> + OptionalSend + 'static,
     {
-        let (for_requests, for_responses) = (self.shared.clone(), self.shared.clone());
+        let shared_for_requests = self.shared.clone();
+        let shared_for_responses = self.shared.clone();
         let requests = requests.inspect(move |request| {
-            if let Some(shared) = recording(&for_requests) {
+            if let Some(shared) = recording(&shared_for_requests) {
                 shared.append_received(request.vote.leader_id().node_id());
             }
         });
         Box::pin(self.raft.stream_append(requests).inspect(move |response| {
-            if let (Some(shared), Ok(response)) = (recording(&for_responses), response) {
+            if let (Some(shared), Ok(response)) = (recording(&shared_for_responses), response) {
                 count_rejection::<C, K>(shared, response);
             }
         }))
@@ -94,7 +97,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
     /// Requests a Raft snapshot like `trigger().snapshot()`, and records `trigger` as its reason.
     ///
     /// Snapshots that are not requested through this method have the log size as their reason. If
-    /// no snapshot is needed now, `trigger` applies to the next one.
+    /// openraft takes no snapshot now, `trigger` is recorded for the next snapshot that it takes.
     ///
     /// # Errors
     /// Returns an error if the node has stopped.

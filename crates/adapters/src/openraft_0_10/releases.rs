@@ -1,10 +1,11 @@
-//! Bridges the one difference between 0.10.0-alpha.37 and 0.10.2 that affects this adapter: the
-//! response to an append-entries request.
+//! Lets the adapter compile with both openraft 0.10.2 and the pre-release 0.10.0-alpha.37. The only
+//! relevant difference is the type of the response to an append-entries request.
 //!
 //! 0.10.2 uses `AppendResult` for both single requests and streams, while the pre-release has a
-//! different type for each. `cfg` cannot test the version of a dependency, so each module below
-//! defines `AppendResult` as an alias of the pre-release's type. An inner block then glob-imports
-//! from openraft, which shadows the alias if openraft has that name.
+//! different type for each. `cfg` cannot test the version of a dependency, so name resolution
+//! selects the type instead. Each module that `select!` generates defines `AppendResult` as an
+//! alias of the pre-release's type. An inner block then glob-imports from openraft. If openraft has
+//! its own `AppendResult`, the import shadows the alias.
 
 #![allow(dead_code, deprecated, unused_imports, reason = "each release uses a part")]
 

@@ -46,18 +46,19 @@ where
     where
         S: Stream<Item = io::Result<EntryResponder<C>>> + Unpin + OptionalSend,
     {
-        let Some(mut apply) = self.hooks.apply() else {
+        let Some(mut apply) = self.hooks.start_apply() else {
             return self.machine.apply(entries).await;
         };
         let record = |(entry, responder): EntryResponder<C>| {
-            apply.entry(
+            apply.add_entry(
                 entry.index(),
                 |contents| contents.commands(&entry),
                 |contents, commit| contents.proposed_at(&entry, commit),
             );
             if let Some(membership) = entry.get_membership() {
+                // `roles` takes a stored membership, but does not use its log ID.
                 let stored = StoredMembershipOf::<C>::new(None, membership);
-                apply.membership(entry.index(), roles::<C>(&stored));
+                apply.add_membership(entry.index(), roles::<C>(&stored));
             }
             (entry, responder)
         };
@@ -69,11 +70,11 @@ where
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Self::SnapshotBuilder> {
         let started = Stamp::now();
         let builder = self.machine.try_create_snapshot_builder(force).await?;
-        Some(ProbedSnapshotBuilder { builder, build: self.hooks.build(started) })
+        Some(ProbedSnapshotBuilder { builder, build: self.hooks.start_snapshot_build(started) })
     }
 
     async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
-        let build = self.hooks.build(Stamp::now());
+        let build = self.hooks.start_snapshot_build(Stamp::now());
         ProbedSnapshotBuilder { builder: self.machine.get_snapshot_builder().await, build }
     }
 
@@ -82,12 +83,13 @@ where
         meta: &SnapshotMetaOf<C>,
         snapshot: M::SnapshotData,
     ) -> io::Result<()> {
-        let install = self.hooks.install();
-        let installed = self.machine.install_snapshot(meta, snapshot).await;
-        let (last, stored) = (index_of::<C>(&meta.last_log_id), &meta.last_membership);
+        let install = self.hooks.start_install();
+        let result = self.machine.install_snapshot(meta, snapshot).await;
+        let last = index_of::<C>(&meta.last_log_id);
+        let stored = &meta.last_membership;
         let membership = (index_of::<C>(stored.log_id()), roles::<C>(stored));
-        self.hooks.installed(last.unwrap_or(0), membership, install, installed.is_ok());
-        installed
+        self.hooks.installed(last.unwrap_or(0), membership, install, result.is_ok());
+        result
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<C, M::SnapshotData>>> {
@@ -95,7 +97,8 @@ where
     }
 }
 
-/// A snapshot builder that is timed from the moment it was requested from the state machine.
+/// A snapshot builder wrapper that records the size of each snapshot and the time to build it. The
+/// time starts when openraft requests the builder from the state machine.
 pub struct ProbedSnapshotBuilder<C: RaftTypeConfig, B, K> {
     builder: B,
     build: SnapshotBuild<C::NodeId, K>,

@@ -16,6 +16,7 @@ use tachometer_support::sync::Mutex;
 /// The state that the streams of one connection share.
 pub(super) struct Link<Id, K> {
     pub connection: Connection<Id, K>,
+    /// Chooses the requests to time.
     pub sampler: Mutex<Sampler>,
 }
 
@@ -33,7 +34,7 @@ struct PendingRequests {
     /// transport has read any request.
     opening: Option<Request>,
     /// The requests that are not fully acknowledged, each with the index of its last entry. The
-    /// `Request` is taken when its first response arrives.
+    /// `Request` is counted and replaced by `None` when its first response arrives.
     requests: VecDeque<(Option<u64>, Option<Request>)>,
 }
 
@@ -52,6 +53,7 @@ impl<Id, K> AppendStream<Id, K> {
         &self.link.connection
     }
 
+    /// Called when the transport has opened the stream.
     pub fn opened(&self) {
         self.pending.lock().opening = None;
     }
@@ -68,7 +70,7 @@ impl<Id, K> AppendStream<Id, K> {
         pending.requests.push_back((last, Some(request)));
     }
 
-    /// Called with the last entry that a response acknowledges.
+    /// Called for each successful response, with the index of the last entry that it acknowledges.
     pub fn acknowledged(&self, index: Option<u64>) {
         let mut pending = self.pending.lock();
         while let Some((last, request)) = pending.requests.front_mut() {
@@ -83,21 +85,22 @@ impl<Id, K> AppendStream<Id, K> {
                 break;
             }
         }
-        // The leader is still waiting if later requests have no response yet.
+        // `finish` has reset `silence`, the time spent waiting for the peer. Resume that timer if
+        // later requests have no response yet.
         if let Some(request) = pending.requests.iter().find_map(|(_, request)| request.as_ref()) {
             self.connection().peer().silence.requested(request.started);
         }
     }
 
-    /// Called when a rejection (`Ok`) or a transport error (`Err`) ends the stream. A rejection
-    /// counts as a successful RPC.
+    /// Called when a rejection (`Ok`) or a transport error (`Err`) ends the stream. The result is
+    /// recorded for the oldest pending request only. A rejection counts as a successful RPC.
     pub fn ended(&self, result: Result<(), RpcError>) {
         let oldest =
             self.pending.lock().requests.iter_mut().find_map(|(_, request)| request.take());
         // A transport error counts as one failed RPC even if no request is pending.
-        let failure =
+        let placeholder =
             || result.is_err().then(|| Request::start(Rpc::AppendEntries, self.timeout, 0));
-        if let Some(request) = oldest.or_else(failure) {
+        if let Some(request) = oldest.or_else(placeholder) {
             self.connection().finish(request, result);
         }
         *self.pending.lock() = PendingRequests::default();
@@ -178,6 +181,7 @@ mod tests {
                     clock.advance(Duration::from_secs(seconds));
                     link.connection.peer().silence.duration().as_secs()
                 };
+                // Without an open request, at most one second of waiting is counted.
                 assert_eq!(silence_after(100), 1, "an idle group does not wait");
                 stream.sent(Some(1), 0);
                 assert_eq!(silence_after(20), 20);

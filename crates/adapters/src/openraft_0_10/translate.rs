@@ -1,4 +1,4 @@
-//! Translates the types of openraft 0.10 for the shared hooks.
+//! Converts the types of openraft 0.10 to the version-independent types in `openraft_common`.
 
 use super::contents::Contents;
 use super::probe::{node_state, update_gauges_from};
@@ -37,8 +37,11 @@ fn standard_membership<C: RaftTypeConfig>(
     (stored.membership() as &dyn Any).downcast_ref()
 }
 
+/// Maps each member to `true` if it is a voter, or to `false` if it is a learner. A custom
+/// membership type reveals only its voters.
 pub(super) fn roles<C: RaftTypeConfig>(stored: &StoredMembershipOf<C>) -> Roles<C::NodeId> {
     let members = standard_membership::<C>(stored).into_iter().flat_map(Membership::nodes);
+    // Start with every member as a learner. The voters then overwrite their entries.
     let members = members.map(|(id, _)| (id.clone(), false));
     members.chain(stored.voter_ids().map(|id| (id, true))).collect()
 }
@@ -60,7 +63,8 @@ fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeI
     let stored = &*metrics.membership_config;
     let index = |id| index_of::<C>(id).unwrap_or(0);
     let mut roles = roles::<C>(stored);
-    // With a custom membership type, the replication state is the only source of learners.
+    // A custom membership type does not list its learners. Treat every other node that the leader
+    // replicates to as a learner.
     let replicated_to = metrics.replication.iter().flat_map(|followers| followers.keys());
     for id in replicated_to.filter(|id| **id != metrics.id) {
         roles.entry(id.clone()).or_insert(false);
@@ -87,7 +91,7 @@ fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeI
 
 /// Keeps the gauges up to date with the metrics of `raft`, until that node stops or the probe
 /// follows another node.
-pub(super) fn follow<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>>(
+pub(super) fn start_gauge_updates<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>>(
     state: &Arc<ProbeState<C::NodeId, K>>,
     raft: &Raft<C, M>,
 ) {
@@ -96,7 +100,8 @@ pub(super) fn follow<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>>(
     // All receivers of one channel borrow the same value, so its address identifies the node.
     let identity = std::ptr::from_ref(&*metrics.borrow_watched()).addr();
     let read = move || {
-        // A receiver reports a closed channel only after it has seen the last value.
+        // Poll `changed` twice, because a receiver reports a closed channel only after it has seen
+        // the last value.
         let mut metrics = metrics.clone();
         let _ = metrics.changed().now_or_never();
         let is_closed = matches!(metrics.changed().now_or_never(), Some(Err(_)));

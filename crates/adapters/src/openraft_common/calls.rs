@@ -1,4 +1,4 @@
-//! Records the result and the duration of requests to peers, and the result of writes.
+//! Records the result and the duration of requests to peers, and the result of client writes.
 
 use super::NodeId;
 use super::state::ProbeState;
@@ -10,15 +10,16 @@ use std::time::Duration;
 use tachometer_catalogue::raft::{Direction, Outcome, RaftMetrics, Rpc, RpcError};
 use tachometer_engine::{Counter, Stamp};
 
-/// The metrics of a connection to one peer. It keeps the peer's series registered.
+/// The metrics of a connection to one peer. The peer's series stay registered while this exists.
 ///
 /// `K` is the application's implementation of `Contents`, which describes its entries, snapshots
 /// and errors.
 pub(crate) struct Connection<Id, K> {
     pub state: Arc<ProbeState<Id, K>>,
     member: Arc<Member>,
-    // Copies of the handles that a successful append-entries request updates. In `member`, they are
-    // spread over several cache lines.
+    // A successful append-entries request updates the handles below. They are copied from `member`,
+    // where they are spread over several cache lines. `silence` measures how long the leader has
+    // waited for the peer's response.
     silence: Arc<Silence>,
     appends_sent: Counter,
     append_bytes_sent: Counter,
@@ -30,7 +31,8 @@ pub(crate) struct Request {
     rpc: Rpc,
     timeout: Duration,
     pub started: Stamp,
-    /// The sampling weight of the request's duration, or 0 if the request is not timed.
+    /// The number of requests that this request's duration represents, because only a sample of
+    /// requests is timed. 0 if this request is not timed.
     weight: u32,
 }
 
@@ -73,19 +75,20 @@ impl<Id, K> Connection<Id, K> {
         group.add(&self.append_bytes_sent, bytes);
     }
 
-    /// Starts a request, and returns a guard that abandons it if dropped without a result.
+    /// Starts a request, and returns a guard for recording its result. See [`Request`] for the
+    /// meaning of `weight`.
     #[inline]
-    pub fn call(&self, rpc: Rpc, timeout: Duration, weight: u32) -> Call<'_, Id, K> {
+    pub fn start_call(&self, rpc: Rpc, timeout: Duration, weight: u32) -> Call<'_, Id, K> {
         Call { connection: self, request: Some(Request::start(rpc, timeout, weight)) }
     }
 
-    /// Starts the transfer of a whole snapshot. The request has no timeout here, because the
-    /// transport enforces its own.
-    pub fn snapshot_transfer(&self) -> Call<'_, Id, K> {
-        self.call(Rpc::InstallSnapshot, Duration::MAX, 1)
+    /// Starts the transfer of a whole Raft snapshot. The request is always timed. It has no timeout
+    /// here, because the transport enforces its own.
+    pub fn start_snapshot_transfer(&self) -> Call<'_, Id, K> {
+        self.start_call(Rpc::InstallSnapshot, Duration::MAX, 1)
     }
 
-    /// Records a result. Only a request with a response is timed.
+    /// Records the result of `request`. A duration is recorded only if the request succeeded.
     #[inline]
     pub fn finish(&self, request: Request, result: Result<(), RpcError>) {
         if request.rpc == Rpc::AppendEntries && request.weight == 0 && result.is_ok() {
@@ -96,8 +99,7 @@ impl<Id, K> Connection<Id, K> {
         }
     }
 
-    /// Records the results that `finish` does not handle itself: errors, timed requests, and RPCs
-    /// other than append-entries.
+    /// The slow path of `finish`, for errors, timed requests, and RPCs other than append-entries.
     #[cold]
     fn finish_slow(&self, request: Request, result: Result<(), RpcError>) {
         let counters = self.peer().metrics.requests(request.rpc);
@@ -117,8 +119,8 @@ impl<Id, K> Connection<Id, K> {
         }
     }
 
-    /// Called when openraft drops a request, which is how it enforces timeouts. A request that is
-    /// dropped before its timeout is not counted.
+    /// Called when openraft drops a request without a result. openraft enforces timeouts this way,
+    /// so the request counts as timed out if its timeout has passed. Otherwise it is not counted.
     pub fn abandon(&self, request: Request) {
         if Duration::from_nanos(request.started.elapsed_ns()) >= request.timeout {
             self.finish(request, Err(RpcError::Timeout));
@@ -172,8 +174,9 @@ impl<Id, K> Drop for Call<'_, Id, K> {
 pub(crate) struct Write<'a> {
     metrics: &'a RaftMetrics,
     writes: &'a Writes,
+    /// The number of application commands in the write.
     commands: u64,
-    proposed: WriteStart,
+    start: WriteStart,
     /// The log index of the write, set when it succeeds.
     index: Option<u64>,
 }
@@ -182,7 +185,7 @@ impl<'a> Write<'a> {
     #[inline]
     pub fn start<Id, K>(state: &'a ProbeState<Id, K>, commands: u64) -> Self {
         let (metrics, writes) = (&state.metrics, &*state.writes);
-        Write { metrics, writes, commands, proposed: writes.begin(), index: None }
+        Write { metrics, writes, commands, start: writes.begin(), index: None }
     }
 
     #[inline]
@@ -196,6 +199,6 @@ impl Drop for Write<'_> {
     fn drop(&mut self) {
         let outcome = if self.index.is_some() { Outcome::Ok } else { Outcome::Error };
         self.metrics.proposals.at(outcome).add(self.commands);
-        self.writes.end(self.proposed, self.index);
+        self.writes.end(self.start, self.index);
     }
 }

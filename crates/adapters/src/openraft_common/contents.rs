@@ -1,4 +1,5 @@
-//! The parts of the `Contents` traits that do not depend on the version of openraft.
+//! Types that are used with `Contents`, the trait through which an application describes its log
+//! entries. Each version of openraft has its own `Contents` trait, but both share these types.
 
 use std::fmt;
 use tachometer_engine::{Group, Histogram, Stamp};
@@ -21,8 +22,8 @@ impl<'a> Commit<'a> {
         Self { group: tachometer_engine::group(), latency, now }
     }
 
-    /// Records that `commands` commands were proposed at `at`. Pass more than 1 if one timestamp
-    /// represents several commands.
+    /// Records the latency of commands that were proposed at the time `at`. `commands` is the
+    /// number of commands that share this timestamp.
     #[inline]
     pub fn proposed_at(&self, at: Stamp, commands: u64) {
         self.group.record_n(self.latency, self.now.ns_since(at), commands);

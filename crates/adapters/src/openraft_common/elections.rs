@@ -1,12 +1,13 @@
 //! Derives elections and the current leader from the votes that a node saves.
 //!
-//! openraft's metrics channel coalesces changes, so it can miss a campaign. Saved votes give an
-//! exact count, because every vote is saved before it takes effect. A campaign starts when the node
-//! saves an uncommitted vote for itself. The node wins if the next saved vote is that same vote,
-//! now committed. Any other vote means that it has lost.
+//! A *campaign* is an election in which this node is a candidate. openraft's metrics channel
+//! coalesces changes, so it can miss a campaign. Saved votes give an exact count, because every
+//! vote is saved before it takes effect. A campaign starts when the node saves an uncommitted vote
+//! for itself. The node wins if the next saved vote is that same vote, now committed. Any other
+//! vote means that the node has lost.
 
 use super::NodeId;
-use super::state::{ProbeState, gauge_value};
+use super::state::{ProbeState, id_as_gauge_value};
 use crate::consensus::member::Peer;
 use crate::consensus::record_election;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -22,11 +23,12 @@ const NO_PRE_VOTE: u64 = u64::MAX;
 pub(crate) struct Vote<Id> {
     pub term: u64,
     pub candidate: Option<Id>,
-    /// Whether a quorum has granted it, which makes the candidate the leader.
+    /// Whether a quorum has granted the vote, which makes the candidate the leader.
     pub is_committed: bool,
 }
 
-/// The election state of one node. The atomics come first, because the per-entry hooks read them.
+/// The election state of one node. The atomics are read for every log entry, so they come first,
+/// next to the other frequently read fields of `ProbeState`.
 #[repr(C)]
 pub(crate) struct Elections<Id> {
     is_leader: AtomicBool,
@@ -38,7 +40,7 @@ pub(crate) struct Elections<Id> {
 
 struct Progress<Id> {
     /// The last committed vote, which names the leader.
-    leader: Option<Vote<Id>>,
+    leader_vote: Option<Vote<Id>>,
     campaign: Option<Campaign>,
 }
 
@@ -51,7 +53,7 @@ struct Campaign {
 
 impl<Id> Default for Elections<Id> {
     fn default() -> Self {
-        let progress = Mutex::new(Progress { leader: None, campaign: None });
+        let progress = Mutex::new(Progress { leader_vote: None, campaign: None });
         Self {
             is_leader: AtomicBool::new(false),
             pre_voted_at: AtomicU64::new(NO_PRE_VOTE),
@@ -64,12 +66,13 @@ impl<Id> Elections<Id> {
     /// Returns `true` if this node believes that it is the leader.
     #[inline]
     pub fn is_leader(&self) -> bool {
-        // Relaxed: the flag only decides what is recorded, and publishes nothing.
+        // Relaxed: the flag only decides what is recorded, and synchronizes no other data.
         self.is_leader.load(Ordering::Relaxed)
     }
 
-    /// Called when the node requests a pre-vote. The node has then given up on its leader, although
-    /// openraft saves no vote and still reports that leader.
+    /// Called when the node requests a pre-vote, which tests whether it could win an election. The
+    /// node then considers its leader lost, although openraft saves no vote and still reports that
+    /// leader.
     pub fn pre_vote_sent(&self) {
         // Relaxed: see `is_leader`.
         self.pre_voted_at.store(Stamp::now().to_bits(), Ordering::Relaxed);
@@ -91,8 +94,8 @@ impl<Id> Elections<Id> {
         bits != NO_PRE_VOTE && Duration::from_nanos(Stamp::from_bits(bits).elapsed_ns()) < limit
     }
 
-    /// Called when the node stops. Clears its leadership, and discards its campaign without
-    /// counting it.
+    /// Called when the node stops. The node is no longer the leader, and an unfinished campaign is
+    /// discarded without being counted.
     pub fn stopped(&self) {
         // Relaxed: see `is_leader`.
         self.is_leader.store(false, Ordering::Relaxed);
@@ -122,7 +125,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             record_election(&self.metrics, campaign.started, is_won);
         }
         if vote.is_committed {
-            if progress.leader.as_ref() != Some(&vote) {
+            if progress.leader_vote.as_ref() != Some(&vote) {
                 self.metrics.leader_changes.inc();
             }
             return self.set_leader(&mut progress, vote);
@@ -130,6 +133,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         // Relaxed: see `Elections::is_leader`.
         self.elections.is_leader.store(false, Ordering::Relaxed);
         if is_for_this_node {
+            // A candidate starts with its own vote.
             progress.campaign = Some(Campaign { term, votes: 1, started: Stamp::now() });
             self.metrics.votes_received.set(1.0);
         }
@@ -156,12 +160,12 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         if self.is_for_this_node(&vote) {
             self.members.for_each_peer(Peer::reset_for_new_leader);
         }
-        if progress.leader.as_ref() != Some(&vote) {
+        if progress.leader_vote.as_ref() != Some(&vote) {
             self.metrics.current_term.set(vote.term as f64);
             if let Some(id) = &vote.candidate {
-                self.metrics.current_leader.set(gauge_value(id));
+                self.metrics.current_leader.set(id_as_gauge_value(id));
             }
-            progress.leader = Some(vote);
+            progress.leader_vote = Some(vote);
         }
     }
 }

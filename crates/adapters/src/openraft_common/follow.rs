@@ -1,8 +1,10 @@
-//! Reads a node's metrics channel before each metrics snapshot and sets the gauges. Subscribing to
-//! changes would cost more, because the channel changes with every entry.
+//! Sets the gauges of an openraft node from the channel on which the node reports its metrics.
+//!
+//! The channel is read once before each of tachometer's snapshots. Subscribing to changes would
+//! cost more, because the channel changes with every entry.
 
 use super::NodeId;
-use super::state::{ProbeState, gauge_value};
+use super::state::{ProbeState, id_as_gauge_value};
 use crate::consensus::NO_LEADER;
 use crate::consensus::leader::{Follower, Leader, publish_no_followers};
 use crate::consensus::member::Peer;
@@ -13,13 +15,14 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
 
-/// A peer is considered down once it has not responded to its leader for this duration or for
-/// [`SILENT_HEARTBEATS`] heartbeats, whichever is longer.
+/// The lower bound of the *silence limit*, which is the time without a response after which a
+/// leader considers a peer down.
 const MIN_SILENCE_LIMIT: Duration = Duration::from_secs(1);
+/// The silence limit in heartbeat intervals, if that is longer than [`MIN_SILENCE_LIMIT`].
 const SILENT_HEARTBEATS: u32 = 5;
 
-/// A node without a leader repeats its pre-vote within this many election timeouts. An older
-/// pre-vote is therefore considered finished.
+/// A pre-vote is considered finished after this many election timeouts, because a node that still
+/// had no leader would have sent another pre-vote by then.
 const PRE_VOTE_TIMEOUTS: u32 = 3;
 
 /// One reading of a node's metrics channel.
@@ -42,9 +45,10 @@ pub(crate) struct Status<Id> {
     pub snapshot_index: u64,
     pub purged_index: u64,
     pub roles: Roles<Id>,
-    /// The sets of voters. A quorum needs a majority of each set.
+    /// The sets of voters. There are two during a joint membership change, and a quorum then needs
+    /// a majority of each set.
     pub configs: Vec<BTreeSet<Id>>,
-    /// On a leader, the last entry that each member has confirmed.
+    /// On a leader, the index of the last entry that each member has confirmed.
     pub replication: Option<BTreeMap<Id, Option<u64>>>,
 }
 
@@ -52,8 +56,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Returns a function that updates the gauges from `read`. The function returns `false` once
     /// the node has stopped.
     ///
-    /// `identity` uniquely identifies the running node, so that probes that follow the same node
-    /// can share state.
+    /// `identity` uniquely identifies the running node. Several probes (instances of the adapter)
+    /// can observe one node, and they use `identity` to count each committed entry only once.
     pub fn updater<R: Fn() -> Report<Id>>(
         self: &Arc<Self>,
         heartbeat: Duration,
@@ -73,8 +77,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
                 state.publish_stopped();
                 return false;
             };
-            // During a pre-vote, openraft still reports a follower with a leader. Export the node
-            // as a candidate without one.
+            // During a pre-vote, openraft still reports the node as a follower with a leader.
+            // Export the node as a candidate without a leader.
             if status.state == NodeState::Follower && state.elections.is_pre_voting(pre_vote_limit)
             {
                 status.state = NodeState::Candidate;
@@ -87,7 +91,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
     }
 
-    /// Called when the node stops. Stops following it, and resets the gauges of all members.
+    /// Called when the node stops. Stops reading its metrics, and resets the gauges of all members.
     pub(crate) fn stopped(&self) {
         self.followed.stop(|| self.publish_stopped());
     }
@@ -97,14 +101,16 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.members.publish_stopped(&self.metrics);
     }
 
+    /// Sets all gauges from `status`, and counts the newly committed entries. `counted_index` is
+    /// the index up to which any probe has counted this node's commits.
     fn publish(&self, status: &Status<Id>, silence_limit: Duration, counted_index: &AtomicU64) {
-        let (log_entries, log_bytes) = self.marks.lock().size();
+        let (log_entries, log_bytes) = self.append_history.lock().size();
         let metrics = &self.metrics;
         metrics.current_term.set(status.term as f64);
-        metrics.current_leader.set(status.leader.as_ref().map_or(NO_LEADER, gauge_value));
+        metrics.current_leader.set(status.leader.as_ref().map_or(NO_LEADER, id_as_gauge_value));
         metrics.last_log_index.set(status.last_log_index as f64);
-        // openraft 0.9 reports a commit only by saving it, so after a restart the applied index is
-        // the best known lower bound.
+        // Take the highest known lower bound of the commit index. openraft 0.9 reveals that index
+        // only when saving it to the log, so after a restart only the applied index may be known.
         let committed = self.commit_index().max(status.committed).max(status.last_applied);
         metrics.commit_index.set(committed as f64);
         self.count_committed(committed, counted_index);
@@ -129,7 +135,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         for id in roles.keys() {
             self.members.with(&self.metrics, id, |_| ());
         }
-        // A new node receives requests from its leader before it knows the membership.
+        // Remove the nodes that have left. Keep all nodes while the membership is empty, because a
+        // new node receives requests from its leader before it learns the membership.
         self.members.retain(|id| roles.is_empty() || *id == self.node || roles.contains_key(id));
         let is_leader = status.state == NodeState::Leader;
         for (id, member) in self.members.all() {
@@ -146,6 +153,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
     }
 
+    /// Sets the replication gauges of each follower, or resets them if this node is not the leader.
     fn publish_followers(&self, status: &Status<Id>, silence_limit: Duration) {
         let roles = &status.roles;
         let members = self.members.all();
@@ -158,21 +166,21 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let replicated =
             |id: &Id| if *id == self.node { last_index } else { matched(id).unwrap_or(0) };
         let is_voter = |id: &Id| roles.get(id) == Some(&true);
-        let (current, former): (Vec<_>, Vec<_>) =
+        let (current_followers, other_peers): (Vec<_>, Vec<_>) =
             peers.partition(|(id, _)| **id != self.node && replication.contains_key(id));
-        for (_, peer) in former {
+        for (_, peer) in other_peers {
             peer.publish_no_progress();
         }
-        let leadership = self.leadership(status.term, last_index);
+        let leadership = self.get_or_start_leadership(status.term, last_index);
         let leader = Leader {
-            marks: &self.marks.lock(),
+            append_history: &self.append_history.lock(),
             last_index,
             last_index_at_election: leadership.initial_last_index,
-            is_new: Duration::from_nanos(leadership.began.elapsed_ns()) < silence_limit,
+            is_newly_elected: Duration::from_nanos(leadership.began.elapsed_ns()) < silence_limit,
             is_voter: is_voter(&self.node),
             quorum_acked_index: quorum_index(&status.configs, replicated),
         };
-        let followers = current.into_iter().map(|(id, peer)| Follower {
+        let followers = current_followers.into_iter().map(|(id, peer)| Follower {
             peer,
             matched: matched(id),
             is_voter: is_voter(id),
@@ -191,6 +199,7 @@ fn quorum_index<N>(configs: &[BTreeSet<N>], matched: impl Fn(&N) -> u64) -> u64 
     let majority_index = |voters: &BTreeSet<N>| {
         let mut indexes: Vec<u64> = voters.iter().map(&matched).collect();
         indexes.sort_unstable_by(|a, b| b.cmp(a));
+        // In descending order, a majority of the voters has reached the middle index.
         indexes.get(indexes.len() / 2).copied().unwrap_or(0)
     };
     configs.iter().map(majority_index).min().unwrap_or(0)

@@ -1,4 +1,9 @@
-//! Records the operations of the log and the state machine.
+//! Records the operations of openraft's log and state machine.
+//!
+//! The wrappers around the application's storage call the hooks in this file. The hooks record into
+//! a *probe*, which holds the metrics of one node. A probe that is *off* has no state and records
+//! nothing. Only a sample of the appends and applies is timed, and each recorded duration has a
+//! *weight*: the number of operations that it represents.
 
 use super::contents::Commit;
 use super::elections::Vote;
@@ -29,18 +34,20 @@ impl<Id, K> LogHooks<Id, K> {
 }
 
 impl<Id: NodeId, K> LogHooks<Id, K> {
-    /// Called at startup with the indices of the last purged entry and the last entry. Reads no
-    /// entries, because that would delay startup, and instead assumes that each is `entry_bytes`
-    /// long.
+    /// Called at startup with the indexes of the last purged entry and the last entry. Later calls
+    /// are ignored.
+    ///
+    /// Each existing entry is assumed to be `entry_bytes` long, because reading the entries would
+    /// delay startup.
     pub fn state_read(&mut self, purged: Option<u64>, last: Option<u64>, entry_bytes: usize) {
         let is_first = !std::mem::replace(&mut self.is_state_read, true);
         let Some(shared) = self.shared.as_ref().filter(|_| is_first) else { return };
         shared.exclude_existing_entries(last.unwrap_or(0));
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
-        shared.marks.lock().open(start..end, entry_bytes as u64, Stamp::now());
+        shared.append_history.lock().open(start..end, entry_bytes as u64, Stamp::now());
     }
 
-    /// Returns `true` until the state of the log has been read, unless the probe is off.
+    /// Returns `true` if the probe is on and `state_read` has not been called yet.
     pub fn is_starting(&self) -> bool {
         self.shared.is_some() && !self.is_state_read
     }
@@ -70,33 +77,35 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         let Some(shared) = &self.shared else { return };
         shared.committed(index);
         shared.writes.committed(index);
-        if !shared.is_stamped && !shared.is_paused() {
+        if !shared.has_proposal_times && !shared.is_paused() {
             Self::time_commit_from_append(shared, index);
         }
     }
 
-    /// Records the commit latency of entries that have no proposal timestamp.
+    /// Records the time from append to commit, for entries that carry no proposal timestamp. Only
+    /// the leader records it.
     fn time_commit_from_append(shared: &ProbeState<Id, K>, index: u64) {
-        let mut marks = shared.marks.lock();
+        let mut history = shared.append_history.lock();
         if shared.elections.is_leader() {
             let latency = &shared.metrics.commit_latency;
-            marks.committed(index, Stamp::now(), |duration, weight| {
+            history.committed(index, Stamp::now(), |duration, weight| {
                 latency.record_n(duration, weight)
             });
         } else {
-            marks.skip(index);
+            history.skip_commits(index);
         }
     }
 
-    /// Tracks a write to the log other than an append.
+    /// Starts a write to the log other than an append. The write counts as in progress until the
+    /// result is dropped.
     #[inline]
-    pub fn write(&self) -> Option<Operation<'_>> {
+    pub fn start_write(&self) -> Option<Operation<'_>> {
         Some(recording(&self.shared)?.log_writes.start())
     }
 
     /// Starts an append. Returns `None` if nothing is being recorded.
     #[inline]
-    pub fn append(&mut self) -> Option<Append<'_, Id, K>> {
+    pub fn start_append(&mut self) -> Option<Append<'_, Id, K>> {
         let shared = recording(&self.shared)?;
         Some(Append {
             shared,
@@ -104,22 +113,23 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
             write: shared.log_writes.start(),
             started: Stamp::now(),
             number: shared.writes.next_append(),
-            is_durable: self.sampler.is_some(),
-            first: None,
-            count: 0,
+            // A log times its own appends only if it makes entries durable in the background.
+            is_durable_on_return: self.sampler.is_some(),
+            first_index: None,
+            entry_count: 0,
             bytes: 0,
         })
     }
 
     pub fn truncated(&self, from: u64) {
         if let Some(shared) = &self.shared {
-            shared.marks.lock().truncate(from);
+            shared.append_history.lock().truncate(from);
         }
     }
 
     pub fn purged(&self, upto: u64) {
         if let Some(shared) = &self.shared {
-            shared.marks.lock().purge(upto);
+            shared.append_history.lock().purge(upto);
             shared.metrics.log_compactions.inc();
         }
     }
@@ -130,38 +140,39 @@ pub(crate) struct Append<'a, Id, K> {
     shared: &'a ProbeState<Id, K>,
     /// The sampling weight of the duration, or `None` if it is not recorded.
     weight_if_timed: Option<NonZeroU32>,
+    /// Counts the append as in progress until it is dropped.
     write: Operation<'a>,
     started: Stamp,
-    /// The append's sequence number, if it may contain a client's write.
+    /// The append's sequence number. `None` if no client write was in progress, so that the append
+    /// cannot contain one.
     number: Option<u64>,
     /// Whether the entries are durable when the log's `append` returns.
-    is_durable: bool,
-    /// The index of the first entry.
-    first: Option<u64>,
-    count: u64,
+    is_durable_on_return: bool,
+    first_index: Option<u64>,
+    entry_count: u64,
     bytes: u64,
 }
 
 impl<Id: NodeId, K> Append<'_, Id, K> {
     /// Adds the entry at `index`. `bytes` returns its size.
     #[inline]
-    pub fn entry(&mut self, index: u64, bytes: impl FnOnce(&K) -> u64) {
-        self.first.get_or_insert(index);
-        self.count += 1;
+    pub fn add_entry(&mut self, index: u64, bytes: impl FnOnce(&K) -> u64) {
+        self.first_index.get_or_insert(index);
+        self.entry_count += 1;
         self.bytes += bytes(&self.shared.contents);
     }
 
     #[inline]
     pub fn done(self) {
-        let Append { shared, started, count, .. } = self;
+        let Append { shared, started, entry_count, .. } = self;
         drop(self.write);
         if let Some(weight) = self.weight_if_timed {
             shared.metrics.log_append_duration.record_n(started.elapsed_ns(), weight.get().into());
         }
-        let Some(first) = self.first else { return };
-        shared.marks.lock().append(first, count, self.bytes, started);
+        let Some(first) = self.first_index else { return };
+        shared.append_history.lock().append(first, entry_count, self.bytes, started);
         if let Some(number) = self.number {
-            shared.writes.appended(number, first..first + count, started, self.is_durable);
+            shared.writes.appended(number, first..first + entry_count, started, self.is_durable_on_return);
         }
     }
 }
@@ -200,7 +211,7 @@ impl AppendTimer {
             return Appending(None);
         };
         Appending(Some(BackgroundAppend {
-            weight_if_timed: self.sampler.draw().map(|weight| (durations.clone(), weight)),
+            histogram_if_timed: self.sampler.draw().map(|weight| (durations.clone(), weight)),
             tracked_append: client_writes.current_append().map(|n| (client_writes.clone(), n)),
             write: log_writes.start().into_owned(),
         }))
@@ -215,24 +226,24 @@ pub struct Appending(Option<BackgroundAppend>);
 struct BackgroundAppend {
     write: Operation<'static>,
     /// The histogram of append durations and the sampling weight, if this append is timed.
-    weight_if_timed: Option<(Histogram, NonZeroU32)>,
-    /// The node's client writes and the sequence number of this append, if it may contain one of
-    /// them.
+    histogram_if_timed: Option<(Histogram, NonZeroU32)>,
+    /// The tracker of the node's client writes, and the sequence number of this append. `None` if
+    /// no client write was in progress when the append started.
     tracked_append: Option<(Arc<Writes>, u64)>,
 }
 
 impl Appending {
-    /// Marks the entries as durable, and records the duration if this append was sampled. Call it
-    /// once the entries are as durable as the log guarantees to make them.
+    /// Marks the entries as durable, and records the duration if this append was sampled. Call this
+    /// when the log's durability guarantee is met, such as after `fsync`.
     #[inline]
     pub fn durable(self) {
-        let Some(BackgroundAppend { write, weight_if_timed, tracked_append }) = self.0 else {
+        let Some(BackgroundAppend { write, histogram_if_timed, tracked_append }) = self.0 else {
             return;
         };
         if let Some((writes, number)) = tracked_append {
             writes.durable(number);
         }
-        if let Some((histogram, weight)) = weight_if_timed {
+        if let Some((histogram, weight)) = histogram_if_timed {
             histogram.record_n(write.stop().as_nanos() as u64, weight.get().into());
         }
     }
@@ -255,16 +266,17 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
     pub fn state_read(&self, applied: u64, roles: Roles<Id>) {
         if let Some(shared) = &self.shared {
             shared.set_initial_membership(roles);
-            shared.marks.lock().skip(applied);
+            shared.append_history.lock().skip_commits(applied);
         }
     }
 
     /// Starts applying a batch. Returns `None` if nothing is being recorded.
     #[inline]
-    pub fn apply(&mut self) -> Option<Apply<'_, Id, K>> {
+    pub fn start_apply(&mut self) -> Option<Apply<'_, Id, K>> {
         let shared = recording(&self.shared)?;
-        let (weight_if_timed, is_leader) = (self.sampler.draw(), shared.elections.is_leader());
-        let committed_at = (is_leader && shared.is_stamped).then(Stamp::now);
+        let weight_if_timed = self.sampler.draw();
+        let is_leader = shared.elections.is_leader();
+        let committed_at = (is_leader && shared.has_proposal_times).then(Stamp::now);
         Some(Apply {
             shared,
             weight_if_timed,
@@ -272,24 +284,24 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
             is_leader,
             committed_at,
             commands: 0,
-            last: None,
+            last_index: None,
         })
     }
 
-    /// Tracks the installation of a snapshot.
-    pub fn install(&self) -> Option<Operation<'_>> {
+    /// Starts the installation of a Raft snapshot. Pass the result to `installed`.
+    pub fn start_install(&self) -> Option<Operation<'_>> {
         Some(self.shared.as_ref()?.snapshot_installs.start())
     }
 
-    /// Tracks a snapshot whose builder was requested at `started`.
-    pub fn build(&self, started: Stamp) -> SnapshotBuild<Id, K> {
+    /// Starts timing the creation of a Raft snapshot whose builder was requested at `started`.
+    pub fn start_snapshot_build(&self, started: Stamp) -> SnapshotBuild<Id, K> {
         let shared = self.shared.clone();
         let trigger = shared.as_ref().map_or(SnapshotTrigger::Size, |shared| shared.take_trigger());
         SnapshotBuild { shared, started, trigger }
     }
 
-    /// Records the installation of a snapshot that ends at entry `last`. `membership` is the log
-    /// index and the roles of the snapshot's membership.
+    /// Records the installation of a Raft snapshot that ends at the index `last`. `membership`
+    /// holds the log index of the snapshot's membership, and the role of each member.
     pub fn installed(
         &self,
         last: u64,
@@ -305,7 +317,7 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
             group.record(&shared.metrics.snapshot_apply_duration, install.stop().as_nanos() as u64);
             drop(group);
             shared.membership_applied(membership.0, membership.1);
-            shared.marks.lock().skip(last);
+            shared.append_history.lock().skip_commits(last);
         }
     }
 }
@@ -316,25 +328,26 @@ pub(crate) struct Apply<'a, Id, K> {
     /// The sampling weight of the duration, or `None` if it is not recorded.
     weight_if_timed: Option<NonZeroU32>,
     apply: Operation<'a>,
-    /// Only the leader records commits, so that each is counted once.
+    /// Only the leader records commits, so that each commit is counted once in the cluster.
     is_leader: bool,
     /// The time of the commit. Set only on a leader whose entries have proposal timestamps.
     committed_at: Option<Stamp>,
     commands: u64,
-    /// The index of the last entry.
-    last: Option<u64>,
+    last_index: Option<u64>,
 }
 
 impl<Id: NodeId, K> Apply<'_, Id, K> {
+    /// Adds the entry at `index`. `commands` returns the number of commands in the entry, and
+    /// `proposed_at` reports when they were proposed. Both are called only on the leader.
     #[inline]
-    pub fn entry(
+    pub fn add_entry(
         &mut self,
         index: u64,
         commands: impl FnOnce(&K) -> u64,
         proposed_at: impl FnOnce(&K, &Commit<'_>),
     ) {
         let shared = self.shared;
-        self.last = Some(index);
+        self.last_index = Some(index);
         if self.is_leader {
             self.commands += commands(&shared.contents);
         }
@@ -344,15 +357,15 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
     }
 
     /// Called for an entry that contains a membership.
-    pub fn membership(&self, index: u64, roles: Roles<Id>) {
+    pub fn add_membership(&self, index: u64, roles: Roles<Id>) {
         self.shared.membership_applied(Some(index), roles);
     }
 
     #[inline]
     pub fn done(self) {
-        let Apply { shared, weight_if_timed, apply, commands, last, .. } = self;
-        if let Some(last) = last {
-            shared.writes.applied(last);
+        let Apply { shared, weight_if_timed, apply, commands, last_index, .. } = self;
+        if let Some(last_index) = last_index {
+            shared.writes.applied(last_index);
         }
         if commands > 0 {
             shared.metrics.commit_batch.record(commands);

@@ -1,6 +1,6 @@
 //! The logic shared by the adapters for openraft 0.9 and 0.10. This module uses no openraft types;
-//! each adapter translates its version's types into the ones defined here. The file `probe.rs` does
-//! use them, and is therefore a submodule of each adapter instead.
+//! each adapter translates its version's types into the types defined here. The file `probe.rs` in
+//! this directory does use openraft's types, so each adapter includes it as its own submodule.
 
 #![cfg_attr(
     not(all(feature = "openraft-base", feature = "openraft-0-10")),
@@ -35,13 +35,13 @@ use std::num::NonZeroU32;
 /// represent the untimed operations.
 pub const SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(32).unwrap();
 
-/// The bounds that both versions place on the ID of a node.
+/// The trait bounds that both versions of openraft place on the ID of a node.
 pub(crate) trait NodeId: Clone + Ord + Display {}
 
 impl<Id: Clone + Ord + Display> NodeId for Id {}
 
-/// Implements `Debug` for a wrapper by printing the wrapped value. `RaftTypeConfig` must be in
-/// scope.
+/// Implements `Debug` for `$wrapper` by printing only its field `$inner`. `RaftTypeConfig` must be
+/// in scope.
 macro_rules! debug_as {
     ($wrapper:ident, $inner:ident) => {
         impl<C: RaftTypeConfig, T: std::fmt::Debug, K> std::fmt::Debug for $wrapper<C, T, K> {

@@ -1,7 +1,7 @@
 //! The part of `Probe` that is the same for openraft 0.9 and 0.10.
 //!
-//! The versions have different traits of the same names, so each adapter compiles this file as its
-//! own submodule, with its version of openraft imported as `api`.
+//! The two versions define distinct traits with the same names. Each adapter therefore compiles
+//! this file as its own submodule, with its version of openraft imported as `api`.
 
 use super::api::{
     AsyncRuntime as _, Config, OptionalSend, OptionalSync, RaftTypeConfig, ServerState,
@@ -16,7 +16,8 @@ use std::time::Duration;
 use tachometer_catalogue::raft::{NodeState, RaftMetrics};
 use tachometer_engine::{Error, Registry};
 
-/// The instrumentation hooks for one node. See the documentation of this module.
+/// Records the metrics of one openraft node, through wrappers around the node's network and
+/// storage. See the documentation of this module.
 ///
 /// Clones refer to the same probe. A probe can be reused after its node restarts.
 #[must_use = "the probe's metrics stop when its last clone is dropped"]
@@ -31,8 +32,8 @@ impl<C: RaftTypeConfig> Probe<C> {
     /// If there are several Raft groups, use a [scope](tachometer_engine::Registry::scope) with the
     /// group as a constant label.
     ///
-    /// Probes in the same scope record into the same series. If several follow one `Raft`, each
-    /// committed entry is counted once.
+    /// Probes in the same scope record into the same series. If several probes
+    /// [follow](Probe::follow) one `Raft`, each committed entry is counted once.
     ///
     /// # Errors
     /// See [`RaftMetrics::register`].
@@ -62,8 +63,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
         recording(&self.shared).is_some()
     }
 
-    /// Pauses or resumes the hooks for entries and RPCs, so that a running cluster can be measured
-    /// with and without them.
+    /// Pauses or resumes the recording of entries and RPCs, so that the cost of recording can be
+    /// measured on a running cluster.
     ///
     /// While the probe is paused, gauges are not updated. Entries appended during that time are
     /// missing from the log size.
@@ -76,17 +77,17 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// Unregisters the probe's series, for example when its group moves to another node.
     ///
     /// The gauges are updated one last time, and the series end as described for
-    /// [`Registry::unregister`]. That includes the series of other probes in the same scope. The
-    /// probe's wrappers keep working, but their updates are no longer exported. Register a new
-    /// probe if the group returns.
+    /// [`Registry::unregister`]. Other probes in the same scope share these series, so they are
+    /// affected too. The probe's wrappers keep working, but their updates are no longer exported.
+    /// Register a new probe if the group returns.
     pub fn unregister(&self) {
         if let Some(shared) = &self.shared {
             shared.unregister();
         }
     }
 
-    /// Returns the metric handles, so that the application can record events that the hooks cannot
-    /// see. Returns `None` if the probe is off.
+    /// Returns the metric handles, so that the application can record events that the probe cannot
+    /// observe. Returns `None` if the probe is [off](Probe::off).
     pub fn metrics(&self) -> Option<&RaftMetrics> {
         Some(&self.shared.as_ref()?.metrics)
     }
@@ -144,6 +145,8 @@ pub(super) fn update_gauges_from<C: RaftTypeConfig, K: Contents<C>>(
     let election_timeout = Duration::from_millis(config.election_timeout_max);
     let updater: Arc<dyn Updater> =
         Arc::new(state.updater(heartbeat, election_timeout, identity, read));
+    // The updater is not `Send` in a single-threaded build of openraft, so it must then run in a
+    // task on this thread.
     match MaybeSend(&updater).for_any_thread() {
         Some(update) => state.followed.start(update),
         None => {

@@ -1,5 +1,6 @@
-//! The state that all hooks of one node share: metrics, members, elections, and positions in the
-//! log.
+//! The state of a *probe*, which records the metrics of one openraft node: metrics, members,
+//! elections, and positions in the log. The wrappers around the node's network and storage share
+//! this state, and update it through functions called *hooks*.
 
 use super::NodeId;
 use super::elections::Elections;
@@ -21,14 +22,14 @@ use tachometer_support::sync::Mutex;
 
 /// The state of one probe. `K` is the application's implementation of `Contents`.
 ///
-/// The hooks run with cold caches, so the field order is fixed. The read-only fields come first,
-/// and fit in one cache line if `Id` and `K` are one word each. The fields that hooks write are on
-/// later cache lines, so that writes do not invalidate the first line.
+/// The hooks run with cold CPU caches, so the fields are ordered to minimize cache misses. The
+/// read-only fields come first, and fit in one cache line if `Id` and `K` are one word each. The
+/// fields that hooks write are on later cache lines, so that writes do not invalidate the first.
 #[repr(C, align(64))]
 pub(crate) struct ProbeState<Id, K> {
     is_paused: AtomicBool,
     /// Whether `contents` reports when entries were proposed.
-    pub is_stamped: bool,
+    pub has_proposal_times: bool,
     /// The client writes in progress.
     pub writes: Arc<Writes>,
     pub log_writes: Operations,
@@ -40,7 +41,7 @@ pub(crate) struct ProbeState<Id, K> {
     // Written for each entry or request.
     pub members: Members<Id>,
     commit_index: AtomicU64,
-    pub marks: Mutex<AppendHistory>,
+    pub append_history: Mutex<AppendHistory>,
 
     pub metrics: RaftMetrics,
     pub operations: NodeOperations<3>,
@@ -48,11 +49,12 @@ pub(crate) struct ProbeState<Id, K> {
     /// The roles in the last applied membership, and the log index of the latest membership whose
     /// changes were counted.
     applied_members: Mutex<(Roles<Id>, Option<u64>)>,
-    /// The last entry that was counted as committed, or was in the log when the process started.
+    /// The index up to which this probe has counted committed entries. It starts at the last index
+    /// that was in the log when the process started.
     counted_upto: AtomicU64,
     /// Shared by all probes in the scope, so that each committed entry is counted once.
     followed_nodes: Arc<FollowedNodes>,
-    /// The `SnapshotTrigger` of the next Raft snapshot.
+    /// The `SnapshotTrigger` of the next Raft snapshot, as an index into `SnapshotTrigger::ALL`.
     trigger: AtomicU8,
     /// The last term in which the node was the leader.
     leadership: Mutex<Option<Leadership>>,
@@ -67,7 +69,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         registry: &Registry,
         node: Id,
         contents: K,
-        is_stamped: bool,
+        has_proposal_times: bool,
     ) -> Result<Self, Error> {
         let metrics = RaftMetrics::register(registry)?;
         let (operations, [log_writes, applies, snapshot_installs]) =
@@ -86,14 +88,15 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             snapshot_installs,
             node,
             contents,
-            is_stamped,
+            has_proposal_times,
             elections: Elections::default(),
             members,
-            marks: Mutex::default(),
+            append_history: Mutex::default(),
             writes,
             applied_members: Mutex::default(),
             commit_index: AtomicU64::new(0),
             counted_upto: AtomicU64::new(0),
+            // `attached` returns the one value of this type that the registry's scope stores.
             followed_nodes: attached(registry, "", FollowedNodes::default),
             trigger: AtomicU8::new(SnapshotTrigger::Size as u8),
             is_paused: AtomicBool::new(false),
@@ -113,7 +116,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
 
     #[inline]
     pub fn is_paused(&self) -> bool {
-        // Relaxed: the flag only decides what is recorded, and publishes nothing.
+        // Relaxed: the flag only decides what is recorded, and synchronizes no other data.
         self.is_paused.load(Ordering::Relaxed)
     }
 
@@ -121,17 +124,17 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         if is_paused == self.is_paused() {
             return;
         }
-        // Responses and commits are not observed during a pause, so that time must not count as
-        // waiting.
+        // Responses and commits are not timed during a pause. Restart both measurements, so that
+        // the pause counts neither as waiting for a peer nor as commit latency.
         self.members.for_each_peer(|peer| peer.silence.answered());
-        self.marks.lock().skip(self.commit_index());
+        self.append_history.lock().skip_commits(self.commit_index());
         // Relaxed: see `is_paused`.
         self.is_paused.store(is_paused, Ordering::Relaxed);
     }
 
-    /// The last entry that is known to be committed.
+    /// Returns the index of the last entry that is known to be committed.
     pub fn commit_index(&self) -> u64 {
-        // Relaxed: a statistic that publishes nothing else.
+        // Relaxed: the index is a statistic that synchronizes no other data.
         self.commit_index.load(Ordering::Relaxed)
     }
 
@@ -173,15 +176,16 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// counted. A restarted node begins at a lower commit index, so its entries would otherwise be
     /// counted again. `shared_index` comes from `shared_counted_index`.
     pub fn count_committed(&self, index: u64, shared_index: &AtomicU64) {
-        // Relaxed: the increment depends only on these two atomics, which publish no other data.
-        let own = self.counted_upto.fetch_max(index, Ordering::Relaxed);
-        let before = own.max(shared_index.fetch_max(index, Ordering::Relaxed));
-        self.metrics.entries_committed.add(index.saturating_sub(before));
+        // Relaxed: the increment depends only on these two atomics, which guard no other data.
+        let counted_by_this_probe = self.counted_upto.fetch_max(index, Ordering::Relaxed);
+        let counted_by_any_probe = shared_index.fetch_max(index, Ordering::Relaxed);
+        let already_counted = counted_by_this_probe.max(counted_by_any_probe);
+        self.metrics.entries_committed.add(index.saturating_sub(already_counted));
     }
 
     /// Returns when and at which log index the node became the leader of `term`. The first call in
     /// a term records the current time and `last`, the last index of the log.
-    pub fn leadership(&self, term: u64, last: u64) -> Leadership {
+    pub fn get_or_start_leadership(&self, term: u64, last: u64) -> Leadership {
         let mut leadership = self.leadership.lock();
         match *leadership {
             Some(current) if current.term == term => current,
@@ -193,9 +197,10 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
     }
 
-    /// Sets the trigger of the next Raft snapshot. The default is the log size.
+    /// Sets the reason that is recorded for the next Raft snapshot. The default is the log size.
     pub fn expect_snapshot(&self, trigger: SnapshotTrigger) {
-        // Relaxed: the value only selects a label. The request itself goes through a channel.
+        // Relaxed: the value only selects a label. The request for the snapshot reaches the node
+        // through a channel.
         self.trigger.store(trigger as u8, Ordering::Relaxed);
     }
 
@@ -214,12 +219,12 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Counts the changes in the membership applied at `index`, unless they were counted before a
     /// restart.
     pub fn membership_applied(&self, index: Option<u64>, roles: Roles<Id>) {
-        let (before, counted) = &mut *self.applied_members.lock();
-        if index > *counted {
-            count_changes(&self.metrics, before, &roles);
-            *counted = index;
+        let (applied_roles, counted_index) = &mut *self.applied_members.lock();
+        if index > *counted_index {
+            count_changes(&self.metrics, applied_roles, &roles);
+            *counted_index = index;
         }
-        *before = roles;
+        *applied_roles = roles;
     }
 }
 
@@ -228,7 +233,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
 #[derive(Default)]
 struct FollowedNodes(Mutex<HashMap<usize, Weak<AtomicU64>>>);
 
-/// Returns the state if the probe is neither off nor paused.
+/// Returns the state if the probe is recording: it is neither off (`None`) nor paused.
 #[inline]
 pub(crate) fn recording<Id: NodeId, K>(
     state: &Option<Arc<ProbeState<Id, K>>>,
@@ -246,7 +251,7 @@ pub(crate) struct Leadership {
 }
 
 /// Converts a node's ID to the value of a gauge. An ID that is not a number becomes 0.
-pub(crate) fn gauge_value(id: &impl ToString) -> f64 {
+pub(crate) fn id_as_gauge_value(id: &impl ToString) -> f64 {
     id.to_string().parse().unwrap_or(0.0)
 }
 

@@ -2,12 +2,13 @@
 //!
 //! Normally, a thread updates the gauges just before it takes a snapshot of the registry. In a
 //! single-threaded build of openraft, node IDs need not be `Send` or `Sync`, so only the node's own
-//! thread may read the state. That thread updates the gauges before each snapshot that it takes,
-//! and also every [`POLL_INTERVAL`], for snapshots taken on other threads.
+//! thread may read the state. That thread updates the gauges before each snapshot that it takes. It
+//! also updates them every [`POLL_INTERVAL`], so that other threads' snapshots have recent values.
 //!
 //! `cfg` cannot test a dependency's features, so the build mode is detected through trait bounds.
-//! Each adapter passes its updater as a trait object with openraft's `OptionalSend + OptionalSync`,
-//! which is `Send + Sync` exactly when openraft requires that of IDs.
+//! Each adapter passes its *updater*, the function that sets the gauges, as a trait object with the
+//! bounds `OptionalSend + OptionalSync`. openraft defines these traits as `Send + Sync`, except in
+//! a single-threaded build.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -21,12 +22,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Updates the gauges of a node from any thread, and returns `false` once the node has stopped.
 type Update = Box<dyn Fn() -> bool + Send + Sync>;
 
-/// The node that a probe follows. Locked while gauges are set.
+/// Holds the updater of the node whose gauges are kept up to date, if there is such a node. Locked
+/// while the gauges are set.
 #[derive(Default)]
 pub(crate) struct FollowedNode(Mutex<Option<Update>>);
 
 impl FollowedNode {
-    /// Called before each snapshot.
+    /// Runs the updater, and removes it if the node has stopped. Called before each snapshot.
     pub fn update(&self) {
         let mut update = self.0.lock();
         if update.as_ref().is_some_and(|update| !update()) {
@@ -34,12 +36,12 @@ impl FollowedNode {
         }
     }
 
-    /// Starts following a node, replacing the previous one.
+    /// Installs the updater of a node, replacing any previous updater.
     pub fn start(&self, update: Update) {
         *self.0.lock() = Some(update);
     }
 
-    /// Stops following, and calls `finish` while no update can run.
+    /// Removes the updater, and calls `finish` while no update can run.
     pub fn stop(&self, finish: impl FnOnce()) {
         let mut update = self.0.lock();
         *update = None;
@@ -47,17 +49,19 @@ impl FollowedNode {
     }
 
     /// Like [`FollowedNode::start`] for an updater that must stay on this thread. Returns a task
-    /// that the caller must spawn there.
+    /// that the caller must spawn on this thread.
     pub fn start_on_this_thread<W: Fn() -> bool + ?Sized + 'static, S: Future>(
         self: &Arc<Self>,
         updater: Arc<W>,
         sleep: fn(Duration) -> S,
     ) -> impl Future<Output = ()> + use<W, S> {
-        // The closure passed to `start` owns the token, so the token is dropped when the node is no
-        // longer followed. That ends the task.
+        // `start` needs a `Send` closure, so that closure holds only a token, and uses the token to
+        // find the updater in a thread-local list. On any other thread, it finds nothing to run.
+        // When the closure is removed or replaced, the token is dropped, which ends the task.
         let token = Arc::new(());
-        let (weak_token, weak_updater) = (Arc::downgrade(&token), Arc::downgrade(&updater));
-        LOCAL.with_borrow_mut(|local| {
+        let weak_token = Arc::downgrade(&token);
+        let weak_updater = Arc::downgrade(&updater);
+        LOCAL_UPDATERS.with_borrow_mut(|local| {
             local.retain(|(token, _)| token.strong_count() > 0);
             let update = move || weak_updater.upgrade().is_none_or(|update| update());
             local.push((weak_token.clone(), Rc::new(update)));
@@ -65,7 +69,8 @@ impl FollowedNode {
         self.start(Box::new(move || find_local(&token).is_none_or(|update| update())));
         let followed = self.clone();
         async move {
-            let _owned = updater;
+            // The thread-local list holds the updater only weakly, so the task keeps it alive.
+            let _updater = updater;
             while weak_token.strong_count() > 0 {
                 followed.update();
                 sleep(POLL_INTERVAL).await;
@@ -79,13 +84,13 @@ type LocalUpdate = Rc<dyn Fn() -> bool>;
 
 thread_local! {
     /// The updaters of this thread, each with the token that identifies it.
-    static LOCAL: RefCell<Vec<(Weak<()>, LocalUpdate)>> = const { RefCell::new(Vec::new()) };
+    static LOCAL_UPDATERS: RefCell<Vec<(Weak<()>, LocalUpdate)>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Returns the updater of `token`, if it belongs to the calling thread.
 fn find_local(token: &Arc<()>) -> Option<LocalUpdate> {
     let is_wanted = |entry: &&(Weak<()>, _)| entry.0.as_ptr() == Arc::as_ptr(token);
-    LOCAL.try_with(|local| Some(local.borrow().iter().find(is_wanted)?.1.clone())).ok()?
+    LOCAL_UPDATERS.try_with(|local| Some(local.borrow().iter().find(is_wanted)?.1.clone())).ok()?
 }
 
 /// Detects at compile time whether an updater is `Send + Sync`. If it is, `for_any_thread` resolves
@@ -101,6 +106,7 @@ impl<W: Fn() -> bool + Send + Sync + ?Sized + 'static> MaybeSend<'_, W> {
     }
 }
 
+/// The fallback for a [`MaybeSend`] whose updater is not `Send + Sync`.
 #[allow(dead_code, reason = "only used in a single-threaded build of openraft")]
 pub(crate) trait ThreadBound {
     fn for_any_thread(&self) -> Option<Update> {
@@ -118,8 +124,8 @@ mod tests {
     /// Tests the path that a single-threaded build takes.
     #[tokio::test]
     async fn a_local_updater_runs_only_on_its_thread_and_ends_when_stopped() {
-        let (followed, threads) =
-            (Arc::new(FollowedNode::default()), Arc::new(Mutex::new(Vec::new())));
+        let followed = Arc::new(FollowedNode::default());
+        let threads = Arc::new(Mutex::new(Vec::new()));
         let recorded = threads.clone();
         let updater = Arc::new(move || {
             recorded.lock().push(thread::current().id());
@@ -134,6 +140,7 @@ mod tests {
             tokio::task::yield_now().await;
         }
         followed.stop(|| ());
+        // Wait until the task has ended and dropped the updater, which holds a clone of `threads`.
         while Arc::strong_count(&threads) > 1 {
             tokio::task::yield_now().await;
         }

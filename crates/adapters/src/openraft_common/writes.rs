@@ -1,5 +1,8 @@
-//! Times each client write by stage. The log and state machine hooks record when they handle an
-//! entry, and the write looks those times up by its log index when it returns.
+//! Times the stages of each client write, such as the log write and replication.
+//!
+//! The wrappers of the log and the state machine call *hooks* in this file, which record when each
+//! entry is appended, durable, committed and applied. When a client write returns, those times are
+//! looked up by the write's log index.
 
 use crate::consensus::writes::Batches;
 use std::ops::Range;
@@ -11,18 +14,19 @@ use tachometer_support::sync::Mutex;
 /// The client writes of one node. While no write is in progress, as on a follower, each hook costs
 /// one atomic load.
 ///
-/// The atomics and the lock come first, next to the reference counts of the enclosing `Arc`,
-/// because a hook updates several of them together.
+/// The atomics and the lock come first, next to the reference counts of the enclosing `Arc`. A hook
+/// updates several of these words together, so they should share a cache line.
 #[derive(Debug)]
 #[repr(C)]
 pub(crate) struct Writes {
     /// The number of writes in progress. Relaxed: a write reaches the hooks through openraft's
     /// channel, which makes the increment visible to them.
-    open: AtomicU64,
+    open_writes: AtomicU64,
     /// The sequence number of the latest append that may contain a write. Relaxed: only the log's
     /// task uses it.
-    appends: AtomicU64,
-    /// A copy of [`Batches::log_ticks`] that a write reads without the lock. Relaxed: a statistic.
+    last_append: AtomicU64,
+    /// A copy of [`Batches::log_ticks`], the total time spent writing the log, for reading without
+    /// the lock. Relaxed: the value is only a statistic.
     log_ticks: AtomicU64,
     batches: Mutex<Batches>,
     stages: Stages<WriteStage>,
@@ -37,35 +41,35 @@ pub(crate) struct WriteStart {
 
 impl Writes {
     pub fn new(stages: Stages<WriteStage>) -> Writes {
-        let (batches, open, appends, log_ticks) = Default::default();
-        Writes { stages, batches, open, appends, log_ticks }
+        let (batches, open_writes, last_append, log_ticks) = Default::default();
+        Writes { stages, batches, open_writes, last_append, log_ticks }
     }
 
     #[inline]
     fn has_open_writes(&self) -> bool {
-        self.open.load(Ordering::Relaxed) > 0
+        self.open_writes.load(Ordering::Relaxed) > 0
     }
 
     /// Starts a write, for which [`Writes::end`] must be called.
     #[inline]
     pub fn begin(&self) -> WriteStart {
-        self.open.fetch_add(1, Ordering::Relaxed);
+        self.open_writes.fetch_add(1, Ordering::Relaxed);
         WriteStart { at: Stamp::now(), log_ticks: self.log_ticks.load(Ordering::Relaxed) }
     }
 
-    /// Ends a write, and records its stages if it succeeded. `index` is its log index, or `None` if
-    /// it failed.
-    pub fn end(&self, proposed: WriteStart, index: Option<u64>) {
+    /// Ends a write, and records its stages if it succeeded. `index` is the write's log index, or
+    /// `None` if the write failed.
+    pub fn end(&self, start: WriteStart, index: Option<u64>) {
         let mut batches = self.batches.lock();
         let claimed = index.and_then(|index| Some((index, batches.claim(index)?)));
-        // Decrement under the lock, so that `clear` cannot remove the batch of a write that starts
-        // concurrently.
-        if self.open.fetch_sub(1, Ordering::Relaxed) == 1 {
+        // The last open write clears the batches. Decrement under the lock, so that `clear` cannot
+        // remove the batch of a write that starts concurrently.
+        if self.open_writes.fetch_sub(1, Ordering::Relaxed) == 1 {
             batches.clear();
         }
         drop(batches);
         if let Some((index, batch)) = claimed {
-            self.stages.finish(batch.timer(proposed.at, proposed.log_ticks, Stamp::now()), index);
+            self.stages.finish(batch.timer(start.at, start.log_ticks, Stamp::now()), index);
         }
     }
 
@@ -73,19 +77,21 @@ impl Writes {
     #[inline]
     pub fn next_append(&self) -> Option<u64> {
         let number = self.current_append()? + 1;
-        self.appends.store(number, Ordering::Relaxed);
+        self.last_append.store(number, Ordering::Relaxed);
         Some(number)
     }
 
-    /// Returns the number of the append that the log is handling.
+    /// Returns the sequence number of the append that the log is handling. Returns `None` if no
+    /// write is in progress.
     #[inline]
     pub fn current_append(&self) -> Option<u64> {
-        self.has_open_writes().then(|| self.appends.load(Ordering::Relaxed))
+        self.has_open_writes().then(|| self.last_append.load(Ordering::Relaxed))
     }
 
     /// Called when the log's `append` has returned.
     pub fn appended(&self, number: u64, indexes: Range<u64>, started: Stamp, is_durable: bool) {
         let mut batches = self.batches.lock();
+        // Each write has its own proposal time, so the batch's proposal time is just `started`.
         batches.append(number, indexes, started, started);
         if is_durable {
             batches.durable(number, Stamp::now());

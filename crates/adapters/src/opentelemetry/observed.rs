@@ -1,8 +1,8 @@
 //! Observable instruments, whose callbacks run before each snapshot. As in the OpenTelemetry SDK,
 //! only the series that the callbacks observed in that run are exported.
 //!
-//! Building an instrument again adds its callbacks to the existing one. If several observe the same
-//! attributes, the newest wins.
+//! Building an instrument again adds the new callbacks to the existing instrument. If several
+//! callbacks observe the same attributes, the newest callback wins.
 
 use crate::names::{Labels, Names};
 use opentelemetry::KeyValue;
@@ -17,15 +17,15 @@ use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::external::{ExternalValue, Origin, SeriesKey, Table};
 use tachometer_support::sync::Mutex;
 
-/// Above this number of callbacks, an instrument drops those whose observations were all replaced
-/// by newer callbacks.
+/// While an instrument has more callbacks than this, it drops superseded callbacks. A callback is
+/// *superseded* if newer callbacks have overwritten all of its observations.
 const RETAINED_CALLBACKS: usize = 64;
 
 /// The most callbacks that an instrument holds, including those added since the last snapshot.
 const MAX_CALLBACKS: usize = 16_384;
 
-/// A callback for any number type. The second argument is its position among the instrument's
-/// callbacks.
+/// A callback for any number type. The second argument is the callback's own position in the
+/// instrument's list of callbacks.
 type AnyCallback = Box<dyn Fn(&ObservableInstrument, usize) + Send + Sync>;
 
 /// One observable instrument, shared by all providers of a registry's scope.
@@ -33,10 +33,13 @@ pub(super) struct ObservableInstrument {
     names: Arc<Names>,
     kind: Kind,
     name: Cow<'static, str>,
-    registered: Once,
-    warned: Once,
+    /// Adds the collector that calls `collect` before each snapshot.
+    register_collector: Once,
+    /// Logs the warning about superseded callbacks.
+    warn_superseded: Once,
     callbacks: Mutex<Callbacks>,
     observations: Mutex<Observations>,
+    /// The exported series, whose values are replaced before each snapshot.
     table: Mutex<Table>,
 }
 
@@ -54,7 +57,8 @@ struct Callbacks {
 struct Observations {
     /// Each value, with the position of the callback that observed it.
     values: HashMap<Labels, (f64, usize)>,
-    /// For each callback, the number of its values in `values`, or `None` if it observed nothing.
+    /// For each callback, the number of its observations that are still in `values`. `None` if the
+    /// callback observed nothing, and `Some(0)` if it is superseded.
     live_counts: Vec<Option<usize>>,
 }
 
@@ -72,8 +76,8 @@ impl ObservableInstrument {
             names: names.clone(),
             kind,
             name,
-            registered: Once::new(),
-            warned: Once::new(),
+            register_collector: Once::new(),
+            warn_superseded: Once::new(),
             callbacks: Mutex::default(),
             observations: Mutex::default(),
             table: Mutex::new(Table::new(&registry, Origin::Observed)),
@@ -84,10 +88,11 @@ impl ObservableInstrument {
             }));
         }
         instrument
-            .registered
+            .register_collector
             .call_once(|| _ = add_weak_collector(&registry, &instrument, Self::collect));
     }
 
+    /// Adds a callback. Beyond `MAX_CALLBACKS`, drops the oldest callback that has not run yet.
     fn add(&self, callback: AnyCallback) {
         let dropped = {
             let Callbacks { active, added } = &mut *self.callbacks.lock();
@@ -107,12 +112,12 @@ impl ObservableInstrument {
         self.observations.lock().live_counts = vec![None; callbacks.len()];
         let mut panic = None;
         for (position, callback) in callbacks.iter().enumerate() {
-            // A panic must not affect the other callbacks. It is resumed below, so that the engine
-            // counts it.
+            // Catch a panic, so that the other callbacks still run. The panic is resumed below, so
+            // that the engine counts it.
             panic = catch_unwind(AssertUnwindSafe(|| callback(self, position))).err().or(panic);
         }
         let Observations { values, live_counts } = std::mem::take(&mut *self.observations.lock());
-        self.drop_replaced(&mut callbacks, &live_counts);
+        self.drop_superseded(&mut callbacks, &live_counts);
         self.callbacks.lock().active = callbacks;
         self.publish(&values);
         if let Some(panic) = panic {
@@ -120,19 +125,19 @@ impl ObservableInstrument {
         }
     }
 
-    /// Drops callbacks whose observations were all superseded, which bounds the memory and time of
-    /// an instrument that is built repeatedly.
-    fn drop_replaced(&self, callbacks: &mut Vec<AnyCallback>, live_counts: &[Option<usize>]) {
-        let before = callbacks.len();
-        let mut excess = before.saturating_sub(RETAINED_CALLBACKS);
+    /// Drops superseded callbacks, oldest first, while there are more than `RETAINED_CALLBACKS`.
+    /// This bounds the memory and time of an instrument that is built repeatedly.
+    fn drop_superseded(&self, callbacks: &mut Vec<AnyCallback>, live_counts: &[Option<usize>]) {
+        let initial_len = callbacks.len();
+        let mut excess = initial_len.saturating_sub(RETAINED_CALLBACKS);
         let mut live_counts = live_counts.iter();
         callbacks.retain(|_| {
             let is_dropped = live_counts.next() == Some(&Some(0)) && excess > 0;
             excess -= usize::from(is_dropped);
             !is_dropped
         });
-        if callbacks.len() < before {
-            self.warned.call_once(|| {
+        if callbacks.len() < initial_len {
+            self.warn_superseded.call_once(|| {
                 let message = format!(
                     "the observable instrument {:?} has more than {RETAINED_CALLBACKS} callbacks, \
                      so those that newer callbacks have superseded are dropped; build the \
@@ -145,7 +150,7 @@ impl ObservableInstrument {
     }
 
     fn publish(&self, observations: &HashMap<Labels, (f64, usize)>) {
-        // An instrument reserves its name only when it has a series.
+        // `definition` reserves the metric's name, so call it only if there is a series to export.
         let is_empty = observations.is_empty();
         let definition = if is_empty { None } else { self.names.definition(self.kind, &self.name) };
         let refusals = self.table.lock().update(|update| {
@@ -178,8 +183,8 @@ impl<T> AsyncInstrument<T> for Observer<'_, T> {
             return names.refused.limit.inc();
         }
         *live_counts[self.position].get_or_insert(0) += 1;
-        if let Some((_, earlier)) = values.insert(labels, ((self.to_f64)(value), self.position)) {
-            live_counts[earlier] = live_counts[earlier].map(|count| count - 1);
+        if let Some((_, previous_position)) = values.insert(labels, ((self.to_f64)(value), self.position)) {
+            live_counts[previous_position] = live_counts[previous_position].map(|count| count - 1);
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Records the metrics of a node of tikv's `raft` 0.7 in [`RaftMetrics`].
 //!
-//! Wrap the `RawNode` once. The wrapper has the same methods, so the `Ready` loop stays as it is:
+//! Wrap the `RawNode` with [`Probe::follow`]. The wrapper has the same methods, so the
+//! application's `Ready` loop needs no changes:
 //!
 //! ```
 //! use raft::{Config, RawNode, storage::MemStorage};
@@ -29,8 +30,8 @@
 //! | `report_unreachable`, `report_snapshot` | Failed requests, and Raft snapshots sent |
 //! | [`snapshot_created`](ProbedNode::snapshot_created), which `RawNode` does not have | Raft snapshots taken |
 //!
-//! Calls that bypass the wrapper, such as `node.raft.step(message)` or those of a function that
-//! takes `&mut RawNode`, are not recorded, except in the gauges.
+//! A call bypasses the wrapper if it uses the `raft` field, as in `node.raft.step(message)`, or a
+//! `&mut RawNode`. Such a call is not recorded, but the gauges still show its effects.
 //!
 //! # Outcomes
 //!
@@ -45,19 +46,20 @@
 //!   proposal that `raft` refuses fails on the node that refused it.
 //!
 //! The log append and apply durations run from `ready` until the application reports the work as
-//! done. If the loop reports both with one call of `advance`, each duration includes the time of
-//! both.
+//! done. If the loop reports the append and the apply with one call of `advance`, each duration
+//! includes the time of both steps.
 //!
 //! The leader also times the proposals of each `Ready` by [stage](WriteStage), from the first
 //! proposal until the entries are applied. The adapter cannot see the response to a client.
 //!
 //! # Stalls and idle groups
 //!
-//! Until the application reports an append or an apply as done, it counts as in progress in
-//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics), whose alert fires if
-//! the loop hangs. Call `advance_apply` or `advance_apply_to` after applying the entries of a
-//! `LightReady`, or they count as a stalled apply. A method of the wrapper that hangs, for example
-//! while `raft` reads the storage, counts as a stalled `ready`.
+//! An append or an apply counts as in progress until the application reports it as done.
+//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics) tracks these
+//! operations, and its alert fires if the loop hangs. Call `advance_apply` or `advance_apply_to`
+//! after applying the entries of a `LightReady`. Otherwise, those entries count as a stalled apply.
+//! If a method of the wrapper hangs, for example while `raft` reads the storage, the call counts as
+//! a stalled `ready` operation.
 //!
 //! A group may stop ticking while it is idle. Time without ticks does not count as waiting for a
 //! follower's response, so an idle group fires no alert.
@@ -87,7 +89,7 @@ use tachometer_support::sync::Mutex;
 #[must_use = "the probe records nothing until it follows a node"]
 pub struct Probe {
     metrics: RaftMetrics,
-    /// In ticks. `None` selects the default.
+    /// The proposal timeout in Raft ticks, or `None` for the default.
     proposal_timeout: Option<u64>,
     shared: Arc<Shared>,
 }
@@ -96,6 +98,7 @@ pub struct Probe {
 struct Shared {
     retained: Mutex<RetainedState>,
     members: Arc<Members<u64>>,
+    /// The callback that sets the time of each peer's last response before each metrics snapshot.
     collector: Collector,
     operations: NodeOperations<4>,
     /// Tracks the `Ready`s that are not advanced yet, and the calls into `RawNode` in progress.
@@ -150,8 +153,8 @@ impl Probe {
         &self.metrics
     }
 
-    /// Unregisters the probe's series, for example when its group moves to another node. They end
-    /// as described for [`Registry::unregister`]. Register a new probe if the group returns.
+    /// Unregisters the probe's series, for example when its group moves to another node. The series
+    /// end as described for [`Registry::unregister`]. Register a new probe if the group returns.
     pub fn unregister(&self) {
         self.shared.collector.unregister();
         self.shared.members.publish_last_responses();

@@ -23,14 +23,14 @@ pub struct ProbedNode<T: Storage> {
 impl<T: Storage> ProbedNode<T> {
     /// Advances the logical clock by one tick, and updates the gauges.
     pub fn tick(&mut self) -> bool {
-        let has_ready = self.observer.track(|| self.node.tick());
+        let has_ready = self.observer.run_tracked(|| self.node.tick());
         self.observer.ticked(&mut self.node.raft);
         has_ready
     }
 
     /// Starts an election.
     pub fn campaign(&mut self) -> Result<()> {
-        let result = self.observer.track(|| self.node.campaign());
+        let result = self.observer.run_tracked(|| self.node.campaign());
         self.observer.record_changes(&mut self.node.raft);
         result
     }
@@ -42,7 +42,7 @@ impl<T: Storage> ProbedNode<T> {
             return self.track_proposal(entries, |node| node.step(message));
         }
         self.observer.received(&self.node.raft, &message);
-        let result = self.observer.track(|| self.node.step(message));
+        let result = self.observer.run_tracked(|| self.node.step(message));
         self.observer.record_changes(&mut self.node.raft);
         result
     }
@@ -77,13 +77,15 @@ impl<T: Storage> ProbedNode<T> {
         self.track_proposal(1, |node| node.propose_conf_change(context, change))
     }
 
+    /// Runs `propose`, and records whether `raft` accepted the proposal. `entries` is the number of
+    /// entries in the proposal.
     fn track_proposal(
         &mut self,
         entries: u64,
         propose: impl FnOnce(&mut RawNode<T>) -> Result<()>,
     ) -> Result<()> {
         let previous_last_index = self.node.raft.raft_log.last_index();
-        let result = self.observer.track(|| propose(&mut self.node));
+        let result = self.observer.run_tracked(|| propose(&mut self.node));
         match result {
             Ok(()) => self.observer.proposed(&self.node.raft, previous_last_index),
             Err(_) => self.observer.proposal_refused(entries),
@@ -93,14 +95,14 @@ impl<T: Storage> ProbedNode<T> {
 
     /// Applies a committed change of the membership.
     pub fn apply_conf_change(&mut self, change: &impl ConfChangeI) -> Result<ConfState> {
-        let result = self.observer.track(|| self.node.apply_conf_change(change));
+        let result = self.observer.run_tracked(|| self.node.apply_conf_change(change));
         self.observer.reconfigured(&mut self.node.raft);
         result
     }
 
     /// Returns the work that the application has to do.
     pub fn ready(&mut self) -> Ready {
-        let ready = self.observer.track(|| self.node.ready());
+        let ready = self.observer.run_tracked(|| self.node.ready());
         self.observer.ready(&mut self.node.raft, &ready);
         ready
     }
@@ -109,7 +111,7 @@ impl<T: Storage> ProbedNode<T> {
     pub fn advance(&mut self, ready: Ready) -> LightReady {
         self.observer.advanced();
         self.observer.persisted(ready.number());
-        let light = self.observer.track(|| self.node.advance(ready));
+        let light = self.observer.run_tracked(|| self.node.advance(ready));
         self.observer.applied(&self.node.raft);
         self.observer.light_ready(&self.node.raft, &light);
         light
@@ -119,7 +121,7 @@ impl<T: Storage> ProbedNode<T> {
     pub fn advance_append(&mut self, ready: Ready) -> LightReady {
         self.observer.advanced();
         self.observer.persisted(ready.number());
-        let light = self.observer.track(|| self.node.advance_append(ready));
+        let light = self.observer.run_tracked(|| self.node.advance_append(ready));
         self.observer.light_ready(&self.node.raft, &light);
         light
     }
@@ -134,11 +136,11 @@ impl<T: Storage> ProbedNode<T> {
     /// Reports that the `Ready`s up to `number` are persisted, after `advance_append_async`.
     pub fn on_persist_ready(&mut self, number: u64) {
         self.observer.persisted(number);
-        self.observer.track(|| self.node.on_persist_ready(number));
+        self.observer.run_tracked(|| self.node.on_persist_ready(number));
         self.observer.record_changes(&mut self.node.raft);
     }
 
-    /// Reports that all committed entries that were handed out are applied.
+    /// Reports that the application has applied all committed entries that it has received.
     pub fn advance_apply(&mut self) {
         self.node.advance_apply();
         self.observer.applied(&self.node.raft);
@@ -162,8 +164,8 @@ impl<T: Storage> ProbedNode<T> {
         self.node.report_snapshot(id, status);
     }
 
-    /// Records that the application has taken a Raft snapshot of the entries up to `index`. `raft`
-    /// itself does not know when that happens.
+    /// Records that the application has taken a Raft snapshot of the entries up to `index`. The
+    /// application must report this itself, because `raft` is not involved in taking snapshots.
     pub fn snapshot_created(
         &mut self,
         trigger: SnapshotTrigger,

@@ -1,5 +1,6 @@
-//! Derives the events of a node from the messages, `Ready`s and changes of state that pass through
-//! its wrapper.
+//! Records the events of a `raft` node, such as requests, commits and elections. The events are
+//! derived from the messages and `Ready`s that pass through the wrapper, `ProbedNode`, and from
+//! changes in the node's state.
 
 mod elections;
 mod gauges;
@@ -27,20 +28,20 @@ const ELECTION_TIMEOUTS_PER_PROPOSAL: u64 = 5;
 /// The maximum number of batches that are timed while they wait to be applied.
 const MAX_UNAPPLIED_BATCHES: usize = 1_024;
 
-/// The state that a probe keeps while its node restarts.
+/// The state that a [`Probe`] keeps across restarts of its node.
 #[derive(Default)]
 pub(super) struct RetainedState {
     /// The number of nodes that the probe has followed. A new node may start before its predecessor
     /// is dropped.
     nodes_started: u64,
-    /// The last entry that was counted as committed.
+    /// The index of the last entry that was counted as committed.
     last_counted_commit: u64,
     /// The last term for which a leader change was counted.
     last_leader_term: u64,
-    marks: AppendHistory,
+    append_history: AppendHistory,
 }
 
-/// The state of one member of the group, which can be this node.
+/// The series and the pending requests of one member of the group, which can be this node.
 struct Contact {
     member: Arc<Member>,
     requests: Requests,
@@ -49,6 +50,7 @@ struct Contact {
 }
 
 impl Contact {
+    /// Returns the member's `Peer`, which is registered on first use, and its pending requests.
     fn peer(&mut self, metrics: &RaftMetrics, id: u64) -> (&Peer, &mut Requests) {
         (self.member.peer(metrics, &id), &mut self.requests)
     }
@@ -56,30 +58,33 @@ impl Contact {
 
 /// A `Ready` that is not persisted yet.
 struct Unpersisted {
+    /// The value of `Ready::number`.
     number: u64,
     write: Operation<'static>,
-    /// The last entry of the `Ready`, or `None` if it has a snapshot.
+    /// The index of the last entry in the `Ready`, or `None` if the `Ready` has a snapshot.
     last_entry: Option<u64>,
 }
 
 /// Records the events of one node, from `Probe::follow` until the node is dropped.
 pub(super) struct Observer {
     probe: Probe,
-    /// The value of `RetainedState::nodes_started` for this node.
+    /// The value of `RetainedState::nodes_started` when this node started.
     start_number: u64,
     id: u64,
     /// The number of ticks since the observer was created.
     tick: u64,
     contacts: BTreeMap<u64, Contact>,
     members: Roles<u64>,
+    /// The election state when it was last checked for changes.
     last_seen: ElectionState,
     campaign: Option<Campaign>,
     leadership: Option<Leadership>,
     proposals: Proposals,
-    /// The entries that this node appended as the leader and that are not committed yet, with the
-    /// time of their proposal.
+    /// The indexes and proposal times of the uncommitted entries that this node appended as the
+    /// leader. Used for the commit latency.
     uncommitted: VecDeque<(Range<u64>, Stamp)>,
-    /// The proposals that this node appended as the leader, until they are applied.
+    /// The stage times of the proposals that this node appended as the leader. They are kept until
+    /// the proposals are applied.
     batches: Batches,
     /// The time of the first proposal that is not in a `Ready` yet.
     proposed_at: Option<Stamp>,
@@ -87,7 +92,7 @@ pub(super) struct Observer {
     committed: u64,
     /// The index of the last entry that was removed by compaction or replaced by a snapshot.
     purged: u64,
-    /// The `Ready` that the application has not advanced yet.
+    /// Counts the current `Ready` as in progress until the application advances it.
     ready: Option<Operation<'static>>,
     unpersisted: VecDeque<Unpersisted>,
     /// The batches of committed entries that are not applied yet, each with its last index and the
@@ -136,7 +141,7 @@ impl Observer {
                 retained.last_counted_commit = last;
                 retained.last_leader_term = raft.term;
             }
-            retained.marks.open(first..last + 1, size_of::<Entry>() as u64, Stamp::now());
+            retained.append_history.open(first..last + 1, size_of::<Entry>() as u64, Stamp::now());
             retained.nodes_started += 1;
             retained.nodes_started
         };
@@ -173,23 +178,25 @@ impl Observer {
         &self.probe.metrics
     }
 
-    /// Runs a `RawNode` method and tracks it as a `ready` operation, because it may hang while
-    /// reading the storage.
-    pub(super) fn track<R>(&self, call: impl FnOnce() -> R) -> R {
+    /// Runs a `RawNode` method, and counts it as a `ready` operation in progress. This reveals a
+    /// stall if the method hangs while reading the storage.
+    pub(super) fn run_tracked<R>(&self, call: impl FnOnce() -> R) -> R {
         let _call = self.probe.shared.readies.start();
         call()
     }
 
+    /// Called after each tick. Times out old proposals and requests, and sets the gauges.
     pub(super) fn ticked<T: Storage>(&mut self, raft: &mut Raft<T>) {
         self.tick += 1;
         self.record_changes(raft);
-        let (metrics, timeout) = (&self.probe.metrics, raft.election_timeout() as u64);
+        let metrics = &self.probe.metrics;
+        let election_ticks = raft.election_timeout() as u64;
         let proposal_timeout =
-            self.probe.proposal_timeout.unwrap_or(ELECTION_TIMEOUTS_PER_PROPOSAL * timeout);
+            self.probe.proposal_timeout.unwrap_or(ELECTION_TIMEOUTS_PER_PROPOSAL * election_ticks);
         self.proposals.expire(metrics, self.tick.saturating_sub(proposal_timeout));
         for Contact { member, requests, .. } in self.contacts.values_mut() {
             if let Some(peer) = member.peer.get() {
-                requests.expire(&peer.metrics, self.tick.saturating_sub(timeout));
+                requests.expire(&peer.metrics, self.tick.saturating_sub(election_ticks));
                 if self.leadership.is_some() {
                     peer.silence.ticked();
                 }
@@ -200,17 +207,18 @@ impl Observer {
     }
 
     /// Ends the operations whose completion the application reported directly to the `RawNode`,
-    /// bypassing the wrapper. They would otherwise look stalled.
+    /// bypassing the wrapper. These operations would otherwise look stalled.
     fn end_bypassed_operations<T: Storage>(&mut self, raft: &Raft<T>) {
         let log = &raft.raft_log;
         self.ready = None;
         let is_done = |ready: &Unpersisted| match ready.last_entry {
             Some(last) => last <= log.persisted,
-            // The `Ready` has a snapshot, which is persisted if a later entry is.
+            // The `Ready` has a snapshot, which ends at the index `self.purged`. The snapshot must
+            // be persisted if an entry after that index is persisted.
             None => self.purged < log.persisted,
         };
-        let done = self.unpersisted.iter().take_while(|ready| is_done(ready)).count();
-        self.unpersisted.drain(..done);
+        let done_count = self.unpersisted.iter().take_while(|ready| is_done(ready)).count();
+        self.unpersisted.drain(..done_count);
         self.unapplied.drain(..self.unapplied.partition_point(|(last, _)| *last <= log.applied));
         self.batches.drain_applied(log.applied, |_, _| ());
     }
@@ -226,19 +234,22 @@ impl Observer {
 
     /// Called before `message` is passed to `RawNode::step`.
     pub(super) fn received<T: Storage>(&mut self, raft: &Raft<T>, message: &Message) {
-        let (metrics, kind, from) = (&self.probe.metrics, message.get_msg_type(), message.from);
+        let metrics = &self.probe.metrics;
+        let kind = message.get_msg_type();
+        let from = message.from;
         let is_append = matches!(kind, MessageType::MsgAppend | MessageType::MsgHeartbeat);
         if is_append && message.term != 0 && message.term < raft.term {
             metrics.append_entries_rejected.at(Rejection::StaleTerm).inc();
         }
-        // A node that has just joined hears from its leader before it knows any member.
-        let is_known = self.contacts.contains_key(&from) || is_append && message.term >= raft.term;
-        if !is_known || from == self.id {
+        // Also accept an append from an unknown sender if its term is current, because a node that
+        // has just joined receives appends from its leader before it learns the membership.
+        let is_tracked_sender = self.contacts.contains_key(&from) || is_append && message.term >= raft.term;
+        if !is_tracked_sender || from == self.id {
             return;
         }
         let contact = get_or_insert_contact(&mut self.contacts, &self.probe, from);
         // Only a response proves that the peer is reachable. A peer that cannot receive anything
-        // still sends requests, such as for votes.
+        // still sends requests, such as vote requests.
         if is_response(kind) {
             contact.last_response_tick = Some(self.tick);
             contact.peer(metrics, from).0.silence.answered();
@@ -258,12 +269,12 @@ impl Observer {
         }
     }
 
-    /// Called after `raft` accepted a proposal. `before` is the last log index before the proposal.
-    /// On a follower, which only forwards proposals, the log does not grow.
-    pub(super) fn proposed<T: Storage>(&mut self, raft: &Raft<T>, before: u64) {
-        let last = raft.raft_log.last_index();
-        if last > before {
-            self.proposals.add(before + 1..last + 1, raft.term, self.tick);
+    /// Called after `raft` accepted a proposal. Tracks the entries that were appended after
+    /// `previous_last_index`. A follower only forwards proposals, so it has no such entries.
+    pub(super) fn proposed<T: Storage>(&mut self, raft: &Raft<T>, previous_last_index: u64) {
+        let last_index = raft.raft_log.last_index();
+        if last_index > previous_last_index {
+            self.proposals.add(previous_last_index + 1..last_index + 1, raft.term, self.tick);
             self.proposed_at.get_or_insert_with(Stamp::now);
         }
     }
@@ -274,12 +285,14 @@ impl Observer {
 
     /// Called when the membership may have changed.
     pub(super) fn reconfigured<T: Storage>(&mut self, raft: &mut Raft<T>) {
-        let before = std::mem::replace(&mut self.members, members_of(raft));
-        count_changes(&self.probe.metrics, &before, &self.members);
+        let old_members = std::mem::replace(&mut self.members, members_of(raft));
+        count_changes(&self.probe.metrics, &old_members, &self.members);
         self.record_changes(raft);
         self.publish(raft);
     }
 
+    /// Called with each new `Ready`. Records its entries, snapshot and messages, and starts timing
+    /// the work that the application has to do.
     pub(super) fn ready<T: Storage>(&mut self, raft: &mut Raft<T>, ready: &Ready) {
         self.record_changes(raft);
         let (now, entries) = (Stamp::now(), ready.entries());
@@ -287,7 +300,7 @@ impl Observer {
         if has_snapshot {
             let index = ready.snapshot().get_metadata().index;
             // The snapshot replaces the whole log, so the log is now empty.
-            self.probe.shared.retained.lock().marks.open(0..0, 0, now);
+            self.probe.shared.retained.lock().append_history.open(0..0, 0, now);
             self.purged = index;
             self.metrics().snapshot_index.set(index as f64);
             self.reconfigured(raft);
@@ -295,9 +308,9 @@ impl Observer {
         let has_proposals = self.proposed_at.is_some();
         let proposed_at = self.proposed_at.take().unwrap_or(now);
         if let Some(first) = entries.first() {
-            let marks = &mut self.probe.shared.retained.lock().marks;
-            marks.truncate(first.index);
-            marks.append(first.index, entries.len() as u64, bytes_of(entries), proposed_at);
+            let history = &mut self.probe.shared.retained.lock().append_history;
+            history.truncate(first.index);
+            history.append(first.index, entries.len() as u64, bytes_of(entries), proposed_at);
             if raft.state == StateRole::Leader {
                 let indexes = first.index..first.index + entries.len() as u64;
                 if has_proposals {
@@ -310,11 +323,12 @@ impl Observer {
         if has_snapshot || !entries.is_empty() {
             let writes = if has_snapshot { &shared.snapshot_installs } else { &shared.log_writes };
             let last_entry = entries.last().filter(|_| !has_snapshot).map(|entry| entry.index);
-            let (number, write) = (ready.number(), writes.start().into_owned());
+            let number = ready.number();
+            let write = writes.start().into_owned();
             self.unpersisted.push_back(Unpersisted { number, write, last_entry });
         }
-        // A `Ready` with a snapshot may take much longer than others, so it must not count as
-        // stalled.
+        // Do not count a `Ready` with a snapshot as a `ready` operation. It may take much longer
+        // than other `Ready`s, and would look stalled.
         self.ready = (!has_snapshot).then(|| shared.readies.start().into_owned());
         self.sent(ready.messages(), now);
         self.sent(ready.persisted_messages(), now);
@@ -327,6 +341,7 @@ impl Observer {
         self.record_entries_to_apply(raft, light.committed_entries());
     }
 
+    /// Counts outgoing messages, and adds the requests among them to the pending requests.
     fn sent(&mut self, messages: &[Message], now: Stamp) {
         let metrics = &self.probe.metrics;
         for message in messages {
@@ -355,12 +370,13 @@ impl Observer {
         if self.unapplied.len() < MAX_UNAPPLIED_BATCHES {
             self.unapplied.push_back((last.index, self.probe.shared.applies.start().into_owned()));
         }
-        // Only the leader records commits, so that each is counted once.
+        // Only the leader records batch sizes, so that each commit is counted once in the cluster.
         if raft.state == StateRole::Leader {
             metrics.commit_batch.record(entries.len() as u64);
         }
     }
 
+    /// Counts the newly committed entries, and records the outcome and latency of their proposals.
     fn count_commits<T: Storage>(&mut self, raft: &Raft<T>) {
         let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
         if std::mem::replace(&mut self.committed, log.committed) < log.committed {
@@ -372,11 +388,11 @@ impl Observer {
             }
         }
         self.proposals.committed(metrics, log.committed, |index| log.term(index).ok());
-        while let Some((indexes, since)) = self.uncommitted.front_mut()
+        while let Some((indexes, proposed_at)) = self.uncommitted.front_mut()
             && indexes.start <= log.committed
         {
             let end = indexes.end.min(log.committed + 1);
-            metrics.commit_latency.record_n(since.elapsed_ns(), end - indexes.start);
+            metrics.commit_latency.record_n(proposed_at.elapsed_ns(), end - indexes.start);
             indexes.start = end;
             if indexes.is_empty() {
                 self.uncommitted.pop_front();
@@ -384,7 +400,7 @@ impl Observer {
         }
     }
 
-    /// Called when the application hands a `Ready` back.
+    /// Called when the application passes a `Ready` to one of the `advance` methods.
     pub(super) fn advanced(&mut self) {
         self.ready = None;
     }
@@ -395,8 +411,8 @@ impl Observer {
             self.batches.durable(number, Stamp::now());
         }
         let metrics = &self.probe.metrics;
-        let done = self.unpersisted.partition_point(|ready| ready.number <= number);
-        for ready in self.unpersisted.drain(..done) {
+        let done_count = self.unpersisted.partition_point(|ready| ready.number <= number);
+        for ready in self.unpersisted.drain(..done_count) {
             let duration = ready.write.stop();
             if ready.last_entry.is_none() {
                 metrics.snapshot_transfers.at((Direction::Receive, Outcome::Ok)).inc();
@@ -409,8 +425,8 @@ impl Observer {
 
     /// Called after the application reported entries as applied.
     pub(super) fn applied<T: Storage>(&mut self, raft: &Raft<T>) {
-        let done = self.unapplied.partition_point(|(last, _)| *last <= raft.raft_log.applied);
-        for (_, apply) in self.unapplied.drain(..done) {
+        let done_count = self.unapplied.partition_point(|(last, _)| *last <= raft.raft_log.applied);
+        for (_, apply) in self.unapplied.drain(..done_count) {
             self.probe.metrics.apply_duration.record_duration(apply.stop());
         }
         let stages = &self.probe.shared.write_stages;
@@ -427,7 +443,8 @@ impl Observer {
     }
 
     pub(super) fn snapshot_sent(&mut self, id: u64, status: SnapshotStatus) {
-        let (metrics, is_ok) = (&self.probe.metrics, status == SnapshotStatus::Finish);
+        let metrics = &self.probe.metrics;
+        let is_ok = status == SnapshotStatus::Finish;
         let outcome = if is_ok { Outcome::Ok } else { Outcome::Error };
         metrics.snapshot_transfers.at((Direction::Send, outcome)).inc();
         if let Some(contact) = self.contacts.get_mut(&id) {
@@ -439,6 +456,7 @@ impl Observer {
 
 impl Drop for Observer {
     fn drop(&mut self) {
+        // Count all outstanding proposals as errors.
         self.proposals.expire(&self.probe.metrics, u64::MAX);
         // If the probe already follows a newer node, the gauges belong to that node.
         if self.probe.shared.retained.lock().nodes_started == self.start_number {

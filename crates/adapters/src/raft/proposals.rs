@@ -8,7 +8,7 @@ use tachometer_catalogue::raft::{Outcome, RaftMetrics};
 #[derive(Default)]
 pub(super) struct Proposals(VecDeque<Batch>);
 
-/// Consecutive entries that were proposed in one term and tick.
+/// Consecutive entries that were proposed in one term, during one tick of the node's logical clock.
 struct Batch {
     indexes: Range<u64>,
     term: u64,
@@ -28,7 +28,7 @@ impl Proposals {
     }
 
     /// Counts the outcomes of the proposals up to the commit index. `term_of` returns the term of
-    /// an entry that is still in the log.
+    /// the entry at an index, or `None` if that entry is not in the log.
     pub(super) fn committed(
         &mut self,
         metrics: &RaftMetrics,
@@ -36,14 +36,15 @@ impl Proposals {
         term_of: impl Fn(u64) -> Option<u64>,
     ) {
         self.0.retain_mut(|Batch { indexes, term, .. }| {
-            let decided = indexes.start..indexes.end.min(commit + 1).max(indexes.start);
-            // An entry whose term differs from the proposal's was replaced by another leader, and
-            // so were all later entries.
-            let last_kept = decided.clone().rev().find(|index| term_of(*index) == Some(*term));
-            let kept_end = last_kept.map_or(decided.start, |index| index + 1);
-            metrics.proposals.at(Outcome::Ok).add(kept_end - decided.start);
-            metrics.proposals.at(Outcome::Error).add(decided.end - kept_end);
-            indexes.start = decided.end;
+            let committed = indexes.start..indexes.end.min(commit + 1).max(indexes.start);
+            // A proposal succeeded if the committed entry at its index still has the proposal's
+            // term. Otherwise, another leader has replaced that entry and all later entries. So
+            // find the last entry that was kept, and count the entries after it as errors.
+            let last_kept = committed.clone().rev().find(|index| term_of(*index) == Some(*term));
+            let kept_end = last_kept.map_or(committed.start, |index| index + 1);
+            metrics.proposals.at(Outcome::Ok).add(kept_end - committed.start);
+            metrics.proposals.at(Outcome::Error).add(committed.end - kept_end);
+            indexes.start = committed.end;
             !indexes.is_empty()
         });
     }

@@ -10,8 +10,8 @@ use std::hash::BuildHasher as _;
 use tachometer_catalogue::raft::{PeerMetrics, RaftMetrics, Rpc, RpcError};
 use tachometer_engine::Stamp;
 
-/// The maximum number of pending requests, which bounds memory if the node does not tick. Beyond
-/// it, the oldest request times out.
+/// The maximum number of pending requests. At this limit, a new request makes the oldest request
+/// time out. Requests normally expire when the node ticks, so this bounds memory if ticks stop.
 const MAX_PENDING: usize = 1 << 17;
 
 /// How many appends are searched for the one that a follower rejected.
@@ -20,20 +20,20 @@ const MAX_REJECTION_CANDIDATES: usize = 256;
 /// The requests to one peer that have no response yet. Each expires after an election timeout.
 #[derive(Default)]
 pub(super) struct Requests {
-    /// By sequence number, in the order of sending.
+    /// The requests by sequence number. Sequence numbers are assigned in the order of sending.
     pending: BTreeMap<u64, Request>,
     /// The key and the sequence number of each pending request, for matching responses.
     by_key: BTreeSet<(Key, u64)>,
     /// The last sequence number that was used.
     last_number: u64,
-    /// The highest sequence number that was matched exactly to a response.
+    /// The highest sequence number of an answered request. Guessed matches are left out.
     last_answered: u64,
 }
 
 struct Request {
     key: Key,
     /// For an append, the index of the entry that precedes its entries.
-    previous: u64,
+    prev_log_index: u64,
     /// The node's tick count when the request was sent.
     tick: u64,
     sent: Stamp,
@@ -42,9 +42,10 @@ struct Request {
 /// The part of a request that its response echoes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Key {
-    /// The index of the last entry.
+    /// An append, identified by the index of its last entry.
     Append(u64),
-    /// A hash of the context, which identifies the read that the heartbeat confirms.
+    /// A heartbeat, identified by a hash of its `context` field. The context names the read-index
+    /// request that the heartbeat confirms, if any.
     Heartbeat(u64),
     Vote,
     PreVote,
@@ -80,25 +81,25 @@ impl Requests {
         }
         self.last_number += 1;
         self.pending
-            .insert(self.last_number, Request { key, previous: message.index, tick, sent: now });
+            .insert(self.last_number, Request { key, prev_log_index: message.index, tick, sent: now });
         self.by_key.insert((key, self.last_number));
     }
 
-    /// Counts the request that `message` responds to, if any.
+    /// If `message` responds to a pending request, counts that request as successful.
     pub(super) fn received(
         &mut self,
         message: &Message,
         metrics: &RaftMetrics,
         peer: &PeerMetrics,
     ) {
-        let (number, is_timed) = match message.get_msg_type() {
+        let (number, is_exact_match) = match message.get_msg_type() {
             MessageType::MsgAppendResponse => match self.find_append_by_index(message) {
                 Some(number) => (Some(number), true),
                 None => (self.find_append_without_index(message), false),
             },
-            // Heartbeats without a read context are indistinguishable. The response is matched to
-            // the newest one, so that an older heartbeat that was lost still times out. The match
-            // is a guess, so no round-trip time is recorded.
+            // Heartbeats with an empty context are indistinguishable. The response is matched to
+            // the newest heartbeat, so that an older heartbeat that was lost still times out. The
+            // match is a guess, so no round-trip time is recorded.
             MessageType::MsgHeartbeatResponse => (self.newest(Key::heartbeat(message)), false),
             MessageType::MsgRequestVoteResponse => (self.newest(Key::Vote), true),
             MessageType::MsgRequestPreVoteResponse => (self.newest(Key::PreVote), true),
@@ -107,14 +108,16 @@ impl Requests {
         let Some(number) = number else { return };
         let Some(request) = self.remove(number) else { return };
         peer.requests(request.key.rpc()).ok.inc();
-        if is_timed {
+        if is_exact_match {
             self.last_answered = self.last_answered.max(number);
             metrics.rpc_duration.at(request.key.rpc()).record(request.sent.elapsed_ns());
         }
     }
 
-    /// Finds the append whose index `response` echoes. An append that is older than an answered
-    /// request was probably lost and sent again, so newer appends are preferred.
+    /// Returns the sequence number of the append whose index `response` echoes.
+    ///
+    /// If several appends match, prefers the first one that was sent after the last answered
+    /// request. An append sent before that request was probably lost, and has been sent again.
     fn find_append_by_index(&self, response: &Message) -> Option<u64> {
         let key = Key::Append(response.index);
         if response.request_snapshot != raft::INVALID_INDEX {
@@ -123,11 +126,11 @@ impl Requests {
             // A rejection echoes the index before the append's first entry. Appends are ordered by
             // their last entry, so the rejected append is among the first whose key is at least
             // that index.
-            let later = self.by_key.range((key, 0)..=(Key::Append(u64::MAX), u64::MAX));
-            let numbers = later.map(|(_, number)| *number);
+            let later_appends = self.by_key.range((key, 0)..=(Key::Append(u64::MAX), u64::MAX));
+            let numbers = later_appends.map(|(_, number)| *number);
             let candidates = numbers.take(MAX_REJECTION_CANDIDATES);
             candidates
-                .filter(|number| self.pending[number].previous == response.index)
+                .filter(|number| self.pending[number].prev_log_index == response.index)
                 .min_by_key(|number| (*number < self.last_answered, *number))
         } else {
             let next = self.by_key.range((key, self.last_answered)..=(key, u64::MAX)).next();
@@ -135,10 +138,16 @@ impl Requests {
         }
     }
 
-    /// Finds the request for a response that echoes no index. This happens in three cases: the
-    /// follower has already committed the entries and returns its commit index; it is waiting for a
-    /// snapshot and requests one; or it returns its term to a deposed leader.
+    /// Guesses the sequence number of the request for a response that echoes no index.
+    ///
+    /// There are three such responses:
+    ///
+    /// - The follower has already committed the entries, and returns its commit index.
+    /// - The follower is waiting for a snapshot, and requests that snapshot.
+    /// - The follower returns its newer term to a deposed leader.
     fn find_append_without_index(&self, response: &Message) -> Option<u64> {
+        // A snapshot request or a response to a deposed leader has no usable index, so choose the
+        // newest append or heartbeat.
         if response.request_snapshot != raft::INVALID_INDEX || response.index == 0 {
             let mut newest = self.pending.iter().rev();
             return newest
@@ -147,13 +156,14 @@ impl Requests {
         }
         let key = (Key::Append(response.index), 0);
         // The response holds the follower's commit index. Prefer the last append that ends before
-        // that index, and otherwise take one that contains it.
+        // that index. Otherwise, choose the next append if it contains that index.
         let covered = self.by_key.range(..key).next_back().filter(|_| !response.reject);
         let next = self.by_key.range(key..=(Key::Append(u64::MAX), u64::MAX)).next();
-        let overlapping = next.filter(|(_, number)| self.pending[number].previous < response.index);
+        let overlapping = next.filter(|(_, number)| self.pending[number].prev_log_index < response.index);
         covered.or(overlapping).map(|(_, number)| *number)
     }
 
+    /// Returns the sequence number of the newest pending request with `key`.
     fn newest(&self, key: Key) -> Option<u64> {
         self.by_key.range((key, 0)..=(key, u64::MAX)).next_back().map(|(_, number)| *number)
     }
@@ -170,7 +180,8 @@ impl Requests {
         }
     }
 
-    /// Counts the newest request as failed.
+    /// Called when the application reports the peer as unreachable. Counts the newest request as
+    /// failed.
     pub(super) fn unreachable(&mut self, peer: &PeerMetrics) {
         self.fail(self.pending.keys().next_back().copied(), peer, RpcError::Network);
     }
@@ -190,10 +201,10 @@ mod tests {
     use super::*;
     use tachometer_engine::Registry;
 
-    /// Returns a message whose context identifies the read request number `read`.
-    fn message(kind: MessageType, read: usize) -> Message {
+    /// Returns a message whose context holds `read_id`, the ID of a read-index request.
+    fn message(kind: MessageType, read_id: usize) -> Message {
         let mut message =
-            Message { context: read.to_le_bytes().to_vec().into(), ..Message::default() };
+            Message { context: read_id.to_le_bytes().to_vec().into(), ..Message::default() };
         message.set_msg_type(kind);
         message
     }
@@ -204,8 +215,8 @@ mod tests {
         let metrics = RaftMetrics::register(&registry).unwrap();
         let (peer, mut requests, now) = (metrics.peer("2"), Requests::default(), Stamp::now());
         let counters = peer.requests(Rpc::AppendEntries);
-        for read in 0..MAX_PENDING + 3 {
-            requests.sent(&message(MessageType::MsgHeartbeat, read), &peer, 0, now);
+        for read_id in 0..MAX_PENDING + 3 {
+            requests.sent(&message(MessageType::MsgHeartbeat, read_id), &peer, 0, now);
         }
         assert_eq!((requests.pending.len(), counters.error.value()), (MAX_PENDING, 3));
         requests.sent(&message(MessageType::MsgHeartbeat, 0), &peer, 1, now);

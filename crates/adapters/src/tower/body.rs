@@ -74,7 +74,7 @@ where
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         let (response, in_flight) = ready!(self.project().head.poll_head(context))?;
-        let streaming = in_flight.and_then(|in_flight| in_flight.follow(&response));
+        let streaming = in_flight.and_then(|in_flight| in_flight.start_streaming(&response));
         Poll::Ready(Ok(response.map(|inner| FollowedBody { inner, streaming })))
     }
 }
@@ -84,6 +84,7 @@ pin_project! {
     pub struct FollowedBody<B> {
         #[pin]
         inner: B,
+        // `None` once the request has been recorded.
         streaming: Option<Streaming>,
     }
 }
@@ -117,6 +118,8 @@ impl<B: Body> Body for FollowedBody<B> {
     ) -> Poll<Option<Result<Frame<B::Data>, B::Error>>> {
         let mut this = self.project();
         let Some(streaming) = this.streaming else { return this.inner.poll_frame(context) };
+        // The phase determines how the request is counted if it is dropped: as panicked while the
+        // inner body is being polled, and as cancelled afterwards.
         streaming.in_flight.phase = Phase::InService;
         let polled = this.inner.as_mut().poll_frame(context);
         streaming.in_flight.phase = Phase::Waiting;
@@ -125,10 +128,11 @@ impl<B: Body> Body for FollowedBody<B> {
             Poll::Ready(None) => streaming.end(None),
             Poll::Ready(Some(Err(_))) => streaming.in_flight.end("error"),
             Poll::Ready(Some(Ok(frame))) => {
-                // A data frame ends the request only if it completes the body. Trailers always end
-                // it.
+                // A data frame ends the request only if the frame completes the body: it reaches
+                // the `Content-Length`, or the body reports its end. Trailers always end the
+                // request.
                 if let Some(data) = frame.data_ref()
-                    && !streaming.read(data.remaining())
+                    && !streaming.count_bytes(data.remaining())
                     && !this.inner.is_end_stream()
                 {
                     return polled;

@@ -2,8 +2,8 @@
 //! response.
 //!
 //! [`HttpService`](super::HttpService) accepts any body type and returns the same one, so it cannot
-//! wrap bodies in general. These two types are an exception, because the wrapped body can be boxed
-//! into the same type again.
+//! wrap bodies in general. The body types of axum and tonic are an exception, because a wrapped
+//! body can be boxed into the original type again.
 
 use super::body::FollowedBody;
 use super::request::InFlightRequest;
@@ -11,10 +11,10 @@ use http::Response;
 use std::any::TypeId;
 use std::task::Context;
 
-/// Hands the request `in_flight` to the body of `response`, if the body has a known type. Otherwise
-/// returns `in_flight` for the caller to end.
+/// If the body of `response` has axum's or tonic's type, arranges for `in_flight` to be recorded
+/// when that body ends. Otherwise returns `in_flight`, which the caller must then end.
 #[cfg_attr(not(feature = "axum"), allow(unused_variables))]
-pub(super) fn follow<R>(
+pub(super) fn track_body<R>(
     mut response: Response<R>,
     mut in_flight: Option<InFlightRequest>,
     context: &mut Context<'_>,
@@ -23,11 +23,11 @@ pub(super) fn follow<R>(
     if let Some(response) = cast(&mut response)
         && let Some(in_flight) = in_flight.take()
     {
-        axum_body::follow(response, in_flight, context);
+        axum_body::track_body(response, in_flight, context);
     }
     #[cfg(feature = "tonic")]
     if let Some(response) = cast::<R, tonic::body::Body>(&mut response)
-        && let Some(streaming) = in_flight.take().and_then(|in_flight| in_flight.follow(response))
+        && let Some(streaming) = in_flight.take().and_then(|in_flight| in_flight.start_streaming(response))
     {
         let body = FollowedBody::new(std::mem::take(response.body_mut()), streaming);
         *response.body_mut() = tonic::body::Body::new(body);
@@ -35,14 +35,16 @@ pub(super) fn follow<R>(
     (response, in_flight)
 }
 
-/// A type in whose name no lifetime appears. [`cast`] is only sound for these.
+/// Marks a type that contains no lifetime, not even `'static`. [`cast`] is only sound for such
+/// types.
 trait WithoutLifetimes: 'static {}
 #[cfg(feature = "axum")]
 impl WithoutLifetimes for axum::body::Body {}
 #[cfg(feature = "tonic")]
 impl WithoutLifetimes for tonic::body::Body {}
 
-/// Like `Any::downcast_mut`, which would require `R: 'static` of every caller.
+/// Returns `response` as a `Response<B>` if `R` is `B`. Unlike `Any::downcast_mut`, this does not
+/// require `R: 'static`.
 #[allow(unsafe_code)]
 fn cast<R, B: WithoutLifetimes>(response: &mut Response<R>) -> Option<&mut Response<B>> {
     (typeid::of::<R>() == TypeId::of::<B>()).then(|| {
@@ -61,23 +63,24 @@ mod axum_body {
     use std::pin::Pin;
     use std::task::Poll;
 
-    /// Hands the request to the body of `response`. A body that is already in memory cannot fail,
-    /// so its request ends at once. To recognize such a body, the first frame is read ahead if the
-    /// size of the body is known.
-    pub(super) fn follow(
+    /// Wraps the body of `response`, so that `in_flight` is recorded when the body ends.
+    ///
+    /// A body that is already in memory cannot fail, so its request is recorded at once instead. To
+    /// recognize such a body, the first frame is read ahead if the size of the body is known.
+    pub(super) fn track_body(
         response: &mut Response<Body>,
         in_flight: InFlightRequest,
         context: &mut Context<'_>,
     ) {
-        let Some(mut streaming) = in_flight.follow(response) else { return };
+        let Some(mut streaming) = in_flight.start_streaming(response) else { return };
         let rest = std::mem::take(response.body_mut());
-        let mut body = ReadAhead { first: None, size: rest.size_hint(), rest };
+        let mut body = ReadAhead { first_poll: None, size: rest.size_hint(), rest };
         if body.size.exact().is_some() {
-            body.first = Some(Pin::new(&mut body.rest).poll_frame(context)).filter(Poll::is_ready);
+            body.first_poll = Some(Pin::new(&mut body.rest).poll_frame(context)).filter(Poll::is_ready);
         }
-        *response.body_mut() = match body.data() {
+        *response.body_mut() = match body.first_data() {
             Some(data) if body.rest.is_end_stream() => {
-                streaming.read(data.len());
+                streaming.count_bytes(data.len());
                 streaming.end(None);
                 Body::from(data.clone())
             }
@@ -89,15 +92,15 @@ mod axum_body {
 
     /// A body whose first frame may already have been polled.
     struct ReadAhead {
-        first: Option<Polled<axum::Error>>,
-        /// The size including `first`.
+        first_poll: Option<Polled<axum::Error>>,
+        /// The size of the whole body, including the frame in `first_poll`.
         size: SizeHint,
         rest: Body,
     }
 
     impl ReadAhead {
-        fn data(&self) -> Option<&Bytes> {
-            match &self.first {
+        fn first_data(&self) -> Option<&Bytes> {
+            match &self.first_poll {
                 Some(Poll::Ready(Some(Ok(frame)))) => frame.data_ref(),
                 _ => None,
             }
@@ -106,17 +109,18 @@ mod axum_body {
 
     impl http_body::Body for ReadAhead {
         type Data = Bytes;
-        // `Body::new` wraps the error again, so readers get the same error as without the layer.
+        // `poll_frame` unwraps each `axum::Error`, because `Body::new` wraps errors again. Readers
+        // therefore get the same error as without the layer.
         type Error = BoxError;
 
         fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Polled<BoxError> {
-            let first = self.first.take();
-            let polled = first.unwrap_or_else(|| Pin::new(&mut self.rest).poll_frame(context));
+            let first_poll = self.first_poll.take();
+            let polled = first_poll.unwrap_or_else(|| Pin::new(&mut self.rest).poll_frame(context));
             polled.map_err(axum::Error::into_inner)
         }
 
         fn is_end_stream(&self) -> bool {
-            self.first.is_none() && self.rest.is_end_stream()
+            self.first_poll.is_none() && self.rest.is_end_stream()
         }
 
         #[allow(
@@ -124,7 +128,7 @@ mod axum_body {
             reason = "`SizeHint` is not `Copy` in older versions of http-body"
         )]
         fn size_hint(&self) -> SizeHint {
-            if self.first.is_some() { self.size.clone() } else { self.rest.size_hint() }
+            if self.first_poll.is_some() { self.size.clone() } else { self.rest.size_hint() }
         }
     }
 }

@@ -3,7 +3,8 @@
 use http::HeaderMap;
 use http::header::CONTENT_TYPE;
 
-/// The name of each code, and the HTTP status that `google.rpc.Code` gives as its equivalent.
+/// The name of each gRPC status code and the equivalent HTTP status, as defined by
+/// `google.rpc.Code`. The array is indexed by the numeric code.
 const CODES: [(&str, &str); 17] = [
     ("OK", "200"),
     ("CANCELLED", "499"),
@@ -24,7 +25,7 @@ const CODES: [(&str, &str); 17] = [
     ("UNAUTHENTICATED", "401"),
 ];
 
-/// An index in [`CODES`].
+/// A gRPC status code, which is a valid index into [`CODES`].
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Code(usize);
 
@@ -32,7 +33,8 @@ impl Code {
     pub(super) const UNKNOWN: Code = Code(2);
     pub(super) const UNIMPLEMENTED: Code = Code(12);
 
-    /// The `grpc-status` of headers or trailers. A value that is not a known code means `UNKNOWN`.
+    /// Parses the `grpc-status` field of headers or trailers. Returns `None` if the field is
+    /// missing, and `UNKNOWN` if its value is not a known code.
     pub(super) fn from_headers(headers: &HeaderMap) -> Option<Code> {
         let number = headers.get("grpc-status")?.to_str().ok().and_then(|text| text.parse().ok());
         Some(number.filter(|number| *number < CODES.len()).map_or(Code::UNKNOWN, Code))
@@ -50,8 +52,8 @@ impl Code {
 /// Whether the content type is gRPC. gRPC-Web does not count, because its trailers are inside the
 /// body.
 pub(super) fn is_grpc(headers: &HeaderMap) -> bool {
-    let rest = headers
+    let suffix = headers
         .get(CONTENT_TYPE)
         .and_then(|value| value.as_bytes().strip_prefix(b"application/grpc"));
-    matches!(rest, Some([] | [b'+' | b';', ..]))
+    matches!(suffix, Some([] | [b'+' | b';', ..]))
 }

@@ -37,11 +37,11 @@
 //!
 //! # Bodies
 //!
-//! A request ends when its response body ends. [`HttpLayer`] follows a body to its end if the body
+//! A request ends when its response body ends. [`HttpLayer`] tracks a body to its end if the body
 //! has axum's type (with the `axum` feature) or tonic's type (with the `tonic` feature). For any
 //! other type, use [`HttpLayer::follow_bodies`]; otherwise the request ends when the response head
-//! is ready. If a body is dropped without having been read, the request is counted with the status
-//! of its response, or as cancelled if it is a gRPC call.
+//! (the status and headers) is ready. If a body is dropped without having been read, an HTTP
+//! request is counted with the status of its response, and a gRPC call is counted as cancelled.
 //!
 //! # gRPC
 //!
@@ -53,8 +53,8 @@
 //! # Cost
 //!
 //! A request costs two clock reads, an allocation for the route template, and lookups of about ten
-//! nanoseconds each. Following a boxed body adds one allocation. Exemplars add the parsing of a
-//! header and a few nanoseconds for recording.
+//! nanoseconds each. Tracking an axum or tonic body adds one allocation. Exemplars add the parsing
+//! of a header and a few nanoseconds for recording.
 
 mod body;
 #[cfg(any(feature = "axum", feature = "tonic"))]
@@ -103,10 +103,13 @@ tachometer_engine::debug! { HttpLayer {} }
 
 #[derive(Clone)]
 struct HttpMetrics {
+    /// Labelled by method, route and status.
     requests: Family<Counter, 3>,
     durations: Durations,
     in_flight: Option<UpDownCounter>,
+    /// Labelled by method, route and the reason for the drop.
     dropped: Family<Counter, 3>,
+    /// Labelled by route and gRPC status code.
     grpc: Option<Family<Counter, 2>>,
 }
 
@@ -203,22 +206,22 @@ impl HttpLayer {
         }
     }
 
-    /// Returns a layer that follows response bodies of any type to their end. It changes the body
+    /// Returns a layer that tracks response bodies of any type to their end. It changes the body
     /// type `B` to [`FollowedBody<B>`]. See [Bodies](self#bodies).
     pub fn follow_bodies(self) -> BodyLayer {
         BodyLayer(self)
     }
 
     tachometer_engine::setters! {
-        /// Sets the function that finds a request's route template. It must return values from a
-        /// fixed set, because each value creates series.
+        /// Sets the function that finds a request's route template, such as `/users/{id}`. The
+        /// function must return values from a fixed set, because each value creates series.
         route(route: RouteOf) => route;
         /// Uses the path of a gRPC call, `/package.Service/Method`, as its route if it has no
         /// template. Off by default.
         ///
         /// Calls that end with `UNIMPLEMENTED` keep the route `unmatched`. If calls can fail before
-        /// they are routed, such as in authentication, a client can create a series for any path
-        /// that it sends, up to the family limit.
+        /// they are routed, such as in authentication, unknown paths do not get that status. A
+        /// client can then create a series for any path that it sends, up to the family limit.
         grpc_routes(enabled: bool) => grpc_routes;
         /// Records each request's duration with its trace as an
         /// [exemplar](tachometer_engine::Exemplar), if the trace is sampled. Off by default.

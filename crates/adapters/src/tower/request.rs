@@ -9,7 +9,7 @@ use std::time::Duration;
 use tachometer_engine::adapter::{TimerInstant, record_duration_with_exemplar};
 use tachometer_engine::{Histogram, Lookup};
 
-/// The route of a request without a template.
+/// The `route` label of a request that has no route template, such as `/users/{id}`.
 const UNMATCHED: &str = "unmatched";
 
 /// How far a request has come, which determines what is recorded if it is dropped.
@@ -19,8 +19,8 @@ pub(super) enum Phase {
     InService,
     /// The request is pending, so a drop means that it was cancelled.
     Waiting,
-    /// The body has not been polled. Servers drop it unread if the response must be empty, as for
-    /// `HEAD`.
+    /// The response body has not been polled. A drop counts as a completed request with this
+    /// status, because servers drop the body unread if the response must be empty, as for `HEAD`.
     Unread(StatusCode),
     /// The request has been recorded.
     Ended,
@@ -71,7 +71,7 @@ impl InFlightRequest {
 
     /// Returns the state for tracking the body of `response`. If the head already determines the
     /// outcome, or the body is empty, ends the request instead and returns `None`.
-    pub(super) fn follow<R: http_body::Body>(
+    pub(super) fn start_streaming<R: http_body::Body>(
         mut self,
         response: &Response<R>,
     ) -> Option<Streaming> {
@@ -102,6 +102,7 @@ impl InFlightRequest {
     }
 
     fn end_grpc_call(&mut self, code: Code) {
+        // Clients can send any path, so an unknown method must not create a series.
         if self.is_grpc_path && code == Code::UNIMPLEMENTED {
             self.route = UNMATCHED.into();
         }
@@ -156,9 +157,10 @@ pub(super) struct Streaming {
 }
 
 impl Streaming {
-    /// Counts `bytes` of the body. Returns `true` if the body is now complete, in which case a
-    /// server drops it without polling again.
-    pub(super) fn read(&mut self, bytes: usize) -> bool {
+    /// Counts `bytes` of the body. Returns `true` if the body has reached its `Content-Length`, in
+    /// which case a server drops the body without polling again. Returns `false` for a gRPC call,
+    /// whose trailers are still to come.
+    pub(super) fn count_bytes(&mut self, bytes: usize) -> bool {
         self.remaining_bytes = self.remaining_bytes.map(|rest| rest.saturating_sub(bytes as u64));
         self.remaining_bytes == Some(0) && !self.is_grpc
     }
@@ -167,7 +169,7 @@ impl Streaming {
     pub(super) fn end(&mut self, trailers: Option<&HeaderMap>) {
         match trailers.and_then(Code::from_headers) {
             Some(code) if self.status.is_success() => self.in_flight.end_grpc_call(code),
-            // Clients report a call without a status as failed.
+            // A gRPC call without a status counts as `UNKNOWN`, because clients treat it as failed.
             _ if self.is_grpc => self.in_flight.end_grpc_call(Code::UNKNOWN),
             _ if self.remaining_bytes.is_some_and(|rest| rest > 0) => self.in_flight.end("error"),
             _ => self.in_flight.end(self.status.as_str()),

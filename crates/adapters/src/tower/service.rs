@@ -58,7 +58,8 @@ impl<F> HttpFuture<F> {
         HttpFuture { inner, in_flight: Some(in_flight) }
     }
 
-    /// Waits for the head of the response. An error ends the request.
+    /// Polls the inner service for the head (the status and headers) of the response. On success,
+    /// also returns the request, which the caller must end. On error, records a failed request.
     pub(super) fn poll_head<T, E>(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -66,6 +67,8 @@ impl<F> HttpFuture<F> {
     where
         F: Future<Output = Result<T, E>>,
     {
+        // The phase determines how the request is counted if it is dropped: as panicked while the
+        // inner future is being polled, and as cancelled afterwards.
         let this = self.project();
         if let Some(in_flight) = this.in_flight.as_mut() {
             in_flight.phase = Phase::InService;
@@ -74,7 +77,8 @@ impl<F> HttpFuture<F> {
         if let Some(in_flight) = this.in_flight.as_mut() {
             in_flight.phase = Phase::Waiting;
         }
-        let (result, mut in_flight) = (ready!(polled), this.in_flight.take());
+        let result = ready!(polled);
+        let mut in_flight = this.in_flight.take();
         if result.is_err()
             && let Some(in_flight) = &mut in_flight
         {
@@ -100,7 +104,8 @@ where
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
         let (response, in_flight) = ready!(self.poll_head(context))?;
         #[cfg(any(feature = "axum", feature = "tonic"))]
-        let (response, in_flight) = super::boxed::follow(response, in_flight, context);
+        let (response, in_flight) = super::boxed::track_body(response, in_flight, context);
+        // If the body cannot be tracked, the request ends now.
         if let Some(mut in_flight) = in_flight {
             in_flight.end_at_head(&response);
         }

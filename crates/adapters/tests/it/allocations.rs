@@ -19,8 +19,8 @@ fn macros_and_handles_of_the_metrics_crate_do_not_allocate() {
         histogram!("h_seconds").record(0.5);
         stored.increment(1);
     };
-    // With an owned label, the macro itself allocates, so compare with a recorder that does
-    // nothing.
+    // With an owned label, the macro itself allocates. Measure those allocations with a recorder
+    // that does nothing, and expect no others.
     let name = String::from("/users/{id}");
     let with_owned_label = || counter!("c_total", "route" => name.clone()).increment(1);
     let macro_allocations = with_local_recorder(&NoopRecorder, || allocations(with_owned_label));
@@ -33,6 +33,7 @@ fn macros_and_handles_of_the_metrics_crate_do_not_allocate() {
             assert_eq!(allocations(with_owned_label), macro_allocations);
         }
     });
+    // One update to create the series, and 100 in the loop.
     assert_eq!(manual_engine(&registry).refresh().counter("kept_total").unwrap(), 101);
 }
 
@@ -41,6 +42,7 @@ fn misses_in_the_thread_cache_do_not_allocate() {
     use metrics::{Key, Label, Level, Metadata, Recorder as _};
     use tachometer::facade::metrics::Recorder;
     let registry = Registry::new();
+    // Use more series than the thread's cache can hold, so that some lookups miss.
     let series = tachometer::limits::METRICS_THREAD_HANDLES as u64 * 3 / 2;
     let recorder = Recorder::new(&registry).unwrap().limit(series as usize);
     let key = |i: u64| Key::from_parts("c_total", vec![Label::new("i", i.to_string())]);
@@ -48,13 +50,14 @@ fn misses_in_the_thread_cache_do_not_allocate() {
     let metadata = Metadata::new("", Level::INFO, None);
     let round =
         || keys.iter().for_each(|key| recorder.register_counter(key, &metadata).increment(1));
-    // The table grows as long as keys collide.
+    // Warm up. The cache allocates until it has grown to its maximum size.
     for _ in 0..3 {
         round();
     }
     assert_eq!(allocations(|| (0..3).for_each(|_| round())), 0);
     let snapshot = manual_engine(&registry).refresh();
     assert_eq!(snapshot.select("c_total", &[]).count() as u64, series);
+    // Each series was updated in three warm-up rounds and three measured rounds.
     assert_eq!(snapshot.counter("c_total").unwrap(), 6 * series);
     assert_eq!(snapshot.counter_with("c_total", &[("i", "7")]).unwrap(), 6);
 }
@@ -65,8 +68,8 @@ fn opentelemetry_instruments_do_not_allocate() {
     use tachometer::facade::opentelemetry::MeterProvider;
     let registry = Registry::new();
     let meter = MeterProvider::new(&registry).unwrap().meter("m");
-    let (counter, histogram) =
-        (meter.u64_counter("c").build(), meter.f64_histogram("h").with_unit("s").build());
+    let counter = meter.u64_counter("c").build();
+    let histogram = meter.f64_histogram("h").with_unit("s").build();
     let attributes = [KeyValue::new("a", "b"), KeyValue::new("n", 7)];
     let round = || {
         counter.add(1, &[]);
@@ -75,5 +78,6 @@ fn opentelemetry_instruments_do_not_allocate() {
     };
     round();
     assert_eq!(allocations(|| (0..100).for_each(|_| round())), 0);
+    // Each of the 101 rounds adds 2.
     assert_eq!(manual_engine(&registry).refresh().counter("c").unwrap(), 202);
 }

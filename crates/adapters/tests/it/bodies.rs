@@ -1,4 +1,4 @@
-//! The HTTP layer and response bodies that are streamed, fail or are abandoned.
+//! Tests how the HTTP layer records requests whose response body is streamed, fails or is dropped.
 
 use axum::body::{Body, Bytes, to_bytes};
 use http::{HeaderMap, Request, Response};
@@ -13,16 +13,19 @@ use tachometer::{Engine, Registry, Value};
 use test_support::manual_engine;
 use tower::{Layer as _, ServiceExt as _, service_fn};
 
+/// The result of one poll of a [`Scripted`] body.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Data(&'static str),
+    /// Trailers with this `grpc-status`.
     Status(&'static str),
     Fail,
     Hang,
 }
 use Step::{Data, Fail, Hang, Status};
 
-/// A body that follows a script. The second field is the exact size that it reports, if any.
+/// A body that performs one step per poll. The second field is the exact size that the body
+/// reports, if any.
 struct Scripted(VecDeque<Step>, Option<u64>);
 
 impl http_body::Body for Scripted {
@@ -59,23 +62,24 @@ fn in_flight(engine: &Engine) -> i64 {
     engine.refresh().up_down_counter("http_requests_in_flight").unwrap()
 }
 
-/// The status or reason of the only request, which must have ended and have a duration.
+/// Returns the `status` label of the only request, or its `reason` label if it was dropped. Asserts
+/// that the request has ended and that its duration was recorded.
 fn outcome(engine: &Engine) -> String {
     let snapshot = engine.refresh();
     let counted = snapshot.series().filter(|series| matches!(series.value, Value::Counter(1..)));
-    let outcome = |series: tachometer::SeriesView<'_>| {
+    let outcome_label = |series: tachometer::SeriesView<'_>| {
         Some(series.label("status").or(series.label("reason"))?.to_owned())
     };
     let [outcome] =
-        <[String; 1]>::try_from(counted.filter_map(outcome).collect::<Vec<_>>()).unwrap();
+        <[String; 1]>::try_from(counted.filter_map(outcome_label).collect::<Vec<_>>()).unwrap();
     let durations =
         snapshot.histogram_with("http_request_duration_seconds", &[("status", &outcome)]);
     assert_eq!((durations.unwrap().count(), in_flight(engine)), (1, 0));
     outcome
 }
 
-/// Polls `body` up to `polls` times, while it returns frames, and then drops it.
-fn read(mut body: impl http_body::Body + Unpin, polls: usize) {
+/// Polls `body` up to `polls` times, and then drops it. Stops early if a poll returns no frame.
+fn poll_and_drop(mut body: impl http_body::Body + Unpin, polls: usize) {
     for _ in 0..polls {
         let polled = Pin::new(&mut body).poll_frame(&mut Context::from_waker(Waker::noop()));
         if !matches!(polled, Poll::Ready(Some(Ok(_)))) {
@@ -92,8 +96,8 @@ async fn respond(layer: &HttpLayer, body: Body) -> Response<Body> {
 
 #[tokio::test]
 async fn the_outcome_of_a_request_depends_on_how_its_body_ends() {
-    let (plain, grpc) =
-        (("content-type", "text/plain"), ("content-type", "application/grpc+proto"));
+    let plain = ("content-type", "text/plain");
+    let grpc = ("content-type", "application/grpc+proto");
     // Each case has a response header, the body's script, the number of polls, and the outcome.
     let cases: [(_, &[Step], usize, &str); 13] = [
         (plain, &[Data("a"), Data("b")], 3, "200"),
@@ -105,6 +109,7 @@ async fn the_outcome_of_a_request_depends_on_how_its_body_ends() {
         (("content-length", "2"), &[Data("a"), Data("b"), Hang], 2, "200"),
         (("content-length", "2"), &[Data("a")], 2, "error"),
         (grpc, &[Data("a"), Status("0")], 2, "200"),
+        // Code 14 is `UNAVAILABLE`. An invalid or missing code counts as `UNKNOWN`, which is 500.
         (grpc, &[Data("a"), Status("14")], 2, "503"),
         (grpc, &[Status("99")], 1, "500"),
         (grpc, &[Data("a")], 2, "500"),
@@ -121,7 +126,7 @@ async fn the_outcome_of_a_request_depends_on_how_its_body_ends() {
         let followed =
             layer.follow_bodies().layer(service).oneshot(Request::new(())).await.unwrap();
         assert_eq!(in_flight(&engine), 1);
-        read(followed.into_body(), polls);
+        poll_and_drop(followed.into_body(), polls);
         assert_eq!(outcome(&engine), expected, "{value} {steps:?}");
 
         for size in [None, Some(2)] {
@@ -131,14 +136,14 @@ async fn the_outcome_of_a_request_depends_on_how_its_body_ends() {
             let boxed: Response<Body> =
                 layer.layer(service).oneshot(Request::new(())).await.unwrap();
             assert_eq!((in_flight(&engine), boxed.body().size_hint().exact()), (1, size));
-            read(boxed.into_body(), polls);
+            poll_and_drop(boxed.into_body(), polls);
             assert_eq!(outcome(&engine), expected, "axum, {size:?}: {value} {steps:?}");
         }
     }
 }
 
 #[tokio::test]
-async fn a_body_in_memory_ends_with_the_head() {
+async fn a_request_with_an_in_memory_body_ends_before_the_body_is_read() {
     let (engine, layer) = set_up();
     let response = respond(&layer, Body::from("whole")).await;
     assert_eq!(outcome(&engine), "200");
@@ -158,8 +163,10 @@ async fn data_and_errors_pass_through_unchanged() {
 }
 
 #[tokio::test]
-async fn a_borrowed_body_still_works_and_the_status_in_the_head_is_read() {
-    let (text, (engine, layer)) = (String::from("borrowed"), set_up());
+async fn a_borrowed_body_is_accepted_and_the_grpc_status_header_is_recorded() {
+    let text = String::from("borrowed");
+    let (engine, layer) = set_up();
+    // gRPC code 5 is `NOT_FOUND`, whose HTTP equivalent is 404.
     let service =
         service_fn(|_| async { Response::builder().header("grpc-status", "5").body(&*text) });
     let response: Response<&str> = layer.layer(service).oneshot(Request::new(())).await.unwrap();

@@ -14,26 +14,26 @@ use tonic::transport::{Endpoint, Server};
 use tonic::{Code, Request, Response, Status};
 use tower::service_fn;
 
-/// Messages of one byte, so that no generated code is needed.
+/// A codec for messages of one byte, so that no generated code is needed.
 #[derive(Clone, Copy)]
-struct Byte;
+struct ByteCodec;
 
-impl Codec for Byte {
+impl Codec for ByteCodec {
     type Encode = u8;
     type Decode = u8;
-    type Encoder = Byte;
-    type Decoder = Byte;
+    type Encoder = ByteCodec;
+    type Decoder = ByteCodec;
 
-    fn encoder(&mut self) -> Byte {
-        Byte
+    fn encoder(&mut self) -> ByteCodec {
+        ByteCodec
     }
 
-    fn decoder(&mut self) -> Byte {
-        Byte
+    fn decoder(&mut self) -> ByteCodec {
+        ByteCodec
     }
 }
 
-impl Encoder for Byte {
+impl Encoder for ByteCodec {
     type Item = u8;
     type Error = Status;
 
@@ -43,7 +43,7 @@ impl Encoder for Byte {
     }
 }
 
-impl Decoder for Byte {
+impl Decoder for ByteCodec {
     type Item = u8;
     type Error = Status;
 
@@ -52,7 +52,7 @@ impl Decoder for Byte {
     }
 }
 
-/// Fails with the code in the request, unless that is zero.
+/// Fails with the gRPC status code in the request's message. Succeeds if that code is 0 (`OK`).
 fn echo_status(request: &Request<u8>) -> Result<u8, Status> {
     match *request.get_ref() {
         0 => Ok(0),
@@ -60,8 +60,10 @@ fn echo_status(request: &Request<u8>) -> Result<u8, Status> {
     }
 }
 
+/// Serves two methods. A failure of `Unary` is reported in the headers. `Stream` first sends a
+/// message, so its status is reported in the trailers.
 async fn serve(call: http::Request<Body>) -> Result<http::Response<Body>, Infallible> {
-    let mut grpc = tonic::server::Grpc::new(Byte);
+    let mut grpc = tonic::server::Grpc::new(ByteCodec);
     let unary = service_fn(async |request| echo_status(&request).map(Response::new));
     let stream = service_fn(async |request| {
         Ok(Response::new(tokio_stream::iter([Ok(1), echo_status(&request)])))
@@ -93,7 +95,7 @@ async fn calls_are_counted_by_the_status_in_headers_and_trailers() {
         let mut call = async |path, code: u8| {
             client.ready().await.unwrap();
             let path = PathAndQuery::from_static(path);
-            let stream = client.server_streaming(Request::new(code), path, Byte).await?;
+            let stream = client.server_streaming(Request::new(code), path, ByteCodec).await?;
             stream.into_inner().collect::<Result<Vec<u8>, Status>>().await
         };
         assert_eq!(call("/test.Echo/Unary", 0).await.unwrap(), [0]);

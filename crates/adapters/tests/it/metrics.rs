@@ -1,4 +1,4 @@
-//! The `metrics` crate's macros, as several crates use them, and the series that they export.
+//! Tests the series that are exported for updates made with the macros of the `metrics` crate.
 
 use metrics::{Unit, counter, describe_counter, describe_histogram, gauge, histogram};
 use tachometer::facade::metrics::Recorder;
@@ -15,6 +15,7 @@ fn recorder() -> (Registry, Recorder) {
     (registry, recorder)
 }
 
+/// Returns the number of updates that the recorder refused for `reason`.
 fn refused(samples: &test_support::page::Samples, reason: &str) -> u64 {
     let labels = [("facade", "metrics"), ("reason", reason)];
     value(samples, "tachometer_facade_refused_total", &labels).unwrap().parse().unwrap()
@@ -32,7 +33,7 @@ fn updates_from_several_crates_are_exported() {
         }
         histogram!("http.latency_ms").record(1.5);
         histogram!("http.latency_ms").record_many(250.0, 3);
-        // A store that keeps its handles, and counts in absolute numbers.
+        // A storage library that keeps its handles, and reports running totals with `absolute`.
         let stored = counter!("store_writes_total");
         stored.increment(5);
         stored.clone().increment(1);
@@ -56,6 +57,7 @@ fn updates_from_several_crates_are_exported() {
     assert_eq!(sample("http_requests", &[("status", "500")]), "2");
     assert!(text.contains("# HELP http_requests Requests\\nserved.\n"), "{text}");
     assert_eq!(sample("http_latency_seconds_count", &[]), "4");
+    // 1.5 ms + 3 × 250 ms
     assert_eq!(sample("http_latency_seconds_sum", &[]).parse::<f64>().unwrap(), 0.7515);
     assert_eq!(sample("store_writes_total", &[]), "6");
     assert_eq!(sample("store_reads_total", &[]), "12");
@@ -68,7 +70,7 @@ fn updates_from_several_crates_are_exported() {
         .for_each(|reason| assert_eq!(refused(&samples, reason), 0));
 }
 
-/// The other exporters of the `metrics` crate keep fractions too.
+/// Fractional values are not rounded to integers, as in other exporters for the `metrics` crate.
 #[test]
 fn fractions_are_kept_whatever_the_unit() {
     let (registry, recorder) = recorder();
@@ -90,7 +92,7 @@ fn fractions_are_kept_whatever_the_unit() {
     let sum = |name: &str| snapshot.histogram(name).unwrap().sum_exported();
     assert_eq!(["http_request_duration", "cache_hit", "disk"].map(sum), [0.25, 1.4, 12.5]);
     assert_eq!((sum("lock_wait"), sum("spin_ns")), (1.23e-6, 30e9));
-    // Whole values do not change the unit.
+    // A histogram without a unit is recorded in billionths, even if all its values are integers.
     let batch = snapshot.histogram("batch").unwrap();
     assert_eq!((batch.unit(), batch.sum_exported()), (tachometer::Unit::Billionths, 307.0));
     assert_eq!((batch.min(), batch.max()), (Some(7_000_000_000), Some(300_000_000_000)));
@@ -120,6 +122,8 @@ fn colliding_names_stay_distinct_and_invalid_ones_are_sanitized() {
     let samples = parse(&text);
     let unlabelled = |name: &str| value(&samples, name, &[]).map(str::to_owned);
     assert_eq!(unlabelled("a_b").as_deref(), Some("2"), "the first keeps the name");
+    // `a_b` and `a-b` collide with `a.b`, and the two long names are truncated, so these four get
+    // hash suffixes. The short names were each incremented twice.
     let values: Vec<u64> = samples
         .iter()
         .filter(|((name, _), _)| name.starts_with("a_b_") || name.starts_with("xx"))
@@ -129,6 +133,7 @@ fn colliding_names_stay_distinct_and_invalid_ones_are_sanitized() {
     sorted.sort();
     assert_eq!(sorted, [4, 8, 32, 64], "{text}");
     assert_eq!(
+        // The empty name becomes `_`, and `9é` becomes `_9_`.
         (unlabelled("_").as_deref(), unlabelled("_9_").as_deref()),
         (Some("16"), Some("32"))
     );
@@ -153,7 +158,8 @@ fn a_type_conflict_is_counted_and_does_not_panic() {
         for value in [-1.0, f64::NAN, f64::INFINITY, f64::NEG_INFINITY] {
             histogram!("values").record(value);
         }
-        // Too large for a fractional histogram, but valid for a count.
+        // A histogram without a unit holds values up to 18 billion, so 2e10 is refused. A histogram
+        // that is described as a count holds much larger values.
         histogram!("values").record(2e10);
         histogram!("values").record(1e10);
         describe_histogram!("amounts", Unit::Count, "Amounts.");
@@ -162,6 +168,7 @@ fn a_type_conflict_is_counted_and_does_not_panic() {
     let samples = parse(&page_of(&manual_engine(&registry)));
     assert_eq!(value(&samples, "x", &[]), Some("1"));
     assert_eq!(value(&samples, "native", &[]), Some("3"));
+    // Three updates of `x` and one of `native` have the wrong type.
     assert_eq!(refused(&samples, "conflict"), 4);
     assert_eq!(refused(&samples, "value"), 5);
     assert_eq!(value(&samples, "values_sum", &[]), Some("10000000000"));
@@ -181,6 +188,7 @@ fn a_flood_of_label_values_ends_in_the_overflow_series() {
         }
     });
     let samples = parse(&page_of(&manual_engine(&registry)));
+    // The first 10 users get their own series. The other 90 add 3 each to the overflow series.
     assert_eq!(samples.keys().filter(|(name, _)| name == "logins").count(), 11);
     assert_eq!(value(&samples, "logins", &[("overflow", "true")]), Some("270"));
     assert_eq!(value(&samples, "logins", &[("user", "9")]), Some("3"));
@@ -235,6 +243,7 @@ fn histograms_use_the_precision_of_the_registry() {
         let registry = Registry::new();
         registry.configure(RegistrySettings::new().precision(precision)).unwrap();
         let recorder = Recorder::new(&registry).unwrap();
+        // The neighbour would be corrupted if `values` had less storage than its precision needs.
         let neighbour = registry.histogram("beside", "A histogram in the adjacent slot.").unwrap();
         metrics::with_local_recorder(&recorder, || {
             for value in 0..5_000 {
@@ -245,6 +254,7 @@ fn histograms_use_the_precision_of_the_registry() {
         let snapshot = manual_engine(&registry).refresh();
         let values = snapshot.histogram("values").unwrap();
         assert_eq!(values.precision(), precision);
+        // 12,497,500 is the sum of 0..5,000.
         assert_eq!((values.count(), values.sum_exported()), (5_000, 12_497_500.0));
         assert_eq!(values.buckets().map(|(_, _, count)| count).sum::<u64>(), 5_000);
         assert!((values.quantile(0.5).unwrap() / 1_000_000_000).abs_diff(2_500) < 200);
@@ -254,15 +264,16 @@ fn histograms_use_the_precision_of_the_registry() {
 }
 
 #[test]
-fn refused_updates_degrade_monitoring() {
+fn refused_updates_are_reported_as_degraded_monitoring() {
     let cases: [(fn(), &str); 3] = [
         (|| counter!("jobs_total", "kind" => "b").increment(1), "has reached a metric's limit"),
         (|| gauge!("jobs_total").set(1.0), "drops the updates of a metric"),
         (|| histogram!("wait_seconds").record(f64::NAN), "drops values"),
     ];
-    for (refused, expected) in cases {
+    for (refused_update, expected) in cases {
         let (registry, recorder) = recorder();
-        let (recorder, clock) = (recorder.limit(1), ManualClock::at(std::time::Duration::ZERO));
+        let recorder = recorder.limit(1);
+        let clock = ManualClock::at(std::time::Duration::ZERO);
         let engine = test_support::manual_engine_with_clock(&registry, &clock);
         let problems = || {
             engine.refresh();
@@ -274,8 +285,9 @@ fn refused_updates_degrade_monitoring() {
             counter!("jobs_total", "kind" => "a").increment(1)
         });
         assert_eq!(problems(), [""; 0]);
-        metrics::with_local_recorder(&recorder, refused);
+        metrics::with_local_recorder(&recorder, refused_update);
         assert!(problems()[0].contains(expected), "{:?}", problems());
+        // The problem is no longer reported after a period without refused updates.
         clock.advance(DEGRADATION_QUIET);
         assert_eq!(problems(), [""; 0]);
     }

@@ -9,7 +9,8 @@ use tachometer::query::{Answer, Query, Settings};
 use tachometer::{Engine, History, ManualClock, Registry, RegistrySettings, SummarySettings};
 use test_support::{manual_engine, manual_engine_with_clock, page_of};
 
-/// The `# TYPE` lines of a scrape response, and its values by series, with normalized bounds.
+/// Parses a scrape response into its `# TYPE` lines and its values by series. Labels are sorted and
+/// `le` bounds are reformatted, so that the output of both exporters can be compared.
 fn parse(page: &str) -> (BTreeSet<&str>, BTreeMap<String, f64>) {
     let lines = page.lines().filter(|line| !line.is_empty() && !line.contains("tachometer_"));
     let (comments, samples): (Vec<_>, Vec<_>) = lines.partition(|line| line.starts_with('#'));
@@ -27,7 +28,10 @@ fn parse(page: &str) -> (BTreeSet<&str>, BTreeMap<String, f64>) {
     (types, samples.into_iter().map(sample).collect())
 }
 
-/// Applies 2,000 operations that `seed` determines.
+/// Applies 2,000 pseudorandom updates, which `seed` determines, to the current recorder.
+///
+/// `with_summaries` is whether histograms without their own buckets are summaries. `upkeep` is
+/// called regularly, to let the exporter process the recorded values.
 fn apply_random_operations(seed: u64, with_summaries: bool, upkeep: impl Fn()) {
     // Operations 0 to 8 record in these histograms.
     const HISTOGRAMS: [&str; 9] = [
@@ -45,40 +49,45 @@ fn apply_random_operations(seed: u64, with_summaries: bool, upkeep: impl Fn()) {
     describe_histogram!("wait_ms", Unit::Milliseconds, "Help.");
     drop(histogram!("never_recorded"));
     let mut state = seed;
+    // A linear congruential generator that returns numbers below `end`.
     let mut below = |end: u64| {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         (state >> 33) % end
     };
     for step in 0..2_000 {
-        // The exporter omits values from its quantiles if it reads more than 64 values of a new
-        // series at once.
+        // Run the upkeep often. The exporter omits values from its quantiles if it reads more than
+        // 64 values of a new series at once.
         if step % 25 == 0 {
             upkeep();
         }
         let labels = [("peer.id", below(2).to_string()), ("kind", "a".to_owned())];
         let operation = below(13) as usize;
-        // The exporter's quantiles are only accurate while the values span less than a factor of
-        // 700.
+        // Only operations 5 to 8, whose histograms always have buckets, use random magnitudes. The
+        // others keep one magnitude, because the exporter's quantiles are only accurate while the
+        // values span less than a factor of 700.
         let magnitude = if (5..9).contains(&operation) { below(6) as usize } else { operation % 6 };
         let magnitude = [30e-6, 1e-3, 0.25, 25e9, 1e6, 1.0][magnitude];
         // Many values are exactly at a bound, or just above it.
         let value = magnitude * [1.0, 1.002, (10 + below(990)) as f64 / 100.0][below(3) as usize];
         match operation {
-            // With buckets, the exporter writes no `_count` sample for this name.
+            // Skip `blocks_count` if it has buckets, because the exporter then writes no `_count`
+            // sample for that name.
             2 if !with_summaries => {}
             9 => counter!("requests.served", &labels).increment(below(9)),
             10 => gauge!("queue:depth", &labels).set(-value),
             11 => gauge!("2nd").increment(value),
             12 => histogram!("signed").record([value, -value, 0.0][below(3) as usize]),
             8 => histogram!(HISTOGRAMS[8], &labels).record(1.0 - value),
-            at => histogram!(HISTOGRAMS[at], &labels).record_many(value, 1 + below(2) as usize),
+            index => histogram!(HISTOGRAMS[index], &labels).record_many(value, 1 + below(2) as usize),
         }
     }
 }
 
 #[test]
-fn the_output_has_the_series_of_the_exporter() {
-    let (fine, coarse, signed) = ([30e-6, 1e-3, 0.25, 1.0], [1.0, 1e6, 25e9], [-1e3, 0.0, 0.75]);
+fn the_output_matches_metrics_exporter_prometheus() {
+    let fine = [30e-6, 1e-3, 0.25, 1.0];
+    let coarse = [1.0, 1e6, 25e9];
+    let signed = [-1e3, 0.0, 0.75];
     for (seed, has_default_buckets) in [(1, false), (2, false), (3, true)] {
         // Use a long window, so that no value expires on a slow machine.
         let mut builder =
@@ -102,7 +111,8 @@ fn the_output_has_the_series_of_the_exporter() {
             settings = settings.buckets_for(ours, bounds);
         }
         if has_default_buckets {
-            (builder, settings) = (builder.set_buckets(&fine).unwrap(), settings.buckets(&fine));
+            builder = builder.set_buckets(&fine).unwrap();
+            settings = settings.buckets(&fine);
         }
         let (registry, exporter) = (Registry::new(), builder.build_recorder());
         let recorder = Recorder::new(&registry).unwrap().prometheus_compat(settings).unwrap();
@@ -115,8 +125,10 @@ fn the_output_has_the_series_of_the_exporter() {
             with_local_recorder(&recorder, || {
                 apply_random_operations(seed * 10 + round, !has_default_buckets, || ())
             });
-            let (their_text, our_text) = (exporter.handle().render(), page_of(&engine));
-            let ((their_types, theirs), (our_types, ours)) = (parse(&their_text), parse(&our_text));
+            let their_text = exporter.handle().render();
+            let our_text = page_of(&engine);
+            let (their_types, theirs) = parse(&their_text);
+            let (our_types, ours) = parse(&our_text);
             assert_eq!(Vec::from_iter(ours.keys()), Vec::from_iter(theirs.keys()));
             assert_eq!(our_types, their_types);
             for ((series, ours), theirs) in ours.iter().zip(theirs.values()) {
@@ -135,8 +147,8 @@ fn compat_recorder(registry: &Registry) -> Recorder {
     Recorder::new(registry).unwrap().prometheus_compat(PrometheusCompat::new()).unwrap()
 }
 
-/// Returns an engine, and a function that advances it by a number of seconds, with one snapshot per
-/// second.
+/// Returns an engine, and a function that advances the engine's clock by a number of seconds. The
+/// function takes one snapshot per second.
 fn engine_with_manual_clock(registry: &Registry) -> (Engine, impl Fn(&Engine, u32) + use<>) {
     let clock = ManualClock::at(Duration::ZERO);
     (manual_engine_with_clock(registry, &clock), move |engine: &Engine, seconds| {
@@ -150,8 +162,8 @@ fn engine_with_manual_clock(registry: &Registry) -> (Engine, impl Fn(&Engine, u3
 #[test]
 fn quantiles_are_those_of_the_last_minute() {
     let registry = Registry::new();
-    let (recorder, (engine, run_seconds)) =
-        (compat_recorder(&registry), engine_with_manual_clock(&registry));
+    let recorder = compat_recorder(&registry);
+    let (engine, run_seconds) = engine_with_manual_clock(&registry);
     let step = with_local_recorder(&recorder, || histogram!("step_duration"));
     let p99 = || engine.refresh().gauge_with("step_duration", &[("quantile", "0.99")]).unwrap();
     step.record_many(1.0, 100);
@@ -159,6 +171,7 @@ fn quantiles_are_those_of_the_last_minute() {
     step.record_many(40e-6, 100);
     assert_eq!(p99(), 1.0);
     run_seconds(&engine, 35);
+    // The first values are now older than a minute, and 30 seconds later all values are.
     assert_eq!(p99(), 40e-6);
     run_seconds(&engine, 30);
     assert_eq!(p99(), 0.0);
@@ -240,7 +253,8 @@ fn both_modes_obey_the_settings_of_the_registry() {
     }
 }
 
-/// The default mode, summaries, and histograms with buckets.
+/// Returns the three ways to record a histogram: the default mode, the compatibility mode with
+/// summaries, and the compatibility mode with buckets.
 fn all_modes() -> [Option<PrometheusCompat>; 3] {
     [None, Some(PrometheusCompat::new()), Some(PrometheusCompat::new().buckets(&[0.5, 2.0]))]
 }
@@ -272,13 +286,14 @@ fn a_histogram_with_buckets_has_precise_quantiles() {
     let now = engine.refresh();
     let jobs = now.histogram("job_seconds").unwrap();
     assert_eq!(jobs.explicit().unwrap().cumulative(), [1, 3]);
+    // `max` and `quantile` return billionths, so these are 0.49 and 0.3.
     assert_eq!((jobs.count(), jobs.max()), (3, Some(490_000_000)));
     assert!(jobs.quantile(0.5).unwrap().abs_diff(300_000_000) < 3_000_000);
     assert_eq!(now.select("job_seconds", &[]).next().unwrap().definition.help, "Jobs.");
 }
 
 #[test]
-fn an_expired_distribution_returns_from_zero_through_an_old_handle() {
+fn an_expired_histogram_restarts_from_zero_through_an_old_handle() {
     for mode in all_modes() {
         let registry = Registry::new();
         let recorder = recorder(&registry, mode.clone()).idle_timeout(Duration::from_secs(10));
@@ -303,8 +318,8 @@ fn an_expired_distribution_returns_from_zero_through_an_old_handle() {
 fn the_mean_is_right_from_the_first_value() {
     for mode in all_modes() {
         let registry = Registry::new();
-        let (recorder, (engine, run_seconds)) =
-            (recorder(&registry, mode.clone()), engine_with_manual_clock(&registry));
+        let recorder = recorder(&registry, mode.clone());
+        let (engine, run_seconds) = engine_with_manual_clock(&registry);
         let history = History::builder().start(&engine).unwrap();
         run_seconds(&engine, 10);
         with_local_recorder(&recorder, || histogram!("request_seconds").record(30.0));
@@ -315,7 +330,7 @@ fn the_mean_is_right_from_the_first_value() {
 }
 
 #[test]
-fn a_metrics_own_label_wins_over_a_global_one() {
+fn a_label_of_the_metric_overrides_a_label_of_the_scope() {
     for mode in all_modes() {
         let registry = Registry::new();
         let scope = registry.scope([("service", "shop"), ("zone", "a")]).unwrap();
@@ -330,6 +345,7 @@ fn a_metrics_own_label_wins_over_a_global_one() {
         });
         let page = page_of(&engine);
         for name in ["calls_total", "queue_length", "wait_count"] {
+            // An update without a `service` label also goes to `shop`, the scope's value.
             for (service, value) in [("billing", 1), ("shop", 2)] {
                 let line = format!("\n{name}{{service=\"{service}\",zone=\"a\"}} {value}\n");
                 assert!(page.contains(&line), "{line}{page}");
@@ -365,7 +381,8 @@ fn a_second_copy_of_a_process_metric_is_not_a_conflict() {
 
 #[test]
 fn an_adapter_histogram_may_have_more_bounds_than_the_engine_api_allows() {
-    let (registry, bounds) = (Registry::new(), Vec::from_iter((1..=2_000).map(f64::from)));
+    let registry = Registry::new();
+    let bounds = Vec::from_iter((1..=2_000).map(f64::from));
     let settings = PrometheusCompat::new().buckets(&bounds);
     let recorder = Recorder::new(&registry).unwrap().prometheus_compat(settings).unwrap();
     let engine = manual_engine(&registry);

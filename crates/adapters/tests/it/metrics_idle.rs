@@ -15,7 +15,7 @@ use test_support::own_process;
 use test_support::random::Random;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 const SECOND: Duration = Duration::from_secs(1);
 
 struct Fixture {
@@ -33,16 +33,19 @@ impl Fixture {
         Fixture { registry, clock, engine, recorder }
     }
 
-    fn snapshot_after(&self, by: Duration) -> Arc<Snapshot> {
-        self.clock.advance(by);
+    fn snapshot_after(&self, elapsed: Duration) -> Arc<Snapshot> {
+        self.clock.advance(elapsed);
         self.engine.refresh()
     }
 
-    /// Takes the four snapshots in which an idle series is observed, revoked, unregistered and no
-    /// longer exported. Returns the last.
+    /// Takes the four snapshots that expire an idle series, and returns the last one.
+    ///
+    /// The first snapshot sees the series' last update. The second finds the series idle, and
+    /// revokes its handles' permission to write. The third unregisters the series, and the fourth
+    /// no longer exports it.
     fn expire_idle_series(&self) -> Arc<Snapshot> {
         self.snapshot_after(SECOND);
-        self.snapshot_after(IDLE);
+        self.snapshot_after(IDLE_TIMEOUT);
         self.snapshot_after(SECOND);
         self.snapshot_after(SECOND)
     }
@@ -52,13 +55,13 @@ impl Fixture {
     }
 }
 
-fn series(snapshot: &Snapshot, name: &str) -> usize {
+fn series_count(snapshot: &Snapshot, name: &str) -> usize {
     snapshot.select(name, &[]).count()
 }
 
 #[test]
 fn idle_series_expire_and_restart_from_zero_through_old_handles() {
-    let test = Fixture::new(IDLE);
+    let test = Fixture::new(IDLE_TIMEOUT);
     let (count, spread) =
         test.with_recorder(|| (counter!("count_total"), histogram!("spread_seconds")));
     for round in 1..=5 {
@@ -70,7 +73,7 @@ fn idle_series_expire_and_restart_from_zero_through_old_handles() {
         assert_eq!((values.count(), values.sum()), (1, u128::from(round) * 1_000_000_000));
         let snapshot = test.expire_idle_series();
         for name in ["count_total", "spread_seconds"] {
-            assert_eq!(series(&snapshot, name), 0, "{name}");
+            assert_eq!(series_count(&snapshot, name), 0, "{name}");
         }
         // The macros find the same series as the handles that were kept.
         test.with_recorder(|| counter!("count_total").increment(7));
@@ -82,7 +85,7 @@ fn idle_series_expire_and_restart_from_zero_through_old_handles() {
 
 #[test]
 fn active_series_and_constant_gauges_do_not_expire() {
-    let test = Fixture::new(IDLE);
+    let test = Fixture::new(IDLE_TIMEOUT);
     test.with_recorder(|| {
         let silent = counter!("silent_total");
         silent.increment(1);
@@ -90,19 +93,19 @@ fn active_series_and_constant_gauges_do_not_expire() {
             counter!("busy_total").increment(1);
             gauge!("steady").set(5.0);
             histogram!("values").record(3.0);
-            let snapshot = test.snapshot_after(IDLE / 2);
+            let snapshot = test.snapshot_after(IDLE_TIMEOUT / 2);
             assert_eq!(snapshot.counter("busy_total").unwrap(), round);
             assert_eq!(snapshot.gauge("steady").unwrap(), 5.0);
             assert_eq!(snapshot.histogram("values").unwrap().count(), round);
         }
-        assert_eq!(series(&test.engine.refresh(), "silent_total"), 0);
+        assert_eq!(series_count(&test.engine.refresh(), "silent_total"), 0);
     });
 }
 
 /// A gauge keeps its value however long it is not updated.
 #[test]
 fn gauges_do_not_expire() {
-    let test = Fixture::new(IDLE);
+    let test = Fixture::new(IDLE_TIMEOUT);
     test.with_recorder(|| {
         gauge!("worker_limit").set(16.0);
         gauge!("connections_active").increment(3);
@@ -120,13 +123,14 @@ fn gauges_do_not_expire() {
 
 #[test]
 fn an_update_during_expiry_keeps_the_series() {
-    let test = Fixture::new(IDLE);
+    let test = Fixture::new(IDLE_TIMEOUT);
     let (stored, level) = test.with_recorder(|| (counter!("count_total"), gauge!("level")));
     stored.increment(1);
     test.snapshot_after(SECOND);
     for expected in 2..12 {
-        // This snapshot revokes the lease, and the update arrives before the next one.
-        test.snapshot_after(IDLE);
+        // This snapshot starts the expiry. The update arrives before the next snapshot, which would
+        // unregister the series.
+        test.snapshot_after(IDLE_TIMEOUT);
         stored.increment(1);
         level.increment(1.0);
         let snapshot = test.snapshot_after(SECOND);
@@ -137,11 +141,11 @@ fn an_update_during_expiry_keeps_the_series() {
 
 #[test]
 fn an_absolute_counter_is_restored_with_its_total() {
-    let test = Fixture::new(IDLE);
+    let test = Fixture::new(IDLE_TIMEOUT);
     let stored = test.with_recorder(|| counter!("absolute_total"));
     stored.absolute(100);
     assert_eq!(test.snapshot_after(SECOND).counter("absolute_total").unwrap(), 100);
-    assert_eq!(series(&test.expire_idle_series(), "absolute_total"), 0);
+    assert_eq!(series_count(&test.expire_idle_series(), "absolute_total"), 0);
     stored.absolute(120);
     assert_eq!(test.snapshot_after(SECOND).counter("absolute_total").unwrap(), 120);
     stored.absolute(110);
@@ -150,8 +154,8 @@ fn an_absolute_counter_is_restored_with_its_total() {
 
 #[test]
 fn expired_series_no_longer_count_towards_the_limit() {
-    let test = Fixture::new(IDLE);
-    let recorder = Recorder::new(&test.registry).unwrap().idle_timeout(IDLE).limit(10);
+    let test = Fixture::new(IDLE_TIMEOUT);
+    let recorder = Recorder::new(&test.registry).unwrap().idle_timeout(IDLE_TIMEOUT).limit(10);
     for round in 0..30 {
         with_local_recorder(&recorder, || {
             (0..10).for_each(|i| {
@@ -160,11 +164,11 @@ fn expired_series_no_longer_count_towards_the_limit() {
         });
         let snapshot = test.snapshot_after(SECOND);
         assert_eq!(
-            (snapshot.counter("logins").unwrap(), series(&snapshot, "logins")),
+            (snapshot.counter("logins").unwrap(), series_count(&snapshot, "logins")),
             (10, 10),
             "{round}"
         );
-        assert_eq!(series(&test.expire_idle_series(), "logins"), 0);
+        assert_eq!(series_count(&test.expire_idle_series(), "logins"), 0);
     }
     let refused = [("facade", "metrics"), ("reason", "limit")];
     let snapshot = test.engine.refresh();
@@ -175,7 +179,7 @@ fn expired_series_no_longer_count_towards_the_limit() {
 /// accumulate. The name can then be reused with another type.
 #[test]
 fn an_expired_name_can_be_reused() {
-    let test = Fixture::new(IDLE);
+    let test = Fixture::new(IDLE_TIMEOUT);
     let stored = test.with_recorder(|| {
         counter!("job.42", "step" => "a").increment(1);
         counter!("job.42", "step" => "b")
@@ -196,8 +200,8 @@ fn an_expired_name_can_be_reused() {
     assert!(matches!(restored.value, tachometer::Value::Counter(3)));
 }
 
-/// Handles in a `static` have no reference count, so they keep their series for as long as the
-/// process lives.
+/// A handle in a `static` has no reference count, so its series must stay registered for as long as
+/// the process lives.
 #[test]
 fn a_series_shared_with_a_static_does_not_expire() {
     own_process(|| {
@@ -205,12 +209,13 @@ fn a_series_shared_with_a_static_does_not_expire() {
         SHARED.inc();
         let clock = ManualClock::at(Duration::ZERO);
         let engine = manual_engine_with_clock(Registry::global(), &clock);
-        let recorder = Recorder::new(Registry::global()).unwrap().idle_timeout(IDLE);
+        let recorder = Recorder::new(Registry::global()).unwrap().idle_timeout(IDLE_TIMEOUT);
         with_local_recorder(&recorder, || counter!("static_total").increment(1));
         for _ in 0..8 {
-            clock.advance(IDLE);
+            clock.advance(IDLE_TIMEOUT);
             engine.refresh();
         }
+        // If the series had expired, this counter would reuse its storage and receive the 10 below.
         let other = Registry::global().counter("heir_total", "Would reuse a freed slot.").unwrap();
         SHARED.add(10);
         let snapshot = engine.refresh();
@@ -224,11 +229,11 @@ fn a_series_shared_with_a_static_does_not_expire() {
 
 #[test]
 fn a_series_with_another_owner_does_not_expire() {
-    let test = Fixture::new(IDLE);
+    let test = Fixture::new(IDLE_TIMEOUT);
     let native = test.registry.counter("shared_total", "shared_total").unwrap();
     test.with_recorder(|| {
         counter!("shared_total").increment(1);
-        // Two keys of the same series.
+        // These two keys name the same series, because `a.b` is sanitized to `a_b`.
         gauge!("size", "a.b" => "x").set(1.0);
         gauge!("size", "a_b" => "x").increment(1.0);
     });
@@ -238,12 +243,12 @@ fn a_series_with_another_owner_does_not_expire() {
     assert_eq!(snapshot.counter("shared_total").unwrap(), 2);
     assert_eq!(snapshot.gauge("size").unwrap(), 2.0);
     drop(native);
-    assert_eq!(series(&test.expire_idle_series(), "shared_total"), 0);
+    assert_eq!(series_count(&test.expire_idle_series(), "shared_total"), 0);
 }
 
 #[test]
 fn recorders_and_threads_are_independent_and_leak_nothing() {
-    let tests: Vec<Fixture> = (0..20).map(|_| Fixture::new(IDLE)).collect();
+    let tests: Vec<Fixture> = (0..20).map(|_| Fixture::new(IDLE_TIMEOUT)).collect();
     std::thread::scope(|scope| {
         for _ in 0..3 {
             scope.spawn(|| {
@@ -260,25 +265,28 @@ fn recorders_and_threads_are_independent_and_leak_nothing() {
     });
     for (n, test) in (1..).zip(&tests) {
         let snapshot = test.engine.refresh();
+        // Each of the 3 threads ran 50 rounds.
         assert_eq!(snapshot.counter_with("same_total", &[("a", "b")]).unwrap(), 150 * n);
         assert_eq!(snapshot.counter_with("same_total", &[("a", "c")]).unwrap(), 150);
     }
-    // A handle outlives its recorder in any state. This handle's series is about to expire.
+    // A handle keeps working after its recorder is dropped, even if its series is about to expire.
     let test = tests.into_iter().next().unwrap();
     let stored = test.with_recorder(|| counter!("same_total", "a" => "b"));
     test.snapshot_after(SECOND);
-    test.snapshot_after(IDLE);
+    test.snapshot_after(IDLE_TIMEOUT);
     let Fixture { recorder, engine, .. } = test;
     drop(recorder);
     stored.increment(5);
     assert_eq!(engine.refresh().counter_with("same_total", &[("a", "b")]).unwrap(), 155);
 }
 
-/// This would exceed the process's series limit if dropped recorders kept their slots.
+/// Creates more series in total than the process can store at once. This only succeeds if dropping
+/// a recorder frees the storage of its series.
 #[test]
 fn slots_of_recorders_that_were_dropped_are_used_again() {
     own_process(|| {
         const SERIES: usize = 1_000;
+        // `configure_small_arenas` lowers the process's series limit, and returns that limit.
         let rounds = test_support::process::configure_small_arenas() / SERIES + 20;
         for round in 0..rounds {
             let registry = Registry::new();
@@ -290,7 +298,7 @@ fn slots_of_recorders_that_were_dropped_are_used_again() {
             });
             let snapshot = test_support::manual_engine(&registry).refresh();
             assert_eq!(snapshot.counter("c").unwrap(), SERIES as u64, "round {round}");
-            assert_eq!(series(&snapshot, "c"), SERIES);
+            assert_eq!(series_count(&snapshot, "c"), SERIES);
         }
     });
 }
@@ -303,21 +311,23 @@ fn no_update_is_lost_while_series_expire_concurrently() {
         let (first_active_series, done) = (AtomicU64::new(0), AtomicBool::new(false));
         let key =
             |name, i: u64| Key::from_parts(name, vec![metrics::Label::new("i", i.to_string())]);
-        let (mut counter_total, mut values, mut histogram_sum, mut expired) = (0, 0, 0, 0);
-        let mut add_increase = |before: &Snapshot, snapshot: &Snapshot| {
+        let (mut counter_total, mut histogram_count, mut histogram_sum, mut expired) = (0, 0, 0, 0);
+        // Adds the increase between two snapshots to the totals. Returns the number of counter
+        // series that have expired so far.
+        let mut add_increase = |previous: &Snapshot, snapshot: &Snapshot| {
             assert!(snapshot.is_complete());
-            let since = snapshot.since(before);
+            let since = snapshot.since(previous);
             counter_total += since.counter("count_total").unwrap_or(0);
-            values += since.histogram("values").map_or(0, |values| values.count());
+            histogram_count += since.histogram("values").map_or(0, |values| values.count());
             histogram_sum += since.histogram("values").map_or(0, |values| values.sum());
-            let has =
+            let is_exported =
                 |labels: &[(&str, &str)]| snapshot.select("count_total", labels).next().is_some();
             let has_expired =
-                |s: &tachometer::SeriesView<'_>| !has(&[("i", s.label("i").unwrap())]);
-            expired += before.select("count_total", &[]).filter(has_expired).count();
+                |s: &tachometer::SeriesView<'_>| !is_exported(&[("i", s.label("i").unwrap())]);
+            expired += previous.select("count_total", &[]).filter(has_expired).count();
             expired
         };
-        let mut before = test.engine.refresh();
+        let mut previous = test.engine.refresh();
         std::thread::scope(|scope| {
             let _done = SetOnDrop(&done);
             for seed in 0..3 {
@@ -357,15 +367,15 @@ fn no_update_is_lost_while_series_expire_concurrently() {
                 }
                 first_active_series.store(generation, Ordering::Relaxed);
                 let snapshot = test.snapshot_after(SECOND);
-                let expired = add_increase(&before, &snapshot);
-                before = snapshot;
+                let expired = add_increase(&previous, &snapshot);
+                previous = snapshot;
                 if generation >= 100 && expired > 100 {
                     break;
                 }
             }
         });
-        add_increase(&before, &test.engine.refresh());
-        assert_eq!(values, records.into_inner());
+        add_increase(&previous, &test.engine.refresh());
+        assert_eq!(histogram_count, records.into_inner());
         let sum = sum.into_inner();
         assert_eq!((counter_total, histogram_sum), (sum, u128::from(sum) * 1_000_000_000));
     });

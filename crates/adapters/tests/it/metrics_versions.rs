@@ -1,4 +1,4 @@
-//! One recorder serves `metrics` 0.24 and 0.25, also in the same program.
+//! Tests that one recorder serves `metrics` 0.24 and 0.25, even if a program uses both at once.
 
 use std::time::Duration;
 use tachometer::facade::metrics::{Matcher, PrometheusCompat, Recorder};
@@ -7,7 +7,7 @@ use test_support::counting::allocations;
 use test_support::process::stderr_of;
 use test_support::{manual_engine, manual_engine_with_clock, own_process, page_of};
 
-/// Records with every kind of macro of one version.
+/// Records with every kind of macro in the crate `$metrics`, which is one version of `metrics`.
 macro_rules! record {
     ($metrics:ident) => {{
         $metrics::describe_histogram!("wait_ms", $metrics::Unit::Milliseconds, "Waiting.");
@@ -27,7 +27,7 @@ macro_rules! record {
 fn both_versions_give_the_same_series() {
     let compat = PrometheusCompat::new().buckets_for(Matcher::Full("size".into()), &[1.0, 5.0]);
     for compat in [None, Some(compat)] {
-        let page = |record: &dyn Fn(&Recorder)| {
+        let exported_lines = |record: &dyn Fn(&Recorder)| {
             let registry = Registry::new();
             let mut recorder = Recorder::new(&registry).unwrap();
             if let Some(compat) = &compat {
@@ -39,15 +39,15 @@ fn both_versions_give_the_same_series() {
                 page.lines().filter(|line| !line.contains("_created")).map(str::to_owned),
             )
         };
-        let old = |recorder: &Recorder| metrics::with_local_recorder(recorder, || record!(metrics));
-        let new = |recorder: &Recorder| {
+        let v24 = |recorder: &Recorder| metrics::with_local_recorder(recorder, || record!(metrics));
+        let v25 = |recorder: &Recorder| {
             metrics_0_25::with_local_recorder(recorder, || record!(metrics_0_25))
         };
-        assert_eq!(page(&new), page(&old));
-        let twice = page(&|recorder| [old; 2].iter().for_each(|record| record(recorder)));
-        let mixed = page(&|recorder| {
-            new(recorder);
-            old(recorder);
+        assert_eq!(exported_lines(&v25), exported_lines(&v24));
+        let twice = exported_lines(&|recorder| [v24; 2].iter().for_each(|record| record(recorder)));
+        let mixed = exported_lines(&|recorder| {
+            v25(recorder);
+            v24(recorder);
         });
         assert_eq!(mixed, twice);
     }
@@ -63,13 +63,14 @@ fn install_serves_both_versions() {
         let now = manual_engine(&registry).refresh();
         assert_eq!(now.counter_with("jobs_total", &[("queue", "a"), ("kind", "b")]), Ok(6));
         assert_eq!((now.counter("read_total"), now.gauge("open")), (Ok(10), Ok(4.0)));
+        // Every update happened twice, so `wait_seconds` has four values of 1.5 ms, in nanoseconds.
         assert_eq!(now.histogram("wait_seconds").unwrap().sum(), 6_000_000);
         Recorder::new(&Registry::new()).unwrap().install().unwrap_err();
     });
 }
 
 #[test]
-fn another_recorder_of_0_25_is_kept_with_a_warning() {
+fn install_keeps_an_existing_0_25_recorder_and_warns() {
     let log = stderr_of(|| {
         metrics_0_25::set_global_recorder(metrics_0_25::NoopRecorder).unwrap();
         let registry = Registry::new();
@@ -78,6 +79,7 @@ fn another_recorder_of_0_25_is_kept_with_a_warning() {
         record!(metrics_0_25);
         assert_eq!(manual_engine(&registry).refresh().counter("jobs_total"), Ok(3));
     });
+    // `stderr_of` runs the closure in a child process, and returns `None` in that child.
     assert!(log.is_none_or(|log| log.contains("0.25 already has another recorder")));
 }
 
@@ -86,19 +88,19 @@ fn a_series_of_both_versions_expires_and_is_restored() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
     let recorder = Recorder::new(&registry).unwrap().idle_timeout(Duration::from_secs(60));
     let engine = manual_engine_with_clock(&registry, &clock);
-    let new = metrics_0_25::with_local_recorder(
+    let v25 = metrics_0_25::with_local_recorder(
         &recorder,
         || metrics_0_25::counter!("n_total", "a" => "b"),
     );
-    let old = metrics::with_local_recorder(&recorder, || metrics::counter!("n_total", "a" => "b"));
-    new.increment(5);
+    let v24 = metrics::with_local_recorder(&recorder, || metrics::counter!("n_total", "a" => "b"));
+    v25.increment(5);
     for _ in 0..6 {
         engine.refresh();
         clock.advance(Duration::from_secs(60));
     }
     engine.refresh().counter("n_total").unwrap_err();
-    old.increment(1);
-    new.increment(2);
+    v24.increment(1);
+    v25.increment(2);
     assert_eq!(engine.refresh().counter_with("n_total", &[("a", "b")]), Ok(3));
 }
 

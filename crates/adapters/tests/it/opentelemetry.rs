@@ -39,22 +39,23 @@ fn every_kind_of_instrument_is_exported() {
 
     let page = page_of(&manual_engine(&registry));
     let samples = parse(&page);
-    let at =
+    let sample =
         |name: &str, labels: &[(&str, &str)]| value(&samples, name, labels).unwrap().to_owned();
-    assert_eq!(at("orders_placed", &[("a_b", "x"), ("n", "7")]), "3", "in either order");
+    assert_eq!(sample("orders_placed", &[("a_b", "x"), ("n", "7")]), "3", "in either order");
     assert!(page.contains("# HELP orders_placed Orders.\n"), "{page}");
     assert_eq!(samples[&("orders_placed".to_owned(), vec![])], "4");
-    assert_eq!(at("euros", &[]), "0.75");
-    assert_eq!(at("queue", &[]), "3");
-    assert_eq!(at("balance", &[]), "-1.5");
-    assert_eq!(at("temperature", &[]), "21.5");
-    assert_eq!((at("level", &[]), at("depth", &[])), ("3".to_owned(), "-3".to_owned()));
-    assert_eq!(at("http_server_duration_seconds_count", &[]), "2");
-    assert_eq!(at("http_server_duration_seconds_sum", &[]).parse::<f64>().unwrap(), 0.3);
-    assert_eq!(at("wait_seconds_sum", &[("n", "7")]), "0.25");
-    assert_eq!(at("body_size_bytes_sum", &[]), "4096");
+    assert_eq!(sample("euros", &[]), "0.75");
+    assert_eq!(sample("queue", &[]), "3");
+    assert_eq!(sample("balance", &[]), "-1.5");
+    assert_eq!(sample("temperature", &[]), "21.5");
+    assert_eq!((sample("level", &[]), sample("depth", &[])), ("3".to_owned(), "-3".to_owned()));
+    assert_eq!(sample("http_server_duration_seconds_count", &[]), "2");
+    assert_eq!(sample("http_server_duration_seconds_sum", &[]).parse::<f64>().unwrap(), 0.3);
+    assert_eq!(sample("wait_seconds_sum", &[("n", "7")]), "0.25");
+    assert_eq!(sample("body_size_bytes_sum", &[]), "4096");
+    // The refused values are -1 for `euros`, and -1 and NaN for the latency.
     let refused = [("facade", "opentelemetry"), ("reason", "value")];
-    assert_eq!(at("tachometer_facade_refused_total", &refused), "3");
+    assert_eq!(sample("tachometer_facade_refused_total", &refused), "3");
 }
 
 #[test]
@@ -110,7 +111,7 @@ fn observables_run_once_per_snapshot() {
     }
 }
 
-/// The OpenTelemetry SDK also exports only the current observations.
+/// A series that is no longer observed disappears, as it does in the OpenTelemetry SDK.
 #[test]
 fn a_snapshot_has_only_the_current_observations() {
     let registry = Registry::new();
@@ -122,6 +123,7 @@ fn a_snapshot_has_only_the_current_observations() {
     };
     let (a, b) = (KeyValue::new("a", "1"), KeyValue::new("b", "2"));
     let current_round = round_reader(&round);
+    // The same attributes in alternating order are one series.
     let reordered = meter.u64_observable_counter("reordered").with_callback(move |observer| {
         let (a, b) = (a.clone(), b.clone());
         observer.observe(
@@ -131,22 +133,26 @@ fn a_snapshot_has_only_the_current_observations() {
     });
     reordered.build();
     let current_round = round_reader(&round);
+    // This gauge observes one series fewer in each round.
     let queue = meter.u64_observable_gauge("queue").with_callback(move |observer| {
-        for at in current_round()..2 {
-            observer.observe(9, &[KeyValue::new("at", at as i64)]);
+        for position in current_round()..2 {
+            observer.observe(9, &[KeyValue::new("at", position as i64)]);
         }
     });
     queue.build();
     let current_round = round_reader(&round);
+    // This counter's value decreases after the first round, which is a reset.
     let reset = meter.u64_observable_counter("reset");
     reset
         .with_callback(move |observer| {
             observer.observe([1_000, 10, 20][current_round() as usize], &[])
         })
         .build();
+    // An instrument that is built twice exports the newest observation, not the sum of both.
     for _ in 0..2 {
         meter.u64_observable_counter("twice").with_callback(|twice| twice.observe(50, &[])).build();
     }
+    // Instrument names are case-insensitive, and the first spelling is exported.
     ["Http.Requests", "http.requests"]
         .iter()
         .for_each(|name| meter.u64_counter(*name).build().add(1, &[]));
@@ -155,10 +161,10 @@ fn a_snapshot_has_only_the_current_observations() {
         ratio.record(value, &[]);
     }
     let engine = manual_engine(&registry);
-    for (at, queued, since_reset) in [(0, 2, 1_000), (1, 1, 10), (2, 0, 20)] {
-        round.store(at, Ordering::Relaxed);
+    for (round_number, queued, since_reset) in [(0, 2, 1_000), (1, 1, 10), (2, 0, 20)] {
+        round.store(round_number, Ordering::Relaxed);
         let now = engine.refresh();
-        assert_eq!(now.counter("reordered"), Ok(100 + at));
+        assert_eq!(now.counter("reordered"), Ok(100 + round_number));
         assert_eq!(now.select("queue", &[]).count(), queued);
         assert_eq!((now.counter("reset"), now.counter("twice")), (Ok(since_reset), Ok(50)));
         assert_eq!(now.counter("Http_Requests"), Ok(2));
@@ -188,6 +194,7 @@ fn conflicts_and_concurrent_label_floods_are_counted() {
     let now = engine.refresh();
     assert_eq!(now.counter("x").unwrap(), 3, "one metric, whichever meter");
     assert_eq!(now.counter("flooded").unwrap(), 2_000, "nothing is lost");
+    // The limit allows 10 series, and the overflow series is the eleventh.
     assert_eq!(now.select("flooded", &[]).count(), 11);
     let refused = [("facade", "opentelemetry"), ("reason", "conflict")];
     let samples = parse(&page_of(&engine));
@@ -195,7 +202,7 @@ fn conflicts_and_concurrent_label_floods_are_counted() {
 }
 
 #[test]
-fn metrics_whose_every_series_is_beyond_the_limit_stay_apart() {
+fn colliding_names_stay_distinct_when_they_have_only_overflow_series() {
     let registry = Registry::new();
     let meter = MeterProvider::new(&registry).unwrap().limit(0).meter("m");
     for (round, help) in ["first", "second"].iter().enumerate() {
@@ -256,17 +263,18 @@ fn bound_instruments_record_in_the_series_of_their_attributes() {
     assert_eq!(placed(&[("overflow", "true")]), 16);
     assert_eq!(now.counter("placed").unwrap(), 31);
     let samples = parse(&page_of(&engine));
-    let at =
+    let sample =
         |name: &str, labels: &[(&str, &str)]| value(&samples, name, labels).unwrap().to_owned();
-    assert_eq!(at("queue", &[("a", "x")]), "3");
-    assert_eq!((at("balance", &[]), at("euros", &[])), ("1.25".to_owned(), "1.5".to_owned()));
-    assert_eq!(at("temperature", &[]), "21.5");
-    assert_eq!((at("level", &[]), at("depth", &[])), ("3".to_owned(), "-3".to_owned()));
-    assert_eq!(at("duration_seconds_count", &[]), "2");
-    assert_eq!(at("wait_seconds_sum", &[("b", "7")]), "0.25");
+    assert_eq!(sample("queue", &[("a", "x")]), "3");
+    assert_eq!((sample("balance", &[]), sample("euros", &[])), ("1.25".to_owned(), "1.5".to_owned()));
+    assert_eq!(sample("temperature", &[]), "21.5");
+    assert_eq!((sample("level", &[]), sample("depth", &[])), ("3".to_owned(), "-3".to_owned()));
+    assert_eq!(sample("duration_seconds_count", &[]), "2");
+    assert_eq!(sample("wait_seconds_sum", &[("b", "7")]), "0.25");
     let refused = |reason| {
-        at("tachometer_facade_refused_total", &[("facade", "opentelemetry"), ("reason", reason)])
+        sample("tachometer_facade_refused_total", &[("facade", "opentelemetry"), ("reason", reason)])
     };
+    // The refused values are NaN for `balance`, -0.25 and NaN for `euros`, and -1 for `latency`.
     assert_eq!((refused("conflict").as_str(), refused("value").as_str()), ("1", "4"));
 }
 
@@ -281,14 +289,16 @@ fn histograms_use_the_precision_of_the_registry() {
             sizes.record(value, &[]);
         }
         let sizes = manual_engine(&registry).refresh().histogram("size").unwrap();
+        // 12,497,500 is the sum of 0..5,000.
         assert_eq!((sizes.precision(), sizes.count(), sizes.sum()), (precision, 5_000, 12_497_500));
         assert_eq!(sizes.buckets().map(|(_, _, count)| count).sum::<u64>(), 5_000);
     }
 }
 
-/// The collectors of a registry must not keep it alive.
+/// The callbacks that a registry runs before each snapshot must not keep the registry alive.
 #[test]
 fn a_dropped_registry_is_freed() {
+    // Each callback holds a clone of `alive`, so its reference count shows whether they are freed.
     let alive = Arc::new(());
     let keep_alive_closure = |alive: &Arc<()>| {
         let alive = alive.clone();
@@ -303,7 +313,8 @@ fn a_dropped_registry_is_freed() {
             level.observe(1.0, &[KeyValue::new("a", "b")]);
         });
         gauge.build();
-        // Both a family and a closure that captures the registry own series.
+        // The second callback owns a family and a weak reference to the registry. Neither may
+        // create a reference cycle.
         let family = registry.metric("by_key", "By key.").family::<Gauge, 1>(["key"]).unwrap();
         let (holder, weak) = (keep_alive_closure(&alive), registry.downgrade());
         registry.before_snapshots(move || {
@@ -339,6 +350,7 @@ fn boundaries_are_exported_in_the_exported_unit() {
     assert_eq!(bounds_of("wait", "ms", &[0.0, 0.007, 1.1, 250.0]), [0.0, 7e-6, 0.0011, 0.25]);
     assert_eq!(bounds_of("size", "KiBy", &[1.0, 4.0]), [1_024.0, 4_096.0]);
     assert_eq!(bounds_of("score", "", &[-5.0, 0.5, f64::INFINITY]), [0.5]);
+    // Invalid bounds are replaced by the default, and the registry's setting takes precedence.
     assert_eq!(bounds_of("unsorted", "s", &[2.0, 1.0]), tachometer::Buckets::LATENCY);
     assert_eq!(bounds_of("forced", "", &[1.0]), [7.0]);
     let rows = meter.u64_histogram("rows").with_boundaries(vec![1e6]).build();

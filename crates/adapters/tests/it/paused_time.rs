@@ -1,4 +1,4 @@
-//! Timers under tokio's paused time.
+//! Tests that timers use an installed `TimerClock`, such as one that reads tokio's paused time.
 
 use http::{Request, Response};
 use std::convert::Infallible;
@@ -14,9 +14,9 @@ use tower::{Layer as _, ServiceExt as _, service_fn};
 use tracing_subscriber::layer::SubscriberExt as _;
 
 const DELAY: Duration = Duration::from_secs(5);
-const ONE_IN: NonZeroU32 = NonZeroU32::new(1_000).unwrap();
+const SAMPLE_INTERVAL: NonZeroU32 = NonZeroU32::new(1_000).unwrap();
 
-/// Times one sleep in every way, checks the durations, and returns the encoded snapshot.
+/// Times one sleep with every kind of timer, and checks the durations. Returns the scrape response.
 async fn simulate() -> String {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
@@ -24,7 +24,8 @@ async fn simulate() -> String {
     let [guard, future, sampled] =
         ["guard_seconds", "future_seconds", "sampled_seconds"].map(|name| histogram(name).unwrap());
     // Start this thread's sampling countdown, as an earlier test on the thread might have done.
-    sampled.start_sampled(ONE_IN).discard();
+    // Installing the clock must reset the countdown, so that the next sampled timer is timed.
+    sampled.start_sampled(SAMPLE_INTERVAL).discard();
 
     let start = Instant::now();
     let _clock = TimerClock::install(move || start.elapsed());
@@ -38,12 +39,13 @@ async fn simulate() -> String {
 
     let _operation = operations.start();
     let span = tracing::info_span!("call").entered();
-    let timers = (guard.start(), sampled.start_sampled(ONE_IN), span);
+    let timers = (guard.start(), sampled.start_sampled(SAMPLE_INTERVAL), span);
     future.time_future(service.oneshot(Request::new(()))).await.unwrap();
     drop(timers);
 
+    // Export which events a sampler selects, so that runs differ if the sampler is not repeatable.
     let selected = registry.counter("selected_total", "The sum of the selected events.").unwrap();
-    let mut sampler = Sampler::one_in(ONE_IN);
+    let mut sampler = Sampler::one_in(SAMPLE_INTERVAL);
     selected.add((0..10_000).filter(|_| sampler.draw().is_some()).sum());
 
     let snapshot = engine.refresh();

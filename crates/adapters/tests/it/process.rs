@@ -1,4 +1,4 @@
-//! The process metrics, compared with direct reads of /proc, and with missing or malformed files.
+//! Compares the process metrics with direct reads of /proc, and tests missing or malformed files.
 
 use std::fs;
 use std::hint::black_box;
@@ -26,7 +26,7 @@ fn a_requested_snapshot_has_current_values() {
         let interval = Duration::from_millis(10);
         let engine = tachometer::Engine::builder().registry(&registry).interval(interval).start();
         let engine = engine.unwrap();
-        let open = |snapshot: &tachometer::Snapshot| snapshot.gauge("process_open_fds").unwrap();
+        let open_fds = |snapshot: &tachometer::Snapshot| snapshot.gauge("process_open_fds").unwrap();
         let cpu_ns = |snapshot: &tachometer::Snapshot| {
             snapshot.counter("process_cpu_seconds_total").unwrap()
         };
@@ -37,8 +37,8 @@ fn a_requested_snapshot_has_current_values() {
                 Some(engine.refresh()).filter(|now| threads(now) < 21.0)
             });
             let files: Vec<_> = (0..50).map(|_| fs::File::open("/dev/null").unwrap()).collect();
-            // Other tests open and close files too.
-            assert!(open(&engine.refresh()) >= open(&before) + 20.0);
+            // Expect only 20 of the 50 files, because other threads may open and close files too.
+            assert!(open_fds(&engine.refresh()) >= open_fds(&before) + 20.0);
             drop(files);
             let barrier = Barrier::new(21);
             std::thread::scope(|scope| {
@@ -77,7 +77,8 @@ fn values_match_the_kernel() {
         let now = engine.refresh();
 
         let cpu = now.since(&first).counter("process_cpu_seconds_total").unwrap();
-        // The kernel may count in ticks of 10 ms, for user and for system time.
+        // The loop used at least 200 ms. Allow an error of 40 ms, because the kernel may round user
+        // and system time to ticks of 10 ms, in each of the two readings.
         let allowed =
             Duration::from_millis(160)..cpu_time() - before_snapshot + Duration::from_millis(40);
         assert!(allowed.contains(&Duration::from_nanos(cpu)), "{cpu} ns is not in {allowed:?}");
@@ -130,6 +131,7 @@ fn counters_match_the_kernel_over_many_snapshots() {
         let now = engine.refresh().counter("process_minor_page_faults_total").unwrap();
         let text = fs::read_to_string("/proc/self/stat").unwrap();
         let (_, fields) = text.rsplit_once(')').unwrap();
+        // The number of minor faults is the eighth field after the process name.
         let direct: u64 = fields.split_whitespace().nth(7).unwrap().parse().unwrap();
         assert!(now <= direct && direct - now < 50_000, "{now}, then {direct}");
     });
@@ -145,17 +147,20 @@ fn a_missing_value_has_no_series() {
 }
 
 #[test]
-fn files_may_be_malformed_or_disappear() {
+fn malformed_and_deleted_files_affect_only_their_own_series() {
     own_process(|| {
         let directory =
             Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("proc-{}", std::process::id()));
         let process_directory = directory.join("1");
         fs::create_dir_all(process_directory.join("net")).unwrap();
+        // The name contains a parenthesis. The fields include 22 major faults, 100 + 50 ticks of
+        // CPU time, 7 threads and 4096 bytes of virtual memory.
         let stat = "1 (a) b\u{fffd}) S 1 1 1 0 -1 4194560 11 0 22 0 100 50 0 0 20 0 7 0 300 4096 2";
         fs::write(process_directory.join("stat"), stat).unwrap();
         fs::write(directory.join("stat"), "cpu 1 2\nbtime 1000\n").unwrap();
         fs::write(process_directory.join("limits"), "Max open files unlimited unlimited files\n")
             .unwrap();
+        // `read_bytes` is not a number, and `OutOctets` has no value.
         fs::write(process_directory.join("io"), "read_bytes: x\nwrite_bytes: 77\n").unwrap();
         let netstat = "TcpExt: A\nTcpExt: 1\nIpExt: X InOctets OutOctets\nIpExt: 1 5\n";
         fs::write(process_directory.join("net/netstat"), netstat).unwrap();
@@ -180,6 +185,7 @@ fn files_may_be_malformed_or_disappear() {
         for name in absent {
             assert_eq!(exported(name), None, "{name}");
         }
+        // 150 ticks of 10 ms are 1.5 seconds. The counter is in nanoseconds.
         assert!(now.counter("process_cpu_seconds_total").unwrap() > 1_000_000_000);
 
         fs::remove_dir_all(&directory).unwrap();

@@ -9,8 +9,8 @@ fn history_with_entries(entries: u64) -> AppendHistory {
     marks
 }
 
-/// Returns a stamp that is at least `ns` after zero, because a tick is at least an eighth of a
-/// nanosecond.
+/// Returns a timestamp that is at least `ns` nanoseconds after zero. A `Stamp` counts clock ticks,
+/// and a nanosecond has at most 8 ticks.
 fn at(ns: u64) -> Stamp {
     // The first stamp calibrates the length of a tick.
     let _ = Stamp::now();
@@ -22,6 +22,7 @@ fn the_size_follows_appends_truncation_and_purges() {
     let mut marks = history_with_entries(10);
     marks.append(11, 4, 100, at(11 * RESOLUTION_NS));
     assert_eq!(marks.size(), (14, 200));
+    // Truncation keeps two of the last four entries, which have 25 bytes each.
     marks.truncate(13);
     assert_eq!(marks.size(), (12, 150));
     marks.purge(11);
@@ -45,6 +46,8 @@ fn marks_are_bounded_and_cover_every_entry() {
 fn timed_entries_represent_all_commits() {
     let mut marks = AppendHistory::default();
     let (mut count, mut timed) = (0, 0);
+    // Append 100 batches of 7 entries in quick succession, so that they share marks. Each commit
+    // stops 2 entries short of the end of the log.
     for batch in 0..100 {
         marks.append(1 + batch * 7, 7, 70, at(batch * RESOLUTION_NS / 100));
         marks.committed(5 + batch * 7, at((batch + 1) * RESOLUTION_NS / 100), |_, weight| {
@@ -54,8 +57,8 @@ fn timed_entries_represent_all_commits() {
     }
     assert!(timed < 100, "{timed}");
     assert_eq!(count + marks.untimed_commits, 5 + 99 * 7);
-    // A follower records nothing and carries no weight over.
-    marks.skip(700);
+    // Skipping commits, as a follower does, records no latency and resets `untimed_commits`.
+    marks.skip_commits(700);
     marks.committed(700, at(1), |_, _| panic!("skipped entries must not be recorded"));
     assert_eq!(marks.untimed_commits, 0);
 }
@@ -63,6 +66,8 @@ fn timed_entries_represent_all_commits() {
 #[test]
 fn preexisting_entries_have_the_mean_size_of_appended_ones() {
     let mut marks = AppendHistory::default();
+    // The 100 preexisting entries are first assumed to have 8 bytes each. After the append, they
+    // have the mean size of the new entries, which is 30 bytes.
     marks.open(10..110, 8, at(0));
     assert_eq!((marks.size(), marks.appended_at(5)), ((100, 800), Some(at(0))));
     marks.append(110, 2, 60, at(1));
@@ -81,15 +86,15 @@ fn appended_at_returns_the_time_of_the_append() {
     marks.append(5, 2, 0, Stamp::now());
     let appended = marks.appended_at(6).expect("entry 6 was appended");
     assert_eq!(marks.appended_at(7), None);
-    // A follower that is missing purged entries is also missing the oldest remaining one.
+    // An entry before the start of the log gets the time of the oldest entry in the log.
     assert_eq!(marks.appended_at(1), Some(appended));
 }
 
 #[test]
 fn an_age_is_never_too_high_and_at_most_an_eighth_too_low() {
     let mut random = test_support::random::Random::new(7);
-    // `Some(bits)` appends an entry at a steady interval of `1 << bits`, for logs that span from
-    // minutes to months. `None` uses random gaps of every magnitude, which need the most marks.
+    // `Some(bits)` appends an entry every `1 << bits` nanoseconds, for logs that span from seconds
+    // to months. `None` uses random gaps of every magnitude, which need the most marks.
     for gap_bits in [Some(20), Some(30), Some(38), None] {
         let (mut marks, mut times, mut now) = (AppendHistory::default(), Vec::new(), 0);
         for index in 0..20_000 {
@@ -99,11 +104,11 @@ fn an_age_is_never_too_high_and_at_most_an_eighth_too_low() {
             // Check a random entry that is already in the log.
             let entry = index - random.magnitude(15).min(index);
             // Compare in ticks, because the tick rate can be recalibrated between two conversions.
-            let [age, reported] = [times[entry as usize], marks.appended_at(entry).unwrap()]
+            let [age, reported_age] = [times[entry as usize], marks.appended_at(entry).unwrap()]
                 .map(|time| at(now).to_bits() - time.to_bits());
             assert!(
-                reported <= age && age - reported <= age / 8 + at(RESOLUTION_NS).to_bits(),
-                "{reported} for {age}"
+                reported_age <= age && age - reported_age <= age / 8 + at(RESOLUTION_NS).to_bits(),
+                "{reported_age} for {age}"
             );
         }
         assert_eq!(marks.size(), (20_000, 200_000));
@@ -111,7 +116,7 @@ fn an_age_is_never_too_high_and_at_most_an_eighth_too_low() {
 }
 
 #[test]
-fn a_restart_keeps_the_marks() {
+fn a_restart_keeps_the_marks_only_if_they_cover_the_log() {
     let mut marks = history_with_entries(10);
     marks.open(3..9, 1, at(20 * RESOLUTION_NS));
     assert_eq!((marks.size(), marks.appended_at(3)), ((6, 60), Some(at(3 * RESOLUTION_NS))));

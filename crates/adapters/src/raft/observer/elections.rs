@@ -7,10 +7,12 @@ use raft::{INVALID_ID, Raft, StateRole, Storage};
 use std::collections::BTreeSet;
 use tachometer_engine::Stamp;
 
+/// The part of a node's state that elections change.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) struct ElectionState {
     pub term: u64,
     pub role: StateRole,
+    /// The leader's ID, or `INVALID_ID` if there is no leader.
     pub leader: u64,
 }
 
@@ -25,11 +27,14 @@ pub(super) struct Campaign {
 /// A term in which this node leads.
 #[derive(Clone, Copy)]
 pub(super) struct Leadership {
+    /// The observer's tick count at the election.
     pub elected_tick: u64,
     pub last_index_at_election: u64,
 }
 
 impl Observer {
+    /// If the term, role or leader has changed since the last call, records the elections and the
+    /// leader change that this implies, and sets the gauges.
     pub(super) fn count_elections<T: Storage>(&mut self, raft: &mut Raft<T>) {
         let (term, role) = (raft.term, raft.state);
         let state = ElectionState { term, role, leader: raft.leader_id };
@@ -37,13 +42,14 @@ impl Observer {
             return;
         }
         self.last_seen = state;
-        let has_campaigned = self.campaign.as_ref().is_some_and(|campaign| campaign.term == term);
+        let has_campaigned_in_term = self.campaign.as_ref().is_some_and(|campaign| campaign.term == term);
         self.end_campaign(term, role);
-        if matches!(role, StateRole::Candidate | StateRole::Leader) && !has_campaigned {
+        if matches!(role, StateRole::Candidate | StateRole::Leader) && !has_campaigned_in_term {
             let voters = BTreeSet::from([self.id]);
             self.campaign = Some(Campaign { term, voters, started: Stamp::now() });
             self.metrics().votes_received.set(1.0);
-            // A sole voter wins within the call that starts its campaign.
+            // The node may have won already: the only voter of a group becomes the leader within
+            // the call that starts its campaign.
             self.end_campaign(term, role);
         }
         if state.leader != INVALID_ID {
@@ -54,11 +60,12 @@ impl Observer {
         }
         self.leadership = None;
         if role == StateRole::Leader {
-            // A new leader has already appended an empty entry for its term.
+            // Subtract the empty entry that a new leader has already appended for its term.
             let last_index_at_election = raft.raft_log.last_index().saturating_sub(1);
             self.leadership = Some(Leadership { elected_tick: self.tick, last_index_at_election });
             self.probe.shared.members.for_each_peer(Peer::reset_for_new_leader);
         }
+        // Stop timing the entries of an earlier leadership, which another leader may replace.
         self.uncommitted.clear();
         self.batches.clear();
         self.publish(raft);

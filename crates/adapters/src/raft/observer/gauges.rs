@@ -7,8 +7,8 @@ use raft::{INVALID_ID, Raft, StateRole, Storage};
 use tachometer_catalogue::raft::NodeState;
 
 impl Observer {
-    /// Sets the log index gauges. They must not wait for the next tick, which may never come if the
-    /// loop hangs or the group is idle.
+    /// Sets the log index gauges. This is also called between ticks, because the next tick may
+    /// never come if the application's loop hangs or the group is idle.
     pub(super) fn publish_indexes<T: Storage>(&self, raft: &Raft<T>) {
         let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
         metrics.last_log_index.set(log.last_index() as f64);
@@ -19,10 +19,11 @@ impl Observer {
     /// Sets all gauges, and counts a compaction if the start of the log has advanced.
     pub(super) fn publish<T: Storage>(&mut self, raft: &mut Raft<T>) {
         let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
-        let (purged, last) = (log.first_index() - 1, log.last_index());
+        let purged = log.first_index() - 1;
+        let last = log.last_index();
         let mut retained = self.probe.shared.retained.lock();
         if purged > self.purged {
-            retained.marks.purge(purged);
+            retained.append_history.purge(purged);
             metrics.log_compactions.inc();
         }
         self.purged = purged;
@@ -36,7 +37,7 @@ impl Observer {
         // `purged`, even if the application has not reported that snapshot.
         metrics.snapshot_index.set(metrics.snapshot_index.value().max(purged as f64));
         metrics.log_entries.set(last.saturating_sub(purged) as f64);
-        let (_, log_bytes) = retained.marks.size();
+        let (_, log_bytes) = retained.append_history.size();
         metrics.log_bytes.set(log_bytes as f64);
         drop(retained);
         metrics.cluster_size.set(raft.prs().conf().voters().ids().len() as f64);
@@ -49,6 +50,7 @@ impl Observer {
         tick.is_some_and(|tick| self.tick - tick <= raft.election_timeout() as u64)
     }
 
+    /// Registers new members, removes members that have left, and sets the state of each member.
     fn publish_members<T: Storage>(&mut self, raft: &Raft<T>) {
         let progress = raft.prs();
         let is_kept = |id: u64| id == raft.id || id == raft.leader_id || progress.get(id).is_some();
@@ -74,28 +76,31 @@ impl Observer {
         }
     }
 
+    /// Sets the replication gauges of each follower, or resets them if this node is not the leader.
     fn publish_followers<T: Storage>(&self, raft: &mut Raft<T>) {
         let metrics = &self.probe.metrics;
-        let others = self.contacts.iter().filter(|(id, _)| **id != self.id);
-        let others = others.map(|(id, contact)| {
+        let peers = self.contacts.iter().filter(|(id, _)| **id != self.id);
+        let peers = peers.map(|(id, contact)| {
             (*id, contact.last_response_tick, contact.member.peer(metrics, id))
         });
         let Some(Leadership { elected_tick, last_index_at_election }) = self.leadership else {
-            return publish_no_followers(metrics, others.map(|(.., peer)| peer));
+            return publish_no_followers(metrics, peers.map(|(.., peer)| peer));
         };
-        let (acked, _) = raft.mut_prs().maximal_committed_index();
+        let (quorum_index, _) = raft.mut_prs().maximal_committed_index();
         let raft = &*raft;
-        let (last_index, voters) = (raft.raft_log.last_index(), raft.prs().conf().voters());
+        let last_index = raft.raft_log.last_index();
+        let voters = raft.prs().conf().voters();
         let leader = Leader {
-            marks: &self.probe.shared.retained.lock().marks,
+            append_history: &self.probe.shared.retained.lock().append_history,
             last_index,
             last_index_at_election,
-            is_new: self.is_recent(raft, Some(elected_tick)),
+            is_newly_elected: self.is_recent(raft, Some(elected_tick)),
             is_voter: voters.contains(self.id),
-            quorum_acked_index: acked.min(last_index),
+            quorum_acked_index: quorum_index.min(last_index),
         };
-        let followers = others.map(|(id, last_response_tick, peer)| Follower {
+        let followers = peers.map(|(id, last_response_tick, peer)| Follower {
             peer,
+            // In `raft`, a matched index of 0 means that the follower has confirmed nothing.
             matched: raft.prs().get(id).map(|progress| progress.matched).filter(|index| *index > 0),
             is_voter: voters.contains(id),
             is_responsive: self.is_recent(raft, last_response_tick),

@@ -13,7 +13,7 @@ use tachometer::{Engine, Registry};
 use test_support::page::{Samples, parse, value};
 use test_support::{manual_engine, page_of};
 
-/// The state of a node that outlives a restart.
+/// The parts of a node that are kept when the node restarts.
 pub struct DurableState {
     pub probe: Probe<Types>,
     pub log: Log,
@@ -23,6 +23,7 @@ pub struct DurableState {
 pub struct Cluster {
     engine: Engine,
     pub registry: Registry,
+    /// The in-memory network that connects the nodes.
     pub switchboard: Switchboard,
     pub durable_states: BTreeMap<u64, DurableState>,
     pub nodes: BTreeMap<u64, Node>,
@@ -63,8 +64,8 @@ impl Cluster {
         let config = Arc::new(config.validate().expect("a configuration"));
         let probe = &durable.probe;
         let network = probe.network(self.switchboard.of(id));
-        let (log, machine) =
-            (probe.log(durable.log.clone()), probe.state_machine(durable.machine.clone()));
+        let log = probe.log(durable.log.clone());
+        let machine = probe.state_machine(durable.machine.clone());
         let raft = Raft::new(id, config, network, log, machine).await.expect("a node");
         let node = probe.follow(raft);
         self.switchboard.ports().nodes.insert(id, node.clone());
@@ -77,6 +78,7 @@ impl Cluster {
         node.shutdown().await.expect("the node shuts down");
     }
 
+    /// Disconnects node `id` from the network, or reconnects it if `is_isolated` is `false`.
     pub fn isolate(&self, id: u64, is_isolated: bool) {
         let mut ports = self.switchboard.ports();
         if is_isolated {
@@ -105,6 +107,7 @@ impl Cluster {
         .await
     }
 
+    /// Polls `check` until it returns a value. `what` describes the condition if it times out.
     pub async fn wait_until<T>(&self, what: &str, mut check: impl FnMut() -> Option<T>) -> T {
         let began = Instant::now();
         loop {
@@ -127,7 +130,7 @@ impl Cluster {
         }
     }
 
-    /// Writes each of `numbers` through the current leader, and retries until it succeeds.
+    /// Writes each of `numbers` through the current leader. Retries each write until it succeeds.
     pub async fn write(&self, numbers: std::ops::Range<u64>) {
         for number in numbers {
             self.retry_on_leader("a write", async |node| node.client_write(number).await.is_ok())
@@ -136,7 +139,7 @@ impl Cluster {
     }
 
     /// Returns the samples of a fresh scrape.
-    pub fn page(&self) -> Samples {
+    pub fn scrape(&self) -> Samples {
         self.engine.refresh();
         parse(&page_of(&self.engine))
     }
@@ -151,17 +154,17 @@ impl Cluster {
     ) {
         let what = format!("{name} {labels:?} of {id}");
         self.wait_until(&what, || {
-            sample_value(&self.page(), id, name, labels).filter(|value| is_expected(*value))
+            sample_value(&self.scrape(), id, name, labels).filter(|value| is_expected(*value))
         })
         .await;
     }
 }
 
-/// Returns the value of a series of node `id`, if it is exported.
-pub fn sample_value(page: &Samples, id: u64, name: &str, labels: &[(&str, &str)]) -> Option<f64> {
+/// Returns the value of the series `raft_{name}` of node `id`, if that series is exported.
+pub fn sample_value(samples: &Samples, id: u64, name: &str, labels: &[(&str, &str)]) -> Option<f64> {
     let replica = id.to_string();
     let labels = [&[("group", "sums/0"), ("replica", replica.as_str())], labels].concat();
-    value(page, &format!("raft_{name}"), &labels)?.parse().ok()
+    value(samples, &format!("raft_{name}"), &labels)?.parse().ok()
 }
 
 pub fn equals(wanted: u64) -> impl Fn(f64) -> bool {
@@ -172,19 +175,21 @@ pub fn at_least(wanted: u64) -> impl Fn(f64) -> bool {
     move |value| value >= wanted as f64
 }
 
-pub fn state(state: NodeState) -> impl Fn(f64) -> bool {
+pub fn is_state(state: NodeState) -> impl Fn(f64) -> bool {
     move |value| value == state.value()
 }
 
 /// Waits until the gauges of `id` match the node's own metrics.
 pub async fn wait_for_matching_gauges(cluster: &Cluster, id: u64) {
     let index = |id: Option<openraft::LogId<u64>>| id.map_or(0, |id| id.index);
-    // Without `Contents`, an entry has the size of its type.
+    // The probes use the default `Contents`, which reports the size of the type for every entry.
     let entry_bytes = size_of::<openraft::Entry<Types>>() as f64;
     cluster
         .wait_until(&format!("the gauges of {id} match"), || {
-            let (page, node_metrics) = (cluster.page(), cluster.node_metrics(id));
+            let samples = cluster.scrape();
+            let node_metrics = cluster.node_metrics(id);
             let last = node_metrics.last_log_index.unwrap_or(0);
+            // The log starts at index 0, so it has `last + 1` entries until the first purge.
             let entries =
                 last + u64::from(node_metrics.purged.is_none()) - index(node_metrics.purged);
             let expected = [
@@ -205,9 +210,9 @@ pub async fn wait_for_matching_gauges(cluster: &Cluster, id: u64) {
                 ),
             ];
             let is_exported = |(name, wanted): (&str, u64)| {
-                sample_value(&page, id, name, &[]) == Some(wanted as f64)
+                sample_value(&samples, id, name, &[]) == Some(wanted as f64)
             };
-            let bytes = sample_value(&page, id, "log_bytes", &[])?;
+            let bytes = sample_value(&samples, id, "log_bytes", &[])?;
             let has_expected_bytes = (bytes - entries as f64 * entry_bytes).abs() <= entry_bytes;
             (expected.into_iter().all(is_exported) && has_expected_bytes).then_some(())
         })

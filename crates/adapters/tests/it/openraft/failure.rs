@@ -1,4 +1,4 @@
-//! An openraft 0.9 node that a storage error stops.
+//! Tests that an openraft 0.9 node is reported as failed when a storage error stops it.
 
 use super::network::Switchboard;
 use super::store::{Log, Machine, Types};
@@ -71,16 +71,19 @@ impl RaftLogStorage<Types> for FailingLog {
     }
 }
 
-/// Starts a node, stops it with a failed write or with a shutdown, and returns `raft_failed`.
+/// Starts a node, and returns the `raft_failed` gauge once the node has stopped. If `fails` is set,
+/// a failed append stops the node. Otherwise the node is shut down.
 async fn failed_after_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) -> f64 {
-    let (network, log) = (Switchboard::default().of(1), FailingLog { log: Log::default(), fails });
+    let network = Switchboard::default().of(1);
+    let log = FailingLog { log: Log::default(), fails };
     let config = Arc::new(Config::default());
     let raft = Raft::new(1, config, network, log, Machine::default()).await.unwrap();
     let raft = probe.follow(raft);
     assert_eq!(engine.refresh().gauge("raft_failed"), Ok(0.0));
     let _ = raft.initialize(BTreeMap::from([(1, ())])).await;
     if !fails {
-        // Bypass the wrapper, so that the probe reads why the node stopped.
+        // Bypass `ProbedRaft::shutdown`, so that the probe has to read the reason for the stop from
+        // the node's metrics.
         Raft::shutdown(&raft).await.unwrap();
     }
     let stopped = async {
@@ -95,8 +98,8 @@ async fn failed_after_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) -
 #[tokio::test]
 async fn a_storage_error_is_a_failure_and_a_shutdown_is_not() {
     let registry = Registry::new();
-    let (engine, probe) =
-        (manual_engine(&registry), Probe::<Types>::register(&registry, 1).unwrap());
+    let engine = manual_engine(&registry);
+    let probe = Probe::<Types>::register(&registry, 1).unwrap();
     assert_eq!(failed_after_stop(&probe, &engine, true).await, 1.0);
     assert_eq!(failed_after_stop(&probe, &engine, false).await, 0.0);
 }

@@ -1,4 +1,5 @@
-//! `Probe::follow`: its signature, when it reads a node, and several probes of one node.
+//! Tests `Probe::follow`, which keeps the gauges of a running node up to date, and
+//! `Probe::unregister`.
 
 use super::TIMEOUT;
 use super::network::Switchboard;
@@ -10,7 +11,8 @@ use tachometer::Registry;
 use tachometer::facade::openraft::{Contents, Probe, ProbedRaft};
 use test_support::manual_engine;
 
-/// Checks that `follow` needs no more trait bounds than in the first release.
+/// Calls `Probe::follow` with the trait bounds of tachometer's first release. This fails to compile
+/// if the method gains a bound.
 fn follow<C: RaftTypeConfig, K: Contents<C>>(
     probe: &Probe<C, K>,
     raft: Raft<C>,
@@ -23,12 +25,14 @@ async fn two_probes_of_one_node_count_its_commits_once() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let probes = [(); 2].map(|()| Probe::<Types>::register(&registry, 1).unwrap());
-    let (network, log) = (Switchboard::default().of(1), probes[0].log(Log::default()));
+    let network = Switchboard::default().of(1);
+    let log = probes[0].log(Log::default());
     let config = Arc::new(Config::default());
     let raft = Raft::new(1, config, network, log, Machine::default()).await.unwrap();
-    // `follow` works outside a runtime, because the thread that takes a snapshot reads the node.
+    // Follow the node with both probes, and with the first probe twice. Do so outside the runtime:
+    // `follow` spawns no task, because the thread that takes a snapshot reads the node's metrics.
     std::thread::scope(|scope| {
-        scope.spawn(|| [0, 1, 0].map(|at| drop(follow(&probes[at], raft.clone()))));
+        scope.spawn(|| [0, 1, 0].map(|index| drop(follow(&probes[index], raft.clone()))));
     });
     raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
     raft.wait(Some(TIMEOUT)).current_leader(1, "elected").await.unwrap();
@@ -45,7 +49,8 @@ async fn two_probes_of_one_node_count_its_commits_once() {
 #[test]
 fn an_unregistered_probe_shows_its_final_values_once_and_can_be_replaced() {
     let registry = Registry::new();
-    let (engine, scope) = (manual_engine(&registry), registry.scope([("group", "a")]).unwrap());
+    let engine = manual_engine(&registry);
+    let scope = registry.scope([("group", "a")]).unwrap();
     let committed = || engine.refresh().counter("raft_entries_committed_total").ok();
     let old = Probe::<Types>::register(&scope, 1).unwrap();
     old.metrics().unwrap().entries_committed.add(5);
@@ -53,6 +58,7 @@ fn an_unregistered_probe_shows_its_final_values_once_and_can_be_replaced() {
     assert_eq!(committed(), Some(5));
     assert!(engine.refresh().is_empty());
     let _new = Probe::<Types>::register(&scope, 1).unwrap();
+    // The old probe can neither update nor unregister the series of its replacement.
     old.metrics().unwrap().entries_committed.inc();
     old.unregister();
     assert_eq!([committed(), committed()], [Some(0); 2]);

@@ -2,7 +2,7 @@
 //! nodes' own metrics.
 
 use super::TIMEOUT;
-use super::cluster::{Cluster, at_least, equals, sample_value, state, wait_for_matching_gauges};
+use super::cluster::{Cluster, at_least, equals, sample_value, is_state, wait_for_matching_gauges};
 use openraft::Vote;
 use openraft::network::{RPCOption, RaftNetwork, RaftNetworkFactory};
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
@@ -14,8 +14,9 @@ use tachometer::facade::openraft::Probe;
 use test_support::page::Samples;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_metrics_follow_three_nodes_through_failures() {
+async fn the_metrics_of_three_nodes_stay_accurate_through_failures() {
     let mut cluster = Cluster::with_three_nodes().await;
+    // The metrics that have not had a nonzero value yet. The scenario must exercise all of them.
     let mut missing: BTreeSet<&str> = RaftMetrics::NAMES.iter().copied().collect();
 
     // Elect a leader and write to it.
@@ -28,22 +29,22 @@ async fn the_metrics_follow_three_nodes_through_failures() {
             .wait_for_sample(id, "config_changes_total", &[("change", "add_node")], equals(3))
             .await;
     }
-    let page = cluster.page();
+    let samples = cluster.scrape();
     let sum = |name: &str, labels: &[(&str, &str)]| -> f64 {
-        (1..=3).filter_map(|id| sample_value(&page, id, name, labels)).sum()
+        (1..=3).filter_map(|id| sample_value(&samples, id, name, labels)).sum()
     };
     let won = sum("elections_total", &[("result", "won")]);
     assert!(won >= 1.0);
     let campaigns = won + sum("elections_total", &[("result", "lost")]);
     assert_eq!(sum("election_duration_seconds_count", &[]), campaigns);
-    assert!(sample_value(&page, leader, "votes_received", &[]) >= Some(2.0));
+    assert!(sample_value(&samples, leader, "votes_received", &[]) >= Some(2.0));
     assert_eq!(sum("proposals_total", &[("result", "ok")]), 50.0);
-    // Each write is counted once, on the node that proposed it. Only some entries are timed, and
-    // they stand in for the others.
+    // Each write is counted once, on the node that proposed it. Commit latency is sampled: each
+    // timed entry also represents the entries before it, so the last few may not be counted yet.
     assert!(sum("commit_batch_entries_sum", &[]) >= 50.0);
     assert!(sum("commit_latency_seconds_count", &[]) >= 40.0);
     cluster.wait_for_sample(leader, "isr_size", &[], equals(3)).await;
-    let mut calls = 0.0;
+    let mut answered_appends = 0.0;
     for follower in (1..=3).filter(|id| *id != leader) {
         let (name, node_metrics) = (follower.to_string(), cluster.node_metrics(leader));
         let last = node_metrics.last_log_index.expect("a log");
@@ -54,22 +55,23 @@ async fn the_metrics_follow_three_nodes_through_failures() {
             .wait_for_sample(leader, "follower_lag_entries", &[("follower", &name)], equals(0))
             .await;
         cluster
-            .wait_for_sample(leader, "node_state", &[("node", &name)], state(NodeState::Follower))
+            .wait_for_sample(leader, "node_state", &[("node", &name)], is_state(NodeState::Follower))
             .await;
         let requests = [("peer", name.as_str()), ("result", "ok"), ("rpc", "append_entries")];
-        let answered = sample_value(&cluster.page(), leader, "rpc_requests_total", &requests);
+        let answered = sample_value(&cluster.scrape(), leader, "rpc_requests_total", &requests);
         let sent =
-            sample_value(&cluster.page(), leader, "append_entries_sent_total", &[("peer", &name)]);
+            sample_value(&cluster.scrape(), leader, "append_entries_sent_total", &[("peer", &name)]);
         assert!(answered >= Some(1.0) && sent >= answered, "{answered:?} of {sent:?}");
-        calls += answered.unwrap_or_default();
+        answered_appends += answered.unwrap_or_default();
         let leader = leader.to_string();
         let from = [("peer", leader.as_str())];
         let received =
-            sample_value(&cluster.page(), follower, "append_entries_received_total", &from);
+            sample_value(&cluster.scrape(), follower, "append_entries_received_total", &from);
         assert!(received >= answered, "{received:?} of {answered:?}");
     }
-    // Each proposal needed one of the two followers. The other may have received several at once.
-    assert!(calls >= 50.0, "{calls}");
+    // Each of the 50 proposals needed a response from at least one follower. The other follower may
+    // have received several entries in one request.
+    assert!(answered_appends >= 50.0, "{answered_appends}");
     remove_recorded(&mut missing, &cluster);
 
     // A follower is isolated until the log is purged, and catches up from a snapshot.
@@ -88,13 +90,14 @@ async fn the_metrics_follow_three_nodes_through_failures() {
     cluster.wait_for_sample(current_leader, "follower_lag_entries", &follower, at_least(250)).await;
     cluster.wait_for_sample(current_leader, "max_follower_lag_entries", &[], at_least(250)).await;
     cluster.wait_for_sample(current_leader, "purged_index", &[], at_least(100)).await;
-    // Purging the entries that the follower is missing does not change their age.
+    // Purging the entries that the follower is missing does not change their age, so the lag must
+    // be as long as the outage, with a tolerance of 0.7 seconds.
     let covers_whole_outage = |lag| lag + 0.7 >= behind_since.elapsed().as_secs_f64();
     cluster
         .wait_for_sample(current_leader, "follower_lag_seconds", &follower, covers_whole_outage)
         .await;
     cluster
-        .wait_for_sample(current_leader, "node_state", &[("node", &name)], state(NodeState::None))
+        .wait_for_sample(current_leader, "node_state", &[("node", &name)], is_state(NodeState::None))
         .await;
     let refused = [("error", "connection_refused"), ("peer", &name), ("rpc", "append_entries")];
     cluster.wait_for_sample(current_leader, "rpc_errors_total", &refused, at_least(1)).await;
@@ -126,59 +129,61 @@ async fn the_metrics_follow_three_nodes_through_failures() {
             at_least(1),
         )
         .await;
-    let page = cluster.page();
-    let count = sample_value(&page, current_leader, "snapshot_size_bytes_count", &[]);
+    let samples = cluster.scrape();
+    // Each Raft snapshot of the test's state machine is one `u64`, which takes 8 bytes.
+    let count = sample_value(&samples, current_leader, "snapshot_size_bytes_count", &[]);
     assert_eq!(
-        sample_value(&page, current_leader, "snapshot_size_bytes_sum", &[]),
+        sample_value(&samples, current_leader, "snapshot_size_bytes_sum", &[]),
         count.map(|count| 8.0 * count)
     );
     wait_for_matching_gauges(&cluster, current_leader).await;
 
-    // A request from a deposed leader.
+    // A request with an old term, as from a deposed leader, is counted as rejected.
     send_stale_entries(&cluster, current_leader, isolated).await;
     let stale = [("reason", "stale_term")];
     cluster.wait_for_sample(isolated, "append_entries_rejected_total", &stale, at_least(1)).await;
 
     // The leader crashes and restarts.
-    let changes = |page: &Samples, id| {
-        sample_value(page, id, "leader_changes_total", &[]).expect("the series is exported")
+    let changes = |samples: &Samples, id| {
+        sample_value(samples, id, "leader_changes_total", &[]).expect("the series is exported")
     };
-    let others: Vec<u64> = (1..=3).filter(|id| *id != current_leader).collect();
-    let before: Vec<f64> = others.iter().map(|id| changes(&cluster.page(), *id)).collect();
+    let followers: Vec<u64> = (1..=3).filter(|id| *id != current_leader).collect();
+    let changes_before: Vec<f64> = followers.iter().map(|id| changes(&cluster.scrape(), *id)).collect();
     cluster.stop(current_leader).await;
-    let page = cluster.page();
-    assert_eq!(sample_value(&page, current_leader, "running", &[]), Some(0.0));
-    assert_eq!(sample_value(&page, current_leader, "current_leader", &[]), Some(-1.0));
-    let next = cluster.leader().await;
+    let samples = cluster.scrape();
+    assert_eq!(sample_value(&samples, current_leader, "running", &[]), Some(0.0));
+    assert_eq!(sample_value(&samples, current_leader, "current_leader", &[]), Some(-1.0));
+    let next_leader = cluster.leader().await;
     cluster
         .wait_for_sample(
-            next,
+            next_leader,
             "node_state",
-            &[("node", &next.to_string())],
-            state(NodeState::Leader),
+            &[("node", &next_leader.to_string())],
+            is_state(NodeState::Leader),
         )
         .await;
     cluster
         .wait_for_sample(
-            next,
+            next_leader,
             "node_state",
             &[("node", &current_leader.to_string())],
-            state(NodeState::None),
+            is_state(NodeState::None),
         )
         .await;
-    for (id, before) in others.iter().zip(before) {
+    for (id, before) in followers.iter().zip(changes_before) {
         cluster.wait_for_sample(*id, "leader_changes_total", &[], |now| now > before).await;
     }
     cluster.start(current_leader).await;
     cluster.write(0..10).await;
     cluster.wait_for_sample(current_leader, "running", &[], equals(1)).await;
-    let (name, next) = (current_leader.to_string(), cluster.leader().await);
-    if current_leader != next {
+    let name = current_leader.to_string();
+    let next_leader = cluster.leader().await;
+    if current_leader != next_leader {
         cluster
-            .wait_for_sample(next, "follower_lag_entries", &[("follower", &name)], equals(0))
+            .wait_for_sample(next_leader, "follower_lag_entries", &[("follower", &name)], equals(0))
             .await;
     }
-    wait_for_matching_gauges(&cluster, next).await;
+    wait_for_matching_gauges(&cluster, next_leader).await;
     wait_for_matching_gauges(&cluster, current_leader).await;
 
     remove_recorded(&mut missing, &cluster);
@@ -187,7 +192,8 @@ async fn the_metrics_follow_three_nodes_through_failures() {
     check_restart_with_new_probe(&mut cluster, current_leader).await;
 }
 
-/// A process that starts with a log exports its index at once, and only counts later commits.
+/// Checks a node that starts in a new process with an existing log. The node must export its full
+/// commit index, but count only the entries that were not in its log at startup.
 async fn check_restart_with_new_probe(cluster: &mut Cluster, id: u64) {
     cluster.stop(id).await;
     cluster.write(0..10).await;
@@ -208,41 +214,42 @@ async fn check_restart_with_new_probe(cluster: &mut Cluster, id: u64) {
             count >= (last - existing) as f64
         })
         .await;
-    let page = cluster.page();
+    let samples = cluster.scrape();
     let [index, count] = ["commit_index", "entries_committed_total"]
-        .map(|name| sample_value(&page, 9, name, &[]).expect("the series is exported"));
+        .map(|name| sample_value(&samples, 9, name, &[]).expect("the series is exported"));
     assert_eq!(count, index - existing as f64, "{existing} of {index} entries existed at startup");
 }
 
-/// Only the leader has the time of each follower's last response.
+/// Checks that only the leader exports a nonzero time for each follower's last response.
 async fn check_last_response_times(cluster: &Cluster) {
-    let answered = "follower_last_heartbeat_timestamp_seconds";
+    let name = "follower_last_heartbeat_timestamp_seconds";
     cluster
         .wait_until("only the leader has the followers' response times", || {
             let leader = (1..=3).find(|id| cluster.node_metrics(*id).state.is_leader())?;
-            let page = cluster.page();
-            let at = |id: u64, follower: u64| {
-                sample_value(&page, id, answered, &[("follower", &follower.to_string())])
+            let samples = cluster.scrape();
+            let response_time = |id: u64, follower: u64| {
+                sample_value(&samples, id, name, &[("follower", &follower.to_string())])
             };
-            let mut others = (1..=3).filter(|id| *id != leader);
-            others.all(|id| at(leader, id) > Some(1.0) && at(id, leader) == Some(0.0)).then_some(())
+            let mut followers = (1..=3).filter(|id| *id != leader);
+            followers.all(|id| response_time(leader, id) > Some(1.0) && response_time(id, leader) == Some(0.0)).then_some(())
         })
         .await;
 }
 
 /// Removes from `missing` the names of the metrics that have a nonzero sample.
 fn remove_recorded(missing: &mut BTreeSet<&str>, cluster: &Cluster) {
-    let page = cluster.page();
+    let samples = cluster.scrape();
     let is_nonzero = |name: &str| {
         let is_sample = |sample: &str| sample == name || sample == format!("{name}_count");
-        let mut samples = page
+        let mut matching = samples
             .iter()
             .filter(|((sample, _), _)| sample.strip_prefix("raft_").is_some_and(is_sample));
-        samples.any(|(_, value)| value.parse() != Ok(0.0))
+        matching.any(|(_, value)| value.parse() != Ok(0.0))
     };
     missing.retain(|name| !is_nonzero(name));
 }
 
+/// Sends an append-entries request with term 0, and checks that node `to` rejects it.
 async fn send_stale_entries(cluster: &Cluster, from: u64, to: u64) {
     let mut link = cluster.switchboard.of(from).new_client(to, &()).await;
     let vote = Vote::new_committed(0, from);

@@ -1,4 +1,5 @@
-//! The log reads of a starting node, with and without a probe.
+//! Tests that recording a node's metrics with a `Probe` does not make the node read its log at
+//! startup.
 
 use crate::openraft::TIMEOUT;
 use crate::openraft::network::Switchboard;
@@ -20,7 +21,7 @@ use tachometer::facade::openraft::Probe;
 use test_support::page::{parse, value};
 use test_support::{manual_engine, page_of};
 
-/// A log that counts the entries that are read.
+/// A log wrapper. The second field counts the entries that are read.
 #[derive(Clone)]
 struct CountingLog(Log, Arc<AtomicUsize>);
 
@@ -89,16 +90,16 @@ async fn a_start_does_not_read_the_log() {
             };
             Entry { log_id: LogId::new(CommittedLeaderId::new(1, 1), index), payload }
         };
-        let all: Vec<Entry<Types>> = (0..ENTRIES).map(entry).collect();
-        log.blocking_append(all.clone()).await.expect("a log in memory");
+        let entries: Vec<Entry<Types>> = (0..ENTRIES).map(entry).collect();
+        log.blocking_append(entries.clone()).await.expect("a log in memory");
         log.save_vote(&Vote::new_committed(1, 1)).await.expect("a log in memory");
-        machine.apply(all).await.expect("the entries are applied");
-        let count = Arc::new(AtomicUsize::new(0));
-        let (network, log) = (Switchboard::default().of(1), CountingLog(log, count.clone()));
-        let (network, log) = (probe.network(network), probe.log(log));
+        machine.apply(entries).await.expect("the entries are applied");
+        let read_count = Arc::new(AtomicUsize::new(0));
+        let network = probe.network(Switchboard::default().of(1));
+        let log = probe.log(CountingLog(log, read_count.clone()));
         let config = Arc::new(Config::default());
         let raft = Raft::new(1, config, network, log, probe.state_machine(machine)).await;
-        entries_read.push(count.load(Ordering::SeqCst));
+        entries_read.push(read_count.load(Ordering::SeqCst));
         let node = probe.follow(raft.expect("a node"));
         if probe.is_on() {
             let began = Instant::now();
@@ -114,7 +115,8 @@ async fn a_start_does_not_read_the_log() {
         }
         node.shutdown().await.expect("the node shuts down");
     }
-    // The node itself may read entries for replication at any time.
+    // Allow reads of up to a tenth of the log, because the node itself may read entries for
+    // replication at any time.
     assert!(
         entries_read.iter().all(|entries_read| *entries_read < ENTRIES as usize / 10),
         "without and with the probe: {entries_read:?}"

@@ -1,5 +1,7 @@
-//! `Probe::storage`. This workspace enables `storage-v2`, which removes openraft's `Adaptor`, so
-//! the test makes the calls that `Adaptor` would make.
+//! Tests `Probe::storage`, which wraps openraft's combined `RaftStorage` trait.
+//!
+//! A node uses that trait through openraft's `Adaptor`. This workspace enables `storage-v2`, which
+//! removes `Adaptor`, so the test calls the storage directly, as `Adaptor` would.
 
 #![allow(deprecated)]
 
@@ -33,7 +35,8 @@ impl RaftLogReader<Types> for CombinedStorage {
     }
 }
 
-/// Implements each method by forwarding it to the named method of the log or the state machine.
+/// Implements methods by forwarding. `= 0 truncate` forwards to the method `truncate` of field 0,
+/// which is the log. Field 1 is the state machine.
 macro_rules! forward {
     ($($name:ident($($argument:ident: $type:ty),*) -> $result:ty = $part:tt $to:ident;)*) => { $(
         async fn $name(&mut self, $($argument: $type),*) -> $result {
@@ -74,7 +77,7 @@ impl RaftStorage<Types> for CombinedStorage {
 }
 
 #[tokio::test]
-async fn the_combined_storage_records_what_the_separate_ones_do() {
+async fn a_combined_storage_records_both_log_and_state_machine_metrics() {
     let registry = Registry::new();
     let mut storage =
         Probe::<Types>::register(&registry, 1).unwrap().storage(CombinedStorage::default());
@@ -85,6 +88,7 @@ async fn the_combined_storage_records_what_the_separate_ones_do() {
     storage.save_vote(&Vote::new_committed(1, 1)).await.unwrap();
     storage.append_to_log(entries.clone()).await.unwrap();
     storage.save_committed(Some(id(3))).await.unwrap();
+    // The state machine responds to each entry with the sum so far.
     assert_eq!(storage.apply_to_state_machine(&entries).await.unwrap(), [1, 3, 6]);
     let snapshot = storage.get_snapshot_builder().await.build_snapshot().await.unwrap();
     storage.install_snapshot(&snapshot.meta, snapshot.snapshot).await.unwrap();

@@ -1,4 +1,4 @@
-//! Writes that the client cancels.
+//! Tests that writes count as errors if the client cancels them.
 
 use super::TIMEOUT;
 use super::network::Switchboard;
@@ -13,27 +13,30 @@ use test_support::manual_engine;
 
 #[tokio::test]
 async fn writes_that_time_out_are_errors() {
-    let (registry, board, mut nodes) = (Registry::new(), Switchboard::default(), Vec::new());
+    let registry = Registry::new();
+    let switchboard = Switchboard::default();
+    let mut nodes = Vec::new();
     let engine = manual_engine(&registry);
     for id in 1..=2 {
         let scope = registry.scope([("replica", id.to_string())]).unwrap();
         let probe = Probe::<Types>::register(&scope, id).unwrap();
         // Only the first node campaigns, so it stays the leader.
         let config = Arc::new(Config { enable_elect: id == 1, ..Config::default() });
-        let (network, log) = (probe.network(board.of(id)), probe.log(Log::default()));
+        let network = probe.network(switchboard.of(id));
+        let log = probe.log(Log::default());
         let raft = Raft::new(id, config, network, log, Machine::default()).await.unwrap();
         nodes.push(probe.follow(raft));
-        board.ports().nodes.extend(nodes.last().map(|node| (id, node.clone())));
+        switchboard.ports().nodes.extend(nodes.last().map(|node| (id, node.clone())));
     }
     nodes[0].initialize(BTreeMap::from([(1, ()), (2, ())])).await.unwrap();
     nodes[0].wait(Some(TIMEOUT)).current_leader(1, "elected").await.unwrap();
     nodes[0].client_write(1).await.unwrap();
-    board.ports().isolated.insert(1);
+    switchboard.ports().isolated.insert(1);
     for number in 0..20 {
         let write = tokio::time::timeout(Duration::from_millis(1), nodes[0].client_write(number));
         assert!(write.await.is_err(), "there is no quorum");
     }
-    // Never polled, so never proposed.
+    // A future that is never polled proposes nothing, so this write is not counted.
     drop(nodes[0].client_write(0));
     let now = engine.refresh();
     let count = |result| now.counter_with("raft_proposals_total", &[("result", result)]);
