@@ -15,19 +15,21 @@ pub(crate) struct HistogramCache {
     /// One entry per histogram in the layout.
     histograms: Vec<Entry>,
     /// The total capacity of the entries' buffers, in bytes.
-    reserved: usize,
+    reserved_bytes: usize,
 }
 
 #[derive(Debug, Default)]
 struct Entry {
-    /// The version and exemplars that were last encoded.
+    /// The version that was last encoded.
     version: Option<u64>,
+    /// The exemplars that were last encoded.
     exemplars: Option<Arc<[Exemplar]>>,
-    /// Empty if the encoding is not cached.
+    /// The encoded histogram, or nothing if it is not cached.
     bytes: Vec<u8>,
 }
 
 impl Entry {
+    /// Returns whether histogram `at` still has the version and exemplars that were last encoded.
     fn is_current(&self, snapshot: &Snapshot, at: usize) -> bool {
         let same_exemplars = match (&self.exemplars, &snapshot.columns().exemplars[at]) {
             (None, None) => true,
@@ -40,13 +42,14 @@ impl Entry {
 
 impl HistogramCache {
     /// Clears the cache and sizes it for a layout with `histograms` histograms.
-    pub(crate) fn begin(&mut self, histograms: usize) {
+    pub(crate) fn reset(&mut self, histograms: usize) {
         self.histograms.clear();
         self.histograms.resize_with(histograms, Entry::default);
-        self.reserved = 0;
+        self.reserved_bytes = 0;
     }
 
-    /// Appends the cached encoding of histogram `at`. Returns `false` if it is stale or missing.
+    /// Appends the cached encoding of the snapshot's histogram with index `at`. Returns `false` if
+    /// that encoding is stale or missing.
     #[inline]
     pub(crate) fn append_cached(&self, snapshot: &Snapshot, at: usize, out: &mut Vec<u8>) -> bool {
         let entry = &self.histograms[at];
@@ -67,11 +70,11 @@ impl HistogramCache {
         entry.bytes.clear();
         if entry.bytes.capacity() < encoded.len() {
             let additional = 2 * encoded.len() - entry.bytes.capacity();
-            if self.reserved + additional > MAX_KEPT_BYTES {
+            if self.reserved_bytes + additional > MAX_KEPT_BYTES {
                 return;
             }
             entry.bytes.reserve_exact(2 * encoded.len());
-            self.reserved += additional;
+            self.reserved_bytes += additional;
         }
         if entry.is_current(snapshot, at) {
             entry.bytes.extend_from_slice(encoded);

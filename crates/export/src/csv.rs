@@ -27,8 +27,8 @@ use tachometer_engine::{Kind, Snapshot, Unit};
 /// | `statistic` | `value`, or for a histogram `count`, `sum`, `min`, `max`, `p50`, `p90`, `p99`, `p999` or `hdr`; for a float histogram also a cumulative count for each bound, such as `le_0.5` |
 /// | `value` | A decimal number, exact for all counted values; `NaN`, `+Inf` or `-Inf` for a float that is not finite |
 ///
-/// A float histogram has no extremes, quantiles or `hdr` row if some of its values are known only
-/// by their bucket. An empty histogram has only `count` and `sum`. The `hdr` row contains all
+/// A float histogram has no `min`, `max`, quantile or `hdr` rows if, for some of its values, only
+/// the bucket is known. An empty histogram has only `count` and `sum`. The `hdr` row contains all
 /// buckets, and is written only if enabled with
 #[cfg_attr(feature = "json", doc = "[`CsvEncoder::with_hdr`].")]
 #[cfg_attr(not(feature = "json"), doc = "`CsvEncoder::with_hdr` (feature `json`).")]
@@ -48,13 +48,15 @@ use tachometer_engine::{Kind, Snapshot, Unit};
 /// ```
 #[derive(Debug, Default)]
 pub struct CsvEncoder {
+    /// The columns that identify each series, rendered once for each set of series.
     rows: Rows,
     quantiles: Quantiles,
     /// For each family of float histograms, the `statistic` column of each bucket, such as
     /// `le_0.5`.
     bucket_names: Vec<Vec<String>>,
     /// The snapshot's encoded timestamp and a comma, which start every row.
-    time: Vec<u8>,
+    row_start: Vec<u8>,
+    /// Writes the `hdr` rows, if they are enabled.
     #[cfg(feature = "json")]
     hdr: Option<tachometer_engine::columns::hdr_v2::HdrV2>,
 }
@@ -89,14 +91,14 @@ impl Encoder for CsvEncoder {
             let name = |bound| format!("le_{bound}");
             self.bucket_names = bound_texts(layout, |kind| kind == Kind::FloatHistogram, name);
         }
-        self.time.clear();
-        number::decimal(&mut self.time, snapshot.unix_time().as_nanos(), 1);
-        self.time.push(b',');
+        self.row_start.clear();
+        number::write_decimal(&mut self.row_start, snapshot.unix_time().as_nanos(), 1);
+        self.row_start.push(b',');
         sink.buffer.extend_from_slice(b"unix_time_ns,name,type,unit,labels,statistic,value\r\n");
         for (identity, row) in self.rows.parts() {
             let out = &mut *sink.buffer;
             let begin_row = |out: &mut Vec<u8>, statistic: &str| {
-                for part in [&self.time[..], identity, statistic.as_bytes(), b","] {
+                for part in [&self.row_start[..], identity, statistic.as_bytes(), b","] {
                     out.extend_from_slice(part);
                 }
             };
@@ -124,7 +126,7 @@ impl Encoder for CsvEncoder {
             } else {
                 let bits = snapshot.columns().scalars[row.at];
                 begin_row(out, "value");
-                if !number::finite(out, bits, row.kind, row.unit) {
+                if !number::write_if_finite(out, bits, row.kind, row.unit) {
                     out.extend_from_slice(number::not_finite(f64::from_bits(bits)).as_bytes());
                 }
                 out.extend_from_slice(b"\r\n");
@@ -132,10 +134,10 @@ impl Encoder for CsvEncoder {
             sink.pause()?;
         }
         for_each_rejected(snapshot, |series, _, count| {
-            sink.buffer.extend_from_slice(&self.time);
+            sink.buffer.extend_from_slice(&self.row_start);
             write_identity(sink.buffer, series);
             sink.buffer.extend_from_slice(b"value,");
-            number::integer(sink.buffer, count);
+            number::write_integer(sink.buffer, count);
             sink.buffer.extend_from_slice(b"\r\n");
         });
         Ok(())
@@ -145,7 +147,8 @@ impl Encoder for CsvEncoder {
 /// Writes the columns that identify a series: `name,type,unit,labels,`.
 fn write_identity(out: &mut Vec<u8>, series: SeriesName<'_>) {
     let unit = Unit::suffix(series.unit).unwrap_or("");
-    // CSV has only decimal numbers, so float kinds use the name of their integer kind.
+    // CSV writes integers and floats alike, so `float_counter` becomes `counter`, and
+    // `float_histogram` becomes `histogram`.
     let kind = name_of(&KINDS, series.kind).trim_start_matches("float_");
     for text in [series.name, kind, unit] {
         out.extend_from_slice(text.as_bytes());

@@ -1,7 +1,7 @@
 //! The syntax that several formats share: JSON strings and lists, Prometheus labels, and
 //! hexadecimal numbers.
 
-/// Writes `text` as a JSON string, quotes included, piece by piece by calling `push`.
+/// Passes `text` to `push` as a JSON string, including the quotes, in several pieces.
 pub fn json_string(text: &str, mut push: impl FnMut(&str)) {
     push("\"");
     let mut from = 0;
@@ -53,19 +53,27 @@ pub(crate) fn prometheus_labels<'a>(
     comma_separated(out, labels, |out, (name, value)| {
         out.extend_from_slice(name.as_bytes());
         out.extend_from_slice(b"=\"");
-        prometheus(out, value, true);
+        prometheus_value(out, value);
         out.push(b'"');
     });
 }
 
-/// Escapes backslashes and newlines, as in Prometheus help text. If `quotes` is set, also escapes
-/// double quotes, as in a label value.
-pub(crate) fn prometheus(out: &mut Vec<u8>, text: &str, quotes: bool) {
+/// Appends `text` and escapes its backslashes and newlines, as in Prometheus help text.
+pub(crate) fn prometheus_help(out: &mut Vec<u8>, text: &str) {
+    prometheus(out, text, false);
+}
+
+/// Like [`prometheus_help`], but also escapes double quotes, as in a Prometheus label value.
+pub(crate) fn prometheus_value(out: &mut Vec<u8>, text: &str) {
+    prometheus(out, text, true);
+}
+
+fn prometheus(out: &mut Vec<u8>, text: &str, escape_quotes: bool) {
     for &byte in text.as_bytes() {
         match byte {
             b'\\' => out.extend_from_slice(b"\\\\"),
             b'\n' => out.extend_from_slice(b"\\n"),
-            b'"' if quotes => out.extend_from_slice(b"\\\""),
+            b'"' if escape_quotes => out.extend_from_slice(b"\\\""),
             byte => out.push(byte),
         }
     }

@@ -3,8 +3,8 @@
 use crate::escape::hex;
 use tachometer_engine::Exemplar;
 
-/// The name of an exemplar's trace ID label. The two labels, including their values, take 63 of the
-/// 128 characters that OpenMetrics allows.
+/// The name of an exemplar's trace ID label. This label and [`SPAN_ID`], including their values,
+/// take 63 of the 128 characters that OpenMetrics allows for the labels of an exemplar.
 pub(crate) const TRACE_ID: &str = "trace_id";
 /// The name of an exemplar's span ID label.
 pub(crate) const SPAN_ID: &str = "span_id";

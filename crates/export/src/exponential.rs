@@ -1,15 +1,16 @@
 //! Converts HDR buckets to the base-2 exponential buckets of Prometheus native histograms and
 //! OpenTelemetry exponential histograms.
 //!
-//! Bucket `i` at schema `s` holds the values in `(b^(i-1), b^i]` with `b = 2^(2^-s)`, in the
-//! exported unit (<https://prometheus.io/docs/specs/native_histograms/#schema>). OpenTelemetry
-//! gives it the index `i - 1`. The schema follows from the histogram's precision, so that an
+//! A *schema* `s` divides each power of two into `2^s` buckets. Bucket `i` holds the values in
+//! `(b^(i-1), b^i]` with `b = 2^(2^-s)`, in the exported unit
+//! (<https://prometheus.io/docs/specs/native_histograms/#schema>). OpenTelemetry gives the same
+//! bucket the index `i - 1`. The schema is chosen from the histogram's precision, so that an
 //! exponential bucket is at least as wide as an HDR bucket.
 //!
 //! Counts are never split: each HDR bucket maps to the exponential bucket that contains its lowest
 //! value. A power of two therefore lands in the bucket that has it as its upper bound. The
-//! cumulative count at a bound also matches the classic histogram, which includes the HDR bucket
-//! that contains the bound.
+//! cumulative count at a bound also equals the count of a classic `le` bucket with that bound,
+//! because both include the whole HDR bucket that contains the bound.
 
 use once_cell::race::OnceBox;
 use tachometer_engine::columns::{Cells, HistogramExt as _, shape_of};
@@ -25,7 +26,7 @@ pub(crate) const fn schema(precision: Precision) -> i32 {
     }
 }
 
-/// An integer type for cumulative counts. Arithmetic on `u32` wraps.
+/// An integer type for cumulative counts, with wrapping arithmetic.
 pub(crate) trait WrappingCount: Copy + Default + Into<u64> {
     fn truncate(count: u64) -> Self;
 
@@ -33,8 +34,8 @@ pub(crate) trait WrappingCount: Copy + Default + Into<u64> {
         Self::truncate(self.into().wrapping_add(count))
     }
 
-    fn minus(self, before: Self) -> u64 {
-        Self::truncate(self.into().wrapping_sub(before.into())).into()
+    fn minus(self, other: Self) -> u64 {
+        Self::truncate(self.into().wrapping_sub(other.into())).into()
     }
 }
 
@@ -53,11 +54,11 @@ impl WrappingCount for u32 {
 /// A histogram's cumulative counts by exponential bucket. Reuse it to avoid allocations.
 #[derive(Debug, Default)]
 pub(crate) struct Cumulative<T> {
-    /// The count of the zero bucket.
+    /// The count of the zero bucket: the number of values that are zero.
     pub(crate) zeros: u64,
-    /// Index of the first bucket.
+    /// The exponential index of the first bucket.
     pub(crate) first: i32,
-    /// The backing storage of [`Cumulative::padded`], with spare capacity at the end.
+    /// A zero, then the cumulative count of each bucket, then spare space for padding.
     sums: Vec<T>,
     /// The number of buckets in use, excluding the zero bucket.
     buckets: usize,
@@ -94,7 +95,8 @@ impl<T: WrappingCount> Cumulative<T> {
     /// Sets the counts to those of `histogram`.
     ///
     /// For each HDR bucket, the running total is stored in the corresponding exponential bucket,
-    /// overwriting any earlier total. This avoids branching on how many HDR buckets map to each.
+    /// overwriting any earlier total. This avoids branching on how many HDR buckets map to each
+    /// exponential bucket.
     pub(crate) fn fill(&mut self, histogram: &HistogramSnapshot) {
         let table = Table::get(histogram.precision(), histogram.unit());
         self.zeros = 0;
@@ -115,8 +117,8 @@ impl<T: WrappingCount> Cumulative<T> {
     }
 
     /// Adds the HDR buckets of one octave (power-of-two range), whose counts are `cells`. `ordinal`
-    /// is the position of its first bucket among all buckets of the histogram. Takes the running
-    /// total and returns its new value.
+    /// is the position of the octave's first bucket among all HDR buckets. `total` is the
+    /// cumulative count before the octave. Returns the cumulative count after the octave.
     fn fill_octave<C: Copy + Into<u64>>(
         &mut self,
         table: &Table,
@@ -188,14 +190,14 @@ const CHUNK: usize = 128;
 /// Maps the HDR buckets of a precision and unit to exponential buckets.
 #[derive(Debug)]
 struct Table {
-    /// The exponential index of each HDR bucket, by ordinal.
+    /// The exponential index of each HDR bucket, in ascending order of value.
     indexes: Vec<i16>,
-    /// The offset of each HDR bucket's index from the first index in its [`CHUNK`], by ordinal.
-    /// Every octave starts a new chunk. Offsets in the first octave are zero.
+    /// For each HDR bucket, its exponential index minus the first such index in its [`CHUNK`].
+    /// Every octave starts a new chunk. Offsets in the first octave are unused, and are zero.
     offsets: Vec<u8>,
 }
 
-/// A placeholder for the zero bucket, which has no index.
+/// A placeholder for the zero bucket, which counts the value zero and has no index.
 const ZERO_BUCKET: i16 = i16::MIN;
 
 /// Returns the exponential index of each HDR bucket, by its [ordinal](HistogramSnapshot::ordinals).
@@ -203,9 +205,11 @@ pub(crate) fn indexes(precision: Precision, unit: Unit) -> &'static [i16] {
     &Table::get(precision, unit).indexes
 }
 
-/// There is a table for each of three precisions, with and without a scaled unit.
+/// The number of tables. Each of the three precisions has two: one for units whose values are
+/// exported unchanged, and one for units whose values are divided by 10⁹.
 pub(crate) const TABLE_KINDS: usize = 6;
 
+/// Returns the number of the table for `precision` and `unit`, which is below [`TABLE_KINDS`].
 pub(crate) fn table_kind(precision: Precision, unit: Unit) -> usize {
     usize::from(precision.figures() - 1) * 2 + usize::from(unit.divisor() != 1)
 }

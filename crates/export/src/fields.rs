@@ -134,22 +134,22 @@ impl<'a> Fields<'a> {
     }
 
     fn read_field(&mut self) -> Result<Field<'a>, String> {
-        let before = self.rest;
+        let from_tag = self.rest;
         let tag = varint(&mut self.rest)?;
-        // The low three bits of a tag are the wire type, and the others are the field number.
+        // The low three bits of a tag are the wire type, and the higher bits are the field number.
         let value = match tag & 7 {
             0 => Value::Varint(varint(&mut self.rest)?),
             1 => {
                 let mut bytes = [0; 8];
-                bytes.copy_from_slice(take(&mut self.rest, 8)?);
+                bytes.copy_from_slice(consume(&mut self.rest, 8)?);
                 Value::Fixed64(u64::from_le_bytes(bytes))
             }
             2 => Value::Bytes(delimited(&mut self.rest)?),
-            5 => take(&mut self.rest, 4).map(|_| Value::Fixed32)?,
+            5 => consume(&mut self.rest, 4).map(|_| Value::Fixed32)?,
             // Deprecated groups and undefined wire types.
             other => return Err(format!("field {} has wire type {other}", tag >> 3)),
         };
-        let raw = &before[..before.len() - self.rest.len()];
+        let raw = &from_tag[..from_tag.len() - self.rest.len()];
         Ok(Field { number: tag >> 3, value, raw })
     }
 }
@@ -192,10 +192,11 @@ pub fn varint(bytes: &mut &[u8]) -> Result<u64, String> {
 /// Consumes a length-prefixed payload from the start of `bytes`.
 pub fn delimited<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8], String> {
     let len = varint(bytes)?;
-    take(bytes, len)
+    consume(bytes, len)
 }
 
-fn take<'a>(bytes: &mut &'a [u8], len: u64) -> Result<&'a [u8], String> {
+/// Consumes `len` bytes from the start of `bytes`.
+fn consume<'a>(bytes: &mut &'a [u8], len: u64) -> Result<&'a [u8], String> {
     let split = usize::try_from(len).ok().and_then(|len| bytes.split_at_checked(len));
     let (taken, rest) = split
         .ok_or_else(|| format!("a field declares {len} bytes, but only {} remain", bytes.len()))?;
@@ -233,6 +234,8 @@ mod tests {
 
     #[test]
     fn a_malformed_field_ends_the_iteration() {
+        // The faults are, in order: a missing value, a truncated payload, a truncated varint, a
+        // group, a truncated 64-bit value, a varint beyond 64 bits, and a length of `u64::MAX`.
         for (message, valid_fields) in [
             (&b"\x08\x01\x08"[..], 1),
             (b"\x08\x01\x12\x05abc", 1),

@@ -19,10 +19,10 @@ use tachometer_engine::{Kind, Snapshot};
 /// only `.count` and `.sum`. Values that are not finite are omitted.
 ///
 /// A float histogram also has a cumulative count for each bound, as in `name.bucket;le=0.5`. Its
-/// extremes and quantiles are omitted if some of the values are known only by their bucket.
+/// minimum, maximum and quantiles are omitted if, for some of its values, only the bucket is known.
 ///
-/// In a push target, the extremes and quantiles of a histogram cover the values since the previous
-/// push, and are omitted if there are none. Its count and sum are always totals.
+/// In a push target, a histogram's minimum, maximum and quantiles cover the values since the
+/// previous push, and are omitted if there are no such values. The count and sum are always totals.
 ///
 /// Metric names are unchanged. Label values are percent-encoded as UTF-8, as in a URL, so a space
 /// becomes `%20` and a percent sign `%25`. ASCII letters, digits, the characters `_.-:/@+=,#!$`,
@@ -33,9 +33,10 @@ use tachometer_engine::{Kind, Snapshot};
 /// to `name_`. If this makes two series identical, a `collision` tag keeps them distinct. A series
 /// whose name and labels exceed [`MAX_GRAPHITE_PATH_BYTES`] has that tag in place of its labels.
 ///
-/// By default, Carbon creates at most 50 files per minute and drops the lines of any further new
-/// series. If you have more series, raise its `MAX_CREATES_PER_MINUTE`. Keep
-/// `TAG_HASH_FILENAMES = True`, because tags in a file name are limited to 255 bytes.
+/// Carbon, Graphite's storage daemon, keeps each series in a file. By default, it creates at most
+/// 50 files per minute and drops the lines of any further new series. If you have more series,
+/// raise Carbon's `MAX_CREATES_PER_MINUTE`. Keep `TAG_HASH_FILENAMES = True`, because a file name
+/// that spells out the tags is limited to 255 bytes.
 ///
 /// ```
 /// use std::time::Duration;
@@ -50,9 +51,10 @@ use tachometer_engine::{Kind, Snapshot};
 /// ```
 #[derive(Debug, Default)]
 pub struct GraphiteEncoder {
+    /// The path of each series, rendered once for each set of series.
     rows: Rows,
     quantiles: Quantiles,
-    previous: PreviousPush,
+    previous_push: PreviousPush,
     /// For each family of float histograms, the tags of its buckets, such as `;le=0.5`.
     bucket_tags: Vec<Vec<String>>,
     /// The suffix of every line: a space, the snapshot's timestamp and a newline.
@@ -72,7 +74,7 @@ impl Encoder for GraphiteEncoder {
     }
 
     fn prepare_for_push(&mut self) {
-        self.previous.enable();
+        self.previous_push.enable();
     }
 
     fn has_independent_lines(&self) -> bool {
@@ -88,9 +90,9 @@ impl Encoder for GraphiteEncoder {
         }
         self.line_end.clear();
         self.line_end.push(b' ');
-        number::integer(&mut self.line_end, snapshot.unix_time().as_secs());
+        number::write_integer(&mut self.line_end, snapshot.unix_time().as_secs());
         self.line_end.push(b'\n');
-        let diff = self.previous.diff(snapshot);
+        let diff = self.previous_push.diff(snapshot);
         for (identity, row) in self.rows.parts() {
             // Split the path, because a suffix such as `.count` goes between the name and the
             // labels.
@@ -127,7 +129,8 @@ impl Encoder for GraphiteEncoder {
             } else {
                 let from = out.len();
                 begin_line(out, "", "");
-                if number::finite(out, snapshot.columns().scalars[row.at], row.kind, row.unit) {
+                let bits = snapshot.columns().scalars[row.at];
+                if number::write_if_finite(out, bits, row.kind, row.unit) {
                     out.extend_from_slice(&self.line_end);
                 } else {
                     out.truncate(from);
@@ -135,11 +138,11 @@ impl Encoder for GraphiteEncoder {
             }
             sink.pause()?;
         }
-        self.previous.advance(snapshot);
+        self.previous_push.advance(snapshot);
         for_each_rejected(snapshot, |series, _, count| {
             write_identity(sink.buffer, series);
             sink.buffer.push(b' ');
-            number::integer(sink.buffer, count);
+            number::write_integer(sink.buffer, count);
             sink.buffer.extend_from_slice(&self.line_end);
         });
         Ok(())

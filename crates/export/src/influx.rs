@@ -24,10 +24,10 @@ use tachometer_engine::{Kind, Snapshot};
 /// | Counter, up-down counter | `value`, an integer; a float in seconds if the metric counts nanoseconds |
 /// | Gauge, float counter | `value`, a float |
 /// | Histogram | `count`, an integer; `sum`, `min`, `max`, `p50`, `p90`, `p99` and `p999`, floats in the exported unit; with [`InfluxEncoder::with_buckets`], also a cumulative integer count for each bound, such as `le_0.005` |
-/// | Float histogram | The same, always with the counts at its bounds. The extremes and quantiles are omitted if some of the values are known only by their bucket |
+/// | Float histogram | The same, always with the counts at its bounds. The minimum, maximum and quantiles are omitted if, for some of the values, only the bucket is known |
 ///
-/// In a push target, the extremes and quantiles of a histogram cover the values since the previous
-/// push, and are omitted if there are none. Its count and sum are always totals.
+/// In a push target, a histogram's minimum, maximum and quantiles cover the values since the
+/// previous push, and are omitted if there are no such values. The count and sum are always totals.
 ///
 /// The protocol cannot represent everything, so the encoder makes these adjustments:
 ///
@@ -60,11 +60,12 @@ use tachometer_engine::{Kind, Snapshot};
 /// ```
 #[derive(Debug, Default)]
 pub struct InfluxEncoder {
+    /// The measurement and tags of each series, rendered once for each set of series.
     rows: Rows,
     quantiles: Quantiles,
-    previous: PreviousPush,
+    previous_push: PreviousPush,
     /// See [`InfluxEncoder::with_buckets`].
-    buckets: bool,
+    writes_buckets: bool,
     /// For each family, the field keys of its buckets, such as `,le_0.005=`. The list is empty if
     /// the family's buckets are not written.
     bucket_keys: Vec<Vec<String>>,
@@ -74,7 +75,7 @@ pub struct InfluxEncoder {
 
 /// The tag names that InfluxDB reserves.
 const RESERVED_TAGS: [&str; 3] = ["time", "_field", "_measurement"];
-/// The latest timestamp that InfluxDB can store.
+/// The latest timestamp that InfluxDB can store, in nanoseconds since the Unix epoch.
 const LATEST_NS: u128 = i64::MAX as u128 - 1;
 
 impl InfluxEncoder {
@@ -84,7 +85,7 @@ impl InfluxEncoder {
     /// Sets whether histograms include a cumulative count field for each bound of their
     /// [`Buckets`](tachometer_engine::Buckets).
     pub fn with_buckets(mut self, buckets: bool) -> Self {
-        self.buckets = buckets;
+        self.writes_buckets = buckets;
         self.rows.invalidate();
         self
     }
@@ -98,7 +99,7 @@ impl Encoder for InfluxEncoder {
     }
 
     fn prepare_for_push(&mut self) {
-        self.previous.enable();
+        self.previous_push.enable();
     }
 
     fn has_independent_lines(&self) -> bool {
@@ -110,16 +111,16 @@ impl Encoder for InfluxEncoder {
         let layout = &snapshot.columns().layout;
         if self.rows.render_layout(layout, MAX_INFLUX_KEY_BYTES, write_identity) {
             let has_bucket_fields =
-                |kind| kind == Kind::FloatHistogram || self.buckets && is_histogram(kind);
+                |kind| kind == Kind::FloatHistogram || self.writes_buckets && is_histogram(kind);
             self.bucket_keys =
                 bound_texts(layout, has_bucket_fields, |bound| format!(",le_{bound}="));
         }
         self.line_end.clear();
         self.line_end.push(b' ');
         let time = snapshot.unix_time().as_nanos().min(LATEST_NS);
-        number::integer(&mut self.line_end, time as u64);
+        number::write_integer(&mut self.line_end, time as u64);
         self.line_end.push(b'\n');
-        let diff = self.previous.diff(snapshot);
+        let diff = self.previous_push.diff(snapshot);
         for (identity, row) in self.rows.parts() {
             let out = &mut *sink.buffer;
             let from = out.len();
@@ -144,7 +145,7 @@ impl Encoder for InfluxEncoder {
             out.extend_from_slice(&self.line_end);
             sink.pause()?;
         }
-        self.previous.advance(snapshot);
+        self.previous_push.advance(snapshot);
         for_each_rejected(snapshot, |series, _, count| {
             write_identity(sink.buffer, series);
             sink.buffer.extend_from_slice(b"value=");
@@ -167,16 +168,17 @@ fn write_identity(out: &mut Vec<u8>, series: SeriesName<'_>) {
     out.push(b' ');
 }
 
+/// Writes a label value with the escapes and adjustments that [`InfluxEncoder`] describes.
 fn write_tag_value(out: &mut Vec<u8>, value: &str) {
     let mut after_backslash = false;
     for c in value.chars() {
-        let special = matches!(c, ',' | ' ' | '=');
-        if special && after_backslash {
+        let needs_escape = matches!(c, ',' | ' ' | '=');
+        if needs_escape && after_backslash {
             out.push(b'_');
         }
         after_backslash = c == '\\';
         match c {
-            _ if special => out.extend_from_slice(&[b'\\', c as u8]),
+            _ if needs_escape => out.extend_from_slice(&[b'\\', c as u8]),
             _ if c.is_control() => out.extend(c.escape_default().map(|c| c as u8)),
             _ => out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
         }
@@ -189,7 +191,7 @@ fn write_tag_value(out: &mut Vec<u8>, value: &str) {
 /// Writes `value` as an integer, which has the suffix `i`, if it fits in an `i64`. Otherwise omits
 /// the suffix, which makes the value a float.
 fn write_unsigned(out: &mut Vec<u8>, value: u64) {
-    number::integer(out, value);
+    number::write_integer(out, value);
     if i64::try_from(value).is_ok() {
         out.push(b'i');
     }
@@ -204,16 +206,17 @@ fn write_statistic(out: &mut Vec<u8>, name: &str, value: Statistic) {
     }
 }
 
-/// Writes the field of a scalar. Returns `false` if the value is not finite.
+/// Writes the `value` field of a counter, up-down counter or gauge, whose raw value is `bits`.
+/// Returns `false` if the value is not finite, in which case the caller must discard the line.
 fn write_scalar(out: &mut Vec<u8>, bits: u64, row: &Row) -> bool {
     out.extend_from_slice(b"value=");
     match row.kind {
         Kind::Counter if row.unit.divisor() == 1 => write_unsigned(out, bits),
         Kind::UpDownCounter if row.unit.divisor() == 1 => {
-            number::integer(out, bits as i64);
+            number::write_integer(out, bits as i64);
             out.push(b'i');
         }
-        _ => return number::finite(out, bits, row.kind, row.unit),
+        _ => return number::write_if_finite(out, bits, row.kind, row.unit),
     }
     true
 }

@@ -7,7 +7,7 @@
 //! set of series changes. Implement [`Encoder`] to add a custom format.
 //!
 //! The `tachometer` crate re-exports only the encoders and their types. The crates that send and
-//! parse these formats also use the public modules, as well as [`OtlpRequests`] and
+//! parse these formats also use this crate's public modules, as well as [`OtlpRequests`] and
 //! [`end_of_lines`]. The code that applies the configuration uses [`created_by_default`].
 
 #![warn(missing_docs)]
@@ -79,14 +79,16 @@ fn name_of<T: PartialEq>(names: &[(&'static str, T)], value: T) -> &'static str 
 
 /// Encodes snapshots in one format.
 ///
-/// Encoders cache what they have rendered, so keep one for each format and consumer and reuse it.
+/// An encoder caches what it has rendered. Keep one encoder for each combination of format and
+/// consumer, and reuse it.
 ///
 /// An implementation appends to [`Sink::buffer`] and calls [`Sink::pause`] between series. If the
 /// sink has a writer, that call flushes a full buffer, so memory use depends on the largest series
 /// rather than on the size of the whole output.
 ///
-/// The guarantees that an encoder does not allocate apply to snapshots from `refresh`. A periodic
-/// snapshot defers some work on changed histograms until it is first read, and that work allocates.
+/// Some encoders promise not to allocate. That promise covers only snapshots from
+/// `Engine::refresh`. A periodic snapshot defers some work on changed histograms until the snapshot
+/// is first read, and that work allocates.
 ///
 /// ```
 /// use std::io::Write as _;
@@ -167,7 +169,7 @@ pub trait Encoder: Send + fmt::Debug {
     fn prepare_for_push(&mut self) {}
 
     /// Returns whether each line of the output is valid on its own, so that a push target may
-    /// split it into several requests. The default is `false`.
+    /// split the output into several requests. The default is `false`.
     fn has_independent_lines(&self) -> bool {
         false
     }

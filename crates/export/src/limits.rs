@@ -2,8 +2,10 @@
 
 /// The maximum number of quantiles that an encoder exports per histogram.
 pub const MAX_QUANTILES: usize = 32;
-/// The size of the cache in which a Prometheus protobuf, OTLP protobuf or remote write encoder
-/// keeps encoded histograms, so that it does not re-encode unchanged ones.
+/// The maximum size of an encoder's cache of encoded histograms.
+///
+/// The Prometheus protobuf, OTLP protobuf and remote write encoders each have such a cache, so that
+/// they do not re-encode unchanged histograms.
 ///
 /// A native histogram with a few hundred buckets takes about 1 KiB.
 pub const MAX_KEPT_BYTES: usize = 16 << 20;
@@ -14,8 +16,8 @@ pub const MAX_OTLP_ATTRIBUTES: usize = 128;
 ///
 /// OpenTelemetry's own aggregation uses this value, so receivers expect it.
 pub const DEFAULT_OTLP_BUCKETS: usize = 160;
-/// The lowest allowed bucket limit for OTLP exponential histograms. At the coarsest scale there is
-/// a boundary at 1, and values can lie on both sides of it.
+/// The lowest allowed bucket limit for OTLP exponential histograms. Even the coarsest scale has a
+/// bucket boundary at 1, so values on both sides of 1 need two buckets.
 pub const MIN_OTLP_BUCKETS: usize = 2;
 /// The default maximum number of buckets of a native histogram sent by remote write. The Prometheus
 /// client libraries recommend this value.
@@ -27,7 +29,8 @@ pub const DEFAULT_REMOTE_WRITE_BYTES: usize = 1 << 20;
 /// The highest allowed size limit for a remote write request. Receivers do not decode larger
 /// requests.
 pub const MAX_REMOTE_WRITE_BYTES: usize = 32 << 20;
-/// The maximum number of staleness markers from abandoned requests that are kept to be sent again.
+/// The maximum number of staleness markers that are kept to be sent again after their remote write
+/// requests were abandoned. A staleness marker tells the receiver that a series has ended.
 pub const MAX_REMOTE_WRITE_MARKERS: usize = 10_000;
 /// The maximum size of a measurement and its tags in the InfluxDB line protocol. InfluxDB accepts
 /// 65,535 bytes.
@@ -39,14 +42,14 @@ pub const MAX_GRAPHITE_PATH_BYTES: usize = 16_000;
 /// for tunnel headers.
 pub const STATSD_DATAGRAM_BYTES: usize = 1_432;
 /// The lowest allowed size limit for a StatsD datagram. A datagram of this size can hold the
-/// longest name, a hash, a value and a sample rate.
+/// longest name, the hash that replaces overlong labels, a value and a sample rate.
 pub const MIN_STATSD_DATAGRAM_BYTES: usize = 512;
-/// The maximum number of lines per histogram in one StatsD delta.
+/// The maximum number of StatsD lines that represent the new values of one histogram.
 pub const MAX_STATSD_LINES: usize = 128;
 /// The maximum size of a JSON document that is parsed.
 pub const MAX_JSON_BYTES: usize = 64 << 20;
 /// The maximum number of members of a JSON object that is parsed as a map, such as the labels of a
-/// series or the facts in the saved results of a run.
+/// series, or the facts that describe a saved test or benchmark run.
 pub const MAX_JSON_MEMBERS: usize = 1 << 16;
 
 const _: () = assert!(DEFAULT_REMOTE_WRITE_BYTES <= MAX_REMOTE_WRITE_BYTES);

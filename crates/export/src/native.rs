@@ -1,4 +1,7 @@
-//! Writes Prometheus native histograms: schema, zero bucket, spans of buckets, and deltas.
+//! Writes Prometheus native histograms.
+//!
+//! A native histogram has a *schema* (its resolution), a bucket for zeros, *spans* (runs of
+//! consecutive buckets) and *deltas* (each bucket's count minus the previous bucket's count).
 //!
 //! Counts are first accumulated by exponential bucket ([`Cumulative`]). Then, in blocks of 64
 //! buckets, deltas are encoded as varints of up to two bytes (the common case), and a bitmap marks
@@ -15,8 +18,8 @@ use tachometer_engine::HistogramSnapshot;
 /// Prometheus' default width of the zero bucket. Only the value zero ever falls in it.
 pub(crate) const ZERO_THRESHOLD: f64 = 2.938_735_877_055_719e-39;
 
-/// The longest run of empty buckets within a span. A new span costs at least six bytes, and an
-/// empty bucket costs one.
+/// The longest run of empty buckets within a span. A new span costs at least six bytes and an empty
+/// bucket costs one byte, so writing up to five empty buckets is cheaper than starting a new span.
 const MAX_GAP: u32 = 5;
 
 /// The coarsest Prometheus schema, in which each bucket bound is 65,536 times the previous one.
@@ -60,7 +63,7 @@ pub(crate) struct NativeWriter {
 struct Workspace {
     /// The difference between each bucket's count and the previous bucket's, as a zigzag varint of
     /// one or two bytes. The entry is meaningless if the delta needs more than two bytes.
-    short: Vec<u16>,
+    short_varints: Vec<u16>,
     blocks: Vec<Block>,
     /// The encoded deltas of the buckets in all spans.
     deltas: Scratch,
@@ -126,18 +129,18 @@ impl Workspace {
     /// Computes the blocks for 32-bit counts, and marks the non-empty buckets in `bitmap`.
     fn fill_narrow(&mut self, cumulative: &[u32]) {
         let buckets = cumulative.len() - 1;
-        if self.short.len() < buckets {
-            self.short.resize(buckets, 0);
+        if self.short_varints.len() < buckets {
+            self.short_varints.resize(buckets, 0);
         }
         self.blocks.clear();
-        let mut last = 0;
-        for (at, short) in (0..buckets).step_by(BLOCK).zip(self.short.chunks_mut(BLOCK)) {
+        let mut last_count = 0;
+        for (at, short) in (0..buckets).step_by(BLOCK).zip(self.short_varints.chunks_mut(BLOCK)) {
             // `counts[0]` keeps the last count of the previous block, for the first delta.
-            let mut counts = [last; BLOCK + 1];
+            let mut counts = [last_count; BLOCK + 1];
             let block = &cumulative[at..=at + BLOCK];
             subtract(&mut counts[1..], &block[1..], &block[..BLOCK]);
-            last = counts[BLOCK];
-            let is_short = short_deltas(short, &counts[1..], &counts[..BLOCK]);
+            last_count = counts[BLOCK];
+            let is_short = encode_short_deltas(short, &counts[1..], &counts[..BLOCK]);
             self.blocks.push(Block { is_short, bitmap: nonzero_bitmap(&counts[1..]) });
         }
     }
@@ -153,6 +156,7 @@ impl Workspace {
         }
     }
 
+    /// Writes the fields of the histogram whose blocks [`Workspace::fill`] has computed.
     fn write<T: WrappingCount>(
         &mut self,
         out: &mut Vec<u8>,
@@ -163,33 +167,34 @@ impl Workspace {
         out.sint(fields.schema, schema.into());
         out.double(fields.zero_threshold, ZERO_THRESHOLD);
         out.uint_always(fields.zero_count, counts.zeros);
-        let first = counts.first;
-        self.write_runs(out, fields, first, counts.padded(BLOCK));
+        let first_index = counts.first;
+        self.write_runs(out, fields, first_index, counts.padded(BLOCK));
         out.bytes(fields.deltas, self.deltas.as_slice());
     }
 
-    /// Writes a span for each run of buckets, and collects its deltas in `deltas`.
+    /// Writes a span for each run of buckets, and collects the spans' deltas in `self.deltas`.
+    /// `first_index` is the exponential index of the first bucket.
     fn write_runs<T: WrappingCount>(
         &mut self,
         out: &mut Vec<u8>,
         fields: &FieldNumbers,
-        first: i32,
+        first_index: i32,
         cumulative: &[T],
     ) {
-        let Workspace { short, blocks, deltas } = self;
+        let Workspace { short_varints, blocks, deltas } = self;
         deltas.clear();
         let count = |at: usize| cumulative[at + 1].minus(cumulative[at]);
         let (mut previous_end, mut at, mut previous_count) = (0, 0, 0);
         while let Some(from) = find_bucket(blocks, at, |bitmap| bitmap) {
             let to = find_bucket(blocks, from, |bitmap| !bitmap).unwrap_or(cumulative.len() - 1);
-            let run_start = first + from as i32;
+            let run_start = first_index + from as i32;
             // Field 1 of a span is its offset from the end of the previous span, and field 2 is its
             // length.
             out.message(fields.spans, |out| {
                 out.sint(1, (run_start - previous_end).into());
                 out.uint(2, (to - from) as u64);
             });
-            previous_end = first + to as i32;
+            previous_end = first_index + to as i32;
             at = to;
             // The first delta is relative to the last bucket of the previous run, not to the gap.
             deltas.varint(zigzag(count(from).wrapping_sub(previous_count) as i64));
@@ -198,7 +203,7 @@ impl Workspace {
             while from < to {
                 let end = to.min(from - from % BLOCK + BLOCK);
                 if blocks[from / BLOCK].is_short {
-                    deltas.short_varints(&short[from..end]);
+                    deltas.short_varints(&short_varints[from..end]);
                 } else {
                     for at in from..end {
                         deltas.varint(zigzag(count(at).wrapping_sub(count(at - 1)) as i64));
@@ -210,9 +215,10 @@ impl Workspace {
     }
 }
 
-// These are separate functions over slices of unknown length, so that the compiler vectorizes them.
+// The next three functions take slices of unknown length and are never inlined, so that the
+// compiler vectorizes their loops.
 
-/// Sets `counts` to the differences of `cumulative` and `below`.
+/// Sets each `counts[i]` to `cumulative[i] - below[i]`.
 #[inline(never)]
 fn subtract(counts: &mut [u32], cumulative: &[u32], below: &[u32]) {
     for ((count, cumulative), below) in counts.iter_mut().zip(cumulative).zip(below) {
@@ -220,10 +226,10 @@ fn subtract(counts: &mut [u32], cumulative: &[u32], below: &[u32]) {
     }
 }
 
-/// Sets `short` to the zigzag varints of the differences of `counts` and `previous`. Returns
-/// whether all fit into two bytes.
+/// Sets each `short[i]` to the zigzag varint of `counts[i] - previous[i]`. Returns whether every
+/// varint fits into two bytes.
 #[inline(never)]
-fn short_deltas(short: &mut [u16], counts: &[u32], previous: &[u32]) -> bool {
+fn encode_short_deltas(short: &mut [u16], counts: &[u32], previous: &[u32]) -> bool {
     let mut all_bits = 0;
     for ((short, count), previous) in short.iter_mut().zip(counts).zip(previous) {
         let delta = count.wrapping_sub(*previous) as i32;
@@ -232,7 +238,7 @@ fn short_deltas(short: &mut [u16], counts: &[u32], previous: &[u32]) -> bool {
         all_bits |= zigzag;
         // Split into two 7-bit groups: adding bits 7 to 13 to the value moves them up by one. Then
         // set the continuation bit if the upper group is needed. The signed comparison is valid
-        // because a delta that fits is not negative after zigzag encoding.
+        // because a delta that fits into two bytes has at most 14 bits, so its sign bit is clear.
         let groups = zigzag.wrapping_add(zigzag & 0x3F80);
         *short = groups | u16::from(zigzag as i16 > 0x7F) << 7;
     }

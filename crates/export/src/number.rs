@@ -1,8 +1,8 @@
 //! Converts values to the exported unit, as decimal text or as floats.
 //!
 //! Counts and sums are exact: nanoseconds are written as seconds with every digit. Gauges are
-//! already floats. A scalar is passed as its raw `bits`, which are a `u64`, an `i64` or an `f64`,
-//! depending on its `kind`.
+//! already floats. A *scalar* is a series with a single number, such as a counter or a gauge. Its
+//! value is passed as raw `bits`, which are a `u64`, an `i64` or an `f64`, depending on its `kind`.
 
 use std::io::Write as _;
 use std::time::Duration;
@@ -14,8 +14,8 @@ pub(crate) use tachometer_engine::naming::canonical_bound as canonical;
 /// mark a series as stale, so a gauge's NaN must be replaced by this one before it is sent.
 const NAN: f64 = f64::from_bits(0x7ff8_0000_0000_0001);
 
-/// Returns a scalar as a float, for formats that have only floats. The result is exact up to 2⁵³
-/// recorded units.
+/// Returns a scalar as a float in the exported unit, for formats that have only floats. A count
+/// loses digits if it exceeds 2⁵³ in the recorded unit.
 #[inline]
 pub(crate) fn exported(bits: u64, kind: Kind, unit: Unit) -> f64 {
     let recorded = match kind {
@@ -33,36 +33,36 @@ pub(crate) fn normalize_nan(value: f64) -> f64 {
 }
 
 #[inline]
-pub(crate) fn integer(out: &mut Vec<u8>, value: impl itoa::Integer) {
+pub(crate) fn write_integer(out: &mut Vec<u8>, value: impl itoa::Integer) {
     out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
 }
 
 /// Writes `value / divisor` exactly; the divisor is a power of ten.
 #[inline]
-pub(crate) fn decimal(out: &mut Vec<u8>, value: u128, divisor: u64) {
+pub(crate) fn write_decimal(out: &mut Vec<u8>, value: u128, divisor: u64) {
     match u64::try_from(value) {
-        Ok(value) if divisor == 1 => integer(out, value),
+        Ok(value) if divisor == 1 => write_integer(out, value),
         Ok(value) => {
-            integer(out, value / divisor);
-            fraction(out, value % divisor, divisor);
+            write_integer(out, value / divisor);
+            write_fraction(out, value % divisor, divisor);
         }
         Err(_) => {
             let (whole, remainder) = (value / u128::from(divisor), value % u128::from(divisor));
-            integer(out, whole);
-            fraction(out, remainder as u64, divisor);
+            write_integer(out, whole);
+            write_fraction(out, remainder as u64, divisor);
         }
     }
 }
 
 /// Writes `time` in seconds, with nanosecond precision.
-pub(crate) fn seconds(out: &mut Vec<u8>, time: Duration) {
-    integer(out, time.as_secs());
-    fraction(out, time.subsec_nanos().into(), Unit::Nanoseconds.divisor());
+pub(crate) fn write_seconds(out: &mut Vec<u8>, time: Duration) {
+    write_integer(out, time.as_secs());
+    write_fraction(out, time.subsec_nanos().into(), Unit::Nanoseconds.divisor());
 }
 
 /// Writes the decimal point and the digits of `remainder / divisor`, without trailing zeros.
 #[inline]
-fn fraction(out: &mut Vec<u8>, remainder: u64, divisor: u64) {
+fn write_fraction(out: &mut Vec<u8>, remainder: u64, divisor: u64) {
     if remainder != 0 {
         // Adding the divisor prepends a 1, which preserves the fraction's leading zeros.
         let mut digits = itoa::Buffer::new();
@@ -74,7 +74,7 @@ fn fraction(out: &mut Vec<u8>, remainder: u64, divisor: u64) {
 
 /// Writes a counter or an up-down counter exactly; returns `false` for other kinds.
 #[inline]
-fn count(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: Unit) -> bool {
+fn write_count(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: Unit) -> bool {
     let magnitude = match kind {
         Kind::Counter => bits,
         Kind::UpDownCounter => {
@@ -85,27 +85,27 @@ fn count(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: Unit) -> bool {
         }
         _ => return false,
     };
-    decimal(out, magnitude.into(), unit.divisor());
+    write_decimal(out, magnitude.into(), unit.divisor());
     true
 }
 
 /// Writes a scalar in Prometheus text: without an exponent, and as `NaN`, `+Inf` or `-Inf` if it is
 /// not finite.
 #[inline]
-pub(crate) fn prometheus(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: Unit) {
-    if count(out, bits, kind, unit) {
+pub(crate) fn write_prometheus(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: Unit) {
+    if write_count(out, bits, kind, unit) {
         return;
     }
-    positional(out, f64::from_bits(bits) / unit.divisor() as f64);
+    write_positional(out, f64::from_bits(bits) / unit.divisor() as f64);
 }
 
 /// Writes a float without an exponent, or as `NaN`, `+Inf` or `-Inf`.
 #[inline]
-pub(crate) fn positional(out: &mut Vec<u8>, value: f64) {
+pub(crate) fn write_positional(out: &mut Vec<u8>, value: f64) {
     if !value.is_finite() {
         out.extend_from_slice(not_finite(value).as_bytes());
     } else if is_whole(value) {
-        integer(out, value as i64);
+        write_integer(out, value as i64);
     } else {
         // Writing to a `Vec` cannot fail.
         let _ = write!(out, "{value}");
@@ -113,21 +113,21 @@ pub(crate) fn positional(out: &mut Vec<u8>, value: f64) {
 }
 
 /// Writes the value of a scalar; writes nothing and returns `false` if it is not finite.
-pub(crate) fn finite(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: Unit) -> bool {
-    if count(out, bits, kind, unit) {
+pub(crate) fn write_if_finite(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: Unit) -> bool {
+    if write_count(out, bits, kind, unit) {
         return true;
     }
     let value = f64::from_bits(bits) / unit.divisor() as f64;
     if value.is_finite() {
-        float(out, value);
+        write_float(out, value);
     }
     value.is_finite()
 }
 
 /// Writes a finite float with the fewest digits that round-trip: `3`, `0.1`, `-0.0`, `1e300`.
-pub(crate) fn float(out: &mut Vec<u8>, value: f64) {
+pub(crate) fn write_float(out: &mut Vec<u8>, value: f64) {
     if is_whole(value) && (value != 0.0 || value.is_sign_positive()) {
-        integer(out, value as i64);
+        write_integer(out, value as i64);
     } else {
         let _ = write!(out, "{value:?}");
     }

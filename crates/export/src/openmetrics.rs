@@ -6,9 +6,9 @@
 mod allowed;
 mod names;
 
-use super::escape::{hex, prometheus as escape};
+use super::escape::{hex, prometheus_value};
 use super::exemplars::latest_in_bucket;
-use super::number::{decimal, seconds};
+use super::number::{write_decimal, write_seconds};
 use super::summaries::{Role, Scalar, Summaries, Summary};
 use super::template::{Number, Template, write_rejected};
 use super::{Encoder, Sink, rejected};
@@ -36,10 +36,10 @@ use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 /// - Each bucket includes the latest [exemplar](tachometer_engine::Exemplar) within its bounds,
 ///   with `trace_id` and `span_id`.
 /// - A type reserves further names: a counter `x_total` reserves `x` and `x_created`, for example.
-///   If another metric has such a name, both keep their sample names, and the counter, histogram
-///   or summary is written with the type `unknown` and without `_created` lines.
-/// - The same happens to a metric with values that OpenMetrics does not allow for its type, such as
-///   a histogram with a negative bound or sum.
+///   If another metric has such a name, both metrics keep their sample names. The counter,
+///   histogram or summary is then written with the type `unknown` and without `_created` lines.
+/// - A metric also gets the type `unknown` if it has values that OpenMetrics does not allow for its
+///   type, such as a histogram with a negative bound or sum.
 ///
 /// ```
 /// use std::time::Duration;
@@ -59,18 +59,20 @@ use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 #[derive(Debug)]
 pub struct OpenMetricsEncoder {
     /// Whether to write `_created` lines.
-    created: bool,
+    writes_created: bool,
+    /// The constant text of the output, with a placeholder for each number.
     template: Template<Number>,
     /// The family index of each histogram, for looking up the bucket bounds of its exemplars.
     /// `None` if the histogram is written without exemplars.
-    families: Vec<Option<usize>>,
-    /// The ID of the layout that `summaries` was computed from.
+    histogram_families: Vec<Option<usize>>,
+    /// The ID of the layout (set of series) that `summaries` was computed from.
     layout_id: u64,
     summaries: Summaries,
-    /// The families that the template renders as `unknown` because of their values.
+    /// The indexes of the families that the template renders as `unknown` because of their values.
     untyped: Vec<usize>,
-    /// The header of the metric that counts updates through rejected `static` handles.
-    rejected: Option<Header>,
+    /// The header of the metric that counts updates through `static` handles that could not be
+    /// registered.
+    rejected_header: Option<Header>,
 }
 
 /// Whether new encoders write `_created` lines. Accesses are `Relaxed` because the flag publishes
@@ -96,18 +98,24 @@ impl OpenMetricsEncoder {
 
     /// Creates an encoder.
     pub fn new() -> Self {
-        let created = CREATED_BY_DEFAULT.load(Ordering::Relaxed);
-        let (template, families, layout_id, summaries, untyped, rejected) = Default::default();
-        OpenMetricsEncoder { created, template, families, layout_id, summaries, untyped, rejected }
+        OpenMetricsEncoder {
+            writes_created: CREATED_BY_DEFAULT.load(Ordering::Relaxed),
+            template: Template::default(),
+            histogram_families: Vec::new(),
+            layout_id: 0,
+            summaries: Summaries::default(),
+            untyped: Vec::new(),
+            rejected_header: None,
+        }
     }
 
-    /// Sets whether counters and histograms have a `_created` line. They do by default.
+    /// Sets whether counters, histograms and summaries have a `_created` line. They do by default.
     ///
     /// Prometheus uses these lines as start times if it runs with
     /// `--enable-feature=created-timestamp-zero-ingestion`. Otherwise, it stores each one as a
     /// separate series.
     pub fn created(mut self, enabled: bool) -> Self {
-        self.created = enabled;
+        self.writes_created = enabled;
         self.template = Template::default();
         self
     }
@@ -130,13 +138,13 @@ impl Encoder for OpenMetricsEncoder {
             self.untyped = allowed::invalid_families(snapshot, &self.summaries).collect();
             self.template.invalidate();
         }
-        if self.template.begin(layout) {
+        if self.template.clear_if_stale(layout) {
             self.render(layout);
         }
         self.template.write(snapshot, sink, |out, number| {
             if let Number::Bucket(at, bucket) = number
                 && let Some(exemplars) = &snapshot.columns().exemplars[at]
-                && let Some(family) = self.families[at]
+                && let Some(family) = self.histogram_families[at]
             {
                 let bounds = &layout.families[family].bounds;
                 if let Some(exemplar) = latest_in_bucket(exemplars, bounds, bucket) {
@@ -144,7 +152,7 @@ impl Encoder for OpenMetricsEncoder {
                 }
             }
         })?;
-        if let Some(Header { name, kind }) = &self.rejected {
+        if let Some(Header { name, kind }) = &self.rejected_header {
             write_rejected(
                 sink.buffer,
                 snapshot,
@@ -159,32 +167,34 @@ impl Encoder for OpenMetricsEncoder {
 impl OpenMetricsEncoder {
     fn render(&mut self, layout: &Layout) {
         let headers = Headers::choose(layout, &self.summaries, &self.untyped);
-        self.families = vec![None; layout.histograms];
-        self.rejected = headers.rejected;
-        let mut renderer = Renderer { template: &mut self.template, created: self.created };
+        self.histogram_families = vec![None; layout.histograms];
+        self.rejected_header = headers.rejected;
+        let mut renderer =
+            Renderer { template: &mut self.template, writes_created: self.writes_created };
         for (at, (family, header)) in layout.families.iter().zip(headers.families).enumerate() {
             let Some(header) = header else { continue };
             if is_histogram(family.definition.kind) && header.kind == UNKNOWN {
-                renderer.untyped_histograms(family);
+                renderer.render_untyped_histograms(family);
                 continue;
             }
             write_header(&mut renderer.template.fixed, &family.definition, &header);
             match (header.kind, self.summaries.role(at)) {
                 ("summary", Role::Quantiles(summary)) => {
-                    renderer.summary(&header.name, &self.summaries.all[summary]);
+                    renderer.render_summary(&header.name, &self.summaries.all[summary]);
                 }
                 ("histogram", _) => {
                     for series in &family.series {
-                        self.families[series.value] = Some(at);
+                        self.histogram_families[series.value] = Some(at);
+                        let definition = &family.definition;
                         for suffix in HISTOGRAM_SUFFIXES {
-                            renderer.template.histogram_lines(&family.definition, series, suffix);
+                            renderer.template.push_histogram_lines(definition, series, suffix);
                         }
-                        renderer.created_line(&header.name, series);
+                        renderer.render_created_line(&header.name, series);
                     }
                 }
                 _ => {
                     for series in in_output_order(family) {
-                        renderer.scalar(&family.definition, &header, series);
+                        renderer.render_scalar(&family.definition, &header, series);
                     }
                 }
             }
@@ -195,24 +205,24 @@ impl OpenMetricsEncoder {
 /// Renders samples into a template.
 struct Renderer<'a> {
     template: &'a mut Template<Number>,
-    created: bool,
+    writes_created: bool,
 }
 
 impl Renderer<'_> {
-    fn scalar(&mut self, definition: &Definition, header: &Header, series: &SeriesLayout) {
+    fn render_scalar(&mut self, definition: &Definition, header: &Header, series: &SeriesLayout) {
         let suffix = match header.kind {
             "counter" => "_total",
             "info" => "_info",
             _ => "",
         };
         let value = Number::Scalar(series.value, definition.kind, definition.unit);
-        self.template.line((&header.name, suffix), series, None, value);
+        self.template.push_line((&header.name, suffix), series, None, value);
         if header.kind == "counter" {
-            self.created_line(&header.name, series);
+            self.render_created_line(&header.name, series);
         }
     }
 
-    fn summary(&mut self, name: &str, summary: &Summary) {
+    fn render_summary(&mut self, name: &str, summary: &Summary) {
         for point in &summary.points {
             let quantiles = point.quantiles.iter().map(|(_, quantile)| ("", quantile));
             for (suffix, sample) in
@@ -220,28 +230,29 @@ impl Renderer<'_> {
             {
                 let Scalar { series, kind, unit } = sample;
                 let value = Number::Scalar(series.value, *kind, *unit);
-                self.template.line((name, suffix), series, None, value);
+                self.template.push_line((name, suffix), series, None, value);
             }
-            self.created_line(name, &point.count.series);
+            self.render_created_line(name, &point.count.series);
         }
     }
 
     /// Renders a histogram family as three families of type `unknown`.
-    fn untyped_histograms(&mut self, FamilyLayout { definition, series, .. }: &FamilyLayout) {
+    fn render_untyped_histograms(&mut self, family: &FamilyLayout) {
+        let FamilyLayout { definition, series, .. } = family;
         for suffix in HISTOGRAM_SUFFIXES {
             let header = Header::new(&format!("{}{suffix}", definition.name), UNKNOWN);
             write_header(&mut self.template.fixed, definition, &header);
             for series in series {
-                self.template.histogram_lines(definition, series, suffix);
+                self.template.push_histogram_lines(definition, series, suffix);
             }
         }
     }
 
     /// Renders the `_created` line of a series, if such lines are enabled.
-    fn created_line(&mut self, name: &str, series: &SeriesLayout) {
-        if self.created {
-            self.template.series((name, "_created"), series, None);
-            seconds(&mut self.template.fixed, series.created());
+    fn render_created_line(&mut self, name: &str, series: &SeriesLayout) {
+        if self.writes_created {
+            self.template.push_series((name, "_created"), series, None);
+            write_seconds(&mut self.template.fixed, series.created());
             self.template.fixed.push(b'\n');
         }
     }
@@ -256,12 +267,14 @@ fn write_header(out: &mut Vec<u8>, definition: &Definition, Header { name, kind 
     }
     if !definition.help.is_empty() {
         out.extend_from_slice(format!("# HELP {name} ").as_bytes());
-        escape(out, &definition.help, true);
+        // OpenMetrics escapes help text in the same way as a label value.
+        prometheus_value(out, &definition.help);
         out.push(b'\n');
     }
 }
 
-/// Returns the series of a family in output order. The states of each state set must be adjacent.
+/// Returns the series of a family in output order. OpenMetrics requires the states of each state
+/// set to be adjacent, so such series are sorted by their labels other than the state.
 fn in_output_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
     let mut all: Vec<&SeriesLayout> = family.series.iter().collect();
     if family.definition.kind == Kind::StateSet {
@@ -282,7 +295,7 @@ fn write_exemplar(out: &mut Vec<u8>, exemplar: &Exemplar, unit: Unit) {
     hex(&mut text[14..46], &exemplar.trace_id);
     hex(&mut text[57..73], &exemplar.span_id);
     out.extend_from_slice(&text);
-    decimal(out, exemplar.value.into(), unit.divisor());
+    write_decimal(out, exemplar.value.into(), unit.divisor());
     out.push(b' ');
-    seconds(out, exemplar.unix_time);
+    write_seconds(out, exemplar.unix_time);
 }

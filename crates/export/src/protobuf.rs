@@ -3,9 +3,10 @@
 //! (<https://github.com/prometheus/client_model/blob/master/io/prometheus/client/metrics.proto>).
 //!
 //! Each HDR histogram is encoded both with its `le` buckets and as a native histogram, whose
-//! buckets are about as fine as the HDR buckets. A scalar always takes eight bytes, so a scalar
-//! family has a fixed length and can be streamed series by series. A histogram or summary family is
-//! buffered whole, because its length comes first.
+//! buckets are about as fine as the HDR buckets. The value of a *scalar* (a counter or gauge)
+//! always takes eight bytes, so a scalar family has a fixed length and can be streamed series by
+//! series. A histogram or summary family is buffered whole, because its length must be written
+//! first and is not known in advance.
 
 mod histogram;
 
@@ -72,17 +73,18 @@ pub struct ProtobufEncoder {
     writer: Writer,
 }
 
-/// A position in the template. It describes the constant bytes that precede it, or the value to
-/// insert there.
+/// A position in the template. The template holds the bytes that are the same for every snapshot. A
+/// mark describes either the bytes that precede it, or the value to insert at its position.
 #[derive(Clone, Copy, Debug)]
 enum Mark {
-    /// The eight bytes of the scalar at this index follow.
+    /// The eight-byte value of the scalar with this index is inserted here.
     Scalar(usize, Kind, Unit),
-    /// The bytes are the header of the histogram family at this index. Two marks per series follow.
+    /// The preceding bytes are the header of the histogram family with this index. Two
+    /// [`Mark::Histogram`] marks follow for each series.
     Family(usize),
-    /// The bytes are a histogram's labels or its creation time field.
+    /// The preceding bytes are a histogram's labels or its creation time field.
     Histogram,
-    /// The bytes are the header of the summary at this index.
+    /// The preceding bytes are the header of the summary with this index.
     Summary(usize),
 }
 
@@ -131,7 +133,7 @@ impl Encoder for ProtobufEncoder {
         snapshot.columns().demand_buckets();
         let layout = &snapshot.columns().layout;
         let ProtobufEncoder { template, summaries, family_lengths, cache, writer } = self;
-        if template.begin(layout) {
+        if template.clear_if_stale(layout) {
             *summaries = Summaries::from_layout(layout);
             for (at, family) in layout.families.iter().enumerate() {
                 match summaries.role(at) {
@@ -147,7 +149,7 @@ impl Encoder for ProtobufEncoder {
                     Role::Independent => render_scalar_family(template, family),
                 }
             }
-            cache.begin(layout.histograms);
+            cache.reset(layout.histograms);
             family_lengths.clear();
             family_lengths.resize(layout.families.len(), 0);
         }
@@ -219,7 +221,7 @@ fn render_histogram_family(template: &mut Template<Mark>, at: usize, family: &Fa
     for series in &family.series {
         write_labels(&mut template.fixed, &series.labels);
         template.mark(Mark::Histogram);
-        template.fixed.message(histogram::CREATED, |out| timestamp(out, series.created()));
+        template.fixed.message(histogram::CREATED, |out| write_timestamp(out, series.created()));
         template.mark(Mark::Histogram);
     }
 }
@@ -230,7 +232,7 @@ fn family_header(definition: &Definition, metric_type: u64) -> Vec<u8> {
     out.bytes(family::NAME, definition.name.as_bytes());
     out.bytes(family::HELP, definition.help.as_bytes());
     out.uint_always(family::TYPE, metric_type);
-    // Prometheus rejects a unit that the name does not end in.
+    // Prometheus requires the name to end in the unit, so omit the unit if the name does not.
     let stem = definition.name.strip_suffix("_total").unwrap_or(&definition.name);
     let unit = definition.unit.suffix().filter(|unit| stem.ends_with(unit));
     out.bytes(family::UNIT, unit.unwrap_or_default().as_bytes());
@@ -251,7 +253,7 @@ fn write_scalar(out: &mut Vec<u8>, labels: &Labels, kind: Kind, created: Duratio
         write_labels(out, labels);
         match kind {
             kind if is_counter(kind) => out.message(metric::COUNTER, |out| {
-                out.message(CREATED, |out| timestamp(out, created));
+                out.message(CREATED, |out| write_timestamp(out, created));
                 out.double(1, value);
             }),
             _ => out.message(metric::GAUGE, |out| out.double(1, value)),
@@ -277,18 +279,19 @@ fn write_summary(out: &mut Vec<u8>, point: &SummaryPoint, snapshot: &Snapshot) {
                     out.double(2, series.value(snapshot));
                 });
             }
-            out.message(CREATED, |out| timestamp(out, point.count.series.created()));
+            out.message(CREATED, |out| write_timestamp(out, point.count.series.created()));
         });
     });
 }
 
-/// Writes a `google.protobuf.Timestamp`.
-fn timestamp(out: &mut Vec<u8>, time: Duration) {
+/// Writes a `google.protobuf.Timestamp`: seconds (field 1) and nanoseconds (field 2).
+fn write_timestamp(out: &mut Vec<u8>, time: Duration) {
     out.uint(1, time.as_secs());
     out.uint(2, time.subsec_nanos().into());
 }
 
-/// Writes the family that counts updates through rejected `static` handles, if there are any.
+/// Writes the family that counts updates through `static` handles that could not be registered, if
+/// there are any.
 fn write_rejected(out: &mut Vec<u8>, snapshot: &Snapshot) {
     let Some(definition) = rejected::definition(snapshot) else { return };
     out.delimited_with_hint(0, |out| {

@@ -1,5 +1,5 @@
-//! The statistics that represent a histogram in formats without a histogram type: sum, extremes and
-//! selected quantiles.
+//! The statistics that represent a histogram in formats without a histogram type: the sum, the
+//! extremes (minimum and maximum) and selected quantiles.
 
 use crate::number;
 use tachometer_engine::columns::{Cursor, Diff, HistogramExt as _, Tracked};
@@ -44,6 +44,7 @@ impl Default for Quantiles {
 }
 
 impl Quantiles {
+    /// Names the quantiles in `list`. Fails if there are too many, or one is invalid or repeated.
     pub(crate) fn new(list: &[f64]) -> Result<Self, Error> {
         let invalid = |reason| Err(Error::InvalidSetting { setting: "quantiles", reason });
         if list.len() > MAX_QUANTILES {
@@ -80,6 +81,7 @@ impl Quantiles {
             Some(explicit) => write("sum", Statistic::Float(explicit.sum())),
             None => write("sum", Statistic::Fraction(histogram.sum(), divisor)),
         }
+        // Snapshots share a histogram only if it is unchanged, so it has no new values to describe.
         if earlier.is_some_and(|earlier| std::ptr::eq(earlier, histogram)) {
             return;
         }
@@ -101,7 +103,7 @@ impl Quantiles {
 /// A number that describes a histogram, in the exported unit.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Statistic {
-    /// A value in the recorded unit, and the divisor of that unit.
+    /// A value in the recorded unit, and the divisor that converts it to the exported unit.
     Fraction(u128, u64),
     Float(f64),
 }
@@ -117,14 +119,15 @@ impl Statistic {
 
     pub(crate) fn write(self, out: &mut Vec<u8>) {
         match self {
-            Statistic::Fraction(value, divisor) => number::decimal(out, value, divisor),
-            Statistic::Float(value) if value.is_finite() => number::float(out, value),
+            Statistic::Fraction(value, divisor) => number::write_decimal(out, value, divisor),
+            Statistic::Float(value) if value.is_finite() => number::write_float(out, value),
             Statistic::Float(value) => out.extend_from_slice(number::not_finite(value).as_bytes()),
         }
     }
 }
 
-/// The histograms of the previous push. They are tracked only if the encoder is used for pushing.
+/// The histograms of the previously pushed snapshot, which are subtracted from the current ones.
+/// Holds `None` unless the encoder is used for pushing.
 #[derive(Debug, Default)]
 pub(crate) struct PreviousPush(Option<Cursor>);
 
@@ -133,10 +136,12 @@ impl PreviousPush {
         self.0.get_or_insert_with(|| Cursor::new(Tracked::Histograms));
     }
 
+    /// Compares `snapshot` with the previous push, or returns `None` if tracking is not enabled.
     pub(crate) fn diff<'a>(&'a mut self, snapshot: &'a Snapshot) -> Option<Diff<'a>> {
         Some(self.0.as_mut()?.diff(snapshot))
     }
 
+    /// Makes `snapshot` the previous push.
     pub(crate) fn advance(&mut self, snapshot: &Snapshot) {
         if let Some(cursor) = &mut self.0 {
             cursor.advance(snapshot);

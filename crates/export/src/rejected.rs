@@ -1,5 +1,6 @@
-//! The counter of updates through `static` handles that could not be registered. It is not part of
-//! a snapshot's layout, so each encoder appends it to the other metrics.
+//! The counter of updates through *rejected* handles: `static` handles that could not be
+//! registered. A snapshot does not list this counter among its metrics, so each encoder writes the
+//! counter separately, after those metrics.
 
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Snapshot, Unit};

@@ -2,8 +2,8 @@
 //!
 //! Some formats cannot represent every label value, so two series may render identically and be
 //! merged by the receiver. The first such series is unchanged. Each later one gets a [`COLLISION`]
-//! label with a hash of its real name and labels, which is stable across processes. If a series'
-//! labels are too long for the receiver, the `collision` label replaces them.
+//! label with a hash of its real name and labels. The hash is the same in every process. If a
+//! series' labels are too long for the receiver, the `collision` label replaces them.
 
 use super::rejected;
 use super::template::Template;
@@ -24,9 +24,9 @@ pub(super) type Rows = Template<Row>;
 pub(super) struct Row {
     pub(super) kind: Kind,
     pub(super) unit: Unit,
-    /// Index among the snapshot's scalars, or among its histograms.
+    /// The index in the snapshot's list of histograms or of scalars (all other series).
     pub(super) at: usize,
-    /// Index of the family in the layout.
+    /// The index of the series' metric in the layout (the snapshot's list of metrics and series).
     pub(super) family: usize,
 }
 
@@ -53,6 +53,7 @@ impl<'a> SeriesName<'a> {
         tachometer_support::input::text::fingerprint(std::iter::once(self.name).chain(labels))
     }
 
+    /// Returns the labels to render, including the [`COLLISION`] label if there is one.
     pub(super) fn labels(self) -> impl Iterator<Item = (&'a str, &'a str)> {
         let labels = self.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         // The hash replaces any `collision` label that the series already has. That loses nothing,
@@ -81,20 +82,20 @@ impl<'a> SeriesName<'a> {
 }
 
 impl Rows {
-    /// Renders the name and labels of each series of `layout`. If they take more than `max_bytes`
-    /// bytes, the `collision` label replaces the labels. Returns `false` if the layout was already
-    /// rendered.
+    /// Renders the name and labels of each series of `layout`. If the result for a series is longer
+    /// than `max_bytes`, the `collision` label replaces its labels. Returns `false` if the layout
+    /// was already rendered.
     pub(super) fn render_layout(
         &mut self,
         layout: &Layout,
         max_bytes: usize,
         render: impl Fn(&mut Vec<u8>, SeriesName<'_>),
     ) -> bool {
-        if !self.begin(layout) {
+        if !self.clear_if_stale(layout) {
             return false;
         }
         let hasher = foldhash::fast::FixedState::default();
-        let mut seen = HashSet::with_capacity(layout.len());
+        let mut rendered_hashes = HashSet::with_capacity(layout.len());
         let no_labels = Labels::default();
         for (index, family) in layout.families.iter().enumerate() {
             let definition = &*family.definition;
@@ -104,7 +105,7 @@ impl Rows {
                 render(&mut self.fixed, series_name);
                 let too_long = self.fixed.len() - from > max_bytes;
                 // Comparing hashes is enough, because a false match only adds a label.
-                if too_long || !seen.insert(hasher.hash_one(&self.fixed[from..])) {
+                if too_long || !rendered_hashes.insert(hasher.hash_one(&self.fixed[from..])) {
                     self.fixed.truncate(from);
                     let hash = series_name.hash();
                     series_name.collision = Some(&hash);
@@ -135,7 +136,8 @@ pub(super) fn bound_texts(
     layout.families.iter().map(|family| texts(&family.definition)).collect()
 }
 
-/// Calls `write` with the name, index and count of each rejected `static` handle.
+/// Calls `write` for each `static` handle that could not be registered. The arguments are the name
+/// of the series that reports the handle, the handle's index, and its number of updates.
 pub(super) fn for_each_rejected(
     snapshot: &Snapshot,
     mut write: impl FnMut(SeriesName<'_>, usize, u64),

@@ -1,9 +1,9 @@
 //! Reassembles summaries, for the formats that have such a type.
 //!
-//! A snapshot stores a summary `x` as three families: its quantiles `x`, `x_sum` and `x_count`.
-//! They are reassembled only if every label set has both a sum and a count, because a receiver
-//! would read a missing one as zero. Otherwise, for example after filtering, they are exported as
-//! plain gauges and a counter.
+//! A snapshot stores a summary `x` as three families (metrics): `x` for the quantiles, `x_sum` and
+//! `x_count`. The families are reassembled only if every label set has both a sum and a count,
+//! because a receiver would read a missing sum or count as zero. Otherwise, for example after
+//! filtering, the families are exported as plain gauges and a counter.
 
 use crate::number::exported;
 use std::collections::BTreeMap;
@@ -15,12 +15,12 @@ use tachometer_engine::{Kind, Snapshot, Unit};
 
 const QUANTILE: &str = "quantile";
 
-/// The complete summaries of a layout.
+/// The summaries that can be reassembled from a layout (a snapshot's list of families and series).
 #[derive(Debug, Default)]
 pub(crate) struct Summaries {
-    /// In the order of the layout.
+    /// The summaries, in the order of the layout.
     pub(crate) all: Vec<Summary>,
-    /// For each family that is part of a summary, the index of that summary.
+    /// Maps the index of each family that is part of a summary to that summary's index in `all`.
     members: BTreeMap<usize, usize>,
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct SummaryPoint {
     /// Each quantile (0 to 1) with the series that holds its value, in ascending order.
     pub(crate) quantiles: Vec<(f64, Scalar)>,
     pub(crate) sum: Scalar,
-    /// Also provides the labels and start time of the point.
+    /// The `_count` series, which also provides the labels and start time of the point.
     pub(crate) count: Scalar,
 }
 
@@ -79,6 +79,7 @@ impl Summaries {
         summaries
     }
 
+    /// Returns the role of the family with this index.
     pub(crate) fn role(&self, family: usize) -> Role {
         match self.members.get(&family) {
             None => Role::Independent,

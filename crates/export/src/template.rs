@@ -5,7 +5,7 @@
 //! buffer of fixed bytes, with a mark wherever a value belongs. Encoding a snapshot then only
 //! copies bytes and formats numbers.
 
-use super::escape::{prometheus as escape, prometheus_labels};
+use super::escape::{prometheus_labels, prometheus_value};
 use super::{Sink, number, rejected};
 use std::io::{self, Write as _};
 use tachometer_engine::columns::{Layout, SeriesLayout, SnapshotExt as _};
@@ -28,8 +28,9 @@ impl<M> Default for Template<M> {
 }
 
 impl<M: Copy> Template<M> {
-    /// Empties the template unless it is for `layout`. Returns whether it has to be rendered.
-    pub(crate) fn begin(&mut self, layout: &Layout) -> bool {
+    /// Empties the template unless it was rendered for `layout`. Returns `true` if it was emptied,
+    /// in which case the caller must render it.
+    pub(crate) fn clear_if_stale(&mut self, layout: &Layout) -> bool {
         let is_stale = self.layout_id != layout.id;
         if is_stale {
             self.layout_id = layout.id;
@@ -39,8 +40,9 @@ impl<M: Copy> Template<M> {
         is_stale
     }
 
-    /// Makes the next [`Template::begin`] empty the template, even if the layout is unchanged.
+    /// Makes the next [`Template::clear_if_stale`] empty the template, even for the same layout.
     pub(crate) fn invalidate(&mut self) {
+        // No layout has this ID.
         self.layout_id = u64::MAX;
     }
 
@@ -67,7 +69,7 @@ impl<M: Copy> Template<M> {
 }
 
 /// A number in Prometheus text or OpenMetrics output. The first field of each variant is an index
-/// among the snapshot's scalars or histograms.
+/// in the snapshot's list of histograms or of scalars (all other series).
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Number {
     Scalar(usize, Kind, Unit),
@@ -84,18 +86,18 @@ impl Number {
         let count = |at: usize| snapshot.columns().histograms[at].count();
         match self {
             Number::Scalar(at, kind, unit) => {
-                number::prometheus(out, snapshot.columns().scalars[at], kind, unit);
+                number::write_prometheus(out, snapshot.columns().scalars[at], kind, unit);
             }
             Number::Bucket(at, bound) => {
                 let cumulative_count = snapshot.columns().cumulative(at).get(bound).copied();
-                number::integer(out, cumulative_count.unwrap_or_else(|| count(at)));
+                number::write_integer(out, cumulative_count.unwrap_or_else(|| count(at)));
             }
-            Number::Count(at) => number::integer(out, count(at)),
+            Number::Count(at) => number::write_integer(out, count(at)),
             Number::Sum(at) => {
                 let histogram = &snapshot.columns().histograms[at];
                 match histogram.explicit() {
-                    Some(explicit) => number::positional(out, explicit.sum()),
-                    None => number::decimal(out, histogram.sum(), histogram.unit().divisor()),
+                    Some(explicit) => number::write_positional(out, explicit.sum()),
+                    None => number::write_decimal(out, histogram.sum(), histogram.unit().divisor()),
                 }
             }
         }
@@ -103,21 +105,22 @@ impl Number {
 }
 
 impl Template<Number> {
-    /// Adds the line `name_suffix{labels,le="…"} number`.
-    pub(crate) fn line(
+    /// Adds the line `name{labels,le="…"} number`. `name` is the metric name and a suffix, such as
+    /// `("wait", "_sum")`.
+    pub(crate) fn push_line(
         &mut self,
         name: (&str, &str),
         series: &SeriesLayout,
         le: Option<&str>,
         number: Number,
     ) {
-        self.series(name, series, le);
+        self.push_series(name, series, le);
         self.mark(number);
         self.fixed.push(b'\n');
     }
 
     /// Adds the lines of a histogram whose names end in `suffix`: `_bucket`, `_count` or `_sum`.
-    pub(crate) fn histogram_lines(
+    pub(crate) fn push_histogram_lines(
         &mut self,
         definition: &Definition,
         series: &SeriesLayout,
@@ -126,20 +129,20 @@ impl Template<Number> {
         let name = (definition.name.as_str(), suffix);
         let at = series.value;
         match suffix {
-            "_count" => self.line(name, series, None, Number::Count(at)),
-            "_sum" => self.line(name, series, None, Number::Sum(at)),
+            "_count" => self.push_line(name, series, None, Number::Count(at)),
+            "_sum" => self.push_line(name, series, None, Number::Sum(at)),
             _ => {
                 let bounds = definition.buckets.bounds(definition.unit).iter().copied();
                 for (index, bound) in bounds.chain([f64::INFINITY]).enumerate() {
                     let le = number::canonical(bound);
-                    self.line(name, series, Some(&le), Number::Bucket(at, index));
+                    self.push_line(name, series, Some(&le), Number::Bucket(at, index));
                 }
             }
         }
     }
 
-    /// Adds `name_suffix{labels,le="…"} `.
-    pub(crate) fn series(
+    /// Adds the part of a line that precedes its number, such as `wait_bucket{le="1.0"} `.
+    pub(crate) fn push_series(
         &mut self,
         (name, suffix): (&str, &str),
         series: &SeriesLayout,
@@ -176,8 +179,8 @@ impl Template<Number> {
     }
 }
 
-/// Writes `header` and the family that counts updates to rejected `static` handles. Writes nothing
-/// if no handle was rejected.
+/// Writes `header`, and then a sample with the number of updates of each `static` handle that could
+/// not be registered. Writes nothing if there is no such handle.
 pub(crate) fn write_rejected(
     out: &mut Vec<u8>,
     snapshot: &Snapshot,
@@ -190,7 +193,7 @@ pub(crate) fn write_rejected(
     let _ = writeln!(out, "{header}");
     for (index, (name, count)) in snapshot.rejected_records().iter().enumerate() {
         let _ = write!(out, "{}{{index=\"{index}\",metric=\"", rejected::NAME);
-        escape(out, name, true);
+        prometheus_value(out, name);
         let _ = writeln!(out, "\"}} {count}");
     }
 }

@@ -1,7 +1,7 @@
 //! The Prometheus text format, version 0.0.4
 //! (<https://prometheus.io/docs/instrumenting/exposition_formats/#text-based-format>).
 
-use super::escape::prometheus as escape;
+use super::escape::prometheus_help;
 use super::rejected::{HELP as REJECTED_HELP, NAME as REJECTED};
 use super::summaries::find_totals;
 use super::template::{Number, Template, write_rejected};
@@ -31,6 +31,7 @@ use tachometer_engine::{Definition, Snapshot};
 /// ```
 #[derive(Debug, Default)]
 pub struct TextEncoder {
+    /// The constant text of the output, with a placeholder for each number.
     template: Template<Number>,
 }
 
@@ -59,7 +60,7 @@ impl Encoder for TextEncoder {
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         let layout = &snapshot.columns().layout;
-        if self.template.begin(layout) {
+        if self.template.clear_if_stale(layout) {
             render_all(&mut self.template, &layout.families);
         }
         self.template.write(snapshot, sink, |_, _| {})?;
@@ -75,6 +76,7 @@ impl Encoder for TextEncoder {
 /// Renders the families in order, except that the sum and the count of a summary follow its
 /// quantiles.
 fn render_all(template: &mut Template<Number>, families: &[FamilyLayout]) {
+    // The *totals* of a summary are the families that hold its sums and counts.
     let totals_of = |family| find_totals(families, family).into_iter().flatten();
     let totals: HashSet<usize> = families.iter().flat_map(totals_of).collect();
     for (at, family) in families.iter().enumerate() {
@@ -98,7 +100,7 @@ fn render_header(template: &mut Template<Number>, definition: &Definition) {
     };
     let fixed = &mut template.fixed;
     fixed.extend_from_slice(format!("# HELP {} ", definition.name).as_bytes());
-    escape(fixed, &definition.help, false);
+    prometheus_help(fixed, &definition.help);
     fixed.extend_from_slice(format!("\n# TYPE {} {kind}\n", definition.name).as_bytes());
 }
 
@@ -107,11 +109,11 @@ fn render_samples(template: &mut Template<Number>, family: &FamilyLayout) {
     for series in &family.series {
         if is_histogram(definition.kind) {
             for suffix in ["_bucket", "_sum", "_count"] {
-                template.histogram_lines(definition, series, suffix);
+                template.push_histogram_lines(definition, series, suffix);
             }
         } else {
             let value = Number::Scalar(series.value, definition.kind, definition.unit);
-            template.line((&definition.name, ""), series, None, value);
+            template.push_line((&definition.name, ""), series, None, value);
         }
     }
 }

@@ -89,19 +89,20 @@ pub trait Wire {
         self.message_with_hint(number, 0, write);
     }
 
-    /// Like [`Wire::message`], but with `len` as an estimate of the length.
+    /// Like [`Wire::message`], but reserves a length prefix for a payload of about `len` bytes. A
+    /// good estimate avoids moving the payload.
     #[inline]
     fn message_with_hint(&mut self, number: u32, len: usize, write: impl FnOnce(&mut Vec<u8>)) {
         self.varint((number << 3 | LEN).into());
         self.delimited_with_hint(len, write);
     }
 
-    /// Writes the output of `write` with a length prefix, and returns the length. `len` is an
+    /// Writes the output of `write` with a length prefix, and returns the length. `len_hint` is an
     /// estimate of that length.
     #[inline]
-    fn delimited_with_hint(&mut self, len: usize, write: impl FnOnce(&mut Vec<u8>)) -> usize {
+    fn delimited_with_hint(&mut self, len_hint: usize, write: impl FnOnce(&mut Vec<u8>)) -> usize {
         let out = self.buffer();
-        let (at, reserved) = (out.len(), varint_len(len as u64));
+        let (at, reserved) = (out.len(), varint_len(len_hint as u64));
         match reserved {
             1 => out.push(0),
             reserved => out.extend_from_slice(&[0; 10][..reserved]),
@@ -138,7 +139,7 @@ pub(crate) const fn varint_len(value: u64) -> usize {
 
 /// Appends varints. Most take one or two bytes, in no predictable pattern, so the loop does not
 /// branch on the length.
-pub(crate) fn varints(out: &mut Vec<u8>, values: &[u64]) {
+pub(crate) fn write_varints(out: &mut Vec<u8>, values: &[u64]) {
     const BLOCK: usize = 128;
     let mut block = [0u8; 2 * BLOCK + 1];
     for values in values.chunks(BLOCK) {
@@ -188,10 +189,11 @@ pub(crate) fn fill_with_varint(bytes: &mut [u8], mut value: usize) {
     bytes[bytes.len() - 1] &= 0x7F;
 }
 
-/// A reusable buffer that is written in whole words, to avoid branching on the length of a value.
+/// A reusable buffer that appends values without branching on their length. It copies a fixed
+/// number of bytes, and then advances only by the value's real length.
 #[derive(Debug, Default)]
 pub(crate) struct Scratch {
-    /// The first `len` bytes are the contents. The rest is spare space for whole-word writes.
+    /// The first `len` bytes are the contents. The rest is spare space for fixed-size copies.
     bytes: Vec<u8>,
     len: usize,
 }
@@ -204,7 +206,7 @@ impl Scratch {
         self.len = 0;
     }
 
-    /// Appends the first `len` of `bytes`.
+    /// Appends the first `len` bytes of `bytes`.
     #[inline]
     pub(crate) fn put<const N: usize>(&mut self, bytes: &[u8; N], len: usize) {
         *self.spare() = *bytes;
@@ -251,7 +253,7 @@ impl Scratch {
     #[inline]
     pub(crate) fn short_varints(&mut self, varints: &[u16]) {
         debug_assert!(varints.len() <= Self::MAX_SHORT_VARINTS);
-        // With 257 elements, an 8-bit index needs no bounds check.
+        // With 257 elements, neither an 8-bit index nor the index after it needs a bounds check.
         let spare: &mut [u8; 257] = self.spare();
         let mut len = 0;
         for &varint in varints {
@@ -310,6 +312,7 @@ mod tests {
         for len in [0, 1, 127, 128, 16_383, 16_384, 3_000_000] {
             let mut out = vec![0xAA];
             out.message(5, |out| out.resize(out.len() + len, 7));
+            // 0xAA was already in the buffer, and 0x2A is the tag of the length-delimited field 5.
             let mut expected = vec![0xAA, 0x2A];
             expected.varint(len as u64);
             expected.resize(expected.len() + len, 7);
@@ -335,7 +338,7 @@ mod tests {
                 single.varint(value);
                 assert_eq!(varint_len(value), single.len() - from, "{value}");
             }
-            varints(&mut many, &values);
+            write_varints(&mut many, &values);
             assert_eq!(single, many);
         }
     }

@@ -13,10 +13,11 @@ fn an_unchanged_histogram_is_encoded_twice_and_then_cached() {
     let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
     let engine = engine.start().unwrap();
     let (mut cache, mut misses) = (HistogramCache::default(), Vec::new());
-    cache.begin(2);
-    // Returns the output, and the indexes of the histograms that missed the cache. The output is
-    // an existing byte (7), then the index and count of each histogram: `idle`, then `wait`. A
-    // `trace` of 0 records no exemplar.
+    cache.reset(2);
+    // Records a value in `wait` if `record` is set, with an exemplar unless `trace` is 0. Then
+    // encodes a snapshot, and returns the output and the indexes of the histograms that missed the
+    // cache. The output starts with a byte (7) that was already in the buffer. The index and count
+    // of each histogram follow: first `idle`, then `wait`.
     let mut scrape = |record: bool, trace: u8| {
         match (record, trace) {
             (false, _) => {}
@@ -54,7 +55,7 @@ fn a_histogram_that_exceeds_the_cache_is_encoded_every_time() {
     // The cache reserves twice the encoded length, so half its size is the most that fits.
     for (len, expected_encodings) in [(MAX_KEPT_BYTES / 2, 2), (MAX_KEPT_BYTES / 2 + 1, 5)] {
         let mut cache = HistogramCache::default();
-        cache.begin(1);
+        cache.reset(1);
         let mut encodings = 0;
         for _ in 0..5 {
             let mut out = Vec::new();

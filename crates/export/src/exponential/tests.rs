@@ -6,6 +6,7 @@ use tachometer_engine::columns::shape_of;
 
 const PRECISIONS: [Precision; 3] = [Precision::One, Precision::Two, Precision::Three];
 
+/// Records `values` in a new histogram, and returns its snapshot.
 fn snapshot(precision: Precision, unit: Unit, values: &[u64]) -> Arc<HistogramSnapshot> {
     let registry = tachometer_engine::Registry::new();
     let name = if unit == Unit::Nanoseconds { "wait_seconds" } else { "wait" };
@@ -39,7 +40,7 @@ fn powers_of_two_are_upper_bounds() {
 }
 
 #[test]
-fn fill_maps_each_cell_to_its_bucket_and_discards_earlier_counts() {
+fn fill_maps_each_hdr_bucket_to_an_exponential_one_and_discards_earlier_counts() {
     let (mut narrow, mut wide) = (Cumulative::<u32>::default(), Cumulative::<u64>::default());
     let sparse = [0, 1, 1, 3, 250, 1 << 40, (1 << 40) + (1 << 39), u64::MAX];
     let dense: Vec<u64> = (0..3_000).map(|at| 90 + at * at).collect();
@@ -59,6 +60,7 @@ fn fill_maps_each_cell_to_its_bucket_and_discards_earlier_counts() {
                 wide.fill(&histogram);
                 assert_eq!(buckets(&mut narrow, 64), expected);
                 assert_eq!(buckets(&mut wide, 64), expected);
+                // A leading zero precedes the padded buckets.
                 assert_eq!(narrow.padded(64).len() % 64, 1);
                 let zeros = values.iter().filter(|value| **value == 0).count() as u64;
                 assert_eq!((narrow.zeros, wide.zeros), (zeros, zeros));
@@ -68,7 +70,7 @@ fn fill_maps_each_cell_to_its_bucket_and_discards_earlier_counts() {
 }
 
 #[test]
-fn only_small_values_skip_buckets() {
+fn only_the_first_octave_skips_indexes_and_offsets_match_indexes() {
     for precision in PRECISIONS {
         for unit in [Unit::None, Unit::Nanoseconds] {
             let table = Table::new(precision, unit);

@@ -43,9 +43,9 @@ use tachometer_engine::{Buckets, HistogramSnapshot, Kind, Snapshot, Unit};
 /// - A histogram family with [its own bounds](Buckets::Fixed) lists them in `bounds`, in the
 ///   exported unit. The field is optional.
 /// - `min` and `max` are `null` for an empty histogram.
-/// - The value of a `float_histogram` has its `count`, its `sum` in the exported unit, the
-///   `cumulative` count at each of the family's `bounds`, and as `detail` a histogram of those
-///   values that are known individually.
+/// - The value of a `float_histogram` has its `count`, its `sum` in the exported unit, and the
+///   `cumulative` count at each of the family's `bounds`. Its `detail` is a histogram of the values
+///   that are known individually, rather than only by their bucket.
 /// - The series of a `summary` are its quantiles. Its sum and count are separate families.
 /// - `rejected` lists the `static` handles that could not be registered, with the number of updates
 ///   made through each.
@@ -66,8 +66,9 @@ use tachometer_engine::{Buckets, HistogramSnapshot, Kind, Snapshot, Unit};
 #[derive(Debug, Default)]
 pub struct JsonEncoder {
     /// The constant text, with a placeholder (a *mark*) for each value. A mark holds the value's
-    /// kind and its index among the snapshot's scalars or histograms.
+    /// kind and its index in the snapshot's list of histograms or of scalars (all other series).
     template: Template<(Kind, usize)>,
+    /// Compresses the buckets of histograms, reusing its buffers.
     hdr: HdrV2,
 }
 
@@ -91,7 +92,7 @@ impl Encoder for JsonEncoder {
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().demand_buckets();
-        if self.template.begin(&snapshot.columns().layout) {
+        if self.template.clear_if_stale(&snapshot.columns().layout) {
             for (index, family) in snapshot.columns().layout.families.iter().enumerate() {
                 self.template.fixed.extend_from_slice(if index == 0 { b"\n" } else { b",\n" });
                 render_family(&mut self.template, family);
@@ -111,7 +112,7 @@ impl Encoder for JsonEncoder {
             let out = &mut *sink.buffer;
             out.extend_from_slice(fixed);
             match kind {
-                Kind::Counter => write_integer(out, false, snapshot.columns().scalars[at]),
+                Kind::Counter => write_unsigned(out, snapshot.columns().scalars[at]),
                 Kind::UpDownCounter => {
                     let value = snapshot.columns().scalars[at] as i64;
                     write_integer(out, value < 0, value.unsigned_abs());
@@ -129,7 +130,7 @@ impl Encoder for JsonEncoder {
             out.extend_from_slice(b"{\"metric\":");
             write_string(out, metric);
             out.extend_from_slice(b",\"records\":");
-            write_integer(out, false, *count);
+            write_unsigned(out, *count);
             out.push(b'}');
         });
         sink.buffer.extend_from_slice(b"]}\n");
@@ -149,6 +150,7 @@ pub fn version_of(snapshot: &Snapshot) -> u64 {
     if kinds.any(needs_version_2) { 2 } else { 1 }
 }
 
+/// Appends the constant text of a metric to `template`, with a mark for the value of each series.
 fn render_family(
     template: &mut Template<(Kind, usize)>,
     FamilyLayout { definition, series, .. }: &FamilyLayout,
@@ -168,7 +170,7 @@ fn render_family(
     {
         let bounds = definition.buckets.bounds(definition.unit);
         template.fixed.extend_from_slice(b",\"bounds\":[");
-        comma_separated(&mut template.fixed, bounds.iter().copied(), number::float);
+        comma_separated(&mut template.fixed, bounds.iter().copied(), number::write_float);
         template.fixed.push(b']');
     }
     template.fixed.extend_from_slice(b",\"series\":[");
@@ -189,6 +191,7 @@ fn render_family(
     template.fixed.extend_from_slice(b"]}");
 }
 
+/// The names of units in JSON.
 const UNITS: [(&str, Unit); 6] = [
     ("none", Unit::None),
     ("nanoseconds", Unit::Nanoseconds),
@@ -198,39 +201,44 @@ const UNITS: [(&str, Unit); 6] = [
     ("billionths", Unit::Billionths),
 ];
 
-/// Writes the integer with the magnitude `value`, in quotes if an `f64` may not hold it exactly.
-fn write_integer(out: &mut Vec<u8>, negative: bool, value: u64) {
-    let quote = value > MAX_EXACT_INTEGER;
-    if quote {
+fn write_unsigned(out: &mut Vec<u8>, value: u64) {
+    write_integer(out, false, value);
+}
+
+/// Writes an integer, in quotes if its magnitude exceeds [`MAX_EXACT_INTEGER`].
+fn write_integer(out: &mut Vec<u8>, is_negative: bool, magnitude: u64) {
+    let needs_quotes = magnitude > MAX_EXACT_INTEGER;
+    if needs_quotes {
         out.push(b'"');
     }
-    if negative {
+    if is_negative {
         out.push(b'-');
     }
-    number::integer(out, value);
-    if quote {
+    number::write_integer(out, magnitude);
+    if needs_quotes {
         out.push(b'"');
     }
 }
 
 fn write_float(out: &mut Vec<u8>, value: f64) {
     if value.is_finite() {
-        number::float(out, value)
+        number::write_float(out, value)
     } else {
         write_string(out, number::not_finite(value))
     }
 }
 
+/// Writes the value of a histogram. Only a float histogram has explicit buckets.
 fn write_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut HdrV2) {
     let Some(buckets) = histogram.explicit() else {
         return write_hdr_histogram(out, histogram, hdr);
     };
     out.extend_from_slice(b"{\"count\":");
-    write_integer(out, false, buckets.count());
+    write_unsigned(out, buckets.count());
     out.extend_from_slice(b",\"sum\":");
     write_float(out, buckets.sum());
     out.extend_from_slice(b",\"cumulative\":[");
-    comma_separated(out, buckets.cumulative(), |out, count| write_integer(out, false, *count));
+    comma_separated(out, buckets.cumulative(), |out, count| write_unsigned(out, *count));
     out.extend_from_slice(b"],\"detail\":");
     write_hdr_histogram(out, &histogram.detail(), hdr);
     out.push(b'}');
@@ -238,13 +246,13 @@ fn write_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut H
 
 fn write_hdr_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut HdrV2) {
     let write_optional = |out: &mut Vec<u8>, value: Option<u64>| match value {
-        Some(value) => write_integer(out, false, value),
+        Some(value) => write_unsigned(out, value),
         None => out.extend_from_slice(b"null"),
     };
     out.extend_from_slice(b"{\"count\":");
-    write_integer(out, false, histogram.count());
+    write_unsigned(out, histogram.count());
     out.extend_from_slice(b",\"sum\":\"");
-    number::decimal(out, histogram.sum(), 1);
+    number::write_decimal(out, histogram.sum(), 1);
     out.extend_from_slice(b"\",\"min\":");
     write_optional(out, histogram.min());
     out.extend_from_slice(b",\"max\":");
@@ -252,7 +260,7 @@ fn write_hdr_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &m
     out.extend_from_slice(b",\"octave_sums\":[");
     comma_separated(out, histogram.cells().octave_sums(), |out, sum| {
         out.push(b'"');
-        number::decimal(out, sum, 1);
+        number::write_decimal(out, sum, 1);
         out.push(b'"');
     });
     out.extend_from_slice(b"],\"hdr\":\"");

@@ -17,8 +17,8 @@ pub struct Node<'a> {
     value: Json<'a>,
     parent: Option<&'a Node<'a>>,
     segment: PathSegment<'a>,
-    /// The kind of document, for error messages.
-    what: &'static str,
+    /// The kind of document, such as "JSON snapshot", for error messages.
+    document_kind: &'static str,
 }
 
 #[derive(Debug)]
@@ -52,7 +52,7 @@ impl fmt::Write for Excerpt {
     }
 }
 
-/// Parses a JSON document of up to [`MAX_JSON_BYTES`].
+/// Parses a JSON document of up to [`MAX_JSON_BYTES`]. `what` names the document in errors.
 pub fn parse(input: &[u8], what: &'static str) -> Result<Document, Error> {
     let unreadable = |at: String, reason| Error::Unreadable { what, at, reason };
     if input.len() > MAX_JSON_BYTES {
@@ -66,20 +66,20 @@ pub fn parse(input: &[u8], what: &'static str) -> Result<Document, Error> {
 }
 
 impl<'a> Node<'a> {
-    /// Returns the root of `document`. `what` names the document in errors.
-    pub fn root(document: &'a Document, what: &'static str) -> Node<'a> {
-        Node { value: document.root(), parent: None, segment: PathSegment::Root, what }
+    /// Returns the root of `document`. `document_kind` names the document in errors.
+    pub fn root(document: &'a Document, document_kind: &'static str) -> Node<'a> {
+        Node { value: document.root(), parent: None, segment: PathSegment::Root, document_kind }
     }
 }
 
 impl Node<'_> {
     fn child<'b>(&'b self, segment: PathSegment<'b>, value: Json<'b>) -> Node<'b> {
-        Node { value, parent: Some(self), segment, what: self.what }
+        Node { value, parent: Some(self), segment, document_kind: self.document_kind }
     }
 
     /// Creates an error at this node's path.
     pub fn error(&self, reason: impl Into<String>) -> Error {
-        Error::Unreadable { what: self.what, at: self.to_string(), reason: reason.into() }
+        Error::Unreadable { what: self.document_kind, at: self.to_string(), reason: reason.into() }
     }
 
     /// Creates an error reporting that `what` was expected here.
@@ -130,19 +130,20 @@ impl Node<'_> {
     /// Reads an integer that is written as a number or as a string of digits. `number` is this
     /// node's value if it is a JSON number that fits in `T`. `what` describes the expected value in
     /// errors.
-    fn digits<T: FromStr>(&self, number: Option<T>, what: &str) -> Result<T, Error> {
+    fn integer<T: FromStr>(&self, number: Option<T>, what: &str) -> Result<T, Error> {
         let text = || self.value.as_str().and_then(|text| text.parse().ok());
         number.or_else(text).ok_or_else(|| self.expected(what))
     }
 
     /// Returns an unsigned integer, written as a number or a string.
     pub fn unsigned(&self) -> Result<u64, Error> {
-        self.digits(self.as_u64(), "an integer from 0 to 2^64-1 (as a number or a string)")
+        self.integer(self.as_u64(), "an integer from 0 to 2^64-1 (as a number or a string)")
     }
 
+    /// Returns a signed integer, written as a number or a string.
     pub(crate) fn signed(&self) -> Result<i64, Error> {
         let number = self.value.as_number().and_then(|number| number.as_i64());
-        self.digits(number, "an integer from -2^63 to 2^63-1 (as a number or a string)")
+        self.integer(number, "an integer from -2^63 to 2^63-1 (as a number or a string)")
     }
 
     /// Returns a number, which may be written as `"NaN"`, `"+Inf"` or `"-Inf"`.
@@ -157,20 +158,22 @@ impl Node<'_> {
         }
     }
 
-    /// Returns a histogram's sum, which is bounded by the maximum count times the maximum value.
+    /// Returns a histogram's sum. It is an error if the sum exceeds what [`MAX_JSON_COUNT`] 64-bit
+    /// values can add up to.
     pub(crate) fn sum(&self) -> Result<u128, Error> {
         let number = self.as_u64().map(u128::from);
-        let sum = self.digits(number, "a non-negative integer (as a number or a string)")?;
+        let sum = self.integer(number, "a non-negative integer (as a number or a string)")?;
         let max = u128::from(MAX_JSON_COUNT) << 64;
         if sum > max { Err(self.error(format!("the value exceeds {max}"))) } else { Ok(sum) }
     }
 
     /// Returns a duration, written as a string of nanoseconds.
     pub fn time(&self) -> Result<Duration, Error> {
-        const SECOND: u128 = 1_000_000_000;
-        let nanos = self.digits(self.as_u64().map(u128::from), "nanoseconds, as a string,")?;
-        let seconds = u64::try_from(nanos / SECOND).map_err(|_| self.expected("a time"))?;
-        Ok(Duration::new(seconds, (nanos % SECOND) as u32))
+        const NANOS_PER_SECOND: u128 = 1_000_000_000;
+        let nanos = self.integer(self.as_u64().map(u128::from), "nanoseconds, as a string,")?;
+        let seconds =
+            u64::try_from(nanos / NANOS_PER_SECOND).map_err(|_| self.expected("a time"))?;
+        Ok(Duration::new(seconds, (nanos % NANOS_PER_SECOND) as u32))
     }
 
     /// Reads each member of an object.

@@ -29,10 +29,10 @@ pub struct JsonSnapshot {
     pub generation: u64,
     /// When the snapshot was taken, since the Unix epoch.
     pub unix_time: Duration,
-    /// Whether the snapshot is a consistent cut. If not, it may include part of an unfinished
-    /// update, so its values may disagree. See [`Snapshot::is_complete`].
+    /// Whether the snapshot includes each update either entirely or not at all. If this is `false`,
+    /// the values may disagree with each other. See [`Snapshot::is_complete`].
     pub complete: bool,
-    /// The number of shards that were read while a thread was updating them.
+    /// The number of shards (per-thread buffers) that were read while a thread was updating them.
     pub moving_shards: u64,
     /// All metrics, in document order.
     pub families: Vec<JsonFamily>,
@@ -61,8 +61,8 @@ pub struct JsonFamily {
 pub struct JsonSeries {
     /// The labels as name-value pairs, sorted by name.
     pub labels: Vec<(String, String)>,
-    /// The start time of the series, since the Unix epoch: the time of the last snapshot without
-    /// it, or of the engine's start.
+    /// The start time of the series, since the Unix epoch. This is the time of the last snapshot
+    /// that lacked the series, or the time at which the engine started.
     pub created: Duration,
     /// The value.
     pub value: JsonValue,
@@ -111,8 +111,8 @@ pub fn decoded_bytes(snapshot: &Snapshot) -> usize {
         family.series.iter().map(|series| series_bytes(&family.definition.name, &series.labels))
     });
     // Parsing counts the larger of the in-memory size (8 bytes per bucket) and the decompressed
-    // size (at most 9 bytes per bucket, with smaller headers). One extra byte per bucket therefore
-    // covers both.
+    // size (at most 9 bytes per bucket, and a smaller header). The in-memory size plus one byte per
+    // bucket is therefore at least as large as either.
     let histograms = columns.histograms.iter().map(|histogram| histogram.cells());
     let histograms =
         histograms.map(|cells| cells.heap_bytes_at_full_width() + cells.stored_buckets());
@@ -120,7 +120,8 @@ pub fn decoded_bytes(snapshot: &Snapshot) -> usize {
     series.chain(histograms).chain(explicit.map(|buckets| explicit_bytes(buckets.bounds()))).sum()
 }
 
-/// Returns the memory used by explicit buckets: bounds, counts and three allocation headers.
+/// Returns the memory used by a float histogram's explicit buckets: the struct, four words of
+/// allocation overhead, and a bound and a count for each bucket.
 fn explicit_bytes(bounds: &[f64]) -> usize {
     size_of::<ExplicitBuckets>() + 4 * size_of::<usize>() + 2 * size_of_val(bounds)
 }
@@ -151,6 +152,7 @@ const DOCUMENT_KIND: &str = "JSON snapshot";
 
 /// Reads all families, in the one or two passes that the module documentation describes.
 fn read_families(list: &Node<'_>) -> Result<Vec<JsonFamily>, Error> {
+    // Runs one pass. The result is `None` if some series were measured but not kept.
     let read = |keep_bytes| {
         let allowance = Allowance::new(MAX_DECODED_BYTES);
         let families = list.each(|node| read_family(&node, &allowance, keep_bytes))?;
@@ -169,7 +171,7 @@ fn series_bytes<'a>(name: &str, labels: impl IntoIterator<Item = &'a (String, St
     size_of::<JsonSeries>() + name.len() + labels.into_iter().map(label).sum::<usize>()
 }
 
-/// Charges `bytes` to the allowance. An error points at `node`.
+/// Counts `bytes` towards the memory limit in `allowance`. An error points at `node`.
 fn charge(allowance: &Allowance, bytes: usize, node: &Node<'_>) -> Result<(), Error> {
     allowance.take(bytes).map_err(|_| {
         node.error(format!(
@@ -233,11 +235,12 @@ fn read_enum<T: Copy>(node: &Node<'_>, names: &[(&str, T)]) -> Result<T, Error> 
     let found = names.iter().find(|(name, _)| *name == text).map(|(_, value)| *value);
     found.ok_or_else(|| {
         let names: Vec<&str> = names.iter().map(|(name, _)| *name).collect();
-        let (last, others) = names.split_last().expect("`names` is not empty");
-        node.error(format!("{} or {last} was expected", others.join(", ")))
+        let (last, all_but_last) = names.split_last().expect("`names` is not empty");
+        node.error(format!("{} or {last} was expected", all_but_last.join(", ")))
     })
 }
 
+/// Reads a series. `bounds` is used only for a float histogram.
 fn read_series(
     node: &Node<'_>,
     kind: Kind,
@@ -287,6 +290,7 @@ fn read_float_histogram(
     Ok(detail.with_received_explicit(bounds.to_vec(), cumulative.into(), count, sum))
 }
 
+/// Reads an HDR histogram, and checks that its count, sums and buckets agree.
 fn read_histogram(
     node: &Node<'_>,
     unit: Unit,

@@ -10,7 +10,7 @@ fn text(write: impl FnOnce(&mut Vec<u8>)) -> String {
 
 #[test]
 fn decimals_are_exact() {
-    let decimal = |value, divisor| text(|out| decimal(out, value, divisor));
+    let decimal = |value, divisor| text(|out| write_decimal(out, value, divisor));
     assert_eq!(decimal(0, 1), "0");
     assert_eq!(decimal(1, 1_000_000_000), "0.000000001");
     assert_eq!(decimal(2_500_000_000, 1_000_000_000), "2.5");
@@ -18,7 +18,7 @@ fn decimals_are_exact() {
     assert_eq!(decimal(u128::MAX, 1), u128::MAX.to_string());
     assert_eq!(decimal(1_500_000, 1_000_000), "1.5");
     let count = |value: i64| {
-        text(|out| assert!(count(out, value as u64, Kind::UpDownCounter, Unit::Nanoseconds)))
+        text(|out| assert!(write_count(out, value as u64, Kind::UpDownCounter, Unit::Nanoseconds)))
     };
     assert_eq!(count(i64::MIN), "-9223372036.854775808");
     assert_eq!(count(-1), "-0.000000001");
@@ -28,22 +28,23 @@ fn decimals_are_exact() {
 fn floats_round_trip() {
     let values = [0.0, -0.0, 1.0, -17.0, 0.1, 1e15, -1e14, 1e300, 5e-324, f64::MAX, f64::MIN];
     for value in values {
-        let text = text(|out| float(out, value));
+        let text = text(|out| write_float(out, value));
         assert_eq!(text.parse::<f64>().unwrap().to_bits(), value.to_bits(), "{text}");
     }
-    assert_eq!(text(|out| float(out, 3.0)), "3");
+    assert_eq!(text(|out| write_float(out, 3.0)), "3");
 }
 
 #[test]
 fn a_gauge_is_never_exported_as_a_staleness_marker() {
+    // The NaN with which Prometheus marks a series as ended.
     let stale = 0x7ff0_0000_0000_0002;
     assert!(f64::from_bits(stale).is_nan());
     assert_eq!(exported(stale, Kind::Gauge, Unit::None).to_bits(), NAN.to_bits());
 }
 
 #[test]
-fn bounds_are_canonical() {
-    // The specification's examples, and other values as Go's `%g` formats them.
+fn bounds_use_the_canonical_openmetrics_format() {
+    // The examples of the OpenMetrics specification, and other values as Go's `%g` formats them.
     for (bound, text) in [
         (0.0, "0.0"),
         (0.001, "0.001"),

@@ -1,8 +1,13 @@
 //! Finds the families whose values OpenMetrics does not allow for their type.
 //!
-//! A counter and the sum of a histogram or summary must be neither negative nor NaN, a quantile
-//! must not be negative, and a histogram with a negative bound must have no sum. Otherwise a strict
-//! parser rejects the whole response. Only floats can break these rules.
+//! A strict parser rejects the whole response if a family breaks one of these rules:
+//!
+//! - A counter, and the sum of a histogram or summary, must be neither negative nor NaN.
+//! - A quantile must not be negative.
+//! - A histogram with a negative bound must have no sum. The encoder always writes the sum, so any
+//!   negative bound breaks this rule.
+//!
+//! Only metrics with float values can break the rules.
 
 use crate::summaries::{Role, Summaries, SummaryPoint};
 use tachometer_engine::columns::SnapshotExt as _;
@@ -23,15 +28,15 @@ pub(super) fn invalid_families(
     };
     let families = columns.layout.families.iter().enumerate();
     families.filter_map(move |(family_index, family)| {
-        let (definition, mut values) =
-            (&family.definition, family.series.iter().map(|series| series.value));
+        let definition = &family.definition;
+        let mut value_indexes = family.series.iter().map(|series| series.value);
         let is_allowed = match definition.kind {
             Kind::FloatCounter => {
-                values.all(|at| is_valid_total(f64::from_bits(columns.scalars[at])))
+                value_indexes.all(|at| is_valid_total(f64::from_bits(columns.scalars[at])))
             }
             Kind::FloatHistogram => {
                 definition.buckets.bounds(definition.unit).iter().all(|bound| *bound >= 0.0)
-                    && values.all(|at| is_valid_total(columns.histograms[at].sum_exported()))
+                    && value_indexes.all(|at| is_valid_total(columns.histograms[at].sum_exported()))
             }
             _ => match summaries.role(family_index) {
                 Role::Quantiles(summary) => {

@@ -3,9 +3,9 @@
 //! (<https://prometheus.io/docs/specs/om/open_metrics_spec/#metricfamily>).
 //!
 //! A counter `x_total` also reserves `x` and `x_created`, for example. Samples keep the names that
-//! they have in the other formats, so if another family needs such a name, the counter is written
-//! as `unknown`, without a `_created` line. The same happens to a counter whose name does not end
-//! in `_total`.
+//! they have in the other formats, so a conflict cannot be solved by renaming. If another family
+//! needs a reserved name, the counter is instead written as `unknown`, without a `_created` line. A
+//! counter whose name does not end in `_total` is also written as `unknown`.
 
 use crate::rejected;
 use crate::summaries::{Role, Summaries};
@@ -49,7 +49,7 @@ impl Header {
     }
 
     /// Reserves the names that the type needs in addition to the sample names. Returns `false` if
-    /// any of them is taken.
+    /// any of those names is already in `taken`.
     fn reserve(&self, definition_name: &str, taken: &mut HashSet<String>) -> bool {
         let suffixes: &[&str] = match self.kind {
             "counter" | "histogram" => &["", "_created"],
@@ -67,11 +67,11 @@ impl Header {
     }
 }
 
-/// The headers of all families in a layout.
+/// The headers of all families in a layout (a snapshot's list of families and series).
 #[derive(Debug)]
 pub(super) struct Headers {
-    /// In the order of the layout. The entry for a summary's sum or count is `None` if it is
-    /// written as part of that summary.
+    /// The header of each family, in the order of the layout. The entry is `None` for a sum or
+    /// count that is written as part of its summary.
     pub(super) families: Vec<Option<Header>>,
     /// The header of [`rejected::NAME`], or `None` if the application has a metric with that name.
     pub(super) rejected: Option<Header>,
@@ -88,6 +88,7 @@ impl Headers {
             taken.extend(suffixes.iter().map(|suffix| format!("{name}{suffix}")));
         }
         let is_rejected_name_free = taken.insert(rejected::NAME.to_owned());
+        // Returns `candidate` if the values are allowed and its names are free, or else `unknown`.
         let mut choose = |candidate: Header, name: &str, is_allowed: bool| {
             let is_typed = is_allowed && candidate.reserve(name, &mut taken);
             if is_typed { candidate } else { Header::new(name, UNKNOWN) }
@@ -97,7 +98,7 @@ impl Headers {
 
         // Histograms reserve their names first and counters last, because a histogram loses the
         // most information as `unknown`. A summary's quantiles are handled before its sum and
-        // count, because those two get their own headers only if the summary is written as
+        // count, because the sum and count get their own headers only if the summary is written as
         // `unknown`.
         let rank = |at: usize| match definition(at).kind {
             kind if is_histogram(kind) => 0,

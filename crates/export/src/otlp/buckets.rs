@@ -2,10 +2,12 @@
 //!
 //! Bucket `i` holds the values in `(b^i, b^(i+1)]` with `b = 2^(2^-scale)`; Prometheus gives it the
 //! index `i + 1`. Buckets `2j` and `2j + 1` merge into bucket `j` of the next coarser scale, so the
-//! number of buckets can be halved without splitting a count. The first and last non-empty buckets
-//! determine the scale. In this module, a bucket of the HDR histogram is called a *cell*, and its
-//! *ordinal* is its position among all cells. The count of each OTLP bucket is the sum of a range
-//! of cells, and a table for the scale gives that range.
+//! number of buckets can be halved without splitting a count. A point uses the finest scale at
+//! which the buckets from its first to its last non-empty one fit within the limit.
+//!
+//! In this module, a bucket of the HDR histogram is called a *cell*, and its *ordinal* is its
+//! position among all cells. The count of each OTLP bucket is the sum of a range of cells, and a
+//! table for the scale gives that range.
 
 use crate::exponential::{self, TABLE_KINDS, table_kind};
 use once_cell::race::OnceBox;
@@ -85,8 +87,9 @@ pub(super) fn occupied_ends<'a>(
 
 /// Returns the minimum and maximum of a delta whose first and last non-empty cells are `ends`.
 ///
-/// An extreme is exact if `interval_extremes` has a value in that cell. Otherwise it is the cell's
-/// bound, clamped to the all-time extreme of `now`, the current cumulative histogram.
+/// `interval_extremes` holds the exact minimum and maximum since the engine's previous snapshot.
+/// Each is used if it lies in the corresponding end cell. Otherwise, the result is that cell's
+/// outer bound, clamped to the all-time minimum or maximum of `now`, the cumulative histogram.
 pub(super) fn extremes_between(
     ends: Option<(Cell, Cell)>,
     now: &HistogramSnapshot,
@@ -118,13 +121,15 @@ pub(super) fn extremes_between(
 struct Table {
     /// How many steps coarser this scale is than the finest one for the precision.
     shift: i32,
-    /// The OTLP index of each cell, by ordinal. The entry for zero is a placeholder.
+    /// The OTLP index of each cell, by ordinal. Cell 0 counts zeros and has no index, so its entry
+    /// repeats that of cell 1.
     indexes: Vec<i32>,
-    /// The ordinal just past each bucket's last cell, starting with the bucket of ordinal 1.
+    /// For each bucket, the ordinal just past its last cell. The first bucket is that of cell 1.
     ends: Vec<usize>,
 }
 
-/// The number of scales, from 256 buckets per power of two down to two buckets that split at 1.
+/// The number of scales for each precision. This is enough to get from 256 buckets per power of two
+/// down to two buckets in total, one on each side of 1.
 const SHIFTS: usize = 16;
 
 impl Table {
@@ -144,9 +149,9 @@ impl Table {
     }
 
     fn new(precision: Precision, unit: Unit, shift: i32) -> Table {
-        let prometheus = exponential::indexes(precision, unit);
+        let prometheus_indexes = exponential::indexes(precision, unit);
         let mut indexes: Vec<i32> =
-            prometheus.iter().map(|&index| (i32::from(index) - 1) >> shift).collect();
+            prometheus_indexes.iter().map(|&index| (i32::from(index) - 1) >> shift).collect();
         indexes[0] = indexes[1];
         let mut ends = Vec::new();
         for (ordinal, &index) in indexes.iter().enumerate() {
@@ -236,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn two_buckets_hold_every_value() {
+    fn every_value_fits_into_two_buckets_at_a_coarse_enough_scale() {
         for precision in [Precision::One, Precision::Two, Precision::Three] {
             for unit in [Unit::None, Unit::Nanoseconds] {
                 let ordinals = exponential::indexes(precision, unit).len();

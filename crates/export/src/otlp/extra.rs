@@ -1,9 +1,9 @@
-//! Metrics that are not in the snapshot's layout: markers for series that have ended, and the
-//! update counts of rejected `static` handles.
+//! Metrics that a request has in addition to the snapshot's series: markers for series that have
+//! ended, and the update counts of *rejected* handles (`static` handles that failed to register).
 //!
-//! A series that has ended gets a final point that is flagged as having no value. Otherwise a
-//! receiver that keeps the last value of each series would keep showing that value for minutes. A
-//! delta stream needs no marker, because it ends when its points stop.
+//! A series that has ended gets an *end marker*: a final point that is flagged as having no value.
+//! Otherwise a receiver that keeps the last value of each series would keep showing that value for
+//! minutes. A delta stream needs no marker, because it ends when its points stop.
 
 use super::plan::{SummaryMetric, nanoseconds, split_into_metrics};
 use super::{Settings, Temporality};
@@ -43,6 +43,7 @@ pub(super) struct EndMarkers {
 }
 
 impl EndMarkers {
+    /// Creates the markers for the series that have ended since the earlier snapshot of `diff`.
     pub(super) fn from_diff(diff: Diff<'_>, settings: &Settings) -> EndMarkers {
         let ended = diff.ended().iter().filter(|ended| !ended.is_replaced);
         let ended: Vec<Position> = ended.map(|ended| ended.position).collect();

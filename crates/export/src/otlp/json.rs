@@ -19,10 +19,11 @@ use tachometer_engine::columns::{Layout, SeriesLayout, is_counter, is_gauge};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Exemplar, Kind, Snapshot};
 
+/// Writes requests as JSON. Holds the text that stays the same until the set of series changes.
 #[derive(Debug, Default)]
 pub(super) struct Json {
     /// The prefix of a part (a `ResourceMetrics`), up to its first metric.
-    part: Vec<u8>,
+    part_prefix: Vec<u8>,
     /// The constant start of each metric (before its first point) and of each point (up to and
     /// including its attributes).
     metrics: Vec<u8>,
@@ -34,7 +35,7 @@ impl Format for Json {
 
     fn begin_layout(&mut self, settings: &Settings, _: &Layout) {
         self.metrics.clear();
-        let part = &mut self.part;
+        let part = &mut self.part_prefix;
         part.clear();
         part.extend_from_slice(b"{\"resource\":{");
         write_attributes(part, &settings.resource);
@@ -67,17 +68,17 @@ impl Format for Json {
         prefix
     }
 
-    fn open_part(&self, out: &mut Vec<u8>, first: bool) {
-        write_separator(out, first);
-        out.extend_from_slice(&self.part);
+    fn open_part(&self, out: &mut Vec<u8>, is_first: bool) {
+        write_separator(out, is_first);
+        out.extend_from_slice(&self.part_prefix);
     }
 
     fn close_part(&self, out: &mut Vec<u8>, _: usize) {
         out.extend_from_slice(b"]}]}");
     }
 
-    fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric, first: bool) {
-        write_separator(out, first);
+    fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric, is_first: bool) {
+        write_separator(out, is_first);
         out.extend_from_slice(&self.metrics[metric.text.clone()]);
     }
 
@@ -85,14 +86,15 @@ impl Format for Json {
         out.extend_from_slice(b"]}}");
     }
 
-    fn number(&self, out: &mut Vec<u8>, (_, first): (usize, bool), point: NumberPoint<'_>) {
-        write_separator(out, first);
+    fn write_number(&self, out: &mut Vec<u8>, place: (usize, bool), point: NumberPoint<'_>) {
+        let (_, is_first) = place;
+        write_separator(out, is_first);
         out.extend_from_slice(&self.metrics[point.text.clone()]);
         end_point(out, point.start, point.time, Some(point.number));
     }
 
-    fn histogram(&mut self, out: &mut Vec<u8>, first: bool, point: &HistogramPoint<'_>) {
-        write_separator(out, first);
+    fn write_histogram(&mut self, out: &mut Vec<u8>, is_first: bool, point: &HistogramPoint<'_>) {
+        write_separator(out, is_first);
         out.extend_from_slice(&self.metrics[point.text.clone()]);
         write_times(out, Some(point.start), point.time);
         write_quoted_integer(out, b",\"count\":\"", point.count);
@@ -115,16 +117,16 @@ impl Format for Json {
         out.push(b'}');
     }
 
-    fn summary(
+    fn write_summary(
         &self,
         out: &mut Vec<u8>,
-        first: bool,
+        is_first: bool,
         time: u64,
         metric: &SummaryMetric,
         snapshot: Option<&Snapshot>,
     ) {
         let value = |series: &Scalar| snapshot.map_or(0.0, |snapshot| series.value(snapshot));
-        write_separator(out, first);
+        write_separator(out, is_first);
         write_metadata(out, &metric.definition);
         out.extend_from_slice(b",\"summary\":{\"dataPoints\":[");
         comma_separated(out, &metric.points, |out, point| {
@@ -148,11 +150,12 @@ impl Format for Json {
         out.extend_from_slice(b"]}}");
     }
 
-    fn extra(&self, out: &mut Vec<u8>, first: bool, time: u64, metric: &ExtraMetric) {
-        write_separator(out, first);
+    fn write_extra(&self, out: &mut Vec<u8>, is_first: bool, time: u64, metric: &ExtraMetric) {
+        write_separator(out, is_first);
         write_metric_prefix(out, &metric.definition, metric.temporality);
         comma_separated(out, &metric.points, |out, point| {
             open_point(out, &point.labels);
+            // List the buckets of an ended histogram, so that Prometheus marks each one as stale.
             if metric.definition.kind == Kind::FloatHistogram {
                 out.extend_from_slice(b"\"count\":\"0\",\"sum\":0.0");
                 write_explicit(out, Explicit::ended(&metric.definition));
@@ -232,7 +235,8 @@ fn write_times(out: &mut Vec<u8>, start: Option<u64>, time: u64) {
     write_quoted_integer(out, b"\"timeUnixNano\":\"", time);
 }
 
-/// Writes a scalar point's timestamps and its value, or the no-value flag, and closes the point.
+/// Writes a point's timestamps and its value, and closes the point. If `number` is `None`, the
+/// point is flagged as having no value, which marks its series as ended.
 fn end_point(out: &mut Vec<u8>, start: Option<u64>, time: u64, number: Option<Number>) {
     write_times(out, start, time);
     match number {
@@ -246,6 +250,7 @@ fn write_exemplar(out: &mut Vec<u8>, time: u64, number: Number, exemplar: &Exemp
     write_quoted_integer(out, b"{\"timeUnixNano\":\"", time);
     write_value(out, number);
     let (trace, span) = ids(exemplar);
+    // A span ID of all zeros means that there is no span.
     if exemplar.span_id != [0; 8] {
         out.extend_from_slice(b",\"spanId\":\"");
         out.extend_from_slice(&span);
@@ -256,8 +261,8 @@ fn write_exemplar(out: &mut Vec<u8>, time: u64, number: Number, exemplar: &Exemp
     out.extend_from_slice(b"\"}");
 }
 
-fn write_separator(out: &mut Vec<u8>, first: bool) {
-    if !first {
+fn write_separator(out: &mut Vec<u8>, is_first: bool) {
+    if !is_first {
         out.push(b',');
     }
 }
@@ -286,14 +291,14 @@ fn write_string_field(out: &mut Vec<u8>, key: &[u8], text: &str) {
 /// Writes `prefix` and a 64-bit integer as a string. `prefix` must end with the opening quote.
 fn write_quoted_integer(out: &mut Vec<u8>, prefix: &[u8], value: impl itoa::Integer) {
     out.extend_from_slice(prefix);
-    number::integer(out, value);
+    number::write_integer(out, value);
     out.push(b'"');
 }
 
 /// Writes `prefix` and a 32-bit integer.
 fn write_int32(out: &mut Vec<u8>, prefix: &[u8], value: i32) {
     out.extend_from_slice(prefix);
-    number::integer(out, value);
+    number::write_integer(out, value);
 }
 
 fn write_value(out: &mut Vec<u8>, number: Number) {

@@ -8,8 +8,9 @@ use crate::wire::Wire;
 use tachometer_engine::columns::{is_counter, is_gauge};
 use tachometer_engine::{Definition, Exemplar, Kind};
 
-/// Field numbers. A constant's name starts with the name of its message where it would otherwise be
-/// ambiguous.
+/// Field numbers. Where a field name would be ambiguous, the constant starts with the name of the
+/// message. `HISTOGRAM_` stands for an exponential histogram's point, and `EXPLICIT_` for the point
+/// of a histogram with explicit bounds.
 pub(super) mod field {
     pub const REQUEST_RESOURCE_METRICS: u32 = 1;
     pub const RESOURCE: u32 = 1;
@@ -73,7 +74,7 @@ pub(super) mod field {
 pub(super) const FIXED64_LEN: usize = 9;
 
 /// Writes the name, description and unit of a metric.
-pub(super) fn metadata(out: &mut Vec<u8>, definition: &Definition) {
+pub(super) fn write_metadata(out: &mut Vec<u8>, definition: &Definition) {
     out.bytes(field::NAME, definition.name.as_bytes());
     out.bytes(field::DESCRIPTION, definition.help.as_bytes());
     out.bytes(field::UNIT, ucum_unit(definition).as_bytes());
@@ -99,7 +100,8 @@ pub(super) fn attributes_field(kind: Kind) -> u32 {
 }
 
 /// Writes the bucket counts and bounds of a `HistogramDataPoint`.
-pub(super) fn explicit_buckets(out: &mut Vec<u8>, buckets: Explicit<'_>) {
+pub(super) fn write_explicit_buckets(out: &mut Vec<u8>, buckets: Explicit<'_>) {
+    // There is an eight-byte count for each bound, and one more for values above the last bound.
     out.length(field::EXPLICIT_COUNTS, size_of::<u64>() + size_of_val(buckets.bounds));
     out.extend(buckets.counts().flat_map(u64::to_le_bytes));
     if !buckets.bounds.is_empty() {
@@ -109,7 +111,7 @@ pub(super) fn explicit_buckets(out: &mut Vec<u8>, buckets: Explicit<'_>) {
 }
 
 /// Writes a complete metric. The encoded `points` come last.
-pub(super) fn metric(
+pub(super) fn write_metric(
     out: &mut Vec<u8>,
     definition: &Definition,
     temporality: Temporality,
@@ -117,7 +119,7 @@ pub(super) fn metric(
 ) {
     let kind = definition.kind;
     out.message(field::METRICS, |out| {
-        metadata(out, definition);
+        write_metadata(out, definition);
         out.message(data_field(kind), |out| {
             if !is_gauge(kind) {
                 out.uint(field::TEMPORALITY, temporality_number(temporality));
@@ -130,7 +132,7 @@ pub(super) fn metric(
 
 /// Writes a `KeyValue` for each label. An empty string is written explicitly, because omitting it
 /// would leave the value unset.
-pub(super) fn attributes<'a>(
+pub(super) fn write_attributes<'a>(
     out: &mut Vec<u8>,
     field: u32,
     labels: impl IntoIterator<Item = &'a (String, String)>,
@@ -147,7 +149,11 @@ pub(super) fn attributes<'a>(
 
 /// Writes the scale, the zero bucket and the other buckets of an `ExponentialHistogramDataPoint`.
 /// `packed_counts` holds `buckets.counts` as varints.
-pub(super) fn exponential_buckets(out: &mut Vec<u8>, buckets: &Buckets, packed_counts: &[u8]) {
+pub(super) fn write_exponential_buckets(
+    out: &mut Vec<u8>,
+    buckets: &Buckets,
+    packed_counts: &[u8],
+) {
     out.sint(field::SCALE, buckets.scale.into());
     if buckets.zero_count > 0 {
         out.fixed64(field::ZERO_COUNT, buckets.zero_count);
@@ -160,13 +166,14 @@ pub(super) fn exponential_buckets(out: &mut Vec<u8>, buckets: &Buckets, packed_c
     }
 }
 
-pub(super) fn exemplar(out: &mut Vec<u8>, time: u64, value: Number, exemplar: &Exemplar) {
+pub(super) fn write_exemplar(out: &mut Vec<u8>, time: u64, value: Number, exemplar: &Exemplar) {
     out.message(field::EXEMPLARS, |out| {
         out.fixed64(field::EXEMPLAR_TIME, time);
         match value {
             Number::Int(value) => out.fixed64(field::EXEMPLAR_AS_INT, value as u64),
             Number::Double(value) => out.double(field::EXEMPLAR_AS_DOUBLE, value),
         }
+        // A span ID of all zeros means that there is no span.
         if exemplar.span_id != [0; 8] {
             out.bytes(field::EXEMPLAR_SPAN, &exemplar.span_id);
         }

@@ -4,15 +4,15 @@
 //! <https://opentelemetry.io/docs/specs/otel/metrics/data-model/>).
 //!
 //! [`walk`] computes the data points of a snapshot, and [`protobuf`] and [`json`] write them. The
-//! bytes that are the same in every snapshot ([`plan`]) are rendered once per layout. A cursor
-//! tracks the last acknowledged snapshot, and [`buckets`] converts the observations since then to
-//! exponential buckets.
+//! bytes that are the same in every snapshot ([`plan`]) are rendered once per *layout* (set of
+//! series). A [`Cursor`] remembers the last acknowledged snapshot, and [`buckets`] converts
+//! histogram observations to exponential buckets.
 //!
 //! A request is a sequence of *parts*. Each is a `ResourceMetrics` of at most about [`Sink::FULL`]
-//! bytes plus one series. A protobuf message is length-prefixed, so only complete parts can be
-//! flushed. All parts have the same resource and scope, and a large family spans several. This is
-//! safe because receivers identify a series by resource, scope, name and attributes, not by
-//! position.
+//! bytes plus one metric. A protobuf message is length-prefixed, so only complete parts can be
+//! flushed. All parts have the same resource and scope. The series of a large family may be spread
+//! over several parts, which is safe because receivers identify a series by resource, scope, name
+//! and attributes, not by position.
 
 mod buckets;
 mod extra;
@@ -59,8 +59,8 @@ pub enum Temporality {
 ///
 /// Counters become monotonic sums, up-down counters become non-monotonic sums, and gauges remain
 /// gauges. Histograms become exponential histograms with an exact count, sum, minimum and maximum.
-/// A histogram's data point includes its known [exemplars](tachometer_engine::Exemplar); with delta
-/// temporality, only those from the time span that the point covers.
+/// A histogram's data point includes the histogram's [exemplars](tachometer_engine::Exemplar). With
+/// delta temporality, it includes only the exemplars from the time span that the point covers.
 ///
 /// A float counter is a monotonic sum of doubles. A float histogram becomes a histogram with its
 /// explicit buckets, and has a minimum and maximum only if all of its values are known
@@ -72,8 +72,9 @@ pub enum Temporality {
 /// double otherwise.
 ///
 /// When a series disappears, for example because it expired, the next request includes a final
-/// point for it with no value and the flag `DATA_POINT_FLAGS_NO_RECORDED_VALUE`. This stops the
-/// receiver from showing its last value. Delta streams need no such marker and do not get one.
+/// point for it with no value and the flag `DATA_POINT_FLAGS_NO_RECORDED_VALUE`. This marker stops
+/// the receiver from showing the series' last value. A series that is sent as deltas gets no
+/// marker, because it ends when its points stop.
 ///
 /// With cumulative temporality, a request is assumed to be delivered unless you call
 /// [`OtlpEncoder::rollback`]. With delta temporality, it is assumed to be lost until you call
@@ -111,7 +112,7 @@ pub struct OtlpEncoder {
     /// The ID of the layout that `plan` was built for, or zero if the plan must be rebuilt.
     layout_id: u64,
     plan: RequestPlan,
-    /// Positioned at the last delivered snapshot.
+    /// Remembers the last delivered snapshot, to compute deltas and to find series that have ended.
     cursor: Cursor,
     scratch: Scratch,
 }
@@ -120,7 +121,9 @@ pub struct OtlpEncoder {
 #[derive(Debug)]
 struct Settings {
     temporality: Temporality,
+    /// The key and value of each attribute of the resource.
     resource: Vec<(String, String)>,
+    /// The key and value of each attribute of the instrumentation scope.
     scope: Vec<(String, String)>,
     max_buckets: usize,
 }
@@ -254,10 +257,10 @@ impl OtlpEncoder {
     /// Without this call, the next request covers the same time span again, so a failed request
     /// loses no data. With [`Temporality::Cumulative`], the call is optional.
     ///
-    /// A sender that retries with the same bytes should commit as soon as it has stored them. This
-    /// is the right approach whenever it is unknown whether the receiver accepted a request. A
-    /// sender that discards a failed request and encodes a new one later should commit when the
-    /// receiver acknowledges the request.
+    /// A sender that retries with the same bytes should commit as soon as it has stored them. Retry
+    /// in this way whenever it is unknown whether the receiver accepted a request. A sender that
+    /// discards a failed request and encodes a new one later should commit when the receiver
+    /// acknowledges the request.
     ///
     /// If a series expires before the next request is encoded, its updates since the last commit
     /// are lost.
@@ -291,8 +294,9 @@ impl OtlpEncoder {
     /// Marks the most recently encoded request as permanently lost, so that a later
     /// [`OtlpEncoder::commit`] does not apply to it.
     ///
-    /// The next request covers its time span again, as it does with delta temporality when neither
-    /// method is called. That request also repeats the markers for series that ended.
+    /// The next request covers the lost request's time span again, and repeats its markers for
+    /// series that ended. With delta temporality, the same happens if you call neither `commit` nor
+    /// `rollback`.
     pub fn rollback(&mut self) {
         self.cursor.rollback();
     }
@@ -346,7 +350,7 @@ impl Encoder for OtlpEncoder {
     }
 }
 
-/// Adds or replaces an attribute.
+/// Adds or replaces an attribute. `owner` is "resource" or "scope", for error messages.
 fn set_attribute(
     attributes: &mut Vec<(String, String)>,
     owner: &str,

@@ -1,5 +1,8 @@
-//! The layout-dependent part of a request: the assignment of series to metrics, and their
-//! pre-rendered bytes.
+//! The contents of a request that depend only on the *layout* (the set of series): which OTLP
+//! metric each series belongs to, and the pre-rendered bytes of the metrics and their points.
+//!
+//! A *family* is a metric of the snapshot, with all of its series. A *scalar* is a series with a
+//! single number, such as a counter or a gauge.
 
 use super::extra::ExtraMetric;
 use super::walk::{HistogramPoint, NumberPoint};
@@ -11,6 +14,7 @@ use tachometer_engine::columns::{Layout, SeriesLayout};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 
+/// The metrics and points of a request, in the order in which they are written.
 #[derive(Debug, Default)]
 pub(super) struct RequestPlan {
     pub(super) metrics: Vec<Metric>,
@@ -27,6 +31,7 @@ pub(super) struct SummaryMetric {
 }
 
 impl SummaryMetric {
+    /// Divides the points of a summary among as many metrics as their size requires.
     pub(super) fn split(definition: &Arc<Definition>, points: &[SummaryPoint]) -> Vec<Self> {
         let bytes =
             |point: &SummaryPoint| point_bytes(point.labels()) + point.quantiles.len() * PAIR_BYTES;
@@ -62,8 +67,8 @@ pub(super) struct Point {
 }
 
 /// An OTLP encoding. Bytes that depend only on the layout are rendered once, and the rest are
-/// written for each snapshot. A `first` argument is `true` for the first element of a list, which
-/// JSON writes without a comma.
+/// written for each snapshot. An `is_first` argument is `true` for the first element of a list,
+/// which JSON writes without a comma.
 pub(super) trait Format {
     /// The prefix and suffix that enclose the parts (`ResourceMetrics`) of a request.
     const OPEN: &'static [u8] = b"";
@@ -83,16 +88,16 @@ pub(super) trait Format {
 
     /// Opens a `ResourceMetrics` with one `ScopeMetrics`. Pass the offset at which the part starts
     /// to `close_part`.
-    fn open_part(&self, out: &mut Vec<u8>, first: bool);
+    fn open_part(&self, out: &mut Vec<u8>, is_first: bool);
     fn close_part(&self, out: &mut Vec<u8>, at: usize);
 
     /// Opens a metric. Pass the offset at which the metric starts to `close_metric`.
-    fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric, first: bool);
+    fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric, is_first: bool);
     fn close_metric(&self, out: &mut Vec<u8>, metric: &Metric, at: usize);
 
     /// Writes a scalar point. `place` holds the metric's start offset and whether this is its first
     /// point.
-    fn number(&self, out: &mut Vec<u8>, place: (usize, bool), point: NumberPoint<'_>);
+    fn write_number(&self, out: &mut Vec<u8>, place: (usize, bool), point: NumberPoint<'_>);
 
     /// Copies the cached point of an unchanged histogram and sets its timestamps to `_times`, which
     /// holds the start time and the current time. Returns `false` on a cache miss.
@@ -100,21 +105,22 @@ pub(super) trait Format {
         false
     }
 
-    fn histogram(&mut self, out: &mut Vec<u8>, first: bool, point: &HistogramPoint<'_>);
+    /// Writes a histogram point.
+    fn write_histogram(&mut self, out: &mut Vec<u8>, is_first: bool, point: &HistogramPoint<'_>);
 
-    /// Writes a summary metric with its values in `snapshot`, or with end markers if `snapshot` is
-    /// `None`.
-    fn summary(
+    /// Writes a summary metric with its values in `snapshot`. If `snapshot` is `None`, the points
+    /// instead mark their series as ended. `time` is in nanoseconds since the Unix epoch.
+    fn write_summary(
         &self,
         out: &mut Vec<u8>,
-        first: bool,
+        is_first: bool,
         time: u64,
         metric: &SummaryMetric,
         snapshot: Option<&Snapshot>,
     );
 
-    /// Writes end markers, or the counts of rejected handles.
-    fn extra(&self, out: &mut Vec<u8>, first: bool, time: u64, metric: &ExtraMetric);
+    /// Writes a metric that is not among the series of the snapshot. See [`ExtraMetric`].
+    fn write_extra(&self, out: &mut Vec<u8>, is_first: bool, time: u64, metric: &ExtraMetric);
 }
 
 /// Returns the UCUM name of the exported unit. A unitless metric gets an empty name, because `1`
@@ -138,8 +144,9 @@ pub(super) fn temporality_number(temporality: Temporality) -> u64 {
     }
 }
 
-/// Approximate upper bounds on the size of a scalar point and of an attribute, excluding strings.
+/// An approximate upper bound on the size of a scalar point, excluding its attributes.
 const POINT_BYTES: usize = 64;
+/// An approximate upper bound on the size of an attribute, excluding its key and value.
 const ATTRIBUTE_BYTES: usize = 16;
 /// A typical upper bound on the size of a bucket count.
 const COUNT_BYTES: usize = 3;
@@ -211,8 +218,8 @@ fn split<T>(mut rest: &[T], estimate_bytes: impl Fn(&T) -> usize) -> impl Iterat
             bytes = bytes.saturating_add(estimate_bytes(item));
             bytes <= Sink::FULL / 2
         };
-        let (chunk, others) = rest.split_at_checked(rest.iter().take_while(fits).count().max(1))?;
-        rest = others;
+        let (chunk, tail) = rest.split_at_checked(rest.iter().take_while(fits).count().max(1))?;
+        rest = tail;
         Some(chunk)
     })
 }

@@ -1,24 +1,24 @@
 //! OTLP metrics as protobuf
 //! (<https://github.com/open-telemetry/opentelemetry-proto/blob/main/opentelemetry/proto/metrics/v1/metrics.proto>).
 //!
-//! A scalar point has a fixed length, because timestamps and values have a fixed width. A scalar
-//! metric is therefore rendered once, including its lengths, and then copied and patched for each
-//! snapshot.
+//! A point of a *scalar* (a counter, up-down counter or gauge) has a fixed length, because
+//! timestamps and values have a fixed width. A scalar metric is therefore rendered once, including
+//! its lengths, and then copied and patched for each snapshot.
 //!
 //! Histogram metrics and parts (`ResourceMetrics`) reserve four bytes for their length and fill
 //! them in when they are closed, which works because decoders accept zero-padded varints.
 
 use super::extra::{ExtraMetric, NO_RECORDED_VALUE};
 use super::messages::{
-    FIXED64_LEN, attributes, attributes_field, data_field, exemplar, explicit_buckets,
-    exponential_buckets, field, metadata, metric,
+    FIXED64_LEN, attributes_field, data_field, field, write_attributes, write_exemplar,
+    write_explicit_buckets, write_exponential_buckets, write_metadata, write_metric,
 };
 use super::plan::{Format, Metric, Point, SummaryMetric, nanoseconds, temporality_number};
 use super::walk::{Explicit, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
 use crate::cache::HistogramCache;
 use crate::summaries::{Scalar, SummaryPoint};
-use crate::wire::{I64, LEN, Wire, fill_with_varint, varints};
+use crate::wire::{I64, LEN, Wire, fill_with_varint, write_varints};
 use std::ops::Range;
 use tachometer_engine::columns::{Layout, SeriesLayout, is_gauge, is_histogram};
 use tachometer_engine::{Definition, Kind, Snapshot};
@@ -26,13 +26,15 @@ use tachometer_engine::{Definition, Kind, Snapshot};
 /// Pre-rendered bytes and cached histograms.
 #[derive(Debug, Default)]
 pub(super) struct Protobuf {
-    /// The resource of a `ResourceMetrics`, and the scope of its `ScopeMetrics`.
+    /// The `resource` field of a `ResourceMetrics`.
     resource: Vec<u8>,
+    /// The `scope` field of a `ScopeMetrics`.
     scope: Vec<u8>,
-    /// Complete scalar metrics, and the metric prefixes and point attributes of histograms.
+    /// The pre-rendered metrics. A scalar metric is complete. A histogram metric has only its
+    /// prefix (the bytes before its first point) and the attributes of each point.
     metrics: Vec<u8>,
     /// The bucket counts of the current point, encoded as varints.
-    packed: Vec<u8>,
+    packed_counts: Vec<u8>,
     cache: HistogramCache,
 }
 
@@ -47,16 +49,16 @@ const PADDED_LEN: usize = 4;
 impl Format for Protobuf {
     fn begin_layout(&mut self, settings: &Settings, layout: &Layout) {
         self.metrics.clear();
-        self.cache.begin(layout.histograms);
+        self.cache.reset(layout.histograms);
         self.resource.clear();
         self.resource.message(field::RESOURCE, |out| {
-            attributes(out, field::RESOURCE_ATTRIBUTES, &settings.resource);
+            write_attributes(out, field::RESOURCE_ATTRIBUTES, &settings.resource);
         });
         self.scope.clear();
         self.scope.message(field::SCOPE, |out| {
             out.bytes(field::SCOPE_NAME, SCOPE_NAME.as_bytes());
             out.bytes(field::SCOPE_VERSION, env!("CARGO_PKG_VERSION").as_bytes());
-            attributes(out, field::SCOPE_ATTRIBUTES, &settings.scope);
+            write_attributes(out, field::SCOPE_ATTRIBUTES, &settings.scope);
         });
     }
 
@@ -69,21 +71,22 @@ impl Format for Protobuf {
     ) -> Range<usize> {
         let from = self.metrics.len();
         if is_histogram(definition.kind) {
-            metadata(&mut self.metrics, definition);
+            write_metadata(&mut self.metrics, definition);
             open_padded(&mut self.metrics, data_field(definition.kind));
             self.metrics.uint(field::TEMPORALITY, temporality_number(temporality));
-            let head = from..self.metrics.len();
+            let prefix = from..self.metrics.len();
+            let field_number = attributes_field(definition.kind);
             for item in series {
                 let from = self.metrics.len();
-                attributes(&mut self.metrics, attributes_field(definition.kind), &item.labels);
+                write_attributes(&mut self.metrics, field_number, &item.labels);
                 points.push(from..self.metrics.len());
             }
-            return head;
+            return prefix;
         }
         let mut rendered = Vec::new();
         for item in series {
             rendered.message(field::POINTS, |out| {
-                attributes(out, field::NUMBER_ATTRIBUTES, &item.labels);
+                write_attributes(out, field::NUMBER_ATTRIBUTES, &item.labels);
                 if !is_gauge(definition.kind) {
                     out.fixed64(field::START, 0);
                 }
@@ -92,9 +95,9 @@ impl Format for Protobuf {
             });
             points.push(0..rendered.len());
         }
-        metric(&mut self.metrics, definition, temporality, &rendered);
-        // Make the end of each point relative to the start of the metric, whose last bytes are the
-        // points.
+        write_metric(&mut self.metrics, definition, temporality, &rendered);
+        // The end of each point is an offset in `rendered`, which now forms the last bytes of the
+        // metric. Make these offsets relative to the start of the metric.
         let points_offset = self.metrics.len() - rendered.len() - from;
         for point in points.iter_mut() {
             point.end += points_offset;
@@ -127,14 +130,16 @@ impl Format for Protobuf {
     #[inline]
     fn close_metric(&self, out: &mut Vec<u8>, metric: &Metric, at: usize) {
         if is_histogram(metric.kind) {
+            // The metric's length follows a one-byte tag.
             set_length(out, at + 1);
-            // The prefix ends with the histogram's length and two bytes of temporality.
+            // The pre-rendered prefix follows that length. The prefix ends with the length of the
+            // histogram message and a two-byte temporality field.
             set_length(out, at + 1 + PADDED_LEN + metric.text.len() - 2 - PADDED_LEN);
         }
     }
 
     #[inline]
-    fn number(&self, out: &mut Vec<u8>, (at, _): (usize, bool), point: NumberPoint<'_>) {
+    fn write_number(&self, out: &mut Vec<u8>, (at, _): (usize, bool), point: NumberPoint<'_>) {
         // `open_metric` has copied the whole metric. Overwrite the placeholders at the end of this
         // point: the start time (if any), the time and the value.
         let end = at + point.text.end;
@@ -172,16 +177,17 @@ impl Format for Protobuf {
         true
     }
 
-    fn histogram(&mut self, out: &mut Vec<u8>, _: bool, point: &HistogramPoint<'_>) {
+    fn write_histogram(&mut self, out: &mut Vec<u8>, _: bool, point: &HistogramPoint<'_>) {
         let begin = out.len();
         let bucket_bytes = match point.buckets {
             PointBuckets::Exponential(buckets) => {
-                self.packed.clear();
-                varints(&mut self.packed, &buckets.counts);
-                self.packed.len()
+                self.packed_counts.clear();
+                write_varints(&mut self.packed_counts, &buckets.counts);
+                self.packed_counts.len()
             }
             PointBuckets::Explicit(buckets) => 2 * size_of_val(buckets.bounds),
         };
+        // The seven 64-bit fields are two times, the count, sum, zero count, minimum and maximum.
         let estimated_len = point.text.len() + bucket_bytes + 7 * FIXED64_LEN;
         out.message_with_hint(field::POINTS, estimated_len, |out| {
             out.extend_from_slice(&self.metrics[point.text.clone()]);
@@ -191,14 +197,14 @@ impl Format for Protobuf {
             out.double(field::HISTOGRAM_SUM, point.sum);
             let (min_field, max_field) = match point.buckets {
                 PointBuckets::Exponential(buckets) => {
-                    exponential_buckets(out, buckets, &self.packed);
+                    write_exponential_buckets(out, buckets, &self.packed_counts);
                     for (time, value, item) in point.exemplars().into_iter().flatten() {
-                        exemplar(out, time, value, item);
+                        write_exemplar(out, time, value, item);
                     }
                     (field::MIN, field::MAX)
                 }
                 PointBuckets::Explicit(buckets) => {
-                    explicit_buckets(out, buckets);
+                    write_explicit_buckets(out, buckets);
                     (field::EXPLICIT_MIN, field::EXPLICIT_MAX)
                 }
             };
@@ -212,7 +218,7 @@ impl Format for Protobuf {
         }
     }
 
-    fn summary(
+    fn write_summary(
         &self,
         out: &mut Vec<u8>,
         _: bool,
@@ -222,7 +228,7 @@ impl Format for Protobuf {
     ) {
         let write_point = |out: &mut Vec<u8>, point: &SummaryPoint| {
             let value = |series: &Scalar| snapshot.map_or(0.0, |snapshot| series.value(snapshot));
-            attributes(out, field::SUMMARY_ATTRIBUTES, point.labels());
+            write_attributes(out, field::SUMMARY_ATTRIBUTES, point.labels());
             out.fixed64(field::START, nanoseconds(point.count.series.created()).min(time));
             out.fixed64(field::TIME, time);
             out.fixed64(field::COUNT, snapshot.map_or(0, |snapshot| point.count(snapshot)));
@@ -236,7 +242,7 @@ impl Format for Protobuf {
             out.uint(field::SUMMARY_FLAGS, snapshot.map_or(NO_RECORDED_VALUE, |_| 0));
         };
         out.message(field::METRICS, |out| {
-            metadata(out, &metric.definition);
+            write_metadata(out, &metric.definition);
             out.message(field::SUMMARY, |out| {
                 for item in &metric.points {
                     out.message(field::POINTS, |out| write_point(out, item));
@@ -245,13 +251,13 @@ impl Format for Protobuf {
         });
     }
 
-    fn extra(&self, out: &mut Vec<u8>, _: bool, time: u64, extra: &ExtraMetric) {
+    fn write_extra(&self, out: &mut Vec<u8>, _: bool, time: u64, extra: &ExtraMetric) {
         let kind = extra.definition.kind;
         let flags = if is_histogram(kind) { field::HISTOGRAM_FLAGS } else { field::NUMBER_FLAGS };
         let mut points = Vec::new();
         for point in &extra.points {
             points.message(field::POINTS, |out| {
-                attributes(out, attributes_field(kind), &point.labels);
+                write_attributes(out, attributes_field(kind), &point.labels);
                 if let Some(created) = point.created {
                     out.fixed64(field::START, created.min(time));
                 }
@@ -259,7 +265,7 @@ impl Format for Protobuf {
                 if kind == Kind::FloatHistogram {
                     out.fixed64(field::COUNT, 0);
                     out.double(field::HISTOGRAM_SUM, 0.0);
-                    explicit_buckets(out, Explicit::ended(&extra.definition));
+                    write_explicit_buckets(out, Explicit::ended(&extra.definition));
                 }
                 match point.count.map(Number::from) {
                     Some(Number::Int(count)) => out.fixed64(field::NUMBER_AS_INT, count as u64),
@@ -268,7 +274,7 @@ impl Format for Protobuf {
                 }
             });
         }
-        metric(out, &extra.definition, extra.temporality, &points);
+        write_metric(out, &extra.definition, extra.temporality, &points);
     }
 }
 
@@ -298,6 +304,7 @@ mod tests {
     fn a_length_is_padded_to_four_bytes() {
         let mut out = vec![0; PADDED_LEN + 300];
         set_length(&mut out, 0);
+        // The varint of 300 is `AC 02`. Padding sets a continuation bit and appends zero groups.
         assert_eq!(out[..PADDED_LEN], [0xAC, 0x82, 0x80, 0x00]);
     }
 }

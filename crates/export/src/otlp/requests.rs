@@ -14,7 +14,7 @@ pub struct OtlpRequests {
     /// The requests of the last snapshot.
     requests: Vec<SentRequest>,
     /// The number of those requests whose outcome has not been [reported](Self::settle) yet.
-    unsettled: usize,
+    unreported: usize,
 }
 
 #[derive(Debug)]
@@ -27,7 +27,7 @@ struct SentRequest {
 impl OtlpRequests {
     /// Wraps an encoder that has not been used for another receiver.
     pub fn new(encoder: OtlpEncoder) -> OtlpRequests {
-        OtlpRequests { encoder, requests: Vec::new(), unsettled: 0 }
+        OtlpRequests { encoder, requests: Vec::new(), unreported: 0 }
     }
 
     /// Returns the `Content-Type` of the requests.
@@ -41,11 +41,14 @@ impl OtlpRequests {
         self.encoder.is_delta()
     }
 
-    /// Raises the limit on buckets, for requests that are converted to explicit buckets afterwards.
+    /// Raises the bucket limit so far that no histogram loses precision to it. Use this if the
+    /// requests' exponential buckets are converted to explicit buckets afterwards.
     pub fn keep_all_buckets(&mut self) {
+        // Even at the finest scale, all 64-bit values together span only about 2^14 buckets.
         self.encoder.settings.max_buckets = 1 << 16;
-        // No layout has ID 0, so the next snapshot rebuilds the plan. It cannot be rebuilt now,
-        // because requests whose outcome is not yet reported still refer to it.
+        // No layout has ID 0, so the next snapshot rebuilds the encoder's plan (its list of metrics
+        // and points). The plan cannot be rebuilt now, because requests whose outcome is not yet
+        // reported still refer to it.
         self.encoder.layout_id = 0;
     }
 
@@ -57,6 +60,8 @@ impl OtlpRequests {
             Encoding::Protobuf(_) => (Protobuf::OPEN, Protobuf::CLOSE),
             Encoding::Json(_) => (Json::OPEN, Json::CLOSE),
         };
+        // The output consists of parts, each a `ResourceMetrics`. A body gets as many consecutive
+        // parts as fit.
         let parts = &self.encoder.scratch.parts;
         let mut bodies = Vec::new();
         let mut from = PartEnd { offset: open.len(), metrics: 0 };
@@ -74,7 +79,7 @@ impl OtlpRequests {
                 .push(SentRequest { metrics: from.metrics..end.metrics, is_delivered: false });
             from = end;
         }
-        self.unsettled = bodies.len();
+        self.unreported = bodies.len();
         bodies
     }
 
@@ -88,8 +93,8 @@ impl OtlpRequests {
         if let Some(request) = self.requests.get_mut(index) {
             request.is_delivered = delivered;
         }
-        self.unsettled = self.unsettled.saturating_sub(1);
-        if self.unsettled == 0 {
+        self.unreported = self.unreported.saturating_sub(1);
+        if self.unreported == 0 {
             self.commit_delivered();
         }
     }

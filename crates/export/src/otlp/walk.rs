@@ -1,4 +1,7 @@
-//! Walks a snapshot in the order of its [plan](super::plan) and computes every point.
+//! Computes every data point of a snapshot, in the order of the request's [plan](super::plan).
+//!
+//! The points are written in *parts*. Each part is a `ResourceMetrics` message, and can be flushed
+//! once it is closed. A *scalar* is a series with a single number, such as a counter or a gauge.
 
 use super::buckets::{Buckets, extremes_between, occupied_ends};
 use super::extra::{EndMarkers, rejected_handles};
@@ -76,8 +79,8 @@ pub(super) struct Explicit<'a> {
 }
 
 impl Explicit<'_> {
-    /// Returns the buckets for an end marker. Prometheus marks a bucket as stale only if the final
-    /// point lists it.
+    /// Returns empty buckets for the point that marks a series as ended. That point needs them,
+    /// because Prometheus marks a bucket as stale only if the final point lists it.
     pub(super) fn ended(definition: &Definition) -> Explicit<'static> {
         Explicit { bounds: definition.buckets.bounds(definition.unit), cumulative: &[], count: 0 }
     }
@@ -111,6 +114,7 @@ pub(super) struct Walk<'a, F> {
     pub(super) format: &'a mut F,
     pub(super) snapshot: &'a Snapshot,
     pub(super) plan: &'a RequestPlan,
+    /// Compares `snapshot` with the last delivered snapshot.
     pub(super) diff: Diff<'a>,
     pub(super) settings: &'a Settings,
     pub(super) scratch: &'a mut Scratch,
@@ -121,7 +125,7 @@ pub(super) struct Walk<'a, F> {
 pub(super) struct Scratch {
     buckets: Buckets,
     increase: HistogramIncrease,
-    /// The offset of the open part.
+    /// The offset in the sink's buffer at which the open part starts, if a part is open.
     part_start: Option<usize>,
     /// The closed parts of the latest request.
     pub(super) parts: Vec<PartEnd>,
@@ -137,6 +141,7 @@ pub(super) struct PartEnd {
 }
 
 impl<F: Format> Walk<'_, F> {
+    /// Writes the whole request.
     pub(super) fn write(&mut self, sink: &mut Sink<'_>) -> io::Result<()> {
         let Walk { plan, snapshot, .. } = *self;
         let ended = EndMarkers::from_diff(self.diff, self.settings);
@@ -145,20 +150,20 @@ impl<F: Format> Walk<'_, F> {
         self.scratch.part_start = None;
         self.scratch.parts.clear();
         for (index, metric) in plan.metrics.iter().enumerate() {
-            let first = self.open_part(sink.buffer);
-            self.metric(sink.buffer, metric, time, first);
+            let is_first = self.open_part(sink.buffer);
+            self.write_metric(sink.buffer, metric, time, is_first);
             self.close_part(sink, Sink::FULL, index + 1)?;
         }
         let live = plan.summaries.iter().map(|metric| (metric, Some(snapshot)));
         let summaries = live.chain(ended.summaries.iter().map(|metric| (metric, None)));
         for (metric, snapshot) in summaries {
-            let first = self.open_part(sink.buffer);
-            self.format.summary(sink.buffer, first, time, metric, snapshot);
+            let is_first = self.open_part(sink.buffer);
+            self.format.write_summary(sink.buffer, is_first, time, metric, snapshot);
             self.close_part(sink, Sink::FULL, plan.metrics.len())?;
         }
         for metric in ended.metrics.iter().chain(&rejected_handles(snapshot)) {
-            let first = self.open_part(sink.buffer);
-            self.format.extra(sink.buffer, first, time, metric);
+            let is_first = self.open_part(sink.buffer);
+            self.format.write_extra(sink.buffer, is_first, time, metric);
             self.close_part(sink, Sink::FULL, plan.metrics.len())?;
         }
         self.close_part(sink, 0, plan.metrics.len())?;
@@ -178,7 +183,7 @@ impl<F: Format> Walk<'_, F> {
     }
 
     /// Closes the open part if it has at least `min_bytes` bytes, so that the sink can flush it.
-    /// `metrics` is the number of the plan's metrics that have been written.
+    /// `metrics` is the number of the plan's metrics that have been written so far.
     #[inline]
     fn close_part(
         &mut self,
@@ -194,18 +199,18 @@ impl<F: Format> Walk<'_, F> {
     }
 
     #[inline]
-    fn metric(&mut self, out: &mut Vec<u8>, metric: &Metric, time: u64, first: bool) {
+    fn write_metric(&mut self, out: &mut Vec<u8>, metric: &Metric, time: u64, is_first: bool) {
         let at = out.len();
-        self.format.open_metric(out, metric, first);
+        self.format.open_metric(out, metric, is_first);
         let points = &self.plan.points[metric.points.clone()];
         for (index, point) in points.iter().enumerate() {
             if is_histogram(metric.kind) {
-                self.histogram(out, metric, point, index == 0);
+                self.write_histogram(out, metric, point, index == 0);
             } else {
-                let (start, number) = self.number(metric, point);
+                let (start, number) = self.start_and_value(metric, point);
                 let start = start.map(|start| start.min(time));
                 let point = NumberPoint { text: &point.text, start, time, number };
-                self.format.number(out, (at, index == 0), point);
+                self.format.write_number(out, (at, index == 0), point);
             }
         }
         self.format.close_metric(out, metric, at);
@@ -213,7 +218,7 @@ impl<F: Format> Walk<'_, F> {
 
     /// Returns the start time and value of a scalar.
     #[inline]
-    fn number(&self, metric: &Metric, point: &Point) -> (Option<u64>, Number) {
+    fn start_and_value(&self, metric: &Metric, point: &Point) -> (Option<u64>, Number) {
         let bits = self.snapshot.columns().scalars[point.value];
         let divisor = metric.unit.divisor() as f64;
         match metric.kind {
@@ -246,7 +251,13 @@ impl<F: Format> Walk<'_, F> {
         if change.is_continued() { nanoseconds(self.diff.earlier_time()) } else { point.created }
     }
 
-    fn histogram(&mut self, out: &mut Vec<u8>, metric: &Metric, point: &Point, first: bool) {
+    fn write_histogram(
+        &mut self,
+        out: &mut Vec<u8>,
+        metric: &Metric,
+        point: &Point,
+        is_first: bool,
+    ) {
         let (snapshot, diff) = (self.snapshot, self.diff);
         let time = nanoseconds(snapshot.unix_time());
         let now = &snapshot.columns().histograms[point.value];
@@ -294,7 +305,7 @@ impl<F: Format> Walk<'_, F> {
             exemplars_after: change.is_continued().then_some(start),
             unit: metric.unit,
         };
-        self.format.histogram(out, first, &point);
+        self.format.write_histogram(out, is_first, &point);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Encodes a histogram as a `Metric` message, with `le` buckets, native buckets and exemplars.
 
-use super::{family, metric, timestamp};
+use super::{family, metric, write_timestamp};
 use crate::exemplars::{SPAN_ID, TRACE_ID, ids, latest_in_bucket};
 use crate::native::{FieldNumbers, NativeWriter};
 use crate::number::{exported, normalize_nan};
@@ -22,8 +22,9 @@ const DOUBLE_LEN: usize = 9;
 #[derive(Debug, Default)]
 pub(super) struct Writer {
     native: NativeWriter,
+    /// The encoded `le` buckets of a histogram that has no exemplars.
     classic: Scratch,
-    /// The fields of the `Histogram`.
+    /// The encoded fields of the `Histogram` message.
     body: Vec<u8>,
 }
 
@@ -70,6 +71,8 @@ impl Writer {
                 }
             }
         }
+        // A float histogram has only `le` buckets. Other histograms also get native buckets, with
+        // no limit on their number.
         if family.definition.kind == Kind::Histogram {
             native.write(body, values, &FieldNumbers::EXPOSITION, usize::MAX);
             for exemplar in exemplars {
@@ -90,9 +93,10 @@ impl Writer {
 fn write_bucket(out: &mut Scratch, bound: f64, count: u64) {
     let Ok(count) = u32::try_from(count) else { return write_large_bucket(out, bound, count) };
     let (varint, len) = short_varint(count);
-    // The layout is three bytes of header, the count, one tag and the eight-byte bound.
+    // `bytes` receives the bucket's tag and length, the count's tag, the count, the bound's tag and
+    // the eight-byte bound. That makes 12 bytes plus the length of the count.
     let mut bytes = [0; 24];
-    // The length is at most five. The mask lets the compiler remove bounds checks.
+    // `len` is at most five, so the mask does not change it. The mask removes bounds checks.
     let len = len & 7;
     bytes[..3].copy_from_slice(&[BUCKET_TAG, (1 + len + DOUBLE_LEN) as u8, COUNT_TAG]);
     bytes[3..11].copy_from_slice(&varint.to_le_bytes());
@@ -114,7 +118,8 @@ fn write_large_bucket(out: &mut Scratch, bound: f64, count: u64) {
     out.put(&padded, bytes.len());
 }
 
-// The one-byte tags of a `Bucket` and of its count (field 1) and upper bound (field 2).
+// The one-byte tags of a `Bucket` and of its count (field 1) and upper bound (field 2). The low
+// three bits are the wire type: 2 for a message, 0 for a varint and 1 for a double.
 const BUCKET_TAG: u8 = (BUCKET << 3 | 2) as u8;
 const COUNT_TAG: u8 = 1 << 3;
 const BOUND_TAG: u8 = 2 << 3 | 1;
@@ -127,6 +132,6 @@ fn write_exemplar(out: &mut Vec<u8>, number: u32, exemplar: &Exemplar, unit: Uni
             out.pair(1, name.as_bytes(), value);
         }
         out.double(2, exported(exemplar.value, Kind::Counter, unit));
-        out.message(3, |out| timestamp(out, exemplar.unix_time));
+        out.message(3, |out| write_timestamp(out, exemplar.unix_time));
     });
 }

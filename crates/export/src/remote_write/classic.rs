@@ -1,5 +1,6 @@
 //! Converts the native histograms in a queued request to classic ones, for a receiver that turns
-//! out not to support them.
+//! out not to support native histograms. A native histogram is one series with exponential buckets.
+//! A classic histogram has a `_bucket` series for each bound, and a `_sum` and a `_count` series.
 //!
 //! The count and sum are exact. Each classic bucket includes only the native buckets that lie
 //! entirely below its bound. A converted count therefore never exceeds the count that the encoder
@@ -21,9 +22,10 @@ pub fn fall_back_to_classic(
     version: RemoteWriteVersion,
 ) -> Option<Vec<u8>> {
     encoder.messages.format.classic = true;
-    let (layout, is_v2) = (&encoder.messages.layout, version == RemoteWriteVersion::V2);
+    let layout = &encoder.messages.layout;
+    let is_v2 = version == RemoteWriteVersion::V2;
     let message = downgrade::decompress(body)?;
-    let v1_request = if is_v2 { downgrade::message(&message)? } else { message };
+    let v1_request = if is_v2 { downgrade::convert_message(&message)? } else { message };
     let mut out = Vec::with_capacity(v1_request.len() * 2);
     let mut has_native = false;
     // Field 1 of a request is a series. In a series, field 2 is a sample and field 4 a histogram.
@@ -66,7 +68,8 @@ impl<'a> Series<'a> {
         Some(Series { name: labels_without_name.remove(name).1, labels_without_name })
     }
 
-    /// Writes a native histogram as classic series. Returns `None` if it is malformed.
+    /// Writes a native histogram as classic series, with the bounds that its metric has in
+    /// `layout`. Returns `None` if the histogram is malformed.
     fn write_classic(&self, histogram: &[u8], layout: &Layout, out: &mut Vec<u8>) -> Option<()> {
         let (mut count, mut sum, mut schema, mut zeros, mut time) = (0, 0.0f64, 0, 0, 0);
         let (mut spans, mut deltas) = (Vec::new(), Vec::new());
@@ -90,23 +93,23 @@ impl<'a> Series<'a> {
                 _ => {}
             }
         }
-        // The upper bound and cumulative count of each bucket.
+        // The upper bound and cumulative count of each bucket, starting with the bucket for zeros.
         let mut cumulative = vec![(0.0, zeros)];
         let mut index = 0i64;
-        let mut in_bucket = 0i64;
+        let mut bucket_count = 0i64;
         let mut deltas = deltas.into_iter();
         for (offset, length) in spans {
             index += offset;
             for delta in deltas.by_ref().take(usize::try_from(length).ok()?) {
-                in_bucket = in_bucket.wrapping_add(delta);
+                bucket_count = bucket_count.wrapping_add(delta);
                 let upper_bound = (index as f64 * (-schema as f64).exp2()).exp2();
                 let below = cumulative.last().map_or(0, |last| last.1);
-                cumulative.push((upper_bound, below.wrapping_add(in_bucket as u64)));
+                cumulative.push((upper_bound, below.wrapping_add(bucket_count as u64)));
                 index += 1;
             }
         }
-        // A native histogram carries its staleness marker in the sum. Copy it to every classic
-        // series.
+        // An ended native histogram has a staleness marker (a special NaN) as its sum. Copy that
+        // marker to every classic series, so that they all end.
         let value = |count: u64| if sum.is_nan() { sum } else { count as f64 };
         let definitions = layout.families.iter().map(|family| &family.definition);
         for definition in definitions.filter(|definition| definition.name.as_bytes() == self.name) {
@@ -123,6 +126,8 @@ impl<'a> Series<'a> {
         Some(())
     }
 
+    /// Writes a 1.0 series with one sample. `suffix` is appended to the name, and `time` is in Unix
+    /// milliseconds.
     fn write_sample(
         &self,
         out: &mut Vec<u8>,

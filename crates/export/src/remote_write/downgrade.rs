@@ -1,17 +1,19 @@
 //! Converts remote write 2.0 requests to 1.0, for requests that are already queued when a receiver
 //! turns out to support only 1.0.
 //!
-//! Both versions carry the same data, except that 2.0 interns strings and attaches metadata and a
-//! creation time to each series. The conversion therefore needs only the request.
+//! Both versions carry the same data, so the conversion needs nothing but the request. Version 2.0
+//! differs in that it stores each string once, as a *symbol* that series refer to by index, and
+//! attaches metadata and a creation time to each series.
 
 use crate::fields::{Field, Fields, varint};
 use crate::limits::MAX_REMOTE_WRITE_BYTES;
 use crate::wire::Wire as _;
 use std::collections::HashSet;
 
-/// Converts a compressed body. Returns `None` if it is not a valid 2.0 request.
+/// Converts a compressed 2.0 body to a compressed 1.0 body. Returns `None` if `body` is not a valid
+/// 2.0 request.
 pub fn body(body: &[u8]) -> Option<Vec<u8>> {
-    snap::raw::Encoder::new().compress_vec(&message(&decompress(body)?)?).ok()
+    snap::raw::Encoder::new().compress_vec(&convert_message(&decompress(body)?)?).ok()
 }
 
 /// Counts the samples and histograms in the compressed body of a 2.0 request.
@@ -23,6 +25,7 @@ pub fn points(body: &[u8]) -> Option<u64> {
     Some(points.count() as u64)
 }
 
+/// Decompresses a request body. Returns `None` if it is not valid Snappy data or is too large.
 pub(super) fn decompress(body: &[u8]) -> Option<Vec<u8>> {
     // The declared length is untrusted, and no valid request exceeds the limit.
     let len = snap::raw::decompress_len(body).ok()?;
@@ -33,7 +36,7 @@ pub(super) fn decompress(body: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Like [`body`], but for an uncompressed message.
-pub(super) fn message(v2_request: &[u8]) -> Option<Vec<u8>> {
+pub(super) fn convert_message(v2_request: &[u8]) -> Option<Vec<u8>> {
     // In a 2.0 request, field 4 is a symbol and field 5 a series. In 1.0, field 1 is a series.
     let symbols: Vec<&[u8]> = Fields::of(v2_request).filter_map(|field| field.bytes(4)).collect();
     let mut converter =
@@ -54,6 +57,7 @@ struct Converter<'a> {
     symbols: &'a [&'a [u8]],
     /// The families that are already in `metadata`.
     described_families: HashSet<&'a [u8]>,
+    /// The encoded 1.0 metadata, which follows all series in the request.
     metadata: Vec<u8>,
 }
 
@@ -139,11 +143,14 @@ impl<'a> Converter<'a> {
         let kind = uint(1).unwrap_or(0);
         let suffixes = [&b"_bucket"[..], b"_sum", b"_count"];
         let stem = suffixes.iter().find_map(|suffix| name.strip_suffix(*suffix));
-        // A histogram made of samples is a classic one, whose series names have suffixes.
+        // Metadata needs the family's name, so remove the suffix from the series of a classic
+        // histogram (one that is made of samples), and from the sum and count of a summary.
         let has_suffix = has_samples && kind == HISTOGRAM || kind == SUMMARY && !is_quantile;
         let name = stem.filter(|_| has_suffix).unwrap_or(name);
         let [help, unit] = [self.symbol(uint(3).unwrap_or(0))?, self.symbol(uint(4).unwrap_or(0))?];
         if self.described_families.insert(name) {
+            // In 1.0, field 3 of a request is metadata: a type (1), a name (2), a help text (4) and
+            // a unit (5).
             self.metadata.message(3, |out| {
                 out.uint(1, kind);
                 out.bytes(2, name);
@@ -174,7 +181,8 @@ fn copy_without(omitted: u64, message: &[u8], number: u32, out: &mut Vec<u8>) ->
 mod tests {
     use super::*;
 
-    /// A request with a counter that has an exemplar.
+    /// Returns a request with one counter. Its series has labels (field 1), a sample (2), an
+    /// exemplar (4), metadata (5) and a creation time (6).
     fn v2_request() -> Vec<u8> {
         let mut out = Vec::new();
         for symbol in ["", "__name__", "n_total", "Help.", "trace_id", "abc"] {
@@ -217,7 +225,7 @@ mod tests {
             ends[at] += ends[at - 1];
         }
         for end in 0..v2_request.len() {
-            assert_eq!(message(&v2_request[..end]).is_some(), ends.contains(&end), "{end}");
+            assert_eq!(convert_message(&v2_request[..end]).is_some(), ends.contains(&end), "{end}");
         }
         let mut dangling = Vec::new();
         dangling.message(5, |out| {
@@ -226,7 +234,7 @@ mod tests {
                 out.varint(9);
             })
         });
-        assert_eq!(message(&dangling), None, "a reference to a missing symbol");
+        assert_eq!(convert_message(&dangling), None, "a reference to a missing symbol");
         assert_eq!(body(b"\xff\xff\xff\xff\x0f"), None, "a length of 4 GiB");
         assert_eq!(body(b"not snappy"), None);
     }

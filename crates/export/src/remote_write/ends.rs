@@ -1,5 +1,6 @@
-//! Finds the remote write series that need staleness markers. A classic histogram that ends needs a
-//! marker for each bucket, its sum and its count.
+//! Finds the remote write series that need a *staleness marker*: a special NaN that tells the
+//! receiver that a series has ended. A classic histogram is sent as one series for each bucket, one
+//! for its sum and one for its count, and each of those series needs a marker.
 
 use super::plan::{Part, SeriesFormat};
 use tachometer_engine::columns::{Diff, Layout};
@@ -12,15 +13,17 @@ pub(crate) struct Ended {
     pub(super) native: bool,
 }
 
-/// Returns the series that were sent earlier and are absent from `layout`, in their original order.
-/// `sent_format` is how they were sent, and `format` how series are sent now.
-pub(super) fn ended(
+/// Returns the series that were sent earlier and are absent from `layout`, the current set of
+/// series. They are in their original order. `sent_format` is how they were sent, and `format` is
+/// how series are sent now.
+pub(super) fn find_ended(
     diff: Diff<'_>,
     layout: &Layout,
     sent_format: SeriesFormat,
     format: SeriesFormat,
 ) -> Vec<Ended> {
-    let (earlier, mut markers) = (diff.earlier_layout(), Vec::new());
+    let earlier = diff.earlier_layout();
+    let mut markers = Vec::new();
     if earlier.id == layout.id && sent_format.classic == format.classic {
         return markers;
     }
@@ -30,7 +33,8 @@ pub(super) fn ended(
         let in_family =
             std::iter::from_fn(|| positions.next_if(|position| position.family == index));
         let mut ended: Vec<_> = in_family.map(|position| position.at).collect();
-        // The buckets of a live histogram also end if its bounds change or it becomes native.
+        // The series of a classic histogram also end if the histogram still exists, but now has
+        // other bounds or is sent as a native histogram.
         let later =
             layout.families.binary_search_by(|other| other.definition.name.cmp(&definition.name));
         let later = later.map(|at| &layout.families[at].definition);

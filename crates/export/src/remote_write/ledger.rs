@@ -2,8 +2,8 @@
 //! for that snapshot is lost.
 //!
 //! A receiver drops an exemplar that is not later than the previous one of its series. Most
-//! exemplars of a snapshot have the same timestamp, so each is assigned the next unused
-//! millisecond, and keeps that timestamp if it is resent.
+//! exemplars of a snapshot have the same timestamp, so each exemplar is moved to the next
+//! millisecond that its series has not used. It keeps that timestamp if it is resent.
 
 use super::later_than;
 use std::mem;
@@ -11,6 +11,7 @@ use std::sync::Arc;
 use tachometer_engine::columns::{Diff, SnapshotExt as _};
 use tachometer_engine::{Exemplar, Snapshot};
 
+/// Records, for each exemplar, its timestamp and whether it has to be sent.
 #[derive(Debug, Default)]
 pub(super) struct ExemplarLedger {
     /// One entry per histogram of the most recently encoded snapshot.
@@ -23,7 +24,7 @@ struct Series {
     exemplars: Option<Arc<[Exemplar]>>,
     /// One entry per exemplar, sorted by time.
     entries: Vec<SentExemplar>,
-    /// The timestamp of the last exemplar that was sent.
+    /// The timestamp of the last exemplar that was sent, in Unix milliseconds.
     last_time: Option<u64>,
 }
 
@@ -34,9 +35,9 @@ pub(super) struct SentExemplar {
     pub(super) time: u64,
     /// The generation (sequence number) of the snapshot that the exemplar was sent with.
     generation: u64,
-    /// Whether it is sent with the current snapshot.
+    /// Whether the exemplar is *due*: to be sent with the current snapshot.
     is_due: bool,
-    /// Whether its request was lost, so that it is due again with the next snapshot.
+    /// Whether the exemplar's request was lost, which makes it due again with the next snapshot.
     is_lost: bool,
 }
 
@@ -44,6 +45,8 @@ impl ExemplarLedger {
     /// Moves to `snapshot`, and marks its new exemplars and any lost ones as due.
     pub(super) fn advance(&mut self, snapshot: &Snapshot, diff: Diff<'_>) {
         let layout = &snapshot.columns().layout;
+        // If the set of series (the layout) has changed, move each entry to its histogram's new
+        // index.
         if diff.earlier_layout().id != layout.id {
             let mut previous = mem::take(&mut self.series);
             let earlier = (0..layout.histograms).map(|at| diff.earlier_histogram_index(at));
@@ -73,6 +76,8 @@ impl ExemplarLedger {
 }
 
 impl Series {
+    /// Updates the entries to match `exemplars`, which belong to the snapshot of `generation`. Only
+    /// new and lost exemplars are due afterwards.
     fn advance(&mut self, exemplars: Option<&Arc<[Exemplar]>>, generation: u64) {
         for entry in &mut self.entries {
             entry.is_due = mem::take(&mut entry.is_lost);

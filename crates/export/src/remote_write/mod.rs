@@ -1,10 +1,11 @@
 //! Prometheus remote write 1.0 and 2.0: encodes request bodies and classifies responses. This
 //! module does no I/O.
 //!
-//! A `plan` holds the series of a layout, with their labels already encoded. A `request` is filled
-//! from the plan and a snapshot, and is compressed when it is full. A cursor compares each snapshot
-//! with the previous one to find the series that have ended, and the `ledger` tracks which
-//! exemplars were sent.
+//! A `plan` holds the series of a *layout* (a snapshot's set of series), with their labels already
+//! encoded. A `request` is filled from the plan and a snapshot, and is compressed when it is full.
+//! A cursor compares each snapshot with the previous one to find the series that have ended. Each
+//! such series is sent with a *staleness marker*, a special NaN that tells the receiver that the
+//! series has ended. The `ledger` tracks which exemplars were sent.
 
 mod classic;
 pub mod downgrade;
@@ -111,15 +112,15 @@ struct MessageEncoder {
     limits: Limits,
     plan: SeriesPlan,
     ledger: ExemplarLedger,
-    /// Positioned at the last snapshot.
+    /// Remembers the series of the last snapshot.
     cursor: Cursor,
-    /// The series that get a staleness marker in the requests for the last snapshot: those that
-    /// ended in it, and those whose markers had to be resent.
+    /// The series that get a staleness marker in the requests for the last snapshot. They either
+    /// ended in that snapshot, or ended earlier and had their marker lost.
     ended: Vec<Ended>,
     /// The layout of the last snapshot.
     layout: Arc<Layout>,
-    last: Option<LastRequests>,
-    /// When metadata was last sent.
+    last_requests: Option<LastRequests>,
+    /// When metadata was last sent, since the Unix epoch.
     metadata_sent_at: Option<Duration>,
     /// Series whose staleness markers must be resent.
     pending_markers: Vec<Ended>,
@@ -133,13 +134,16 @@ struct LastRequests {
     snapshot: (u64, u64),
     /// Their timestamp in Unix milliseconds.
     time: u64,
+    /// Whether they include the metadata of all families. Only 1.0 sends it separately.
     has_metadata: bool,
 }
 
-/// The limits of one request: its number of series, and its size in bytes before compression.
+/// The limits of one request.
 #[derive(Clone, Copy, Debug)]
 struct Limits {
+    /// The maximum number of series.
     series: usize,
+    /// The maximum size before compression.
     bytes: usize,
     /// The maximum number of buckets in a native histogram.
     buckets: usize,
@@ -170,7 +174,7 @@ impl RemoteWriteEncoder {
                 cursor: Cursor::new(Tracked::Series),
                 ended: Vec::new(),
                 layout: Arc::default(),
-                last: None,
+                last_requests: None,
                 metadata_sent_at: None,
                 pending_markers: Vec::new(),
                 request: Request::default(),
@@ -264,6 +268,7 @@ impl RemoteWriteEncoder {
         self.bodies.iter()
     }
 
+    /// Encodes the prepared requests for `snapshot`, and returns their compressed bodies.
     fn compress(&mut self, snapshot: &Snapshot) -> RemoteWriteRequests<'_> {
         let RemoteWriteEncoder { messages, snappy, bodies } = self;
         bodies.bytes.clear();
@@ -279,9 +284,9 @@ impl MessageEncoder {
     fn prepare(&mut self, snapshot: &Snapshot) {
         let layout = &snapshot.columns().layout;
         let key = (layout.id, snapshot.generation());
-        if self.last.is_none_or(|last| last.snapshot != key) {
+        if self.last_requests.is_none_or(|last| last.snapshot != key) {
             self.advance(snapshot);
-            if self.last.is_none_or(|last| last.snapshot.0 != layout.id) {
+            if self.last_requests.is_none_or(|last| last.snapshot.0 != layout.id) {
                 self.request.begin_layout(layout);
             }
             let now = snapshot.unix_time();
@@ -292,7 +297,7 @@ impl MessageEncoder {
                 self.metadata_sent_at = Some(now);
             }
             let time = self.timestamp_ms(now);
-            self.last = Some(LastRequests { snapshot: key, time, has_metadata });
+            self.last_requests = Some(LastRequests { snapshot: key, time, has_metadata });
             self.layout.clone_from(layout);
         }
         if !self.plan.matches(layout, self.format) {
@@ -304,7 +309,7 @@ impl MessageEncoder {
     fn advance(&mut self, snapshot: &Snapshot) {
         let diff = self.cursor.diff(snapshot);
         let sent_format = self.plan.format.unwrap_or(self.format);
-        self.ended = ends::ended(diff, &snapshot.columns().layout, sent_format, self.format);
+        self.ended = ends::find_ended(diff, &snapshot.columns().layout, sent_format, self.format);
         self.ended.append(&mut self.pending_markers);
         self.ledger.advance(snapshot, diff);
         self.cursor.advance(snapshot);
@@ -315,23 +320,24 @@ impl MessageEncoder {
         }
     }
 
-    /// Installs a plan that ends all series at the time of the snapshot `empty`.
+    /// Installs a plan that ends all series at the time of `empty`, a snapshot without series.
     fn prepare_end(&mut self, empty: &Snapshot) {
         self.advance(empty);
         self.plan =
             SeriesPlan::new(&empty.columns().layout, self.format, &std::mem::take(&mut self.ended));
         self.metadata_sent_at = None;
-        // No real snapshot has layout 0, so the next snapshot is always treated as new.
         let time = self.timestamp_ms(empty.unix_time());
-        self.last = Some(LastRequests { snapshot: (0, 0), time, has_metadata: false });
+        // No real snapshot has the layout ID 0, so the next snapshot is always treated as new.
+        self.last_requests = Some(LastRequests { snapshot: (0, 0), time, has_metadata: false });
     }
 
     fn timestamp_ms(&self, unix_time: Duration) -> u64 {
-        later_than(self.last.map(|last| last.time), unix_time.as_millis() as u64)
+        later_than(self.last_requests.map(|last| last.time), unix_time.as_millis() as u64)
     }
 
+    /// Encodes the prepared requests for `snapshot`, and passes each one to `send`.
     fn write(&mut self, snapshot: &Snapshot, send: &mut dyn FnMut(&[u8])) {
-        let Some(LastRequests { time, has_metadata, .. }) = self.last else { return };
+        let Some(LastRequests { time, has_metadata, .. }) = self.last_requests else { return };
         let MessageEncoder { format, limits, plan, ledger, request, .. } = self;
         let context = Context { plan, ledger, format: *format, time, snapshot, limits: *limits };
         request.begin(plan);
@@ -368,7 +374,7 @@ impl fmt::Debug for RemoteWriteEncoder {
         f.debug_struct("RemoteWriteEncoder")
             .field("format", &self.messages.format)
             .field("limits", &self.messages.limits)
-            .field("last", &self.messages.last)
+            .field("last", &self.messages.last_requests)
             .finish_non_exhaustive()
     }
 }
@@ -377,8 +383,11 @@ impl fmt::Debug for RemoteWriteEncoder {
 /// [`RemoteWriteEncoder::encode`].
 #[derive(Clone, Debug)]
 pub struct RemoteWriteRequests<'a> {
+    /// All bodies, concatenated.
     bytes: &'a [u8],
+    /// The offset of the next body in `bytes`.
     from: usize,
+    /// The end offsets of the remaining bodies.
     ends: std::slice::Iter<'a, usize>,
 }
 

@@ -4,8 +4,8 @@ use super::ends::Ended;
 use super::{RemoteWriteEncoder, RemoteWriteVersion};
 use crate::limits::MAX_REMOTE_WRITE_MARKERS;
 
-/// Data that is sent only once, and must be resent if its request is lost: staleness markers and,
-/// in version 1.0, metadata.
+/// Data that is sent only once, and must be resent if its request is lost. This is the staleness
+/// markers, which tell the receiver that series have ended, and in version 1.0 also the metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SentOnce {
     ended: Vec<Ended>,
@@ -16,7 +16,7 @@ impl SentOnce {
     /// Returns the staleness markers and metadata of the requests that `encoder` encoded most
     /// recently.
     pub fn of(encoder: &RemoteWriteEncoder) -> SentOnce {
-        let has_metadata = encoder.messages.last.is_some_and(|last| last.has_metadata);
+        let has_metadata = encoder.messages.last_requests.is_some_and(|last| last.has_metadata);
         let has_metadata = has_metadata && encoder.version() == RemoteWriteVersion::V1;
         SentOnce { ended: encoder.messages.plan.markers.clone(), has_metadata }
     }
@@ -26,8 +26,8 @@ impl SentOnce {
         self.ended.is_empty() && !self.has_metadata
     }
 
-    /// Includes this data in the next requests of `encoder`, which keeps the latest
-    /// [`MAX_REMOTE_WRITE_MARKERS`] staleness markers.
+    /// Includes this data in the next requests of `encoder`. If more than
+    /// [`MAX_REMOTE_WRITE_MARKERS`] staleness markers are then waiting, the oldest are dropped.
     pub fn send_again(self, encoder: &mut RemoteWriteEncoder) {
         if self.has_metadata {
             encoder.messages.metadata_sent_at = None;
@@ -66,6 +66,7 @@ mod tests {
             unix: Duration::from_secs(9),
             elapsed: Duration::ZERO,
         });
+        // Field 1 of a request is a series.
         let mut count_series = |snapshot: &Snapshot| {
             let mut count = 0;
             encoder.encode_messages(snapshot, |message| {

@@ -1,4 +1,7 @@
-//! The contents of a request that depend only on the layout: series, labels and family metadata.
+//! The contents of a request that depend only on the *layout* (a snapshot's set of series): the
+//! series, their labels, and the metadata of each *family* (metric).
+//!
+//! A series that has ended is sent once more with a *staleness marker*, which is a special NaN.
 
 use super::RemoteWriteVersion;
 use super::ends::Ended;
@@ -22,14 +25,15 @@ pub(super) struct SeriesPlan {
     pub(super) symbols: SymbolTable,
     pub(super) families: Vec<Family>,
     pub(super) items: Vec<Item>,
-    /// The series that get staleness markers. They are the last of `items`.
+    /// The series that get staleness markers. Their items are at the end of `items`.
     pub(super) markers: Vec<Ended>,
-    series: Vec<Series>,
+    /// Where the labels of each remote write series end.
+    label_ends: Vec<LabelEnds>,
     /// Name and value of each label, as indexes of symbols.
     label_refs: Vec<u32>,
     /// All labels, encoded as 1.0 messages. The encoded labels also identify a series.
     v1_labels: Vec<u8>,
-    /// The symbols of an exemplar's label names.
+    /// The symbols of an exemplar's label names, `trace_id` and `span_id`.
     pub(super) exemplar_label_names: [u32; 2],
     /// The symbols of strings that look like trace or span IDs. Exemplars reuse them, so that no
     /// request contains a string twice.
@@ -39,7 +43,7 @@ pub(super) struct SeriesPlan {
 /// Strings, encoded as fields of a 2.0 request.
 #[derive(Debug, Default)]
 pub(super) struct SymbolTable {
-    /// For each string, the offsets of its field and of its text.
+    /// For each string, the offsets in `fields` at which its field and its text start.
     offsets: Vec<(usize, usize)>,
     fields: Vec<u8>,
 }
@@ -55,6 +59,7 @@ impl SymbolTable {
         self.offsets.push((begin, self.fields.len() - text.len()));
     }
 
+    /// Returns the offset in `fields` at which a string ends.
     fn end(&self, symbol: u32) -> usize {
         self.offsets.get(symbol as usize + 1).map_or(self.fields.len(), |next| next.0)
     }
@@ -90,16 +95,16 @@ pub(super) struct Family {
     pub(super) is_summary_total: bool,
 }
 
-/// A scalar or histogram of the snapshot, or a staleness marker. An item is sent as one or more
-/// remote write series, which are never split across requests.
+/// A scalar (a series with a single number) or histogram of the snapshot, or a staleness marker. An
+/// item is sent as one or more remote write series, which are all in the same request.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Item {
-    /// Index of its first series.
+    /// The index of the item's first remote write series.
     pub(super) series: usize,
     pub(super) kind: ItemKind,
-    /// Index among the snapshot's scalars, or among its histograms.
+    /// The index among the snapshot's scalars, or among its histograms. Unused for a marker.
     pub(super) at: usize,
-    /// Index of its family, or `None` for a staleness marker.
+    /// The index of the item's family, or `None` for a staleness marker.
     pub(super) family: Option<usize>,
     /// The start time in Unix milliseconds, or zero for a gauge.
     pub(super) created: u64,
@@ -124,7 +129,8 @@ pub(super) enum ItemKind {
 }
 
 impl SeriesFormat {
-    /// The bounds of a metric that is sent as a classic histogram.
+    /// Returns the bounds of a metric if it is sent as a classic histogram. A float histogram is
+    /// always sent in that way.
     pub(super) fn classic_bounds(self, definition: &Definition) -> Option<&'static [f64]> {
         let is_classic =
             is_histogram(definition.kind) && (self.classic || definition.kind != Kind::Histogram);
@@ -132,12 +138,13 @@ impl SeriesFormat {
     }
 }
 
-/// One remote write series, without the labels that come from the snapshot. A classic histogram has
-/// a part for each bucket, one for the sum and one for the count. Any other metric has a single
-/// part.
+/// The name and `le` label of one of the remote write series that a snapshot's series is sent as. A
+/// classic histogram has a part for each bucket, one for the sum and one for the count. Any other
+/// metric has a single part.
 pub(super) struct Part {
     name: String,
     le: Option<String>,
+    /// Whether the part holds native histograms rather than float samples.
     pub(super) native: bool,
 }
 
@@ -167,7 +174,7 @@ impl Part {
 
 /// The end offsets of a series' labels in the plan's `label_refs` and `v1_labels`.
 #[derive(Clone, Copy, Debug, Default)]
-struct Series {
+struct LabelEnds {
     label_refs_end: usize,
     v1_labels_end: usize,
 }
@@ -202,8 +209,9 @@ impl SeriesPlan {
         let mut unreplaced: Vec<usize> =
             unreplaced.into_iter().flat_map(HashMap::into_values).collect();
         unreplaced.sort_unstable();
-        // A receiver that accepts only classic histograms has no native ones to end.
         let markers = unreplaced.into_iter().map(|at| &ended[at]);
+        // Skip the markers of native histograms if the receiver accepts only classic ones, because
+        // it has stored no native histograms.
         for marker in markers.filter(|marker| !(format.classic && marker.native)) {
             builder.push_marker(marker);
         }
@@ -216,7 +224,8 @@ impl SeriesPlan {
         names.eq(layout.families.iter().map(|family| family.definition.name.as_str()))
     }
 
-    /// Removes staleness markers and reset hints, which are sent with only one snapshot.
+    /// Removes the staleness markers and clears the `reset` flags of native histograms, because
+    /// both are sent with only one snapshot.
     pub(super) fn clear_markers_and_resets(&mut self) {
         self.items.truncate(self.items.len() - self.markers.len());
         self.markers = Vec::new();
@@ -235,28 +244,33 @@ impl SeriesPlan {
         self.id_symbols.get(std::str::from_utf8(text).ok()?).copied()
     }
 
-    fn before(&self, series: usize) -> Series {
-        series.checked_sub(1).map_or(Series::default(), |at| self.series[at])
+    /// Returns the ends of the previous series' labels, where the labels of `series` start.
+    fn previous_ends(&self, series: usize) -> LabelEnds {
+        series.checked_sub(1).map_or(LabelEnds::default(), |at| self.label_ends[at])
     }
 
     /// Returns the labels of a series, encoded as 1.0 messages.
     pub(super) fn v1_labels(&self, series: usize) -> &[u8] {
-        &self.v1_labels[self.before(series).v1_labels_end..self.series[series].v1_labels_end]
+        let start = self.previous_ends(series).v1_labels_end;
+        &self.v1_labels[start..self.label_ends[series].v1_labels_end]
     }
 
     /// The labels of a series, as indexes of symbols.
     pub(super) fn label_refs(&self, series: usize) -> &[u32] {
-        &self.label_refs[self.before(series).label_refs_end..self.series[series].label_refs_end]
+        let start = self.previous_ends(series).label_refs_end;
+        &self.label_refs[start..self.label_ends[series].label_refs_end]
     }
 }
 
 struct PlanBuilder {
     plan: SeriesPlan,
+    /// The symbol of each string that has been interned.
     symbols: HashMap<String, u32>,
     /// The encoded labels of all series added so far, for detecting duplicates.
     seen_labels: HashSet<Vec<u8>>,
     /// The ended series that no live series has replaced so far, as a map from encoded labels to
-    /// index. The first map is for samples, the second for native histograms.
+    /// the position in the list that was passed to `new`. The first map is for series of samples,
+    /// and the second is for native histograms.
     ended: [HashMap<Vec<u8>, usize>; 2],
 }
 
@@ -314,7 +328,7 @@ impl PlanBuilder {
         let is_summary_total = matches!(role, Role::Total(_));
         self.plan.families.push(Family { name, help, unit, metric_type, is_summary_total });
         for series in &family.series {
-            let first = self.plan.series.len();
+            let first = self.plan.label_ends.len();
             let mut kind = match format.classic_bounds(definition) {
                 Some(bounds) => ItemKind::Classic { bounds: bounds.len() },
                 None if is_histogram(definition.kind) => ItemKind::Native { reset: false },
@@ -346,12 +360,13 @@ impl PlanBuilder {
             self.plan.v1_labels.pair(1, key.as_bytes(), value.as_bytes());
         }
         let label_refs_end = self.plan.label_refs.len();
-        self.plan.series.push(Series { label_refs_end, v1_labels_end: self.plan.v1_labels.len() });
+        let v1_labels_end = self.plan.v1_labels.len();
+        self.plan.label_ends.push(LabelEnds { label_refs_end, v1_labels_end });
     }
 
     /// Adds a staleness marker.
     fn push_marker(&mut self, ended: &Ended) {
-        let series = self.plan.series.len();
+        let series = self.plan.label_ends.len();
         self.push_series(ended.labels.iter().map(|(k, v)| (k.as_str(), v.as_str())));
         let kind = ItemKind::Stale { native: ended.native };
         self.plan.items.push(Item { series, kind, at: 0, family: None, created: 0 });

@@ -1,5 +1,5 @@
-//! Writes one request: its series and, in 2.0, their symbol table. Literal field numbers are those
-//! of the remote write specifications.
+//! Writes one remote write request. In version 2.0, a request also has a table of its strings,
+//! which are called *symbols*. Literal field numbers are those of the remote write specifications.
 
 use super::ledger::{ExemplarLedger, SentExemplar};
 use super::plan::{Family, Item, ItemKind, SeriesFormat, SeriesPlan};
@@ -62,8 +62,8 @@ pub(super) struct Request {
     labels: Scratch,
 }
 
-/// The bytes after the labels of a series with one sample. Apart from the value, they are the same
-/// for all series of a family that have the same start time.
+/// The encoded fields that follow the labels in a series with one sample. Apart from the sample's
+/// value, they are the same for all series of a family (metric) that have the same start time.
 #[derive(Debug, Default)]
 struct SampleTemplate {
     /// The family and start time that `bytes` was rendered for.
@@ -72,7 +72,7 @@ struct SampleTemplate {
 }
 
 impl SampleTemplate {
-    /// The position of the value, after a tag, a length and another tag.
+    /// The position of the value in `bytes`, after the sample's tag and length and the value's tag.
     const VALUE: Range<usize> = 3..11;
 }
 
@@ -88,10 +88,12 @@ pub(super) struct Context<'a> {
 }
 
 impl Context<'_> {
-    /// Returns the start time of `item`, or zero in 1.0, which has no field for it. Release
-    /// candidates 1 to 3 of the 2.0 specification put the start time in the series, and candidate 4
-    /// puts it in each sample or histogram. It is sent in both places, because a receiver skips
-    /// unknown fields.
+    /// Returns the start time to write into a sample or histogram of `item`, in Unix milliseconds.
+    /// Version 1.0 has no field for it, so there the result is zero, which is not written.
+    ///
+    /// Release candidates 1 to 3 of the 2.0 specification put the start time in the series, and
+    /// candidate 4 puts it in each sample or histogram. It is sent in both places, which is safe
+    /// because a receiver skips unknown fields.
     fn start_time(&self, item: &Item) -> u64 {
         match self.format.version {
             RemoteWriteVersion::V1 => 0,
@@ -101,9 +103,9 @@ impl Context<'_> {
 }
 
 impl Request {
-    /// Clears the histogram cache for a new layout.
+    /// Clears the histogram cache for a new layout (set of series).
     pub(super) fn begin_layout(&mut self, layout: &Layout) {
-        self.cache.begin(layout.histograms);
+        self.cache.reset(layout.histograms);
     }
 
     /// Empties the request.
@@ -124,12 +126,15 @@ impl Request {
         if self.series_count + item.len() > context.limits.series {
             self.flush(context, send);
         }
-        let (end, has_series) = (self.body.len(), self.series_count > 0);
-        let mark = self.symbols.mark();
+        // The item's size is known only after writing it. If it makes the request too large, undo
+        // the write, flush the request, and write the item into the next one.
+        let previous_len = self.body.len();
+        let has_series = self.series_count > 0;
+        let checkpoint = self.symbols.checkpoint();
         self.write(context, item);
         if has_series && self.body.len() + self.symbols.bytes() > context.limits.bytes {
-            self.body.truncate(end);
-            self.symbols.undo(mark);
+            self.body.truncate(previous_len);
+            self.symbols.undo(checkpoint);
             self.template.key = None;
             self.series_count -= item.len();
             self.flush(context, send);
@@ -194,6 +199,8 @@ impl Request {
         }
     }
 
+    /// Writes a histogram as `_bucket`, `_sum` and `_count` series. `bounds` is its number of
+    /// finite bounds.
     fn write_classic(&mut self, context: &Context<'_>, item: &Item, bounds: usize) {
         let columns = context.snapshot.columns();
         let values = &columns.histograms[item.at];
@@ -265,6 +272,7 @@ impl Request {
         self.series_count += 1;
     }
 
+    /// Writes a native histogram. `reset` is set if its counts have restarted from zero.
     fn write_native(&mut self, context: &Context<'_>, item: &Item, reset: bool) {
         let Request { cache, native, histogram, .. } = self;
         let values = &*context.snapshot.columns().histograms[item.at];
@@ -311,7 +319,7 @@ impl Request {
         write: impl FnOnce(&mut Vec<u8>, &[u8]),
     ) {
         let Request { body, symbols, histogram, .. } = self;
-        // Only a histogram has exemplars.
+        // `unit` is called only for exemplars. Only a histogram has them, so the index is valid.
         let unit = || snapshot.columns().histograms[item.at].unit();
         match format.version {
             RemoteWriteVersion::V1 => {
@@ -328,8 +336,8 @@ impl Request {
                     }
                 });
                 // Prometheus 2 reads a series' exemplars before its histograms, and drops the
-                // exemplars of an unknown series. They are therefore sent afterward, in a separate
-                // `TimeSeries`.
+                // exemplars of an unknown series. The exemplars of a native histogram are
+                // therefore sent afterward, in a separate `TimeSeries`.
                 if exemplars.peek().is_some() {
                     body.message(v1::TIMESERIES, |out| {
                         out.extend_from_slice(labels);
@@ -347,7 +355,7 @@ impl Request {
                 });
                 write(out, histogram);
                 for entry in exemplars {
-                    let labels = symbols.exemplar(plan, &entry.exemplar);
+                    let labels = symbols.exemplar_labels(plan, &entry.exemplar);
                     out.message(v2::EXEMPLARS, |out| {
                         out.message(1, |out| {
                             for label in labels {

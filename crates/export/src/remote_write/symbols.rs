@@ -1,5 +1,8 @@
-//! The symbol table of a 2.0 request: the plan's strings and exemplar IDs, numbered in order of
-//! first use.
+//! The symbol table of a remote write 2.0 request.
+//!
+//! A request lists each string (*symbol*) once, and refers to it by index. The [`SeriesPlan`] has
+//! the strings of all series. A request's table has only the strings that the request uses, and the
+//! trace and span IDs of its exemplars, numbered in order of first use.
 
 use super::plan::SeriesPlan;
 use crate::escape::hex;
@@ -23,15 +26,16 @@ pub(super) struct Symbols {
     bytes: usize,
 }
 
-/// A checkpoint for [`Symbols::undo`].
+/// A state of the table that [`Symbols::undo`] can return to.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Mark {
+pub(super) struct Checkpoint {
     entries: usize,
     bytes: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Entry {
+    /// The string with this index in the plan.
     Symbol(u32),
     Id(Id),
 }
@@ -44,6 +48,7 @@ enum Id {
 }
 
 impl Id {
+    /// Calls `read` with the ID in hexadecimal.
     fn with_text<T>(self, read: impl FnOnce(&[u8]) -> T) -> T {
         let mut text = [0; 32];
         match self {
@@ -83,15 +88,15 @@ impl Symbols {
     }
 
     /// Returns the symbol indexes of an exemplar's label names and values, sorted by name.
-    pub(super) fn exemplar(&mut self, plan: &SeriesPlan, exemplar: &Exemplar) -> [u64; 4] {
+    pub(super) fn exemplar_labels(&mut self, plan: &SeriesPlan, exemplar: &Exemplar) -> [u64; 4] {
         let [trace_id, span_id] = plan.exemplar_label_names.map(|name| self.index_of(plan, name));
-        let trace = self.id(plan, Id::Trace(exemplar.trace_id));
-        let span = self.id(plan, Id::Span(exemplar.span_id));
+        let trace = self.index_of_id(plan, Id::Trace(exemplar.trace_id));
+        let span = self.index_of_id(plan, Id::Span(exemplar.span_id));
         [span_id, span, trace_id, trace]
     }
 
     /// Returns the index that `id` has in this request, and adds it if necessary.
-    fn id(&mut self, plan: &SeriesPlan, id: Id) -> u64 {
+    fn index_of_id(&mut self, plan: &SeriesPlan, id: Id) -> u64 {
         if let Some(symbol) = id.with_text(|text| plan.id_symbol(text)) {
             return self.index_of(plan, symbol);
         }
@@ -105,26 +110,27 @@ impl Symbols {
         u64::from(*index)
     }
 
-    pub(super) fn mark(&self) -> Mark {
-        Mark { entries: self.entries.len(), bytes: self.bytes }
+    pub(super) fn checkpoint(&self) -> Checkpoint {
+        Checkpoint { entries: self.entries.len(), bytes: self.bytes }
     }
 
-    /// Removes the symbols added since `mark`.
-    pub(super) fn undo(&mut self, mark: Mark) {
+    /// Removes the symbols added since `checkpoint`.
+    pub(super) fn undo(&mut self, checkpoint: Checkpoint) {
         let Symbols { indexes, ids, entries, .. } = self;
-        for entry in entries.drain(mark.entries..) {
+        for entry in entries.drain(checkpoint.entries..) {
             match entry {
                 Entry::Symbol(symbol) => indexes[symbol as usize] = 0,
                 Entry::Id(id) => drop(ids.remove(&id)),
             }
         }
-        self.bytes = mark.bytes;
+        self.bytes = checkpoint.bytes;
     }
 
+    /// Empties the table for a new request with the series of `plan`.
     pub(super) fn clear(&mut self, plan: &SeriesPlan) {
         // The table always contains the empty string.
         let bytes = if plan.symbols.len() > 0 { plan.symbols.field(0).len() } else { 0 };
-        self.undo(Mark { entries: 0, bytes });
+        self.undo(Checkpoint { entries: 0, bytes });
         self.indexes.resize(plan.symbols.len(), 0);
     }
 

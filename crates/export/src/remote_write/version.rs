@@ -59,8 +59,8 @@ impl RemoteWriteVersion {
     /// A receiver that supports only 1.0 responds to a 2.0 request with 415 or 400 (see
     /// "Unsupported Request Content" in the 2.0 specification). Older receivers, such as Prometheus
     /// before 2.54 and VictoriaMetrics, ignore the request headers, find no known fields in the
-    /// message, and report success. Such a receiver is recognized because its response has none of
-    /// the headers that report how much was written.
+    /// message, and report success. Such a receiver is recognized by a successful response for
+    /// which `counted` is `false`.
     ///
     /// ```
     /// use tachometer::{RemoteWriteAnswer, RemoteWriteVersion};

@@ -1,5 +1,5 @@
-//! Converts a histogram delta to StatsD lines. Each line has a value and a sample rate, which is
-//! the reciprocal of the number of observations that the line represents.
+//! Converts the new observations of a histogram to StatsD lines. Each line has a value and a sample
+//! rate. The rate is the reciprocal of the number of observations that the line represents.
 
 use crate::limits::MAX_STATSD_LINES;
 use once_cell::race::OnceBox;
@@ -7,9 +7,10 @@ use std::io::Write as _;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::{bucket_bounds, shape_of};
 
-/// Calls `line` with each bucket's midpoint, in the recorded unit, and its count. If there are more
-/// than [`MAX_STATSD_LINES`] buckets, adjacent ones are merged and use the mean of their midpoints.
-/// Values are clamped to `extremes`, the minimum and the maximum.
+/// Calls `line` with the midpoint and the count of each non-empty bucket. Midpoints are in the
+/// recorded unit, and are clamped to `extremes`, the minimum and the maximum. If there are more
+/// than [`MAX_STATSD_LINES`] such buckets, adjacent ones are merged into one line, whose value is
+/// the weighted mean of their midpoints.
 ///
 /// `octaves` yields the index and the bucket counts of each power-of-two range, in ascending order.
 pub(super) fn by_bucket<'a>(
@@ -61,7 +62,8 @@ pub(super) fn by_rank<'a>(
 }
 
 /// Returns the lines in bit-reversed order, so that any run of consecutive lines is spread over the
-/// whole distribution. The last line comes from the middle.
+/// whole distribution. The two halves of `lines` are also swapped, so that the last line comes from
+/// the middle. With eight lines, the order would be 4, 0, 6, 2, 5, 1, 7, 3.
 pub(super) fn bit_reversed<T: Copy>(lines: &[T; MAX_STATSD_LINES]) -> impl Iterator<Item = T> {
     const { assert!(MAX_STATSD_LINES.is_power_of_two()) };
     let unused_bits = usize::BITS - MAX_STATSD_LINES.ilog2();
@@ -99,13 +101,15 @@ impl Bin {
         self.sum += u128::from(value) * u128::from(count);
     }
 
+    /// Calls `line` with the mean and the count of the observations, unless there are none.
     #[inline]
     fn write(&self, line: &mut impl FnMut(u64, u64)) {
         if self.count == 0 {
             return;
         }
         // Adding half of the count rounds the mean to the nearest integer.
-        let (sum, count) = (self.sum + u128::from(self.count / 2), self.count);
+        let sum = self.sum + u128::from(self.count / 2);
+        let count = self.count;
         // Prefer 64-bit division, which is ten times as fast as 128-bit division.
         let mean = match u64::try_from(sum) {
             Ok(sum) => sum / count,
@@ -116,11 +120,12 @@ impl Bin {
 }
 
 /// Returns the smallest `shift` such that merging each `1 << shift` adjacent buckets leaves at most
-/// [`MAX_STATSD_LINES`] lines. The first ordinal of each power-of-two range is a multiple of a
-/// power of two, so merged buckets have the same relative width everywhere.
+/// [`MAX_STATSD_LINES`] lines. Buckets are merged if their ordinals are equal after the shift. The
+/// first ordinal of each power-of-two range is a multiple of the number of buckets in that range,
+/// so merged buckets have the same relative width in every range.
 fn merge_shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &'a [u64])>) -> u32 {
-    // `boundaries[bit]` counts the pairs of consecutive non-empty buckets for which `bit` is the
-    // highest bit in which their ordinals differ. A shift above `bit` merges such a pair.
+    // For each pair of consecutive non-empty buckets, find the highest bit in which their ordinals
+    // differ. `boundaries[bit]` counts the pairs for that bit. A shift above `bit` merges them.
     let mut boundaries = [0usize; usize::BITS as usize];
     let mut last = None;
     for (octave, cells) in octaves {

@@ -3,18 +3,19 @@
 /// An iterator that splits encoded lines into datagrams. Each datagram contains as many whole lines
 /// as fit, without a trailing newline.
 ///
-/// The two lines of a negative gauge (see [`StatsdEncoder`](super::StatsdEncoder)) stay in the same
-/// datagram, because datagrams can arrive out of order. The encoder never writes a line longer than
-/// the maximum datagram size, but such a line would get its own datagram.
+/// A negative gauge is sent as two lines, `name:0|g` and then the value (see
+/// [`StatsdEncoder`](super::StatsdEncoder)). Both lines stay in the same datagram, because
+/// datagrams can arrive out of order. The encoder never writes a line longer than the maximum
+/// datagram size, but such a line would get its own datagram.
 #[derive(Clone, Debug)]
 pub struct Datagrams<'a> {
     rest: &'a [u8],
-    limit: usize,
+    max_bytes: usize,
 }
 
 impl<'a> Datagrams<'a> {
-    pub(super) fn new(lines: &'a [u8], limit: usize) -> Self {
-        Datagrams { rest: lines.strip_suffix(b"\n").unwrap_or(lines), limit }
+    pub(super) fn new(lines: &'a [u8], max_bytes: usize) -> Self {
+        Datagrams { rest: lines.strip_suffix(b"\n").unwrap_or(lines), max_bytes }
     }
 }
 
@@ -25,11 +26,11 @@ impl<'a> Iterator for Datagrams<'a> {
         if self.rest.is_empty() {
             return None;
         }
-        let end = if self.rest.len() <= self.limit {
+        let end = if self.rest.len() <= self.max_bytes {
             self.rest.len()
         } else {
             // The trailing newline does not count towards the limit.
-            end_of_lines(self.rest, self.limit)
+            end_of_lines(self.rest, self.max_bytes)
         };
         let (datagram, rest) = self.rest.split_at(end);
         self.rest = rest.strip_prefix(b"\n").unwrap_or(rest);
@@ -38,7 +39,11 @@ impl<'a> Iterator for Datagrams<'a> {
 }
 
 /// Returns the end of the last line that ends at or before `limit`, or of the first line if there
-/// is no such line. `lines` must be longer than `limit`.
+/// is no such line. The end of a line is the offset of its newline. `lines` must be longer than
+/// `limit`.
+///
+/// If that end would separate the two lines of a negative gauge, this returns the end of the line
+/// before them, provided that there is one.
 pub fn end_of_lines(lines: &[u8], limit: usize) -> usize {
     let Some(end) = lines[..=limit].iter().rposition(|&byte| byte == b'\n') else {
         return lines.iter().position(|&byte| byte == b'\n').unwrap_or(lines.len());

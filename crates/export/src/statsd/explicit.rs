@@ -1,5 +1,5 @@
 //! Writes the increase of a float histogram as the counters `_bucket`, `_sum` and `_count`. These
-//! are available even if the individual observations are not known.
+//! counters can be computed even if only the bucket of each observation is known.
 
 use super::{Dialect, Line};
 use crate::number;
@@ -8,13 +8,14 @@ use tachometer_engine::{Definition, Kind};
 
 impl Dialect {
     /// Renders the `le` label of each bucket of a float histogram, without the separator before it.
+    /// For example, the bound 0.5 gives `le.0_5` in plain StatsD and `le:0.5` in DogStatsD.
     pub(super) fn bucket_labels(&self, definition: &Definition) -> Vec<String> {
         if definition.kind != Kind::FloatHistogram {
             return Vec::new();
         }
         let bounds = definition.buckets.bounds(definition.unit).iter().chain([&f64::INFINITY]);
         let label = |bound: String| {
-            if self.plain {
+            if self.is_plain {
                 format!("le.{}", bound.replace(['.', '+'], "_"))
             } else {
                 format!("le:{bound}")
@@ -24,7 +25,7 @@ impl Dialect {
     }
 
     /// Writes the `_bucket`, `_sum` and `_count` lines. `sum` is the histogram's current sum, and
-    /// `bucket_labels` are those of its family.
+    /// `bucket_labels` is the result of [`Dialect::bucket_labels`].
     pub(super) fn write_explicit(
         &self,
         increase: &HistogramIncrease,
@@ -34,20 +35,20 @@ impl Dialect {
     ) {
         let counts = increase.cumulative().iter().copied().chain([increase.count()]);
         for (label, count) in bucket_labels.iter().zip(counts).filter(|(_, count)| *count > 0) {
-            line.suffixed_counter("_bucket", Some(label), |out| number::integer(out, count));
+            line.write_counter("_bucket", Some(label), |out| number::write_integer(out, count));
         }
         if let Some(sum) = self.float_amount(increase.sum(), increase.earlier_sum(), sum) {
-            line.suffixed_counter("_sum", None, |out| number::float(out, sum));
+            line.write_counter("_sum", None, |out| number::write_float(out, sum));
         }
         if increase.count() > 0 {
-            line.suffixed_counter("_count", None, |out| number::integer(out, increase.count()));
+            line.write_counter("_count", None, |out| number::write_integer(out, increase.count()));
         }
     }
 }
 
 impl Line<'_> {
     /// Writes a counter line with `suffix` appended to the name and an optional extra `label`.
-    fn suffixed_counter(
+    fn write_counter(
         &mut self,
         suffix: &str,
         label: Option<&str>,

@@ -89,13 +89,16 @@ use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
 pub struct StatsdEncoder {
     dialect: Dialect,
     datagram_bytes: usize,
+    /// The name and labels of each series, rendered once for each set of series.
     rows: Rows,
     /// The `le` labels of each family. See [`Dialect::bucket_labels`].
     bucket_labels: Vec<Vec<String>>,
-    /// Positioned at the last acknowledged snapshot.
+    /// Remembers the last acknowledged snapshot, from which deltas are computed.
     cursor: Cursor,
-    /// The update counts of rejected handles in that snapshot.
+    /// The name and update count of each `static` handle that could not be registered, as of the
+    /// last acknowledged snapshot.
     sent_rejected: Vec<(String, u64)>,
+    /// A reusable buffer for the delta of one histogram.
     increase: HistogramIncrease,
 }
 
@@ -103,10 +106,11 @@ pub struct StatsdEncoder {
 #[derive(Clone, Copy, Debug)]
 struct Dialect {
     /// Whether this is plain StatsD rather than DogStatsD.
-    plain: bool,
+    is_plain: bool,
+    /// See [`StatsdEncoder::whole_counters`].
     whole_counters: bool,
-    /// The StatsD type of histogram lines.
-    histogram: &'static str,
+    /// The StatsD type of histogram lines: `h`, `d` or `ms`.
+    histogram_type: &'static str,
 }
 
 impl Default for StatsdEncoder {
@@ -123,7 +127,7 @@ impl StatsdEncoder {
     /// started.
     pub fn new() -> Self {
         StatsdEncoder {
-            dialect: Dialect { plain: false, whole_counters: false, histogram: "h" },
+            dialect: Dialect { is_plain: false, whole_counters: false, histogram_type: "h" },
             datagram_bytes: STATSD_DATAGRAM_BYTES,
             rows: Rows::default(),
             bucket_labels: Vec::new(),
@@ -135,15 +139,15 @@ impl StatsdEncoder {
 
     /// Creates an encoder for plain StatsD, which has no tags.
     pub fn plain() -> Self {
-        let dialect = Dialect { plain: true, whole_counters: false, histogram: "ms" };
+        let dialect = Dialect { is_plain: true, whole_counters: false, histogram_type: "ms" };
         StatsdEncoder { dialect, ..StatsdEncoder::new() }
     }
 
     /// Sends histograms as DogStatsD distributions (`|d`), which are aggregated across hosts. This
     /// has no effect on plain StatsD.
     pub fn distributions(mut self) -> Self {
-        if !self.dialect.plain {
-            self.dialect.histogram = "d";
+        if !self.dialect.is_plain {
+            self.dialect.histogram_type = "d";
         }
         self
     }
@@ -190,9 +194,11 @@ impl StatsdEncoder {
     }
 
     fn render_layout_if_changed(&mut self, snapshot: &Snapshot) {
-        // Bytes reserved for the value, type and sample rate, or for a suffix and a bound.
+        // The room that a line needs in addition to the name and labels: for the value, type and
+        // sample rate, or for the suffix and `le` label of a float histogram.
         const RESERVED_BYTES: usize = 96;
-        let (layout, dialect) = (&snapshot.columns().layout, self.dialect);
+        let layout = &snapshot.columns().layout;
+        let dialect = self.dialect;
         let max_bytes = self.datagram_bytes - RESERVED_BYTES;
         if self.rows.render_layout(layout, max_bytes, dialect.identity_writer()) {
             let families = layout.families.iter();
@@ -205,17 +211,18 @@ impl StatsdEncoder {
 impl Dialect {
     /// Returns the function that renders a series' *identity*: its name and labels.
     fn identity_writer(self) -> fn(&mut Vec<u8>, SeriesName<'_>) {
-        if self.plain { write_dotted_name } else { write_tagged_name }
+        if self.is_plain { write_dotted_name } else { write_tagged_name }
     }
 
     /// Returns a writer for the lines of one series. `identity` is the rendered name and labels,
     /// and `name_len` is the length of the name.
     fn line<'a>(self, out: &'a mut Vec<u8>, identity: &'a [u8], name_len: usize) -> Line<'a> {
         let (name, labels) = identity.split_at(name_len);
-        let (path, tags) = if self.plain { (labels, &[][..]) } else { (&[][..], labels) };
-        Line { out, name, path, tags, is_plain: self.plain }
+        let (path, tags) = if self.is_plain { (labels, &[][..]) } else { (&[][..], labels) };
+        Line { out, name, path, tags, is_plain: self.is_plain }
     }
 
+    /// Writes the lines of a series that is not a histogram.
     fn write_scalar(&self, snapshot: &Snapshot, diff: Diff<'_>, row: &Row, line: &mut Line<'_>) {
         match row.kind {
             Kind::Counter => {
@@ -229,14 +236,14 @@ impl Dialect {
                 };
                 let delta = increase.to / step - increase.from / step;
                 if delta > 0 {
-                    line.write("c", |out| number::decimal(out, delta.into(), divisor));
+                    line.write("c", |out| number::write_decimal(out, delta.into(), divisor));
                 }
             }
             Kind::FloatCounter => {
                 let increase = diff.float_counter(row.at);
                 let delta = self.float_amount(increase.amount(), increase.from, increase.to);
                 if let Some(delta) = delta {
-                    line.write("c", |out| number::float(out, delta));
+                    line.write("c", |out| number::write_float(out, delta));
                 }
             }
             _ => self.write_gauge(snapshot.columns().scalars[row.at], row, line),
@@ -244,7 +251,7 @@ impl Dialect {
     }
 
     /// Returns the amount to send for a float total that grew by `amount` from `from` to `to`, or
-    /// `None` if it is zero or not finite.
+    /// `None` if the amount to send is zero or not finite.
     fn float_amount(&self, amount: f64, from: f64, to: f64) -> Option<f64> {
         let amount = if self.whole_counters { to.trunc() - from.trunc() } else { amount };
         (amount.is_finite() && amount != 0.0).then_some(amount)
@@ -259,7 +266,7 @@ impl Dialect {
         if value.is_sign_negative() {
             line.write("g", |out| out.push(b'0'));
         }
-        line.write("g", |out| _ = number::finite(out, bits, row.kind, row.unit));
+        line.write("g", |out| _ = number::write_if_finite(out, bits, row.kind, row.unit));
     }
 
     /// Writes the lines for a histogram's increase. `octaves` holds the increase, and `now` is the
@@ -274,24 +281,26 @@ impl Dialect {
         let Some(extremes) = detail.min().zip(detail.max()) else { return };
         // The timers of plain StatsD are in milliseconds.
         let divisor = match now.unit() {
-            Unit::Nanoseconds if self.plain => 1_000_000,
+            Unit::Nanoseconds if self.is_plain => 1_000_000,
             unit => unit.divisor(),
         };
+        // The value and count of each line. Unused entries keep a count of zero.
         let mut lines = [(0, 0); MAX_STATSD_LINES];
         let mut len = 0;
         let keep = |value: u64, count| {
             lines[len] = (value, count);
             len += 1;
         };
-        if self.plain {
+        if self.is_plain {
             bins::by_rank(now.precision(), octaves, extremes, keep);
         } else {
             bins::by_bucket(now.precision(), octaves, extremes, keep);
         }
+        // Telegraf computes percentiles from the latest values, so avoid sending them in order.
         for (value, count) in bins::bit_reversed(&lines).filter(|(_, count)| *count > 0) {
             line.begin();
-            number::decimal(line.out, value.into(), divisor);
-            line.end(self.histogram, count);
+            number::write_decimal(line.out, value.into(), divisor);
+            line.end(self.histogram_type, count);
         }
     }
 }
@@ -312,8 +321,10 @@ impl Encoder for StatsdEncoder {
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().demand_buckets();
         self.render_layout_if_changed(snapshot);
-        let (dialect, columns) = (self.dialect, snapshot.columns());
-        let (diff, increase) = (self.cursor.diff(snapshot), &mut self.increase);
+        let dialect = self.dialect;
+        let columns = snapshot.columns();
+        let diff = self.cursor.diff(snapshot);
+        let increase = &mut self.increase;
         for (identity, row) in self.rows.parts() {
             let name_len = columns.layout.families[row.family].definition.name.len();
             let line = &mut dialect.line(sink.buffer, identity, name_len);
@@ -341,7 +352,7 @@ impl Encoder for StatsdEncoder {
                 let mut identity = Vec::new();
                 dialect.identity_writer()(&mut identity, series);
                 let mut line = dialect.line(sink.buffer, &identity, series.name.len());
-                line.write("c", |out| number::integer(out, delta));
+                line.write("c", |out| number::write_integer(out, delta));
             }
         });
         Ok(())
@@ -360,6 +371,7 @@ struct Line<'a> {
 }
 
 impl Line<'_> {
+    /// Writes one line with the StatsD type `kind`, such as `c` or `g`.
     fn write(&mut self, kind: &str, write_value: impl FnOnce(&mut Vec<u8>)) {
         self.begin();
         write_value(self.out);

@@ -1,6 +1,7 @@
 //! CSV output, parsed by the `csv` crate.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use tachometer::{CsvEncoder, Encoder, Engine, Registry, Snapshot, Value};
 use test_support::manual_engine;
 use test_support::servers::odd_registry;
@@ -45,18 +46,18 @@ fn parse_labels(text: &str) -> Labels {
     labels
 }
 
-fn page(encoder: &mut CsvEncoder, engine: &Engine) -> (std::sync::Arc<Snapshot>, Vec<u8>) {
+fn refresh_and_encode(encoder: &mut CsvEncoder, engine: &Engine) -> (Arc<Snapshot>, Vec<u8>) {
     let snapshot = engine.refresh();
     let page = encoder.to_vec(&snapshot);
     (snapshot, page)
 }
 
 #[test]
-fn a_csv_reader_finds_every_number() {
+fn a_csv_reader_finds_every_recorded_value() {
     let engine = manual_engine(&odd_registry());
-    let (snapshot, page) = page(&mut CsvEncoder::new(), &engine);
+    let (snapshot, page) = refresh_and_encode(&mut CsvEncoder::new(), &engine);
     let rows = parse_rows(&page);
-    let mut seen = BTreeSet::new();
+    let mut checked_keys = BTreeSet::new();
     for series in snapshot.series() {
         let name = series.definition.name.clone();
         let labels = series.labels.to_vec();
@@ -69,7 +70,7 @@ fn a_csv_reader_finds_every_number() {
                 is_close || value == expected || value.is_nan() && expected.is_nan(),
                 "{key:?}: {text}"
             );
-            seen.insert(key);
+            checked_keys.insert(key);
         };
         let divisor = series.definition.unit.divisor() as f64;
         match series.value {
@@ -92,13 +93,14 @@ fn a_csv_reader_finds_every_number() {
             other => panic!("{other:?}"),
         }
     }
-    assert_eq!(seen.len(), rows.len(), "unexpected rows");
+    assert_eq!(checked_keys.len(), rows.len(), "unexpected rows");
 }
 
 #[test]
 fn rows_match_the_documented_format() {
     let engine = manual_engine(&odd_registry());
-    let page = String::from_utf8(page(&mut CsvEncoder::new(), &engine).1).unwrap();
+    let page = String::from_utf8(refresh_and_encode(&mut CsvEncoder::new(), &engine).1).unwrap();
+    // The values are those that `odd_registry` records.
     for row in [
         "huge_total,counter,,,value,18446744073709551615",
         "low,up_down_counter,,,value,-9223372036854775808",
@@ -121,17 +123,17 @@ fn quantiles_are_configurable() {
     let registry = Registry::new();
     registry.histogram("size", "Sizes.").unwrap().record(3);
     let mut encoder = CsvEncoder::new().quantiles(&[0.25]).unwrap();
-    let rows = parse_rows(&page(&mut encoder, &manual_engine(&registry)).1);
+    let rows = parse_rows(&refresh_and_encode(&mut encoder, &manual_engine(&registry)).1);
     let statistics: Vec<_> = rows.keys().map(|(_, _, statistic)| statistic.as_str()).collect();
     assert_eq!(statistics, ["count", "max", "min", "p25", "sum"]);
     assert!(CsvEncoder::new().quantiles(&[-1.0]).is_err());
 }
 
 #[test]
-fn the_hdr_column_decodes_with_hdrhistogram() {
+fn the_hdr_row_decodes_with_hdrhistogram() {
     use hdrhistogram::serialization::Deserializer;
     let engine = manual_engine(&odd_registry());
-    let (snapshot, page) = page(&mut CsvEncoder::new().with_hdr(true), &engine);
+    let (snapshot, page) = refresh_and_encode(&mut CsvEncoder::new().with_hdr(true), &engine);
     let rows = parse_rows(&page);
     for (name, labels) in [
         ("size", vec![]),

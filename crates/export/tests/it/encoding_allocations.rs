@@ -49,6 +49,7 @@ impl Workload {
         }
     }
 
+    /// Updates every metric with values that depend on `round`, and takes a snapshot.
     fn snapshot_after_round(&self, round: u64) -> Arc<Snapshot> {
         for peer in 0..100 {
             self.peers.at([&format!("a \"peer\", {peer}")]).add(round);
@@ -69,7 +70,8 @@ impl Workload {
     }
 }
 
-/// Warms up an encoder, then asserts that further rounds do not allocate.
+/// Warms up an encoder, then asserts that further rounds do not allocate. `acknowledge_sent` is
+/// called after each encoding, to report the output as delivered.
 fn assert_no_allocations<E: Encoder>(
     mut encoder: E,
     mut acknowledge_sent: impl FnMut(&mut E, &Arc<Snapshot>),
@@ -132,7 +134,7 @@ fn otlp_with_exemplars_does_not_allocate() {
 }
 
 #[test]
-fn lossless_histograms_do_not_allocate() {
+fn json_and_csv_with_hdr_buckets_do_not_allocate() {
     assert_no_allocations(tachometer::JsonEncoder::new(), |_, _| {});
     assert_no_allocations(CsvEncoder::new().with_hdr(true), |_, _| {});
 }

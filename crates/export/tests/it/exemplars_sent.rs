@@ -24,6 +24,7 @@ fn ids(value: u64) -> ([u8; 16], [u8; 8]) {
     ((u128::from(value) << 64 | 1).to_be_bytes(), (!value).to_be_bytes())
 }
 
+/// Records `value` with an exemplar whose IDs are derived from it.
 fn record(histogram: &Histogram, value: u64) {
     let (trace, span) = ids(value);
     histogram.record_with_exemplar(value, trace, span);
@@ -34,7 +35,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 /// A histogram of nanoseconds with the default bounds, 1 µs to 10 s.
-fn wait(registry: &Registry) -> Histogram {
+fn wait_histogram(registry: &Registry) -> Histogram {
     let wait = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
     wait.histogram().unwrap()
 }
@@ -44,10 +45,10 @@ fn exemplars(snapshot: &Snapshot) -> Vec<Exemplar> {
     series.map_or_else(Vec::new, |series| series.exemplars().to_vec())
 }
 
-/// Returns the value of a decoded exemplar, after checking that its IDs match that value. `unit` is
-/// the number of recorded units per exported unit.
-fn checked_value(exemplar: &protobuf::Exemplar, unit: f64) -> u64 {
-    let value = (exemplar.value * unit).round() as u64;
+/// Returns the value of a decoded exemplar, after checking that its IDs match that value. `divisor`
+/// is the number of recorded units per exported unit.
+fn checked_value(exemplar: &protobuf::Exemplar, divisor: f64) -> u64 {
+    let value = (exemplar.value * divisor).round() as u64;
     let (trace, span) = ids(value);
     let mut labels = exemplar.labels.clone();
     labels.sort();
@@ -61,7 +62,7 @@ fn protobuf_has_exemplars_in_buckets_and_in_the_native_histogram() {
     let registry = Registry::new();
     let clock = ManualClock::at(Duration::new(1_700_000_000, 250_000_001));
     let engine = manual_engine_with_clock(&registry, &clock);
-    let wait = wait(&registry);
+    let wait = wait_histogram(&registry);
     let plain = registry.histogram("plain", "Without.").unwrap();
     plain.record(7);
     let mut encoder = ProtobufEncoder::new();
@@ -78,6 +79,7 @@ fn protobuf_has_exemplars_in_buckets_and_in_the_native_histogram() {
     clock.advance(SECOND);
     record(&wait, 4_500_000);
     let now = engine.refresh();
+    // Encode the snapshot repeatedly, so that the later outputs come from the cache.
     for _ in 0..4 {
         let (plain, wait) = page(&now);
         assert!(plain.exemplars.is_empty() && plain.classic_exemplars.is_empty());
@@ -127,14 +129,17 @@ fn requests(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<Reques
 }
 
 /// Returns the series (name and `le`), value and millisecond timestamp of each exemplar sent.
-fn sent(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<(String, u64, u64)> {
+fn sent_exemplars(
+    encoder: &mut RemoteWriteEncoder,
+    snapshot: &Snapshot,
+) -> Vec<(String, u64, u64)> {
     let series = requests(encoder, snapshot).into_iter().flat_map(|request| request.series);
     let exemplars_of = |series: Series| {
         let le = series.label("le").map_or(String::new(), |le| format!(" {le}"));
         let name = format!("{}{le}", series.name());
-        let unit = if name.starts_with("wait") { 1e9 } else { 1.0 };
+        let divisor = if name.starts_with("wait") { 1e9 } else { 1.0 };
         let describe = move |exemplar: &protobuf::Exemplar| {
-            (name.clone(), checked_value(exemplar, unit), exemplar.time)
+            (name.clone(), checked_value(exemplar, divisor), exemplar.time)
         };
         series.exemplars.iter().map(describe).collect::<Vec<_>>()
     };
@@ -146,53 +151,58 @@ fn an_exemplar_is_sent_once_and_resent_after_a_loss() {
     for version in [V1, V2] {
         let (registry, clock) = (Registry::new(), ManualClock::at(1_700_000_000 * SECOND));
         let engine = manual_engine_with_clock(&registry, &clock);
-        let wait = wait(&registry);
+        let wait = wait_histogram(&registry);
         let mut encoder = RemoteWriteEncoder::new(version);
-        let next = || {
+        let next_snapshot = || {
             clock.advance(SECOND);
             engine.refresh()
         };
+        // Returns the value of each exemplar sent, and its time in milliseconds since the start.
         let sent = |encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot| {
-            let all = sent(encoder, snapshot).into_iter();
+            let all = sent_exemplars(encoder, snapshot).into_iter();
             all.map(|(_, value, time)| (value, time - 1_700_000_000_000)).collect::<Vec<_>>()
         };
         record(&wait, 3_000);
         record(&wait, 600);
-        let first = next();
+        let first = next_snapshot();
         // A receiver accepts only one exemplar per timestamp.
         assert_eq!(sent(&mut encoder, &first), [(600, 1_000), (3_000, 1_001)]);
-        assert_eq!(sent(&mut encoder, &next()), []);
+        assert_eq!(sent(&mut encoder, &next_snapshot()), []);
         record(&wait, 3_500);
         record(&wait, 90_000);
         engine.refresh();
-        let second = next();
+        let second = next_snapshot();
+        // The exemplar of 3,500 has replaced that of 3,000, which is in the same power of two.
         assert_eq!(exemplars(&second).len(), 3);
         assert_eq!(sent(&mut encoder, &second), [(3_500, 2_000), (90_000, 2_001)]);
         // One exemplar of the first snapshot still exists, and is resent with its original
         // timestamp.
         encoder.lost(first.generation());
         assert_eq!(sent(&mut encoder, &second), [(3_500, 2_000), (90_000, 2_001)]);
-        let third = next();
+        let third = next_snapshot();
         assert_eq!(sent(&mut encoder, &third), [(600, 1_000)]);
         encoder.lost(second.generation());
         encoder.lost(third.generation());
-        assert_eq!(sent(&mut encoder, &next()), [(600, 1_000), (3_500, 2_000), (90_000, 2_001)]);
-        assert_eq!(sent(&mut encoder, &next()), []);
+        assert_eq!(
+            sent(&mut encoder, &next_snapshot()),
+            [(600, 1_000), (3_500, 2_000), (90_000, 2_001)]
+        );
+        assert_eq!(sent(&mut encoder, &next_snapshot()), []);
 
-        // A layout change resends no old exemplar. After a switch of the protocol version, the same
-        // snapshot sends its new exemplar again.
+        // Adding a series resends no old exemplar. If the same snapshot is encoded again after a
+        // switch of the protocol version, its new exemplar is sent again.
         record(&wait, 5);
         registry.gauge("another", "Another.").unwrap().set(1.0);
-        let other = next();
-        assert_eq!(sent(&mut encoder, &other).len(), 1);
+        let with_gauge = next_snapshot();
+        assert_eq!(sent(&mut encoder, &with_gauge).len(), 1);
         encoder.set_version(if version == V1 { V2 } else { V1 });
-        assert_eq!(sent(&mut encoder, &other).len(), 1);
-        assert_eq!(sent(&mut encoder, &next()), []);
+        assert_eq!(sent(&mut encoder, &with_gauge).len(), 1);
+        assert_eq!(sent(&mut encoder, &next_snapshot()), []);
 
         // After `end`, all exemplars are sent again.
-        assert!(encoder.end(other.unix_time() + 10 * SECOND).len() > 0);
+        assert!(encoder.end(with_gauge.unix_time() + 10 * SECOND).len() > 0);
         clock.advance(20 * SECOND);
-        assert_eq!(sent(&mut encoder, &next()).len(), 4);
+        assert_eq!(sent(&mut encoder, &next_snapshot()).len(), 4);
     }
 }
 
@@ -201,12 +211,12 @@ fn classic_histogram_exemplars_are_sent_with_their_buckets() {
     for version in [V1, V2] {
         let (registry, clock) = (Registry::new(), ManualClock::at(1_700_000_000 * SECOND));
         let engine = manual_engine_with_clock(&registry, &clock);
-        let wait = wait(&registry);
+        let wait = wait_histogram(&registry);
         for value in [600, 2_600_000, 4_500_000, 20_000_000_000] {
             record(&wait, value);
         }
         let mut encoder = RemoteWriteEncoder::new(version).classic_histograms(true);
-        let sent = sent(&mut encoder, &engine.refresh());
+        let sent = sent_exemplars(&mut encoder, &engine.refresh());
         let buckets = sent.iter().map(|(name, value, _)| (name.as_str(), *value));
         assert_eq!(
             Vec::from_iter(buckets),
@@ -261,9 +271,10 @@ fn symbols_are_not_duplicated_however_requests_are_split() {
     }
 }
 
-/// Polls `/api/v1/query_exemplars` until it returns all of `expected`, each delayed by the given
-/// number of milliseconds. Returns the response body.
+/// Polls `/api/v1/query_exemplars` until it returns all of `expected`. Each exemplar is paired with
+/// the number of milliseconds by which the encoder moved its timestamp. Returns the response body.
 fn wait_for(address: SocketAddr, query: &str, expected: &[(Exemplar, u64)]) -> String {
+    // The time range ends in the year 2100.
     let path = format!("/api/v1/query_exemplars?query={query}&start=0&end=4102444800");
     loopback::wait(|| {
         let body = Client::connect(address).get_once(&path).body;
@@ -339,9 +350,9 @@ fn prometheus_accepts_every_exemplar_by_remote_write() {
     for classic in [false, true] {
         let (registry, clock) = (Registry::new(), ManualClock::at(now() - 60 * SECOND));
         let engine = manual_engine_with_clock(&registry, &clock);
-        let wait = wait(&registry);
+        let wait = wait_histogram(&registry);
         let mut encoder = RemoteWriteEncoder::new(V1).classic_histograms(classic);
-        let mut next = |values: &[u64], is_lost: bool| {
+        let mut record_and_send = |values: &[u64], is_lost: bool| {
             for &value in values.iter() {
                 record(&wait, value);
             }
@@ -355,17 +366,17 @@ fn prometheus_accepts_every_exemplar_by_remote_write() {
             }
             exemplars(&now)
         };
-        // Three exemplars with one timestamp, then none, then one, then a lost request that is
-        // resent.
-        let first = next(&[600, 70_000, 20_000_000_000], false);
-        next(&[], false);
-        let second = next(&[80_000], false);
-        next(&[3_000_000], true);
-        let third = next(&[], false);
+        // The requests have three exemplars with the same timestamp, then none, and then one. The
+        // fourth request is lost, so the fifth resends its exemplar.
+        let first = record_and_send(&[600, 70_000, 20_000_000_000], false);
+        record_and_send(&[], false);
+        let second = record_and_send(&[80_000], false);
+        record_and_send(&[3_000_000], true);
+        let third = record_and_send(&[], false);
         let with_value = |list: &[Exemplar], value: u64| {
             *list.iter().find(|exemplar| exemplar.value == value).unwrap()
         };
-        // Exemplars that were found at the same time are sent one millisecond apart.
+        // Exemplars with the same timestamp are sent one millisecond apart.
         let expected = [
             (with_value(&first, 600), 0),
             (with_value(&first, 70_000), 1),
@@ -377,7 +388,7 @@ fn prometheus_accepts_every_exemplar_by_remote_write() {
         let body = wait_for(address, query, &expected);
         assert_eq!(body.matches("span_id").count(), expected.len(), "{body}");
     }
-    // No exemplar was rejected as out of order or as a duplicate.
+    // No exemplar was rejected as out of order or as a duplicate: both runs stored all five.
     let metrics = Client::connect(address).get_once("/metrics").body;
     let no_rejections = "prometheus_tsdb_exemplar_out_of_order_exemplars_total 0\n";
     assert!(metrics.contains(no_rejections), "{metrics}");

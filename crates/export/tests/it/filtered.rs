@@ -23,14 +23,16 @@ fn a_filtered_snapshot_encodes_to_a_subset_of_the_full_output() {
         TextEncoder::new().encode(snapshot, &mut page);
         String::from_utf8(page).unwrap()
     };
-    let whole = page(&all);
+    let full_page = page(&all);
     let subset =
         all.filtered(|name, labels| name != "level" && labels.iter().all(|(_, peer)| peer != "b"));
+    // Two metrics remain, each with the peers `a` and `c`.
     assert_eq!((subset.len(), subset.generation()), (4, all.generation()));
     let is_kept = |line: &&str| !line.contains("level") && !line.contains("\"b\"");
-    let expected: String = whole.lines().filter(is_kept).flat_map(|line| [line, "\n"]).collect();
+    let expected: String =
+        full_page.lines().filter(is_kept).flat_map(|line| [line, "\n"]).collect();
     assert_eq!(page(&subset), expected);
-    assert_eq!(page(&all.filtered(|_, _| true)), whole);
+    assert_eq!(page(&all.filtered(|_, _| true)), full_page);
     assert!(all.filtered(|_, _| false).is_empty());
     let exemplar_counts =
         || subset.select("wait_seconds", &[]).map(|series| series.exemplars().len());
@@ -53,5 +55,6 @@ fn filtering_preserves_exemplars() {
     let series = subset.series().next().unwrap();
     assert_eq!(series.exemplars()[0].trace_id, [b'b'; 16]);
     let page = OpenMetricsEncoder::new().to_vec(&subset);
+    // 62 is the byte `b` in hexadecimal.
     assert!(String::from_utf8(page).unwrap().contains(&"62".repeat(16)));
 }

@@ -16,6 +16,7 @@ fn text(mut encoder: impl Encoder, snapshot: &Snapshot) -> String {
     String::from_utf8(encoder.to_vec(snapshot)).unwrap()
 }
 
+/// Encodes the changes in `snapshot`, acknowledges them, and returns the lines.
 fn send(encoder: &mut StatsdEncoder, snapshot: &Arc<Snapshot>) -> String {
     let lines = String::from_utf8(encoder.to_vec(snapshot)).unwrap();
     encoder.acknowledge(snapshot);
@@ -38,6 +39,7 @@ fn every_format_delivers_the_recorded_values() {
                 _ => Operation::Send(random.below(3) > 0),
             }
         }));
+        // `run` panics if any receiver disagrees with the recorded values.
         floats::run(BOUNDS[seed as usize % BOUNDS.len()], &operations, |_| {});
     }
 }
@@ -47,11 +49,12 @@ fn a_fractional_increase_does_not_resend_other_series() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let spent = registry.metric("spent_total", "").float_counter_family(&["shop"]).unwrap();
-    let (mut exact, mut whole) = (StatsdEncoder::new(), StatsdEncoder::new().whole_counters());
+    let mut exact = StatsdEncoder::new();
+    let mut whole_counters = StatsdEncoder::new().whole_counters();
     let mut add = |shop: &str, value: f64| {
         spent.at(&[shop]).add(value);
         let snapshot = engine.refresh();
-        [send(&mut exact, &snapshot), send(&mut whole, &snapshot)]
+        [send(&mut exact, &snapshot), send(&mut whole_counters, &snapshot)]
     };
     assert_eq!(add("idle", 1e6), ["spent_total:1000000|c|#shop:idle\n"; 2]);
     assert_eq!(add("busy", 0.75), ["spent_total:0.75|c|#shop:busy\n", ""]);
@@ -69,6 +72,8 @@ fn extremes_and_quantiles_cover_only_intervals_whose_values_are_all_known() {
     let mut otlp = OtlpEncoder::json().temporality(Temporality::Delta);
     let (mut statsd, mut graphite) = (StatsdEncoder::new(), GraphiteEncoder::new());
     graphite.prepare_for_push();
+    // Records `values` in a new interval. Returns the OTLP point's bucket counts, sum, minimum and
+    // maximum, then Graphite's maximum, and then the number of StatsD histogram lines.
     let mut record = |values: &[f64]| {
         for value in values.iter() {
             size.record(*value);
@@ -88,6 +93,7 @@ fn extremes_and_quantiles_cover_only_intervals_whose_values_are_all_known() {
         record(&[11.0, 11.0, 99.0]),
         (json!([["0", "3", "0"], 121.0, 11.0, 99.0]), Some(99.0), 2)
     );
+    // HDR buckets cannot hold a negative value, so only the bucket of -1 is known.
     assert_eq!(record(&[-1.0, 50.0]), (json!([["1", "1", "0"], 49.0, null, null]), None, 0));
     let (point, max, lines) = record(&[20.0, 200.0]);
     assert_eq!((point, lines), (json!([["0", "1", "1"], 220.0, 20.0, 200.0]), 2));
@@ -182,6 +188,7 @@ fn remote_write_describes_a_summary_once_after_falling_back() {
     let body = downgrade::body(encoder.encode(&engine.refresh()).next().unwrap()).unwrap();
     let message = snap::raw::Decoder::new().decompress_vec(&body).unwrap();
     let metadata = protobuf::request_v1(&message).unwrap().metadata;
+    // The metadata is the name, the type (5 is a summary), the help text and the unit.
     assert_eq!(metadata, [("queue_count".to_owned(), 5, "Queued.".to_owned(), String::new())]);
 }
 

@@ -16,8 +16,9 @@ fn page(engine: &Engine) -> String {
 }
 
 #[test]
-fn lines_are_plain_and_escaped() {
+fn lines_are_ascii_with_percent_encoded_labels() {
     let page = page(&manual_engine(&odd_registry()));
+    // The values are those that `odd_registry` records.
     for line in [
         "odd_total;odd=plain 1",
         "odd_total;odd=/api/v1/a%20b 2",
@@ -62,6 +63,7 @@ fn an_overlong_path_uses_a_hash_instead_of_labels() {
     metric.histogram().unwrap().record(3);
     let page = page(&manual_engine(&registry));
     let hash = page.strip_prefix("long.count;collision=").unwrap();
+    // The hash has 16 digits. The count and the start of the timestamp follow.
     assert_eq!(&hash[16..28], " 1 170000000");
     assert!(page.lines().all(|line| line.len() < 60), "{page}");
 }
@@ -78,8 +80,8 @@ fn quantiles_are_configurable() {
     assert!(GraphiteEncoder::new().quantiles(&[0.5, 0.5]).is_err());
 }
 
-/// Reads `path time` lines, and prints each stored value using carbon's own code and the Whisper
-/// files.
+/// A Python script that reads `path time` lines and prints the value stored for each. It uses
+/// carbon's own code to locate the series' Whisper (database) file.
 const READER: &str = r#"
 import os, struct, sys, whisper
 from carbon.util import TaggedSeries
@@ -97,7 +99,8 @@ for line in sys.stdin:
     print(path, repr(found[0]) if len(found) == 1 else 'none')
 "#;
 
-/// The values that carbon stored, by path.
+/// Returns the value that carbon has stored for each line of `page`, by path. Lines that have not
+/// been stored yet are left out.
 fn read_stored(folder: &std::path::Path, page: &str) -> BTreeMap<String, f64> {
     let mut reader = Command::new("/usr/bin/python3")
         .args(["-c", READER, &folder.join("whisper").display().to_string()])
@@ -122,6 +125,7 @@ fn read_stored(folder: &std::path::Path, page: &str) -> BTreeMap<String, f64> {
     lines.collect()
 }
 
+/// Writes carbon's configuration to `folder`, and returns the command that starts carbon.
 fn carbon_command(folder: &std::path::Path, ports: &[std::net::SocketAddr]) -> Command {
     let root = folder.display();
     let [lines, pickle, query] = [0, 1, 2].map(|index| ports[index].port());
@@ -176,7 +180,7 @@ fn expected_values(snapshot: &Snapshot) -> BTreeMap<(String, Vec<String>), f64> 
     all
 }
 
-/// Parses a path into its name and label values.
+/// Parses a path into its name and label values. The hash in a `collision` tag becomes `*`.
 fn parse_path(path: &str) -> (String, Vec<String>) {
     let mut parts = path.split(';');
     let name = parts.next().unwrap().to_owned();

@@ -21,6 +21,7 @@ fn lines_are_typed_and_escaped() {
     let engine = manual_engine(&odd_registry());
     let page = text(&mut InfluxEncoder::new().with_buckets(true), &engine.refresh());
     let time = " 1700000000000000000";
+    // The values are those that `odd_registry` records.
     for line in [
         "odd_total value=201i",
         "odd_total,odd=plain value=1i",
@@ -79,11 +80,12 @@ fn an_overlong_key_uses_a_hash_instead_of_labels() {
     metric.counter().unwrap().add(3);
     let page = text(&mut InfluxEncoder::new(), &manual_engine(&registry).refresh());
     let hash = page.strip_prefix("long_total,collision=").unwrap();
+    // The hash has 16 digits.
     assert_eq!(&hash[16..], " value=3i 1700000000000000000\n");
 }
 
 #[test]
-fn a_layout_change_is_rendered_again() {
+fn a_series_added_after_the_first_encoding_is_written() {
     let registry = Registry::new();
     registry.counter("a_total", "A.").unwrap().add(1);
     let engine = manual_engine(&registry);
@@ -112,7 +114,8 @@ fn expected_tag_value(value: &str) -> String {
     out
 }
 
-/// Compares every series of `snapshot` with the stored values, which `field` looks up.
+/// Compares every series of `snapshot` with the stored values, within the relative `tolerance`.
+/// `field` looks up a stored value by measurement, tags and field name.
 fn assert_stored(
     snapshot: &Snapshot,
     tolerance: f64,
@@ -136,7 +139,8 @@ fn assert_stored(
             .map(|(name, value)| (unreserved_name(name), expected_tag_value(value)))
             .collect();
         let what = format!("{name}{tags:?}");
-        // Of two colliding series, only the second gets a `collision` tag.
+        // A newline and the two characters `\n` are written identically. Only the second of those
+        // series gets a `collision` tag, and `*` matches its hash.
         if series.label("odd") == Some("a\\nline") {
             tags.insert("collision".to_owned(), "*".to_owned());
         }
@@ -166,6 +170,7 @@ fn assert_stored(
     assert_eq!(checked, snapshot.len());
 }
 
+/// Returns the name and the expected value of each field of a histogram.
 fn statistics(histogram: &HistogramSnapshot) -> Vec<(&'static str, f64)> {
     let divisor = histogram.unit().divisor() as f64;
     let mut all = vec![("count", histogram.count() as f64), ("sum", histogram.sum_exported())];
@@ -205,8 +210,9 @@ fn influxd_command(folder: &std::path::Path, ports: &[std::net::SocketAddr]) -> 
     command
 }
 
-/// Selects everything from the measurement `measurement` in the database `test`.
-fn stored(influx: &Server, measurement: &str) -> (Stored, BTreeSet<i64>) {
+/// Selects everything from `measurement` in the database `test`. Returns the fields and the
+/// distinct timestamps.
+fn query_stored(influx: &Server, measurement: &str) -> (Stored, BTreeSet<i64>) {
     let query = encoded(&format!("SELECT * FROM {measurement} GROUP BY *"));
     let path = format!("/query?db=test&epoch=ns&q={query}");
     let (status, body) = influx.http_request("GET", &path, "", b"");
@@ -246,12 +252,12 @@ fn influxdb_stores_what_was_recorded() {
     assert_eq!(influx.http_request("POST", &create, "", b"").0, 200);
     let (status, response_body) = influx.http_request("POST", "/write?db=test", "", &body);
     assert_eq!((status, &*response_body), (204, ""), "{}", String::from_utf8_lossy(&body));
-    let (first, times) = stored(&influx, "/.*/");
+    let (first, times) = query_stored(&influx, "/.*/");
     assert_eq!(times, BTreeSet::from([1_700_000_000_000_000_000]));
     assert_stored(&snapshot, 0.0, |name, tags, field| find(&first, name, tags, field));
     // Integers are stored exactly. Query each one separately, because a query over several
     // measurements returns floats.
-    let exact = |name: &str| find(&stored(&influx, name).0, name, &BTreeMap::new(), "value");
+    let exact = |name: &str| find(&query_stored(&influx, name).0, name, &BTreeMap::new(), "value");
     assert_eq!(exact("large_total").unwrap().as_i64(), Some(i64::MAX));
     assert_eq!(exact("low").unwrap().as_i64(), Some(i64::MIN));
     let lines = String::from_utf8(body.clone()).unwrap().lines().count();
@@ -264,7 +270,7 @@ fn influxdb_stores_what_was_recorded() {
     let response =
         influx.http_request("POST", "/write?db=test", "Content-Encoding: gzip\r\n", &compressed);
     assert_eq!(response, (204, String::new()));
-    let (second, _) = stored(&influx, "/.*/");
+    let (second, _) = query_stored(&influx, "/.*/");
     assert_eq!(second.len(), first.len());
     let size = &second[&("size".to_owned(), BTreeMap::new())];
     assert_eq!(size["le_10"].as_i64(), Some(4));
@@ -311,8 +317,9 @@ fn export_database(victoria: &Server, db: &str) -> Stored {
             tags.insert(name.clone(), value.as_str().unwrap().to_owned());
         }
         tags.remove("db");
-        let full = tags.remove("__name__").unwrap();
-        let (name, field) = full.rsplit_once('_').unwrap();
+        let full_name = tags.remove("__name__").unwrap();
+        // VictoriaMetrics names a series `MEASUREMENT_FIELD`.
+        let (name, field) = full_name.rsplit_once('_').unwrap();
         let value = series["values"].as_array().unwrap().last().unwrap().clone();
         let name = name.to_owned();
         stored.entry((name, tags)).or_default().insert(field.to_owned(), value);

@@ -170,6 +170,7 @@ fn histograms_from_two_processes_merge() {
     assert_eq!((since.count(), since.sum()), (round_trip(&two).count(), round_trip(&two).sum()));
 }
 
+/// The start of the `hdr` member, up to the opening quote of its value.
 const HDR: &str = "\"hdr\":\"";
 
 /// Returns a one-histogram document as another program might write it. `fields` are the members of
@@ -185,7 +186,8 @@ fn external_json(fields: &str) -> Vec<u8> {
 }
 
 #[test]
-fn omitted_optional_fields_are_derived() {
+fn omitted_optional_fields_are_derived_and_invalid_fields_are_rejected() {
+    // This one has two significant figures and ten recorded values.
     let histogram = &histograms()[6];
     let hdr =
         base64::Engine::encode(&base64::engine::general_purpose::STANDARD, histogram.to_hdr_v2());
@@ -269,7 +271,7 @@ fn corrupt_documents_and_histograms_never_panic() {
         }
         if let Ok(snapshot) = JsonSnapshot::parse(&json) {
             parsed_count += 1;
-            exercise(&snapshot);
+            merge_and_query_histograms(&snapshot);
         }
     }
     assert!(parsed_count > 0, "damage to a string or a digit should still parse");
@@ -287,8 +289,8 @@ fn corrupt_documents_and_histograms_never_panic() {
     }
 }
 
-/// Exercises the parsed histograms as a caller would.
-fn exercise(snapshot: &JsonSnapshot) {
+/// Uses the parsed histograms as a caller would, to check that doing so does not panic.
+fn merge_and_query_histograms(snapshot: &JsonSnapshot) {
     for series in snapshot.families.iter().flat_map(|family| &family.series) {
         if let JsonValue::Histogram(histogram) = &series.value {
             let mut twice = histogram.clone();
@@ -299,7 +301,8 @@ fn exercise(snapshot: &JsonSnapshot) {
     }
 }
 
-/// Compresses a payload and adds the outer header, without validating it.
+/// Compresses `payload` without validating it, and adds the outer header: the cookie (magic number)
+/// of HdrHistogram's compressed V2 format, and the compressed length.
 fn compressed(payload: &[u8]) -> Vec<u8> {
     use std::io::Write as _;
     let mut zlib = flate2::write::ZlibEncoder::new(Vec::new(), flate2::Compression::best());
@@ -319,6 +322,7 @@ fn payload(cookie: u32, offset: u32, figures: u32, low: u64, counts: &[u8]) -> V
 
 #[test]
 fn unsupported_histograms_are_rejected_with_a_reason() {
+    // The cookie of the uncompressed V2 format.
     const COOKIE: u32 = 0x1C84_9313;
     let error = |bytes: &[u8]| match HistogramSnapshot::from_hdr_v2(bytes, Unit::None) {
         Err(error) => error.to_string(),

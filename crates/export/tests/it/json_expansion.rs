@@ -7,7 +7,7 @@ use tachometer::{
 };
 
 /// Returns a document with `copies` of a histogram that has a value in every power-of-two range.
-/// Each expands to about 450 KB.
+/// Each copy expands to about 450 KB when it is parsed.
 fn document(copies: usize) -> String {
     let registry = Registry::new();
     let wide = registry.metric("wide", "Wide.").precision(Precision::Three).histogram().unwrap();
@@ -29,6 +29,7 @@ fn histograms_that_expand_beyond_the_limit_are_refused() {
     assert!(error.contains("$.families[0].series["), "{error}");
 }
 
+/// The 100 histograms expand to about 45 MB, which is more than the parser keeps in its first pass.
 #[test]
 fn a_document_that_needs_two_passes_is_read_completely() {
     let snapshot = JsonSnapshot::parse(document(100).as_bytes()).unwrap();
@@ -47,7 +48,7 @@ fn a_series_with_too_many_labels_is_refused() {
 }
 
 #[test]
-fn a_byte_order_mark_and_crlf_change_nothing() {
+fn a_byte_order_mark_crlf_and_utf16_do_not_change_the_result() {
     let document = document(1);
     let windows = format!("\u{feff}{}", document.replace('\n', "\r\n"));
     let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();

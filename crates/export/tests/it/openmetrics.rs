@@ -25,7 +25,7 @@ fn page_of(engine: &Engine) -> String {
 }
 
 #[test]
-fn output_matches_exactly() {
+fn each_metric_type_is_written_as_expected_byte_for_byte() {
     let registry = Registry::new();
     registry.counter("a_total", "A count, \"quoted\", back\\slash.").unwrap().add(3);
     registry.counter("b", "A counter without the suffix.").unwrap().add(4);
@@ -86,7 +86,7 @@ h{h="odd \"one\"\\"} 0
     let expected_without_created: String =
         expected.split_inclusive('\n').filter(|line| !line.contains("_created")).collect();
     assert_eq!(String::from_utf8(actual).unwrap(), expected_without_created);
-    // Streaming gives the same output, with both a cold and a warm encoder.
+    // Streaming gives the same output, both before and after the encoder has filled its cache.
     let mut encoder = OpenMetricsEncoder::new();
     let (mut buffer, mut out) = (Vec::new(), Vec::new());
     for _ in 0..2 {
@@ -94,6 +94,7 @@ h{h="odd \"one\"\\"} 0
         encoder.write(&engine.refresh(), &mut buffer, &mut out).unwrap();
         assert_eq!(String::from_utf8_lossy(&out), expected);
     }
+    // The Prometheus text format has no state set or info type, so it uses gauges.
     let text = test_support::page_of(&engine);
     for line in ["# TYPE h gauge", "h{h=\"leader\"} 1", "# TYPE g_info gauge", "b 4"] {
         assert!(text.lines().any(|other| other == line), "{line} in the Prometheus text:\n{text}");
@@ -157,6 +158,7 @@ fn the_strict_parser_reads_float_metrics_with_any_values() {
         registry.metric("size", "").float_histogram(&[bound]).unwrap().record(value);
         registry.summary("wait", "", SummarySettings::new()).unwrap().record(value);
         let parsed = parse(page_of(&engine).as_bytes());
+        // With an invalid bound or sum, the histogram is instead split into `unknown` families.
         assert_eq!(parsed.families.contains_key("size"), bound > 0.0 && value > 0.0);
         assert_eq!(parsed.families["wait"].0, if value < 0.0 { "unknown" } else { "summary" });
     }
@@ -249,10 +251,10 @@ fn check_series(parsed: &Parsed, series: &tachometer::SeriesView<'_>, page: &str
         let found = parsed.samples.get(&key);
         found.unwrap_or_else(|| panic!("{definition} {:?} is not on\n{page}", series.labels)).value
     };
-    let unit = definition.unit.divisor() as f64;
+    let divisor = definition.unit.divisor() as f64;
     match series.value {
-        Value::Counter(count) => assert_eq!(value(""), count as f64 / unit),
-        Value::UpDownCounter(count) => assert_eq!(value(""), count as f64 / unit),
+        Value::Counter(count) => assert_eq!(value(""), count as f64 / divisor),
+        Value::UpDownCounter(count) => assert_eq!(value(""), count as f64 / divisor),
         Value::Gauge(level) => {
             let parsed_value = value("");
             assert!(

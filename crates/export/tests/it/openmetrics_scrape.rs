@@ -11,6 +11,7 @@ labels! { enum Role("role") { Follower = "follower", Leader = "leader" } }
 
 /// Polls `/api/v1/query_exemplars` until it returns all of `expected`. Returns the response body.
 fn wait_for_exemplars(prometheus: &Prometheus, query: &str, expected: &[Exemplar]) -> String {
+    // The time range ends in the year 2100.
     let path = format!("/api/v1/query_exemplars?query={query}&start=0&end=4102444800");
     wait(|| {
         let (_, body) = servers::http_request(prometheus.address(), "GET", &path, "", b"").unwrap();
@@ -21,7 +22,8 @@ fn wait_for_exemplars(prometheus: &Prometheus, query: &str, expected: &[Exemplar
     })
 }
 
-/// Returns whether `body` has the trace, span, value and time of a nanosecond exemplar.
+/// Returns whether `body` has the trace, span, value and time of `exemplar`, whose value is in
+/// nanoseconds.
 fn contains_exemplar(body: &str, exemplar: &Exemplar) -> bool {
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     let (span, trace) = (hex(&exemplar.span_id), hex(&exemplar.trace_id));

@@ -29,7 +29,7 @@ fn request(encoder: &mut OtlpEncoder, snapshot: &Snapshot) -> ExportMetricsServi
     decode(encoder.content_type(), &body)
 }
 
-/// Returns a new cumulative encoder of the same format.
+/// Returns a new cumulative encoder with the same format as `encoder`.
 fn new_encoder_like(encoder: &OtlpEncoder, max_buckets: usize) -> OtlpEncoder {
     let [protobuf, json] = encoders();
     let is_json = encoder.content_type() == OtlpEncoder::JSON;
@@ -145,19 +145,20 @@ fn random_snapshots_decode_to_the_recorded_values() {
                 clock.advance(Duration::from_nanos(random.magnitude(36)));
                 all_kinds.record(random);
                 if random.below(4) == 0 {
+                    // The length of the content type makes the name differ between the encoders.
                     let name = format!("late_{seed}_{round}_{}", encoder.content_type().len());
                     registry.counter(&name, "").unwrap().inc();
                 }
                 let snapshot = engine.refresh();
-                let mut next = receiver.clone();
+                let mut receiver_if_delivered = receiver.clone();
                 let body = encoder.to_vec(&snapshot);
-                next.receive(&decode(encoder.content_type(), &body), &snapshot);
+                receiver_if_delivered.receive(&decode(encoder.content_type(), &body), &snapshot);
                 // The encoder's caches do not affect the output.
                 if temporality == Temporality::Cumulative {
                     assert_eq!(body, new_encoder_like(&encoder, buckets).to_vec(&snapshot));
                 }
-                // One request in three is lost. The next covers its time span, with or without a
-                // rollback.
+                // One request in three is lost. The next request covers the same time span again,
+                // with or without a rollback. A commit after a rollback has no effect.
                 match random.below(6) {
                     0 => {}
                     1 => {
@@ -166,7 +167,7 @@ fn random_snapshots_decode_to_the_recorded_values() {
                     }
                     _ => {
                         encoder.commit();
-                        receiver = next;
+                        receiver = receiver_if_delivered;
                     }
                 }
             }
@@ -225,7 +226,8 @@ fn non_finite_values_are_strings_in_json() {
     assert_eq!(time.as_str(), Some("1700000000000000000"));
 }
 
-/// Returns an engine with many long-labelled series, and the number of series.
+/// Returns an engine with `series` counters and a hundredth as many histograms, all with long
+/// labels. Also returns the total number of series.
 fn large_engine(series: usize) -> (Engine, usize) {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     let metric = registry.metric("wide_total", "Many series.").limit(series);
@@ -247,16 +249,16 @@ fn large_engine(series: usize) -> (Engine, usize) {
 /// A writer that collects its input and tracks the largest write.
 #[derive(Default)]
 struct RecordingWriter {
-    all: Vec<u8>,
-    largest: usize,
-    count: usize,
+    bytes: Vec<u8>,
+    largest_write: usize,
+    write_count: usize,
 }
 
 impl std::io::Write for RecordingWriter {
     fn write(&mut self, chunk: &[u8]) -> std::io::Result<usize> {
-        self.all.extend_from_slice(chunk);
-        self.largest = self.largest.max(chunk.len());
-        self.count += 1;
+        self.bytes.extend_from_slice(chunk);
+        self.largest_write = self.largest_write.max(chunk.len());
+        self.write_count += 1;
         Ok(chunk.len())
     }
 
@@ -271,15 +273,16 @@ fn a_large_request_is_written_in_parts() {
     let snapshot = engine.refresh();
     assert_eq!(snapshot.len(), series);
     for mut encoder in encoders() {
-        let whole = encoder.to_vec(&snapshot);
-        let (mut writes, mut buffer) = (RecordingWriter::default(), Vec::new());
-        encoder.write(&snapshot, &mut buffer, &mut writes).unwrap();
-        assert!(writes.all == whole, "streaming must not change the output");
-        assert!(whole.len() > 1_000_000 && writes.count > 10, "{} writes", writes.count);
-        // A write is at most one part plus one metric, which is about half a part.
-        assert!(writes.largest < 2 * Sink::FULL, "{} bytes at once", writes.largest);
-        let request = decode(encoder.content_type(), &whole);
-        assert_eq!(request.resource_metrics.len(), writes.count);
+        let body = encoder.to_vec(&snapshot);
+        let (mut writer, mut buffer) = (RecordingWriter::default(), Vec::new());
+        encoder.write(&snapshot, &mut buffer, &mut writer).unwrap();
+        assert!(writer.bytes == body, "streaming must not change the output");
+        assert!(body.len() > 1_000_000 && writer.write_count > 10, "{} writes", writer.write_count);
+        // Each write is one part (a `ResourceMetrics`). A part has at most `Sink::FULL` bytes plus
+        // one metric, which is at most about half of `Sink::FULL`.
+        assert!(writer.largest_write < 2 * Sink::FULL, "{} bytes at once", writer.largest_write);
+        let request = decode(encoder.content_type(), &body);
+        assert_eq!(request.resource_metrics.len(), writer.write_count);
         Receiver::new(Temporality::Cumulative, limits::DEFAULT_OTLP_BUCKETS, &[SERVICE_NAME])
             .receive(&request, &snapshot);
     }
@@ -300,10 +303,10 @@ fn a_failed_write_is_never_committed() {
     let snapshot = engine.refresh();
     for mut encoder in encoders() {
         // A failed write does not corrupt a cumulative encoder's cache.
-        let whole = encoder.to_vec(&snapshot);
+        let body = encoder.to_vec(&snapshot);
         assert!(encoder.write(&snapshot, &mut Vec::new(), &mut FailingWriter).is_err());
-        assert_eq!(encoder.to_vec(&snapshot), whole);
-        assert_eq!(encoder.to_vec(&snapshot), whole);
+        assert_eq!(encoder.to_vec(&snapshot), body);
+        assert_eq!(encoder.to_vec(&snapshot), body);
         let mut encoder = encoder.temporality(Temporality::Delta);
         assert!(encoder.write(&snapshot, &mut Vec::new(), &mut FailingWriter).is_err());
         encoder.commit();
@@ -334,7 +337,7 @@ fn extremes_are_exact_between_consecutive_snapshots() {
     assert_eq!(extremes(&record(&[1, 1_000_000])), Some((1.0, 1_000_000.0)));
     assert_eq!(extremes(&record(&[12_345, 54_321])), Some((12_345.0, 54_321.0)));
     assert_eq!(extremes(&record(&[])), None);
-    // After a skipped snapshot, extremes are accurate only to the histogram's precision.
+    // After a skipped snapshot, extremes are accurate only to the histogram's precision, 0.8%.
     record(&[12_345]);
     let (min, max) = extremes(&record(&[54_321])).unwrap();
     assert!((12_345.0 * 0.992..=12_345.0).contains(&min), "{min}");
@@ -350,7 +353,7 @@ fn start_times_never_exceed_timestamps() {
     clock.advance(10 * SECOND);
     let engine = manual_engine_with_clock(&registry, &clock);
     // Advancing by 2⁶⁴ ns minus five seconds wraps the clock around, which moves it back by five
-    // seconds.
+    // seconds. The engine's timestamps must not move back with it.
     clock.advance(Duration::from_nanos(0u64.wrapping_sub(5_000_000_000)));
     assert_eq!(engine.refresh().unix_time(), START + 10 * SECOND);
     assert_eq!(engine.snapshot().series().next().unwrap().created, START + 10 * SECOND);
@@ -406,6 +409,7 @@ fn updates_of_rejected_handles_are_a_separate_sum() {
             let metric = scope.metrics.last().unwrap();
             assert_eq!(metric.name, "tachometer_rejected_records_total");
             let Some(Data::Sum(sum)) = &metric.data else { panic!("{metric:?}") };
+            // Temporality 2 is cumulative.
             assert!(sum.is_monotonic && sum.aggregation_temporality == 2);
             assert_eq!(sum.data_points[0].value, Some(Number::AsInt(3)));
             let keys: Vec<_> = sum.data_points[0].attributes.iter().map(|a| &*a.key).collect();
@@ -438,6 +442,7 @@ fn start_times_are_stable_across_a_clock_jump() {
     let counter = registry.counter("work_total", "Work.").unwrap();
     let engine = manual_engine_with_clock(&registry, &clock);
     let mut encoder = OtlpEncoder::protobuf();
+    // Returns the start time and the timestamp of the point in the next request.
     let mut request_times = |elapsed: Duration| {
         counter.inc();
         clock.advance(elapsed);
@@ -449,7 +454,8 @@ fn start_times_are_stable_across_a_clock_jump() {
         (point.start_time_unix_nano, point.time_unix_nano)
     };
     let first = request_times(10 * SECOND);
-    // The clock was a day ahead and is corrected.
+    // The clock was a day ahead and is corrected. The engine follows such a jump only after it has
+    // lasted for `CLOCK_PATIENCE`.
     clock.set_wall(START + 20 * SECOND);
     for _ in 0..3 {
         let (start, time) = request_times(10 * SECOND);

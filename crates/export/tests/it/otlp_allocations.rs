@@ -1,4 +1,5 @@
-//! A warm OTLP protobuf encoder does not allocate, with either temporality.
+//! After its first few requests, an OTLP protobuf encoder does not allocate, with either
+//! temporality.
 
 use tachometer::{
     Counter, Encoder, Family, Histogram, OtlpEncoder, Precision, Registry, Temporality, Unit,
@@ -7,7 +8,7 @@ use test_support::counting::allocations;
 use test_support::manual_engine;
 
 #[test]
-fn a_warm_request_does_not_allocate() {
+fn encoding_does_not_allocate_after_the_first_requests() {
     assert_eq!(allocations(|| drop(std::hint::black_box(Box::new(1)))), 1, "the allocator counts");
     let registry = Registry::new();
     let peers = registry.metric("peers_total", "By peer.").limit(1_000);
@@ -35,8 +36,8 @@ fn a_warm_request_does_not_allocate() {
     for temporality in [Temporality::Cumulative, Temporality::Delta] {
         let mut encoder = OtlpEncoder::protobuf().temporality(temporality);
         let mut body = Vec::with_capacity(1 << 20);
-        // The second delta is the first that has an earlier snapshot to subtract, so warm up past
-        // it.
+        // The encoder's buffers grow in the first rounds. Warm up for three rounds, because the
+        // second is the first in which a delta has an earlier snapshot to subtract.
         for round in 1..=3 {
             record(round);
             encoder.encode(&engine.refresh(), &mut body);

@@ -1,5 +1,5 @@
-//! OTLP marks a removed series once, with a point without a value, so that receivers stop showing
-//! its last value.
+//! A removed series gets one *end marker*: an OTLP point without a value. The marker stops
+//! receivers from showing the last value of the series.
 
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::metrics::v1::{metric::Data, number_data_point::Value as Number};
@@ -14,6 +14,7 @@ use test_support::random::Random;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 const SECOND: Duration = Duration::from_secs(1);
+/// How long a series must be idle to expire.
 const IDLE: Duration = Duration::from_secs(60);
 const SERVICE_NAME: (&str, &str) = ("service.name", "orders");
 const TEMPORALITIES: [Temporality; 2] = [Temporality::Cumulative, Temporality::Delta];
@@ -33,7 +34,7 @@ fn request(encoder: &mut OtlpEncoder, snapshot: &Snapshot) -> ExportMetricsServi
     decode(encoder.content_type(), &body)
 }
 
-/// Encodes a request and passes it to the receiver. Returns the number of series that it ended.
+/// Encodes a request and passes it to the receiver. Returns the number of end markers in it.
 fn send(encoder: &mut OtlpEncoder, receiver: &mut Receiver, snapshot: &Snapshot) -> usize {
     receiver.receive(&request(encoder, snapshot), snapshot);
     receiver.ended
@@ -82,11 +83,12 @@ fn an_expired_series_is_ended_once_and_may_restart() {
             // Each of the four families gets a marker, except that delta counters and histograms
             // get none.
             let expected_markers = if temporality == Temporality::Delta { 2 } else { 4 };
+            // The number of markers in rounds 0 to 9, and in rounds 10 to 19.
             let mut ended = [0, 0];
             let mut balance_to_restore = 0;
             for round in 0..20 {
                 families.record("active", round);
-                // The series is idle past its expiry, twice.
+                // Update these series in only two rounds out of ten, so that they expire twice.
                 if round % 10 < 2 {
                     families.record("expiring", round + 100);
                     balance_to_restore += round as i64 + 100;
@@ -111,7 +113,7 @@ fn an_expired_series_is_ended_once_and_may_restart() {
 }
 
 #[test]
-fn randomly_added_and_removed_series_are_tracked() {
+fn randomly_removed_series_get_end_markers_despite_lost_requests() {
     for seed in 0..12 {
         let random = &mut Random::new(seed);
         let temporality = TEMPORALITIES[seed as usize % 2];
@@ -126,8 +128,8 @@ fn randomly_added_and_removed_series_are_tracked() {
                 clock.advance(SECOND);
                 let kept_quarters = random.below(5);
                 let now = engine.refresh().filtered(|_, _| random.below(4) < kept_quarters);
-                let mut next = receiver.clone();
-                send(&mut encoder, &mut next, &now);
+                let mut receiver_if_delivered = receiver.clone();
+                send(&mut encoder, &mut receiver_if_delivered, &now);
                 // One request in three is lost. Cumulative requests count as delivered unless
                 // rolled back.
                 if random.below(3) == 0 {
@@ -137,8 +139,8 @@ fn randomly_added_and_removed_series_are_tracked() {
                 if temporality == Temporality::Delta || random.below(2) == 0 {
                     encoder.commit();
                 }
-                ended += next.ended;
-                receiver = next;
+                ended += receiver_if_delivered.ended;
+                receiver = receiver_if_delivered;
             }
             assert!(ended > 20, "only {ended} series ended");
         }
@@ -186,12 +188,13 @@ fn many_end_markers_are_written_in_parts() {
         let request = request(&mut encoder, &after_removal);
         let parts = request.resource_metrics.len();
         assert!(parts > 5, "{parts} parts");
-        // Streaming writes the markers part by part.
+        // Streaming writes one part (a `ResourceMetrics`) at a time, so the buffer stays small.
         encoder.rollback();
         let (mut all, mut buffer) = (Vec::new(), Vec::new());
         encoder.write(&after_removal, &mut buffer, &mut all).unwrap();
         assert!(buffer.capacity() < 4 * Sink::FULL, "{} bytes", buffer.capacity());
         receiver.receive(&decode(encoder.content_type(), &all), &after_removal);
+        // Three of the four families were filtered out.
         assert_eq!(receiver.ended, 3 * 2_000);
     }
 }
@@ -211,6 +214,7 @@ fn a_change_of_kind_ends_the_old_series() {
         let metrics = &request.resource_metrics[0].scope_metrics[0].metrics;
         let data: Vec<_> = metrics.iter().map(|metric| metric.data.as_ref().unwrap()).collect();
         let [Data::Sum(sum), Data::Gauge(gauge)] = data[..] else { panic!("{metrics:?}") };
+        // Flag 1 means that a point has no value.
         assert_eq!(sum.data_points[0].flags, 0);
         assert_eq!((gauge.data_points[0].flags, gauge.data_points[0].value), (1, None));
     }

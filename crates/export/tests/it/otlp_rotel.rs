@@ -1,5 +1,5 @@
-//! A real OTLP collector receives requests over HTTP and gRPC, and its output is compared with the
-//! snapshot.
+//! A real OTLP collector, rotel, receives requests over HTTP and gRPC. The points that it prints
+//! are compared with the snapshot.
 
 mod send;
 
@@ -29,6 +29,14 @@ struct Node {
 }
 
 impl Node {
+    fn with_histogram() -> Node {
+        Node::new(true)
+    }
+
+    fn without_histogram() -> Node {
+        Node::new(false)
+    }
+
     fn new(with_histogram: bool) -> Node {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
         let peers = registry.metric("peers_total", "By peer.").limit(700);
@@ -50,10 +58,12 @@ impl Node {
         Node { registry, clock, engine, latency }
     }
 
+    /// Increments `work_total`, records `values` latencies, and takes a snapshot.
     fn record_and_snapshot(&self, values: u64) -> Arc<Snapshot> {
         self.clock.advance(Duration::from_secs(10));
         self.registry.counter("work_total", "Rounds.").unwrap().inc();
         for index in 0..values {
+            // A multiplicative hash gives a pseudo-random number below 1,024.
             let spread = index.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 54;
             if let Some(latency) = &self.latency {
                 latency.record(spread * spread * spread);
@@ -71,7 +81,7 @@ struct PrintedPoint {
     buckets: Vec<(f64, f64, u64)>,
 }
 
-/// The points of `service`, in order.
+/// Parses the points of `service` from the collector's output, in order.
 fn points(text: &str, service: &str) -> Vec<PrintedPoint> {
     let resource = format!("     -> service.name: Str({service})");
     let parts = text.split("ResourceMetrics #").filter(|part| part.contains(&resource));
@@ -145,14 +155,17 @@ impl PrintedPoint {
 struct Expectation<'a> {
     temporality: Temporality,
     /// For deltas, the last acknowledged snapshot.
-    before: Option<&'a Snapshot>,
+    acknowledged: Option<&'a Snapshot>,
     /// Whether the collector can read integers in this encoding.
     reads_integers: bool,
 }
 
 impl Expectation<'_> {
-    const CUMULATIVE: Self =
-        Expectation { temporality: Temporality::Cumulative, before: None, reads_integers: true };
+    const CUMULATIVE: Self = Expectation {
+        temporality: Temporality::Cumulative,
+        acknowledged: None,
+        reads_integers: true,
+    };
 }
 
 /// Asserts that the collector's output for `service` matches `now`.
@@ -175,10 +188,10 @@ fn assert_printed(text: &str, service: &str, now: &Snapshot, expectation: &Expec
         let labels = labels.map(|(key, value)| (key.clone(), format!("Str({value})")));
         assert_eq!(point.attributes, labels.collect());
         assert_eq!(point.text("Timestamp"), nanoseconds(now.unix_time()));
-        let delta = expectation.before.filter(|_| definition.kind != Kind::UpDownCounter);
-        let start = match (definition.kind, delta) {
+        let earlier = expectation.acknowledged.filter(|_| definition.kind != Kind::UpDownCounter);
+        let start = match (definition.kind, earlier) {
             (Kind::Gauge, _) => "0".to_owned(),
-            (_, Some(before)) => nanoseconds(before.unix_time().max(series.created)),
+            (_, Some(earlier)) => nanoseconds(earlier.unix_time().max(series.created)),
             _ => nanoseconds(series.created),
         };
         assert_eq!(point.text("StartTimestamp"), start, "{}", definition.name);
@@ -197,19 +210,20 @@ fn assert_printed(text: &str, service: &str, now: &Snapshot, expectation: &Expec
 
 fn check_value(series: &SeriesView<'_>, point: &PrintedPoint, expectation: &Expectation<'_>) {
     let labels = series.labels.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    let (name, labels) = (series.definition.name.as_str(), labels.collect::<Vec<_>>());
+    let labels = labels.collect::<Vec<_>>();
+    let name = series.definition.name.as_str();
     let assert_integer = |value: String| {
         assert_eq!(
             point.text("Value"),
             if expectation.reads_integers { value } else { String::new() }
         );
     };
-    let before = expectation.before;
+    let acknowledged = expectation.acknowledged;
     let data = (point.text("DataType"), point.text("IsMonotonic"));
     match series.value {
         Value::Counter(count) => {
             assert_eq!(data, ("Sum", "true"));
-            let earlier = before.and_then(|before| before.counter_with(name, &labels).ok());
+            let earlier = acknowledged.and_then(|old| old.counter_with(name, &labels).ok());
             let count = count - earlier.unwrap_or(0);
             if series.definition.unit == Unit::Nanoseconds {
                 assert_eq!(point.number("Value"), count as f64 / 1e9)
@@ -227,7 +241,7 @@ fn check_value(series: &SeriesView<'_>, point: &PrintedPoint, expectation: &Expe
         }
         Value::Histogram(histogram) => {
             assert_eq!(data.0, "ExponentialHistogram");
-            let earlier = before.and_then(|before| before.histogram_with(name, &labels).ok());
+            let earlier = acknowledged.and_then(|old| old.histogram_with(name, &labels).ok());
             match earlier {
                 Some(earlier) => check_histogram(&histogram.since(&earlier).unwrap(), point),
                 None => check_histogram(histogram, point),
@@ -240,6 +254,7 @@ fn check_value(series: &SeriesView<'_>, point: &PrintedPoint, expectation: &Expe
 fn check_histogram(histogram: &HistogramSnapshot, point: &PrintedPoint) {
     assert_eq!(point.text("Count"), histogram.count().to_string());
     assert_eq!(point.number("Sum"), histogram.sum_exported());
+    // The extremes are accurate to the histogram's precision, 0.8%.
     let is_close = |a: f64, b: Option<u64>| (a - b.unwrap() as f64 / 1e9).abs() <= 0.008 * a;
     assert!(is_close(point.number("Min"), histogram.min()), "{point:?}");
     assert!(is_close(point.number("Max"), histogram.max()), "{point:?}");
@@ -268,7 +283,7 @@ fn is_fully_printed<'a>(service: &'a str, now: &'a Snapshot) -> impl Fn(&str) ->
             .clone()
             .map(|part| POINT_HEADINGS.map(|p| part.matches(p).count()).iter().sum::<usize>())
             .sum();
-        // `work_total` sorts last.
+        // `work_total` sorts last, so the output is complete once it has been printed.
         points == now.len() && text.ends_with('\n') && parts.last().unwrap().contains("work_total")
     }
 }
@@ -283,7 +298,7 @@ fn body(encoder: OtlpEncoder, service: &str, snapshot: &Snapshot) -> Vec<u8> {
 #[ignore = "needs rotel"]
 fn a_collector_decodes_protobuf() {
     let rotel = Rotel::start();
-    let snapshot = Node::new(true).record_and_snapshot(10_000);
+    let snapshot = Node::with_histogram().record_and_snapshot(10_000);
     let http = body(OtlpEncoder::protobuf(), "by-http", &snapshot);
     assert_eq!(send::http(rotel.http, OtlpEncoder::PROTOBUF, &http), 200);
     let grpc = body(OtlpEncoder::protobuf(), "by-grpc", &snapshot);
@@ -303,7 +318,7 @@ fn a_collector_decodes_json() {
     // No histograms: this collector accepts some 64-bit integers only as JSON numbers, although the
     // mapping specifies strings, and drops what it cannot read. Newer versions of its decoding
     // library accept strings, and `otlp.rs` tests with such a version.
-    let snapshot = Node::new(false).record_and_snapshot(0);
+    let snapshot = Node::without_histogram().record_and_snapshot(0);
     let json = body(OtlpEncoder::json(), "json", &snapshot);
     assert_eq!(send::http(rotel.http, OtlpEncoder::JSON, &json), 200);
     let text = rotel.printed(is_fully_printed("json", &snapshot));
@@ -319,7 +334,7 @@ fn a_collector_decodes_json() {
 #[ignore = "needs rotel"]
 fn a_collector_decodes_deltas() {
     let rotel = Rotel::start();
-    let node = Node::new(true);
+    let node = Node::with_histogram();
     let mut encoder = OtlpEncoder::protobuf().temporality(Temporality::Delta);
     let mut committed: Option<Arc<Snapshot>> = None;
     for (round, is_delivered) in [true, false, true].into_iter().enumerate() {
@@ -330,9 +345,11 @@ fn a_collector_decodes_deltas() {
         if is_delivered {
             assert_eq!(send::grpc(rotel.grpc, &body), 0);
             let text = rotel.printed(is_fully_printed(&service, &snapshot));
-            let before = committed.as_deref();
-            let expectation =
-                Expectation { temporality: Temporality::Delta, before, ..Expectation::CUMULATIVE };
+            let expectation = Expectation {
+                temporality: Temporality::Delta,
+                acknowledged: committed.as_deref(),
+                ..Expectation::CUMULATIVE
+            };
             assert_printed(&text, &service, &snapshot, &expectation);
             encoder.commit();
             committed = Some(snapshot);
@@ -354,7 +371,7 @@ fn exemplars(text: &str) -> Vec<[String; 4]> {
 #[ignore = "needs rotel"]
 fn a_collector_decodes_exemplars_and_end_markers() {
     let rotel = Rotel::start();
-    let node = Node::new(true);
+    let node = Node::with_histogram();
     let latency = node.latency.as_ref().unwrap();
     latency.record_with_exemplar(1_500_000, *b"a trace, 16 byte", *b"8 a span");
     latency.record_with_exemplar(30_000_000, [0xAB; 16], [0xCD; 8]);
@@ -374,7 +391,7 @@ fn a_collector_decodes_exemplars_and_end_markers() {
     ];
     assert_eq!(exemplars(&text), expected);
 
-    // One series remains. Each of the others has a final point without a value.
+    // Only `work_total` remains. Every other series gets a final point without a value.
     let is_printed = |text: &str| {
         let (_, after) = text.split_once("service.name: Str(after)").unwrap_or_default();
         POINT_HEADINGS.map(|point| after.matches(point).count()).iter().sum::<usize>()

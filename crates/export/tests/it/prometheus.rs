@@ -35,7 +35,8 @@ fn node() -> Node {
 }
 
 impl Node {
-    fn page(&self) -> Response {
+    /// Scrapes the listener.
+    fn scrape(&self) -> Response {
         get(self.listener.local_addr(), "/metrics")
     }
 
@@ -43,6 +44,7 @@ impl Node {
     fn record_commits(&self, commits: u64) {
         for index in 0..commits {
             self.commits.inc();
+            // A multiplicative hash gives a pseudo-random number below 1,024.
             let spread = index.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 54;
             self.latency.record(10_000 + spread * spread * 5);
         }
@@ -85,13 +87,14 @@ fn prometheus_reads_what_was_recorded() {
     prometheus.wait_for(&format!("raft_follower_lag_entries{{peer=\"{escaped_odd}\"}}"), -17.0);
 
     // The count, sum and buckets match the scrape response, and the quantiles follow from them.
-    let (page, snapshot) = (node.page(), node.engine.snapshot());
+    let (page, snapshot) = (node.scrape(), node.engine.snapshot());
     let histogram = snapshot.histogram("raft_commit_latency_seconds").unwrap();
     let is_close = |value: f64, expected: f64| (value - expected).abs() <= 1e-9 * expected.abs();
     let sum = prometheus.query("raft_commit_latency_seconds_sum").unwrap();
     assert!(is_close(sum, histogram.sum_exported()), "{sum}");
     prometheus.wait_for("raft_commit_latency_seconds_count", histogram.count() as f64);
     let buckets = buckets(&page);
+    // The 22 default bounds, and `+Inf`.
     assert_eq!(buckets.len(), 23);
     // Prometheus requests OpenMetrics, and stores bounds as they are written there.
     let open_metrics = OpenMetricsEncoder::new().to_vec(&snapshot);
@@ -110,7 +113,7 @@ fn prometheus_reads_what_was_recorded() {
         let queried = prometheus.query(&query).unwrap();
         let (from, to, expected) = quantile(&buckets, q);
         assert!(is_close(queried, expected), "{q}: {queried}, not {expected}");
-        // The engine's more precise quantile lies in the same bucket.
+        // The engine's more precise quantile lies in the same bucket, give or take its 0.8% error.
         let precise = histogram.quantile(q).unwrap() as f64 * 1e-9;
         assert!(
             from * 0.992 <= precise && precise <= to * 1.008,
@@ -153,7 +156,7 @@ fn prometheus_authenticates_and_accepts_compressed_responses() {
     let prometheus = Prometheus::scraping_with(listener.local_addr(), settings);
     prometheus.wait_for("up", 1.0);
     prometheus.wait_for("raft_commits_total", 12.0);
-    // Prometheus always requests gzip. Here it also selects a subset of the series.
+    // Prometheus always requests gzip. In the next scrape, it also selects a subset of the series.
     let builder = Listener::builder().bearer_token("t0ken");
     let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
     let settings = ", authorization: {credentials: t0ken}, \
@@ -162,8 +165,8 @@ fn prometheus_authenticates_and_accepts_compressed_responses() {
     prometheus.wait_for("raft_commits_total", 12.0);
     // The gauge, the counter and the counter's `_created` line.
     prometheus.wait_for("scrape_samples_scraped", 3.0);
-    let wrong = ", authorization: {credentials: token}";
-    let prometheus = Prometheus::scraping_with(listener.local_addr(), wrong);
+    let wrong_token = ", authorization: {credentials: token}";
+    let prometheus = Prometheus::scraping_with(listener.local_addr(), wrong_token);
     prometheus.wait_for("up", 0.0);
 }
 
@@ -194,8 +197,8 @@ fn prometheus_scrapes_over_tls() {
 fn promtool_reports_no_problems() {
     let node = node();
     node.record_commits(1_000);
-    node.page();
-    let page = node.page();
+    node.scrape();
+    let page = node.scrape();
     let mut promtool = Command::new("promtool")
         .args(["check", "metrics"])
         .stdin(Stdio::piped())

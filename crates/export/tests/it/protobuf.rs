@@ -15,7 +15,7 @@ use test_support::protobuf::{Family, families};
 use test_support::{manual_engine, manual_engine_with_clock, page_of};
 
 const ODD: &str = "a \"quoted\" back\\slash, a\nline and ünïcödé";
-const SECOND: u64 = 1_000_000_000;
+const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
 /// One metric of each kind and unit, and histograms of each precision with values from 0 to an
 /// hour.
@@ -67,7 +67,7 @@ fn precisions() -> [(Precision, &'static str); 3] {
 /// Returns values from 1 ns to an hour, evenly spaced on a logarithmic scale.
 fn log_spaced_values() -> impl Iterator<Item = u64> {
     let steps = 4_000;
-    let octaves = (3600.0 * SECOND as f64).log2();
+    let octaves = (3600.0 * NANOS_PER_SECOND as f64).log2();
     (0..=steps).map(move |at| (octaves * f64::from(at) / f64::from(steps)).exp2().round() as u64)
 }
 
@@ -98,7 +98,8 @@ fn protobuf_matches_the_snapshot_and_the_text_format() {
     let registry = registry();
     let engine = manual_engine(&registry);
     let snapshot = engine.refresh();
-    let (families, mut text) = (decoded(&snapshot), text_samples(&engine));
+    let families = decoded(&snapshot);
+    let mut text = text_samples(&engine);
     let mut metrics = families
         .iter()
         .flat_map(|family| family.metrics.iter().map(move |metric| (family, metric)));
@@ -119,6 +120,7 @@ fn protobuf_matches_the_snapshot_and_the_text_format() {
         let has_start_time = matches!(series.value, Value::Counter(_) | Value::Histogram(_));
         assert_eq!(metric.created, has_start_time.then_some(series.created.as_nanos() as u64));
         let value = metric.counter.or(metric.gauge);
+        // The type numbers are 0 for a counter, 1 for a gauge and 4 for a histogram.
         match series.value {
             Value::Histogram(values) => {
                 let histogram = metric.histogram.as_ref().unwrap();
@@ -159,6 +161,7 @@ fn protobuf_matches_the_snapshot_and_the_text_format() {
 /// Asserts that each HDR bucket is counted entirely in the native bucket that has its lowest value.
 fn check_native(decoded_histogram: &protobuf::Histogram, values: &HistogramSnapshot) {
     assert_eq!(decoded_histogram.count, values.count());
+    // One, two and three significant figures give the schemas 3, 6 and 8.
     assert_eq!(decoded_histogram.schema, [3, 6, 8][usize::from(values.precision().figures()) - 1]);
     assert!(decoded_histogram.zero_threshold > 0.0 && decoded_histogram.zero_threshold < 1e-9);
     let (mut zeros, mut expected) = (0, BTreeMap::new());
@@ -192,19 +195,19 @@ fn output_is_streamed_in_bounded_chunks() {
     }
     let snapshot = manual_engine(&registry).refresh();
     let mut encoder = ProtobufEncoder::new();
-    let whole = encoder.to_vec(&snapshot);
+    let page = encoder.to_vec(&snapshot);
     let (mut buffer, mut streamed) = (Vec::new(), Vec::new());
     encoder.write(&snapshot, &mut buffer, &mut streamed).unwrap();
-    assert!(streamed == whole, "streaming must not change the output");
-    assert!(whole.len() > 800_000 && buffer.capacity() < 200_000, "{}", buffer.capacity());
-    let families = families(&whole).unwrap();
+    assert!(streamed == page, "streaming must not change the output");
+    assert!(page.len() > 800_000 && buffer.capacity() < 200_000, "{}", buffer.capacity());
+    let families = families(&page).unwrap();
     assert_eq!(families.len(), 1);
     let sum: f64 = families[0].metrics.iter().map(|metric| metric.counter.unwrap()).sum();
     assert_eq!(sum, (0..20_000).sum::<u64>() as f64);
 }
 
 #[test]
-fn start_times_are_per_series_and_layout_changes_are_rendered() {
+fn a_series_added_later_is_encoded_with_its_own_start_time() {
     let clock = ManualClock::at(Duration::from_millis(1_700_000_000_250));
     let registry = Registry::new();
     registry.counter("first_total", "First.").unwrap().inc();
@@ -271,18 +274,19 @@ fn prometheus_stores_native_histograms_at_full_precision() {
         assert_eq!(sum, values.sum_exported());
         // The error is at most the width of one native bucket, plus that of one HDR bucket, which
         // may extend beyond the native bucket that counts it.
-        let (schema, hdr) = match precision {
+        let (schema, hdr_width) = match precision {
             Precision::One => (3, 0.0625),
             Precision::Two => (6, 0.008),
             Precision::Three => (8, 0.001),
         };
-        let error = f64::exp2(f64::exp2(-f64::from(schema))) * (1.0 + hdr);
+        let max_ratio = f64::exp2(f64::exp2(-f64::from(schema))) * (1.0 + hdr_width);
         for q in [0.0005, 0.01, 0.1, 0.25, 0.5, 0.75, 0.9, 0.99, 0.999, 1.0] {
             let query = format!("histogram_quantile({q}, {name})");
             let queried = prometheus.query(&query).unwrap();
-            let precise = values.quantile(q).unwrap() as f64 / SECOND as f64;
+            let precise = values.quantile(q).unwrap() as f64 / NANOS_PER_SECOND as f64;
             let ratio = queried / precise;
-            assert!((1.0 / error..=error).contains(&ratio), "{query}: {queried}, not {precise}");
+            let allowed = 1.0 / max_ratio..=max_ratio;
+            assert!(allowed.contains(&ratio), "{query}: {queried}, not {precise}");
         }
     }
 }

@@ -13,7 +13,7 @@ use test_support::protobuf::{Request, Series};
 use test_support::{manual_engine, manual_engine_with_clock};
 
 const ODD: &str = "a \"quoted\" back\\slash, a\nline and ünïcödé";
-/// The bits of the NaN that Prometheus uses as a staleness marker.
+/// The bits of the NaN that Prometheus uses as a staleness marker, which ends a series.
 const STALE: u64 = 0x7ff0_0000_0000_0002;
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -30,7 +30,7 @@ fn registry() -> Registry {
     registry.metric("load_ratio", "Load.").unit(Unit::Ratio).gauge().unwrap().set(0.625);
     let wait = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
     let wait = wait.label("peer", "n2").histogram().unwrap();
-    // From 1 ns to an hour.
+    // The values range from 1 ns to an hour, which is 2^41.7 ns.
     for at in 0..4_000 {
         wait.record((41.7 * f64::from(at) / 4e3).exp2() as u64);
     }
@@ -54,7 +54,8 @@ fn decompress(body: &[u8]) -> Vec<u8> {
     snap::raw::Decoder::new().decompress_vec(body).unwrap()
 }
 
-/// The requests for a snapshot.
+/// Returns the decoded requests for a snapshot, after checking that the compressed and the
+/// uncompressed encoding agree.
 fn requests(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<Request> {
     let version = encoder.version();
     let mut messages = Vec::new();
@@ -68,7 +69,8 @@ fn all_series(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<Seri
     requests(encoder, snapshot).into_iter().flat_map(|request| request.series).collect()
 }
 
-/// Returns the names of the series that have a staleness marker.
+/// Returns the names of the series that have a staleness marker. If a series has an `le` label or
+/// else a `key` label, its value follows the name, as in `idle_bucket/5.0`.
 fn stale_series(series: &[Series]) -> Vec<String> {
     let has_marker = |series: &&Series| {
         let samples = series.samples.iter().map(|sample| sample.0);
@@ -95,7 +97,8 @@ fn both_versions_match_the_protobuf_exposition() {
         };
         let mut series = request.series.iter();
         for (index, family) in families.iter().enumerate() {
-            // Maps the exposition's type numbers to those of remote write.
+            // Map the exposition's type numbers to those of remote write: a counter from 0 to 1, a
+            // gauge from 1 to 2, and a histogram from 4 to 3.
             let kind = [1, 2, 0, 0, 3][family.kind as usize];
             let metadata_of_family = (kind, family.help.clone(), family.unit.clone());
             match version {
@@ -174,6 +177,7 @@ fn a_classic_histogram_is_a_series_for_each_bound() {
             let le = series.label("le").map(str::to_owned);
             values.insert((series.name().to_owned(), le), series.samples[0].0);
         }
+        // Type 4 is a histogram.
         for family in protobuf::families(&page).unwrap().iter().filter(|family| family.kind == 4) {
             let histogram = family.metrics[0].histogram.as_ref().unwrap();
             let mut remove_value = |suffix: &str, le: Option<String>| {
@@ -199,13 +203,13 @@ fn many_series_are_split_into_requests_within_the_limits() {
     }
     let snapshot = manual_engine(&registry).refresh();
     for version in [V1, V2] {
-        let whole = all_series(&mut RemoteWriteEncoder::new(version), &snapshot);
-        assert_eq!(whole.len(), snapshot.len());
+        let unsplit = all_series(&mut RemoteWriteEncoder::new(version), &snapshot);
+        assert_eq!(unsplit.len(), snapshot.len());
         let mut limited_series = RemoteWriteEncoder::new(version).max_series(7);
         let split = requests(&mut limited_series, &snapshot);
         assert!(split.iter().all(|request| request.series.len() + request.metadata.len() <= 7));
-        assert!(split.len() >= whole.len() / 7);
-        assert_eq!(Vec::from_iter(split.into_iter().flat_map(|request| request.series)), whole);
+        assert!(split.len() >= unsplit.len() / 7);
+        assert_eq!(Vec::from_iter(split.into_iter().flat_map(|request| request.series)), unsplit);
 
         let mut limited_bytes = RemoteWriteEncoder::new(version).max_bytes(4_000);
         let (mut sizes, mut split) = (Vec::new(), Vec::new());
@@ -214,7 +218,7 @@ fn many_series_are_split_into_requests_within_the_limits() {
             sizes.push((message.len(), request.series.len() + request.metadata.len()));
             split.extend(request.series);
         });
-        assert_eq!(split, whole);
+        assert_eq!(split, unsplit);
         // A request may exceed the limit only if it has a single series.
         let large: Vec<_> = sizes.iter().filter(|size| size.0 > 4_000).collect();
         assert!(large.iter().all(|size| size.1 == 1), "{large:?}");
@@ -226,7 +230,7 @@ fn many_series_are_split_into_requests_within_the_limits() {
         assert!(singletons.iter().all(|request| entry_count(request) == 1));
         assert_eq!(
             Vec::from_iter(singletons.into_iter().flat_map(|request| request.series)),
-            whole
+            unsplit
         );
     }
 }
@@ -248,7 +252,8 @@ fn a_removed_series_gets_one_staleness_marker() {
             family.at(["x"]).record(7);
             let first = all_series(&mut encoder, &engine.refresh());
             assert!(stale_series(&first).is_empty());
-            // Expiry takes several snapshots: detect idleness, pass the deadline, retire, remove.
+            // Expiry takes four snapshots: the series is seen to be idle, passes its deadline, is
+            // retired, and is removed.
             let expire = || {
                 let [.., last] = [1, 10, 1, 1].map(|seconds| snapshot_after(seconds * SECOND));
                 last
@@ -267,7 +272,8 @@ fn a_removed_series_gets_one_staleness_marker() {
             assert!(times.into_iter().all(|time| time == second.unix_time().as_millis() as u64));
             assert!(stale_series(&all_series(&mut encoder, &snapshot_after(SECOND))).is_empty());
 
-            // A new series with the same labels gives a reset instead of a staleness marker.
+            // If an expired series is replaced by one with the same labels before the next request,
+            // there is no staleness marker. A native histogram instead gets the reset hint 1.
             family.at(["x"]).record(7);
             all_series(&mut encoder, &snapshot_after(SECOND));
             assert_eq!(expire().select("idle", &[]).count(), 0);
@@ -338,6 +344,8 @@ fn timestamps_are_unique_and_metadata_is_sent_each_minute() {
     let (registry, clock) = (registry(), ManualClock::at(1_700_000_000 * SECOND));
     let engine = manual_engine_with_clock(&registry, &clock);
     let mut encoder = RemoteWriteEncoder::new(V1);
+    // Returns the request's timestamp in milliseconds, and the number of families whose metadata it
+    // has. `registry` has six families.
     let mut send = |engine: &Engine| {
         let request = requests(&mut encoder, &engine.refresh()).remove(0);
         (request.series[0].samples.first().unwrap().1, request.metadata.len())
@@ -365,6 +373,7 @@ fn an_empty_label_and_a_missing_label_are_sent_as_one_series() {
     for version in [V1, V2] {
         let series = all_series(&mut RemoteWriteEncoder::new(version), &snapshot);
         let sent: Vec<_> = series.iter().map(|s| (s.label("key"), s.samples[0].0)).collect();
+        // The counts of the empty label (1) and of the missing label (5) add up to 6.
         assert_eq!(sent, [(None, 6.0), (Some("x"), 2.0)]);
     }
 }

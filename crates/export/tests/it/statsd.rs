@@ -16,10 +16,12 @@ use test_support::{manual_engine, manual_engine_with_clock};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 enum Server {
+    /// The Datadog Agent.
     #[default]
     Agent,
-    /// With `datadog_extensions`.
+    /// Telegraf with the setting `datadog_extensions`.
     Telegraf,
+    /// The original statsd.
     Statsd,
 }
 
@@ -44,6 +46,7 @@ struct Receiver {
     gauges: BTreeMap<String, f64>,
     /// Values and their counts.
     histograms: BTreeMap<String, Vec<(f64, u64)>>,
+    /// The number of lines received.
     lines: usize,
 }
 
@@ -80,7 +83,7 @@ impl Receiver {
         for tag in tags.split(',').filter(|tag| !tag.is_empty()) {
             assert!(tag.split_once(':').is_some_and(|(k, v)| !k.is_empty() && !v.is_empty()));
         }
-        let signed = value.starts_with(['+', '-']);
+        let has_sign = value.starts_with(['+', '-']);
         let key = if tags.is_empty() { name.to_owned() } else { format!("{name}#{tags}") };
         let value: f64 = value.parse().unwrap_or_else(|_| panic!("{line:?}"));
         match (kind, self.server) {
@@ -89,12 +92,12 @@ impl Receiver {
                 *self.counters.entry(key).or_default() += (value.trunc() / rate).trunc();
             }
             ("c", _) => *self.counters.entry(key).or_default() += value / rate,
-            ("g", Server::Telegraf | Server::Statsd) if signed => {
+            ("g", Server::Telegraf | Server::Statsd) if has_sign => {
                 *self.gauges.entry(key).or_default() += value;
             }
             ("g", _) => _ = self.gauges.insert(key, value),
             ("h" | "d" | "ms", _) => {
-                assert!(!signed, "Telegraf rejects signed values: {line:?}");
+                assert!(!has_sign, "Telegraf rejects signed values: {line:?}");
                 // Some servers round and others truncate.
                 assert_eq!((1.0 / rate) as u64, (1.0f64 / rate).round() as u64);
                 self.histograms.entry(key).or_default().push((value, (1.0 / rate) as u64));
@@ -104,7 +107,7 @@ impl Receiver {
     }
 }
 
-/// Sends one delta, and acknowledges it.
+/// Sends one delta, and acknowledges it. Returns the number of datagrams.
 fn send(encoder: &mut StatsdEncoder, engine: &Engine, receiver: &mut Receiver) -> usize {
     let snapshot = engine.refresh();
     let page = encoder.to_vec(&snapshot);
@@ -121,6 +124,8 @@ fn send(encoder: &mut StatsdEncoder, engine: &Engine, receiver: &mut Receiver) -
 fn lines_match_the_documented_format() {
     let snapshot = manual_engine(&odd_registry()).refresh();
     let page = String::from_utf8(StatsdEncoder::new().to_vec(&snapshot)).unwrap();
+    // The values are those that `odd_registry` records. The last line has the midpoint of the
+    // bucket that holds `u64::MAX`.
     for line in [
         "odd_total:1|c|#odd:plain",
         "odd_total:3|c|#odd:a_b=c d",
@@ -163,6 +168,8 @@ fn unusual_labels_never_merge_two_series() {
         let odd = receiver.counters.iter().filter(|(name, _)| name.starts_with("odd_total"));
         let mut counts: Vec<_> = odd.map(|(_, count)| *count as u64).collect();
         counts.sort();
+        // The series labelled with `ODD` have the counts 1, 2 and so on. The unlabelled series has
+        // the count 201.
         let expected: Vec<_> = (1..=ODD.len() as u64).chain([201]).collect();
         assert_eq!(counts, expected);
         assert_eq!(receiver.gauges["negative"], -17.0);
@@ -189,6 +196,7 @@ fn a_send_that_failed_loses_nothing_and_counts_nothing_twice() {
         }
     }
     send(&mut encoder, &engine, &mut receiver);
+    // 210 is the sum of 1 to 20.
     assert_eq!(receiver.counters["requests_total"], 210.0);
     let mut values = BTreeMap::<u64, u64>::new();
     for &(value, count) in &receiver.histograms["size"] {
@@ -219,7 +227,8 @@ fn fractional_seconds_are_not_lost() {
     }
 }
 
-/// Telegraf keeps 1,000 values, and each further value replaces a random one.
+/// Telegraf keeps 1,000 values, and each further value replaces a random one. The values that
+/// remain must still be spread over the whole distribution.
 #[test]
 fn percentiles_survive_telegraf_sampling() {
     const VALUES: u64 = 5_000;
@@ -236,6 +245,7 @@ fn percentiles_survive_telegraf_sampling() {
         let (mut kept, mut random) = (Vec::new(), 1u64);
         for &(value, count) in &receiver.histograms["size"] {
             for _ in 0..count {
+                // A linear congruential generator, whose high bits are the most random.
                 random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
                 match kept.len() {
                     1_000 => kept[(random >> 33) as usize % 1_000] = value,
@@ -290,18 +300,19 @@ fn a_histogram_keeps_its_count_and_its_shape() {
                 let power = f64::from(step) / 20_000.0 * f64::from(decades);
                 histogram.record((1_000.0 * 10f64.powf(power)) as u64 * (round + 1));
             }
-            let before = receiver.lines;
+            let lines_before = receiver.lines;
             send(&mut encoder, &engine, &mut receiver);
-            assert!(receiver.lines - before <= limits::MAX_STATSD_LINES);
+            assert!(receiver.lines - lines_before <= limits::MAX_STATSD_LINES);
         }
         let all = engine.refresh().histogram("wait_seconds").unwrap();
-        let unit = if server == Statsd { 1e6 } else { 1e9 };
+        // Plain StatsD timers are in milliseconds, and DogStatsD histograms are in seconds.
+        let divisor = if server == Statsd { 1e6 } else { 1e9 };
         let mut values = receiver.histograms["wait_seconds"].clone();
         values.sort_by(|a, b| a.0.total_cmp(&b.0));
         let count: u64 = values.iter().map(|(_, count)| count).sum();
         assert_eq!(count, all.count());
         let sum: f64 = values.iter().map(|(value, count)| value * *count as f64).sum();
-        let exact = all.sum() as f64 / unit;
+        let exact = all.sum() as f64 / divisor;
         assert!((sum - exact).abs() <= 0.004 * exact, "{decades} decades: {sum}, not {exact}");
         // The allowed relative error, by number of decades. It grows with the range, because more
         // buckets are merged.
@@ -314,7 +325,8 @@ fn a_histogram_keeps_its_count_and_its_shape() {
                 below += count;
                 below >= rank
             });
-            let (sent, exact) = (sent.unwrap().0, all.quantile(q).unwrap() as f64 / unit);
+            let sent = sent.unwrap().0;
+            let exact = all.quantile(q).unwrap() as f64 / divisor;
             assert!((sent - exact).abs() <= error * exact, "{decades}, {q}: {sent}, not {exact}");
         }
     }
@@ -371,9 +383,9 @@ fn datagrams_respect_the_limit_and_keep_lines_whole() {
             let page = encoder.to_vec(&snapshot);
             let datagrams: Vec<_> = encoder.datagrams(&page).collect();
             assert!(datagrams.iter().all(|datagram| datagram.len() <= limit));
-            let mut whole = datagrams.join(&b'\n');
-            whole.push(b'\n');
-            assert_eq!(whole, page, "nothing is lost or split");
+            let mut rejoined = datagrams.join(&b'\n');
+            rejoined.push(b'\n');
+            assert_eq!(rejoined, page, "nothing is lost or split");
             let ends_with_reset = |datagram: &&[u8]| datagram.ends_with(b":0|g");
             let splits_negative_gauge =
                 |pair: &[&[u8]]| ends_with_reset(&pair[0]) && pair[1].starts_with(b"more.index");
@@ -392,8 +404,8 @@ fn a_delta_has_only_the_changes_since_the_acknowledged_snapshot() {
     let registry = odd_registry();
     let engine = manual_engine(&registry);
     let (mut encoder, mut receiver) = (StatsdEncoder::new(), Receiver::default());
-    let early = engine.refresh();
-    encoder.acknowledge(&early);
+    let acknowledged = engine.refresh();
+    encoder.acknowledge(&acknowledged);
     registry.counter("large_total", "At the end of i64.").unwrap().add(5);
     registry.counter("late_total", "A late one.").unwrap().add(3);
     registry.histogram("empty", "Nothing.").unwrap().record_n(77, 1_000_000);
@@ -411,5 +423,5 @@ fn a_delta_has_only_the_changes_since_the_acknowledged_snapshot() {
         };
         snapshot.series().filter(|series| is_sent_as_gauge(series.value)).count()
     };
-    assert_eq!(receiver.gauges.len(), gauge_count(&early), "gauges are always sent");
+    assert_eq!(receiver.gauges.len(), gauge_count(&acknowledged), "gauges are always sent");
 }

@@ -102,11 +102,12 @@ impl Format for OtlpEncoder {
             self.rollback();
         }
         let request = if self.content_type() == OtlpEncoder::JSON {
-            // One line for each metric.
+            // Start a new line for each metric.
             text(body).replace("{\"name\":", "\n{\"name\":")
         } else {
             wire::otlp(&body)
         };
+        // Hide the crate's version, so that a release does not change the golden files.
         request.replace(concat!('"', env!("CARGO_PKG_VERSION"), '"'), "VERSION")
     }
 }
@@ -125,6 +126,7 @@ impl Format for RemoteWriteEncoder {
     }
 }
 
+/// Decompresses remote write bodies, and prints them as text.
 fn requests(version: RemoteWriteVersion, bodies: RemoteWriteRequests<'_>) -> String {
     let decode = |body| {
         let message = snap::raw::Decoder::new().decompress_vec(body).unwrap();

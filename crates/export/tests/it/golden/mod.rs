@@ -1,4 +1,6 @@
 //! Compares the output of every encoder with the files in `tests/golden`: see the README there.
+//!
+//! A *scenario* is a function that updates metrics and takes a sequence of snapshots.
 
 mod formats;
 mod pushed;
@@ -29,6 +31,7 @@ enum Outcome {
     Skipped,
 }
 
+/// One snapshot of a scenario. `description` says what happened since the previous step.
 struct Step {
     description: &'static str,
     outcome: Outcome,
@@ -39,7 +42,8 @@ struct Step {
 struct Timeline {
     registry: Registry,
     clock: ManualClock,
-    pusher: Option<pushed::Tap>,
+    /// If set, each step uses the snapshot that this pusher would send instead of the engine's.
+    pusher: Option<pushed::SteppedPusher>,
     engine: Engine,
     steps: Vec<Step>,
 }
@@ -51,7 +55,7 @@ impl Timeline {
         Timeline { registry, clock, pusher: None, engine, steps: Vec::new() }
     }
 
-    /// Ends an interval with a snapshot.
+    /// Advances the clock by one interval, takes a snapshot, and adds it to the steps.
     fn step(&mut self, outcome: Outcome, description: &'static str) {
         self.clock.advance(INTERVAL);
         let mut snapshot = self.engine.refresh();
@@ -76,16 +80,17 @@ fn check(directory: &str, scenario: fn(&mut Timeline)) {
     });
 }
 
-/// Like [`check`], but a pusher chooses the snapshots, and only the push formats are checked.
+/// Like [`check`], but the snapshots come from a pusher, and only the push formats are checked.
 fn check_pushed(directory: &str, scenario: fn(&mut Timeline)) {
     own_process(|| {
         let mut timeline = Timeline::new();
-        timeline.pusher = Some(pushed::Tap::start(&timeline.engine));
+        timeline.pusher = Some(pushed::SteppedPusher::start(&timeline.engine));
         scenario(&mut timeline);
         compare(directory, &timeline.steps, formats::stateful());
     });
 }
 
+/// Encodes `steps` in each format, and compares the result with the file for that format.
 fn compare(
     directory: &str,
     steps: &[Step],
@@ -107,6 +112,7 @@ fn compare(
     }
 }
 
+/// Defines one test for each `name: check(directory, scenario);` line.
 macro_rules! tests {
     ($($name:ident: $check:ident($directory:literal, $scenario:expr);)*) => {$(
         #[test]

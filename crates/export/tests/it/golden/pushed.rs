@@ -1,8 +1,8 @@
 //! Captures the snapshots that a pusher gives to a protocol.
 //!
-//! They differ from the engine's, because the pusher adds the series that ended since the last
-//! delivery. The protocol blocks the pusher's thread until the scenario requests the next snapshot,
-//! so the result does not depend on timing.
+//! These snapshots differ from the engine's, because the pusher adds the series that ended since
+//! the last delivery. The protocol blocks the pusher's thread until the test scenario requests the
+//! next snapshot, so the result does not depend on timing.
 
 use super::Outcome;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,7 +12,7 @@ use tachometer::{Engine, Pusher, Snapshot, Target};
 use test_support::push::fake::{FakeServer, PATIENCE, say};
 use test_support::push::steps::eager;
 
-/// A protocol that sends each snapshot to the [`Tap`], and then waits until it is resumed.
+/// A protocol that sends each snapshot to the [`SteppedPusher`], and then waits to be resumed.
 #[derive(Debug)]
 struct Capture {
     snapshots: mpsc::Sender<Arc<Snapshot>>,
@@ -33,30 +33,32 @@ impl Protocol for Capture {
 }
 
 /// A pusher that a scenario advances one snapshot at a time.
-pub(super) struct Tap {
+pub(super) struct SteppedPusher {
     snapshots: mpsc::Receiver<Arc<Snapshot>>,
     /// Must be dropped before the pusher, because dropping the pusher joins the blocked thread.
     resume: mpsc::Sender<()>,
     /// The outcome for the payload that the protocol is holding back.
     pending_outcome: Option<Outcome>,
+    /// Whether the server rejects the payloads that it receives.
     should_reject: Arc<AtomicBool>,
     _pusher: Pusher,
     _server: FakeServer,
 }
 
-impl Tap {
-    pub(super) fn start(engine: &Engine) -> Tap {
+impl SteppedPusher {
+    pub(super) fn start(engine: &Engine) -> SteppedPusher {
         let should_reject = Arc::new(AtomicBool::new(false));
         let flag = should_reject.clone();
         let server = FakeServer::answering("127.0.0.1:0", move |_, stream| {
             let status = if flag.load(Ordering::SeqCst) { "400 Bad Request" } else { "200 OK" };
             say(stream, &format!("HTTP/1.1 {status}\r\nConnection: close\r\n\r\n"));
         });
-        let ((sender, snapshots), (resume, receiver)) = (mpsc::channel(), mpsc::channel());
-        let capture = Capture { snapshots: sender, resume: receiver };
+        let (snapshot_sender, snapshots) = mpsc::channel();
+        let (resume, resume_receiver) = mpsc::channel();
+        let capture = Capture { snapshots: snapshot_sender, resume: resume_receiver };
         let target = eager(Target::http_with(server.url(), capture));
         let pusher = Pusher::builder(engine).target("golden", target).start().unwrap();
-        Tap {
+        SteppedPusher {
             snapshots,
             resume,
             pending_outcome: None,
@@ -66,7 +68,8 @@ impl Tap {
         }
     }
 
-    /// Delivers or rejects the previous payload, and returns the snapshot for the next one.
+    /// Releases the previous payload, which is delivered or rejected according to its outcome. Then
+    /// returns the snapshot for the next payload, whose outcome will be `outcome`.
     pub(super) fn next(&mut self, outcome: Outcome) -> Arc<Snapshot> {
         if let Some(previous) = self.pending_outcome.replace(outcome) {
             self.should_reject.store(previous == Outcome::SendFails, Ordering::SeqCst);

@@ -8,10 +8,10 @@ use tachometer::{
     MetricBuilder, Registry, StateSet, SummarySettings, Unit, UpDownCounter, labels,
 };
 
-/// The expiry of the families, and the window of the summaries.
+/// How long a series must be idle to expire. It is also the length of the summaries' window.
 const IDLE: Duration = Duration::from_secs(60);
 
-/// Metrics that have a series for each key.
+/// A set of metrics that have a series for each value of the label `key`.
 pub(super) trait Metrics {
     fn register(scope: &Registry) -> Self;
     /// Makes updates that depend on `n`. Counters increase by a multiple of `n`.
@@ -116,9 +116,10 @@ impl Metrics for Integers {
 
     fn record(&mut self, key: &str, n: u64) {
         self.requests.at([key]).add(n);
-        // An up-down counter expires only at zero, so add zero for `n == 8`, which the scenarios
-        // use for the series that they let expire. A gauge expires only once it has had a handle.
+        // The scenarios use `n == 8` for the series that they let expire. An up-down counter
+        // expires only at zero, so add zero in that case.
         self.in_flight.at([key]).add(if n == 8 { 0 } else { 3 - n as i64 });
+        // Use `handle` instead of `at`, because a gauge expires only once it has had a handle.
         self.level.handle([key]).set(n as f64 / 4.0);
         let id = n as u8;
         self.latency.at([key]).record_with_exemplar(n * 1_000_000, [id; 16], [id; 8]);
@@ -168,15 +169,19 @@ impl Metrics for Floats {
 }
 
 /// One summary per key, each in its own scope. An idle summary remains, with an empty window.
-pub(super) struct Summaries(Registry, Vec<(String, Registry, tachometer::Summary)>);
+pub(super) struct Summaries {
+    parent: Registry,
+    /// Each key, with its scope and its summary.
+    all: Vec<(String, Registry, tachometer::Summary)>,
+}
 
 impl Metrics for Summaries {
     fn register(scope: &Registry) -> Self {
-        Summaries(scope.clone(), Vec::new())
+        Summaries { parent: scope.clone(), all: Vec::new() }
     }
 
     fn record(&mut self, key: &str, n: u64) {
-        let Summaries(parent, all) = self;
+        let Summaries { parent, all } = self;
         let at = all.iter().position(|(other, ..)| other == key).unwrap_or_else(|| {
             let scope = parent.scope([("key", key)]).unwrap();
             let settings = SummarySettings::new().quantiles(&[0.5, 1.0]).window(IDLE);
@@ -188,7 +193,7 @@ impl Metrics for Summaries {
     }
 
     fn remove(&mut self, key: &str) {
-        let at = self.1.iter().position(|(other, ..)| other == key).unwrap();
-        self.1.remove(at).1.unregister();
+        let at = self.all.iter().position(|(other, ..)| other == key).unwrap();
+        self.all.remove(at).1.unregister();
     }
 }

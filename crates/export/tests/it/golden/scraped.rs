@@ -16,6 +16,7 @@ enum Poll {
     Fails,
 }
 
+/// For each poll: the source's state, whether the next snapshot is delivered, and a description.
 const POLLS: [(Poll, Outcome, &str); 15] = [
     (Poll::Count(4), Sent, "4 events"),
     (Poll::Count(5), Sent, "5 events"),
@@ -34,8 +35,8 @@ const POLLS: [(Poll, Outcome, &str); 15] = [
     (Poll::Count(3), Sent, "the series are listed again, 3 events"),
 ];
 
-/// Returns a scrape response in the text format. Every other event waits 0.25 s, and the rest wait
-/// 0.75 s.
+/// Returns a scrape response in the text format, or `None` if the poll fails. Half of the events
+/// (rounded down) wait 0.25 s, and the rest wait 0.75 s.
 fn text_page(poll: Poll) -> Option<String> {
     let count = match poll {
         Poll::Count(count) => count,
@@ -76,6 +77,7 @@ fn peer_page(poll: Poll) -> Option<Vec<u8>> {
     Some(JsonEncoder::new().to_vec(&test_support::manual_engine(&registry).refresh()))
 }
 
+/// Takes a snapshot after each of [`POLLS`]. `page` renders the response of the source.
 fn run_polls(timeline: &mut Timeline, format: PageFormat, page: fn(Poll) -> Option<Vec<u8>>) {
     let mut pages = POLLS.map(|(poll, ..)| page(poll)).into_iter();
     let source = source::from_fn("peer", move |_| match pages.next().flatten() {
@@ -100,6 +102,7 @@ pub(super) fn polled_peer(timeline: &mut Timeline) {
     run_polls(timeline, PageFormat::Json, peer_page);
 }
 
+/// Runs [`POLLS`] with another library's registry, which is read whenever a snapshot is taken.
 pub(super) fn included(timeline: &mut Timeline) {
     let current = Arc::new(Mutex::new(Poll::Empty));
     let shared = current.clone();

@@ -1,7 +1,9 @@
 //! Prints protobuf messages as text, field by field, in the order in which they were encoded.
 //!
 //! A schema has one line for each message: its name, and then `NUMBER:NAME:TYPE` for each field. A
-//! field whose name starts with `/` begins a new line of output. An unknown field causes a panic.
+//! field whose name starts with `/` begins a new line of output. A capitalized type is a message.
+//! The type `symbol` is an index into the strings of a remote write 2.0 request, and a `hidden`
+//! field is not printed. An unknown field causes a panic.
 
 const EXPOSITION: &str = "
 Family 1:name:string 2:help:string 3:type:uint 4:/metric:Metric 5:unit:string
@@ -101,6 +103,7 @@ impl Printer<'_> {
         field.unwrap_or_else(|| panic!("add field {number} of {message} to the schema"))
     }
 
+    /// Returns `bytes` as text. `message` is the name of their message type in the schema.
     fn message(&self, message: &str, bytes: &[u8], indent: &str) -> String {
         let mut text = String::new();
         for field in fields(bytes) {
@@ -116,6 +119,7 @@ impl Printer<'_> {
         text
     }
 
+    /// Returns the text of a field that does not begin a new line. `kind` is its type.
     fn inline(&self, name: &str, kind: &str, field: &Field<'_>, indent: &str) -> String {
         let bytes = field.bytes;
         let subfield = |number| {
@@ -141,7 +145,7 @@ impl Printer<'_> {
         }
     }
 
-    /// Prints one number or a packed list, in which a run of zeros becomes `0*LENGTH`.
+    /// Returns the text of one number or of a packed list. A run of zeros becomes `0*LENGTH`.
     fn numbers(&self, kind: &str, mut bytes: &[u8]) -> String {
         let mut numbers = Vec::new();
         while !bytes.is_empty() {
@@ -178,6 +182,7 @@ struct Field<'a> {
 fn fields(mut rest: &[u8]) -> impl Iterator<Item = Field<'_>> {
     std::iter::from_fn(move || {
         let key = (!rest.is_empty()).then(|| varint(&mut rest))?;
+        // The low three bits are the wire type: a varint (0), 64 bits (1) or length-delimited (2).
         let bytes = match key & 7 {
             0 => rest.split_off(..=rest.iter().position(|byte| *byte < 0x80).unwrap()).unwrap(),
             1 => rest.split_off(..8).unwrap(),

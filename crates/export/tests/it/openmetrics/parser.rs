@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 pub struct Parsed {
     /// The type and unit of each family, by name.
     pub families: BTreeMap<String, (String, String)>,
-    /// By name and [`labels`].
+    /// The samples, by name and by labels in the form that [`labels`] returns.
     pub samples: BTreeMap<(String, String), Sample>,
 }
 
@@ -20,6 +20,8 @@ pub struct Sample {
     pub exemplar: Option<String>,
 }
 
+/// Parses standard input, and prints a tab-separated line for each family and each sample. A `-`
+/// stands for an empty field.
 const SCRIPT: &str = r#"
 import sys
 from prometheus_client.openmetrics.parser import text_string_to_metric_families
@@ -34,7 +36,8 @@ for family in text_string_to_metric_families(page):
         print("sample", s.name, labels(s.labels) or "-", repr(float(s.value)), shown, sep="\t")
 "#;
 
-/// Joins labels into one string, with hexadecimal values.
+/// Joins labels into one string, as the Python script does. Values are in hexadecimal, so that they
+/// need no escaping.
 pub fn labels(all: &[(String, String)]) -> String {
     let hex = |text: &str| text.bytes().map(|byte| format!("{byte:02x}")).collect::<String>();
     let mut all: Vec<_> = all.iter().map(|(k, v)| format!("{k}={}", hex(v))).collect();

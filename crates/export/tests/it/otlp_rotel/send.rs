@@ -3,7 +3,7 @@
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 
-/// Posts a body; returns the status.
+/// Posts `body` over HTTP, and returns the status code.
 pub fn http(address: SocketAddr, content_type: &str, body: &[u8]) -> u16 {
     let mut stream = TcpStream::connect(address).unwrap();
     let length = body.len();
@@ -21,7 +21,7 @@ pub fn http(address: SocketAddr, content_type: &str, body: &[u8]) -> u16 {
     status.unwrap_or_else(|| panic!("no HTTP response: {response}"))
 }
 
-/// Calls `MetricsService/Export`; returns the status, which is zero for success.
+/// Calls `MetricsService/Export`, and returns the gRPC status, which is zero for success.
 pub fn grpc(address: SocketAddr, body: &[u8]) -> u32 {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build().unwrap();
     runtime.block_on(call(address, body))

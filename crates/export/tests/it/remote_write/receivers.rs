@@ -13,7 +13,8 @@ use test_support::loopback::wait;
 use test_support::prometheus::server::{Prometheus, query};
 use test_support::{manual_engine_with_clock, protobuf, servers};
 
-/// Posts bodies to a receiver. Returns each response's status and whether it has written counts.
+/// Posts bodies to a receiver. Returns each response's status, and whether the response has a
+/// header that reports how much was written.
 fn post<'a>(
     address: SocketAddr,
     version: RemoteWriteVersion,
@@ -39,11 +40,12 @@ fn post<'a>(
 
 /// Returns a clock that starts in the past, so that advancing it does not produce future
 /// timestamps.
-fn clock_before(before: Duration) -> ManualClock {
+fn clock_in_the_past(by: Duration) -> ManualClock {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
-    ManualClock::at(now - before)
+    ManualClock::at(now - by)
 }
 
+/// Waits until `promql` returns `expected`, where `None` is an empty result.
 fn wait_for(address: SocketAddr, promql: &str, expected: Option<f64>) {
     wait(|| {
         let value = query(address, promql);
@@ -61,13 +63,13 @@ fn escaped(text: &str) -> String {
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn prometheus_accepts_native_histograms_and_markers() {
+fn prometheus_accepts_native_histograms_and_staleness_markers() {
     let prometheus = Prometheus::with(
         None,
         &["--web.enable-remote-write-receiver", "--enable-feature=native-histograms"],
     );
     let address = prometheus.address();
-    let (registry, clock) = (registry(), clock_before(60 * SECOND));
+    let (registry, clock) = (registry(), clock_in_the_past(60 * SECOND));
     let idle = registry.metric("idle", "Idle.").expire_after(10 * SECOND);
     let idle: Family<Histogram, 1> = idle.family(["key"]).unwrap();
     let idle_total = registry.metric("idle_total", "Idle.").expire_after(10 * SECOND);
@@ -105,7 +107,7 @@ fn prometheus_accepts_native_histograms_and_markers() {
         assert!((0.98..=1.02).contains(&ratio), "{promql}: {ratio}");
     }
 
-    // Only the idle series expire.
+    // Let the idle series expire, which takes several snapshots. The other series have no expiry.
     for seconds in [1, 10, 1] {
         clock.advance(seconds * SECOND);
         engine.refresh();
@@ -124,10 +126,10 @@ fn prometheus_accepts_native_histograms_and_markers() {
 
 #[test]
 #[ignore = "needs VictoriaMetrics"]
-fn victoria_metrics_accepts_classic_histograms_and_markers() {
+fn victoria_metrics_accepts_classic_histograms_and_staleness_markers() {
     let victoria = servers::victoria_metrics();
     let address = victoria.address;
-    let (registry, clock) = (registry(), clock_before(60 * SECOND));
+    let (registry, clock) = (registry(), clock_in_the_past(60 * SECOND));
     let first = manual_engine_with_clock(&registry, &clock).refresh();
     let mut encoder = RemoteWriteEncoder::new(V2).classic_histograms(true);
     for (status, counted) in post(address, V2, encoder.encode(&first)) {
@@ -140,6 +142,7 @@ fn victoria_metrics_accepts_classic_histograms_and_markers() {
     let odd = format!("odd_total{{kind=\"{}\",A=\"b\"}}", escaped(ODD));
     wait_for(address, &odd, Some((1u64 << 40) as f64));
     let page = tachometer::Encoder::to_vec(&mut ProtobufEncoder::new(), &first);
+    // Type 4 is a histogram.
     for family in protobuf::families(&page).unwrap().iter().filter(|family| family.kind == 4) {
         let (name, histogram) = (&family.name, family.metrics[0].histogram.as_ref().unwrap());
         wait_for(address, &format!("{name}_count"), Some(histogram.count as f64));
