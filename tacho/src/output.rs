@@ -12,7 +12,8 @@ pub(crate) fn stage(path: &Path) -> io::Result<StagedFile> {
     StagedFile::create(path, ".tacho-tmp")
 }
 
-/// Writes several files. None is replaced before all are written.
+/// Writes several files, each given as its path and contents. All are written under temporary names
+/// before any existing file is replaced.
 pub(crate) fn write_all(files: &[(PathBuf, String)]) -> anyhow::Result<()> {
     let write_error = |path: &Path| format!("cannot write {}", path.display());
     let mut staged = Vec::new();
@@ -31,7 +32,8 @@ pub(crate) fn write_all(files: &[(PathBuf, String)]) -> anyhow::Result<()> {
 
 fn stage_with_contents(path: &Path, text: &str) -> io::Result<StagedFile> {
     if path.is_file() {
-        // Fail if the file is write-protected, because a rename would replace it anyway.
+        // Open the file only to check that it is writable. The final rename would not check this,
+        // and would replace a write-protected file.
         File::options().write(true).open(path)?;
     }
     let mut file = stage(path)?;

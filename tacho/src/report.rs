@@ -13,7 +13,8 @@ use crate::monitor::EngineUsage;
 use crate::summary::{Distribution, Fact};
 use crate::text::{format_duration, format_integer, format_mebibytes};
 
-/// A row's title, its histogram's name, and the labels that select its series.
+/// One row of the summary's table of distributions: the row's title, the name of a histogram, and
+/// the labels that select the histogram's series.
 pub type Row = (&'static str, &'static str, &'static [(&'static str, &'static str)]);
 
 /// Returns the non-empty distributions of a run, merged across replicas.
@@ -58,6 +59,8 @@ pub fn facts(last: &Snapshot, usage: EngineUsage) -> Vec<Fact> {
         let found = last.histogram(name).ok().and_then(|found| found.quantile_duration(0.99));
         found.map_or("none".to_owned(), format_duration)
     };
+    // A cut is the step that reads the shards (each thread's storage) for a snapshot, and a
+    // generation is one snapshot.
     let mut facts = vec![
         ("values in histograms", format_integer(count_histogram_values(last))),
         ("series", format_integer(last.len() as u64)),
@@ -98,7 +101,7 @@ pub fn handler_fact(handler: &HandlerStatus) -> Fact {
     Fact { name: format!("alerts to {}", handler.handler), value }
 }
 
-/// Summarizes the deliveries to each push target.
+/// Summarizes the deliveries to each push target, from the result of the final flush.
 pub fn push_facts(flush: &Flush) -> impl Iterator<Item = Fact> {
     flush.targets.iter().map(|target| {
         let mut value = format_deliveries(target.sent, target.dropped, target.waiting);

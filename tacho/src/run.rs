@@ -39,8 +39,8 @@ pub fn runtime(workers: u16) -> anyhow::Result<Runtime> {
 pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     let flags = args.run();
     let has_metrics = !flags.no_metrics;
-    // Start the monitor first, so that a busy port fails before the cluster starts. Without metrics
-    // there is nothing to serve.
+    // Start the monitor first, so that a busy port is reported before the cluster starts. A run
+    // without metrics needs no monitor.
     let (mut config, shared) = settings::load(flags.config.as_deref())?;
     let rules = alerts::configure_rules(&mut config, &flags.rules)?;
     let start =
@@ -67,8 +67,8 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     load.stop().await;
     // Sending only fails if all tasks have already exited.
     let _ = stop.send(true);
-    let ended = shut_down(system, tasks).await;
-    watch_result.and(ended)?;
+    let shutdown_result = shut_down(system, tasks).await;
+    watch_result.and(shutdown_result)?;
     if totals.acknowledged == 0 {
         let operation = S::DESCRIPTOR.operation;
         bail!("no {operation} was acknowledged in {duration:.1?}; increase --for");
@@ -76,6 +76,7 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     collect_alerts(monitor.as_ref(), &timeline);
     let mut measured =
         monitor.map(|monitor| monitor.finish(S::DESCRIPTOR.rows)).unwrap_or_default();
+    // Record the sampling rate in each row whose latency is timed for only some operations.
     let sampled = S::sampled(config.recording.sample_every);
     for row in &mut measured.distributions {
         if let Some(latency) = sampled.iter().find(|latency| latency.row == Some(row.name.as_str()))
@@ -141,7 +142,7 @@ struct StatusLine<'a> {
     snapshot: Option<Arc<Snapshot>>,
     p99: Option<Duration>,
     /// The number of timeline events that have been printed.
-    events: usize,
+    printed_events: usize,
     totals: Totals,
     elapsed: Duration,
 }
@@ -150,21 +151,22 @@ impl<'a> StatusLine<'a> {
     fn new(monitor: Option<&'a Monitor>) -> Self {
         let snapshot = monitor.map(Monitor::snapshot);
         let (totals, elapsed) = (Totals::default(), Duration::ZERO);
-        Self { monitor, snapshot, p99: None, events: 0, totals, elapsed }
+        Self { monitor, snapshot, p99: None, printed_events: 0, totals, elapsed }
     }
 
-    /// Returns the 99th percentile of the values that `histogram` recorded between the last two
-    /// snapshots.
-    fn p99(&mut self, histogram: &str) -> Option<Duration> {
+    /// Moves on to the latest snapshot, and returns the 99th percentile of the values that
+    /// `histogram` recorded since the previous status line.
+    fn update_p99(&mut self, histogram: &str) -> Option<Duration> {
         let latest = self.monitor?.snapshot();
         let previous = self.snapshot.replace(latest.clone())?;
-        // The engine has its own timer, so there may be no new snapshot yet.
+        // Keep the previous value if there is no new snapshot yet. The engine has its own timer.
         if previous.generation() < latest.generation() {
             self.p99 = report::p99(&previous, &latest, histogram);
         }
         self.p99
     }
 
+    /// Prints the new timeline events and the next status line.
     async fn refresh<S: System>(
         &mut self,
         printer: &StatusPrinter,
@@ -174,18 +176,18 @@ impl<'a> StatusLine<'a> {
     ) {
         let (totals, elapsed) = (load.totals(), timeline.elapsed());
         collect_alerts(self.monitor, timeline);
-        let events = timeline.since(self.events);
+        let events = timeline.since(self.printed_events);
         let done = totals.acknowledged - self.totals.acknowledged;
         let reading = Reading {
             elapsed,
             per_second: rate(done, elapsed - self.elapsed),
-            p99: self.p99(S::DESCRIPTOR.latency.1),
+            p99: self.update_p99(S::DESCRIPTOR.latency.1),
             cluster_state: system.cluster_state().await,
             retried: totals.retried - self.totals.retried,
             failed: totals.failed - self.totals.failed,
         };
         printer.show(&S::DESCRIPTOR, &events, &reading);
-        self.events += events.len();
+        self.printed_events += events.len();
         self.totals = totals;
         self.elapsed = elapsed;
     }
@@ -252,6 +254,7 @@ pub(crate) async fn shut_down<S: System>(system: Arc<S>, mut tasks: Tasks) -> an
     result.and(system.shutdown().await)
 }
 
+/// Returns the result of a joined task, or an error if the task panicked.
 pub(crate) fn task_result(
     task: Result<anyhow::Result<()>, tokio::task::JoinError>,
 ) -> anyhow::Result<()> {

@@ -18,9 +18,12 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// A function that returns the built-in rules of a system, such as Raft.
 pub type RuleLoader = fn() -> anyhow::Result<Vec<RuleFile>>;
 
-/// Loads `file` or the defaults, with the environment's overrides. Also applies the sections that
-/// affect the whole process, such as `[budget]`, because runs without metrics need them too.
+/// Loads `file` or the defaults, with the environment's overrides.
+///
+/// Also applies the sections that affect the whole process, such as `[budget]`. They are applied
+/// here because runs without metrics need them too, and those runs start no monitor.
 pub fn load(file: Option<&Path>) -> anyhow::Result<(Config, SharedConfig)> {
+    // For a service named `tachometer`, Kubernetes sets variables that look like settings.
     let services = service_variables();
     if !services.is_empty() {
         terminal::note_line(format_args!(
@@ -60,7 +63,8 @@ pub fn start(
     Ok(monitor)
 }
 
-/// Warns if the query backend does not respond. That is not an error, because it may start later.
+/// Warns if the query backend (an external server, such as Prometheus) does not respond. This is
+/// only a warning, because the backend may start later.
 fn check_backend(history: &HistoryConfig) -> anyhow::Result<()> {
     let timeout =
         history.backend_time_limit.map_or(PROBE_TIMEOUT, |limit| limit.0.min(PROBE_TIMEOUT));

@@ -109,7 +109,8 @@ pub fn run(args: &SlowestArgs) -> anyhow::Result<String> {
 }
 
 fn to_duration(seconds: f64) -> Duration {
-    // Cap the value at about the year 8300, because a time after the year 9999 cannot be formatted.
+    // The value may be a Unix time, and a time after the year 9999 cannot be formatted. The cap of
+    // 2e11 seconds is in about the year 8300.
     Duration::try_from_secs_f64(seconds.min(2e11)).unwrap_or_default()
 }
 
@@ -122,11 +123,12 @@ fn describe(operation: &Operation) -> String {
     let Operation { metric, labels, id, start, duration, stages } = operation;
     let labels: Vec<_> = labels.iter().map(|(name, value)| format!("{name}={value:?}")).collect();
     let start = timestamp(*start);
-    let (total, series) =
-        (format_duration(to_duration(*duration)), format!("{metric}{{{}}}", labels.join(", ")));
+    let total = format_duration(to_duration(*duration));
+    let series = format!("{metric}{{{}}}", labels.join(", "));
     let mut text = format!("{total:>8}  {start}  {}  id {}\n", escape(&series), escape(id));
-    for (at, Stage { name, duration }) in stages.iter().enumerate() {
-        let separator = if at == 0 { "          " } else { ", " };
+    for (index, Stage { name, duration }) in stages.iter().enumerate() {
+        // The first stage is indented to line up with the start time above it.
+        let separator = if index == 0 { "          " } else { ", " };
         let _ =
             write!(text, "{separator}{} {}", escape(name), format_duration(to_duration(*duration)));
     }

@@ -31,8 +31,8 @@ pub struct Distribution {
 }
 
 impl Distribution {
-    /// The row's title in the table. Programs select rows in the JSON by `name`, so `name` must not
-    /// change.
+    /// Returns the row's title in the table. Rows are reworded here rather than renamed, because
+    /// programs select rows in the JSON by `name`.
     fn title(&self) -> &str {
         match self.name.as_str() {
             "commands a commit" => "commands per commit",
@@ -60,7 +60,7 @@ impl Serialize for Distribution {
     }
 }
 
-/// A named figure from the engine's self-monitoring.
+/// A named, formatted figure about the metrics engine itself, such as its number of series.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Fact {
     pub name: String,

@@ -1,8 +1,8 @@
 //! Everything that `tacho` prints goes through here, so that control characters in labels, files
 //! and responses are escaped.
 //!
-//! [`print`] and [`note`] keep line feeds and tabs. External text that has to stay on one line goes
-//! through [`escape`] first.
+//! [`print`] and [`note`] keep line feeds and tabs. If external text has to stay on one line, pass
+//! it to [`escape`] first.
 
 use std::fmt::Display;
 use std::io::{self, Write as _};
@@ -11,8 +11,8 @@ use anyhow::Context as _;
 use tachometer_engine::diagnostics::escape_lines;
 pub(crate) use tachometer_engine::diagnostics::{escape, needs_escape};
 
-/// Writes a result to standard output. Escaping does not change the meaning of JSON, because it
-/// uses JSON's escape sequences.
+/// Writes a result to standard output. Control characters are written as JSON escape sequences, so
+/// a result that is JSON keeps its meaning.
 pub(crate) fn print(text: &str) -> anyhow::Result<()> {
     match io::stdout().write_all(escape_lines(text).as_bytes()) {
         // The reader closed the pipe, as `head` does.

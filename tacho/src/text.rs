@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tachometer::config::Span;
 
-/// `1234567` as `1,234,567`.
+/// Formats an integer with thousands separators, as in `1,234,567`.
 pub fn format_integer(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::with_capacity(digits.len() + digits.len() / 3);
@@ -17,7 +17,7 @@ pub fn format_integer(number: u64) -> String {
     text
 }
 
-/// A duration with three significant figures: `412 µs`, `1.23 ms`, `12.5 s`.
+/// Formats a duration with three significant figures: `412 µs`, `1.23 ms`, `12.5 s`.
 pub fn format_duration(duration: Duration) -> String {
     let seconds = duration.as_secs_f64();
     let (value, unit) = match duration.as_nanos() {
@@ -30,7 +30,7 @@ pub fn format_duration(duration: Duration) -> String {
     format!("{value:.decimals$} {unit}")
 }
 
-/// Bytes as `12.5 MiB`.
+/// Formats a number of bytes in mebibytes, as in `12.5 MiB`.
 pub fn format_mebibytes(bytes: u64) -> String {
     format!("{:.1} MiB", bytes as f64 / f64::from(1 << 20))
 }
@@ -47,7 +47,7 @@ const MAX_DURATION: Duration = Duration::from_secs(100 * 366 * 86_400);
 ///
 /// # Errors
 ///
-/// Describes the problem and the expected syntax.
+/// Returns a message that describes the problem and the expected syntax.
 pub fn duration(text: &str) -> Result<Duration, String> {
     let hint = "use a duration such as 500ms, 30s, 5m or 24h";
     match text.parse::<Span>()?.0 {

@@ -12,7 +12,7 @@ const INSTANCE: &str = "instance";
 /// The new name for a series' existing `instance` label, as in Prometheus.
 const EXPORTED_INSTANCE: &str = "exported_instance";
 
-/// Histories and their names.
+/// Several histories, each paired with the name that becomes its series' `instance` label.
 #[derive(Debug)]
 pub(super) struct CombinedSource(Vec<(String, History)>);
 
@@ -29,6 +29,8 @@ impl Source for CombinedSource {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
+        // The histories store their series without the new labels, so matchers on those labels are
+        // not forwarded. All matchers are applied below, after each series has been relabelled.
         let is_instance_matcher =
             |matcher: &&Matcher| [INSTANCE, EXPORTED_INSTANCE].contains(&matcher.name());
         let forwarded: Vec<Matcher> =
@@ -76,6 +78,7 @@ impl Source for CombinedSource {
     }
 }
 
+/// Returns `labels` with `instance` set to `name`. An existing `instance` label is renamed.
 fn with_instance(labels: &Labels, name: &str) -> Labels {
     let renamed = labels
         .iter()

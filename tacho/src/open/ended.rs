@@ -10,8 +10,8 @@ use tachometer::serve::rate_window;
 
 use super::{format_time, ms, rule_file};
 
-/// A history ends early if it trails the latest one by more than this, and by more than two of its
-/// snapshot intervals.
+/// A history ends early if it ends more than this long before the latest history, and the gap is
+/// also longer than two of its own snapshot intervals.
 const MAX_END_LAG: Duration = Duration::from_secs(5);
 /// The number of metrics from which a history's snapshot interval is estimated.
 const INTERVAL_ESTIMATE_METRICS: usize = 8;
@@ -33,8 +33,8 @@ pub(super) fn is_early(history: &History, end: Duration, to: Duration) -> anyhow
     Ok(end + window.unwrap_or_default() / 2 < to)
 }
 
-/// Returns a rule that fires for each process in `early`, given as its name and the time at which
-/// its data ends.
+/// Returns a file with one alerting rule for each process in `early`, or `None` if `early` is
+/// empty. Each entry is a process's name and the Unix time at which its data ends.
 pub(super) fn rules(mut early: Vec<(String, Duration)>) -> anyhow::Result<Option<RuleFile>> {
     early.sort_by_key(|(_, end)| *end);
     let rule = |(nth, (name, end)): (usize, &(String, Duration))| -> Value {

@@ -1,10 +1,12 @@
 //! `tacho open`: serves the history directory of a running, hung or dead process as if it were
 //! live, with the dashboard, queries, alerts and `tacho top`.
 //!
-//! Directories are read once and never written. An engine with a manual clock stays at the time of
-//! the last snapshot. `recorded` reads the stored alerts and health, `ended` finds processes that
-//! ended early, and `bundles` chooses the panels. `packed` creates and unpacks archives, and
-//! `combined` combines several directories.
+//! Directories are read once and never written. They are served by an engine whose manual clock is
+//! stopped at the time of the last snapshot.
+//!
+//! `recorded` reads the stored alerts and health, `ended` finds processes that ended early, and
+//! `bundles` chooses the panels. `packed` creates and unpacks archives, and `combined` combines
+//! several directories.
 
 mod bundles;
 mod combined;
@@ -42,7 +44,8 @@ const MANY_SERIES: usize = 10_000;
 /// `REPLAY_STEP`.
 const REPLAY_SPAN: Duration = Duration::from_secs(15 * 60);
 const REPLAY_STEP: Duration = Duration::from_secs(5);
-/// The interval between snapshots, which keep the dashboard's connection alive.
+/// The interval between snapshots while serving. The data no longer changes, but the snapshots keep
+/// the dashboard's connection alive.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Args)]
@@ -97,8 +100,9 @@ struct Contents {
     ends: Vec<(String, Duration)>,
     /// The entries of `ends` whose data ends well before the latest snapshot of any directory.
     early: Vec<(String, Duration)>,
-    /// The times of the earliest and the latest snapshot.
+    /// The Unix times of the earliest and the latest snapshot.
     span: (Duration, Duration),
+    /// The total number of series.
     series: usize,
     source: Arc<dyn Source>,
 }
@@ -159,10 +163,11 @@ impl HistoryServer {
         let mut bundles = bundles::from_catalogue(&source, (from, to))?;
         let recorded = RecordedState::read(&source, &ends, args.directories.len() > 1)?;
         let user_rules = rule_files(&args.rules)?;
+        // `--rules off` gives an empty list, whereas no `--rules` at all gives `None`.
         let are_rules_off = user_rules.as_ref().is_some_and(Vec::is_empty);
         let user_rules = user_rules.unwrap_or_default();
         let health = recorded.health(!user_rules.is_empty());
-        let stored = recorded.rules(&bundles, &user_rules)?;
+        let stored_alert_rules = recorded.rules(&bundles, &user_rules)?;
         let mut files = Vec::new();
         if !are_rules_off {
             files.extend(recorded::missing_series(&source, &bundles, (from, to))?);
@@ -172,8 +177,10 @@ impl HistoryServer {
                 "The alerts of --rules are evaluated now, and may not have fired in the process.\n";
         }
         files.extend(user_rules);
+        // The rules collected so far must be evaluated over the data, so the clock starts earlier
+        // if there are any. The rules added below only need to be evaluated at the end.
         let start = if files.is_empty() { to } else { to.saturating_sub(REPLAY_SPAN).max(from) };
-        files.push(stored);
+        files.push(stored_alert_rules);
         files.extend(ended::rules(early)?);
         bundles.extend(bundles::from_metadata(&source, &bundles));
 
@@ -185,6 +192,7 @@ impl HistoryServer {
         let rules = RuleManager::builder().files(files).observer(Arc::new(health.clone()));
         let rules = rules.start_over(&engine, source)?;
         engine.refresh();
+        // Step the clock to the end of the data. The rules are evaluated after each snapshot.
         let (mut progress, total) = (Progress::new("evaluating rules"), to - start);
         loop {
             let remaining = to.saturating_sub(engine.snapshot().unix_time());
@@ -225,8 +233,8 @@ impl HistoryServer {
     }
 }
 
-/// Returns the service's name: the only value of the `service` or `job` label, or else the
-/// directories' names.
+/// Returns the service's name. This is the value of the `service` or `job` label, if that label has
+/// exactly one value. Otherwise it is a list of the directories' names.
 fn service_name(
     source: &dyn Source,
     ends: &[(String, Duration)],
@@ -266,7 +274,8 @@ fn rule_file(name: &str, rules: Vec<Value>) -> anyhow::Result<Option<RuleFile>> 
     Ok(Some(RuleFile::parse(name, &text)?))
 }
 
-/// Lists the threads that were delaying snapshots at the end, one per line.
+/// Lists the stragglers at `end`, one per line. A straggler is a thread that delays snapshots,
+/// because it is stuck in the middle of a metric update or a group of updates.
 fn describe_stragglers(history: &History, end: Duration) -> anyhow::Result<String> {
     let query = Query::parse("sort_desc(tachometer_straggler_seconds > 0)")?;
     let answer = query.instant(history, ms(end), &Settings::default())?;
@@ -279,7 +288,8 @@ fn describe_stragglers(history: &History, end: Duration) -> anyhow::Result<Strin
     Ok(found.iter().map(line).collect())
 }
 
-/// Parses `[NAME=]DIRECTORY`. The name defaults to the last component of the path.
+/// Parses `[NAME=]DIRECTORY`. The name defaults to the last component of the path. If `text` is an
+/// existing path, it is not split at `=`.
 fn parse_directory(text: &str) -> (String, PathBuf) {
     if let Some((name, path)) = text.split_once('=')
         && !name.is_empty()
@@ -293,6 +303,7 @@ fn parse_directory(text: &str) -> (String, PathBuf) {
     (name, path)
 }
 
+/// Reads the history in `path`, which is a directory or an archive.
 fn open_history(name: &str, path: &Path) -> anyhow::Result<History> {
     let mut progress = Progress::new(format!("reading {name}"));
     let mut open = |directory: &Path| {

@@ -1,4 +1,4 @@
-//! Packs a history directory into one file, a gzipped tar archive of its segments, and unpacks it.
+//! Packs a history directory into a gzipped tar archive, and unpacks such an archive.
 
 use std::cell::Cell;
 use std::fs::File;
@@ -17,11 +17,11 @@ use crate::limits::{
 };
 use crate::output;
 
-/// The file name suffix of a segment.
+/// The file name suffix of a segment, which is one of the files in which a history stores its data.
 const SEGMENT_SUFFIX: &str = ".history";
 
 /// Archives the current contents of `directory` to `file`. The process that writes the directory
-/// can keep running. An existing `file` is not replaced.
+/// can keep running. An existing `file` is not replaced. Returns a message for the user.
 pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
     let failure = || format!("cannot archive {}", directory.display());
     let create_failure = || format!("cannot create {}", file.display());
@@ -39,7 +39,8 @@ pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
         if !name.to_string_lossy().ends_with(SEGMENT_SUFFIX) {
             continue;
         }
-        // The process may delete old segments and append to the newest at any time.
+        // Skip a segment that has vanished, and copy only the bytes that a segment has now. The
+        // process may delete old segments and append to the newest at any time.
         let segment = match File::open(entry.path()) {
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
             opened => opened.with_context(|| format!("cannot read {}", entry.path().display()))?,
@@ -76,9 +77,9 @@ pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
     };
     let folder = tempfile::tempdir().context("cannot create a temporary directory")?;
     let input = File::open(file).with_context(failure)?;
-    let expanded =
+    let scaled_size =
         input.metadata().with_context(failure)?.len().saturating_mul(MAX_ARCHIVE_EXPANSION);
-    let limit = expanded.clamp(MIN_ARCHIVE_BYTES, MAX_ARCHIVE_BYTES);
+    let limit = scaled_size.clamp(MIN_ARCHIVE_BYTES, MAX_ARCHIVE_BYTES);
     let advice = "if you trust it, unpack it with tar and open the directory";
     // `tar` reads long names and extended headers into memory, whatever size they claim. The reader
     // is therefore limited: `remaining` is set to the header limit before each header is read, and
@@ -94,6 +95,7 @@ pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
             "{} has more than {MAX_ARCHIVE_ENTRIES} entries; {advice}",
             file.display()
         );
+        // Count the header bytes that were just read, and the contents that follow them.
         total = total
             .saturating_add(MAX_ARCHIVE_HEADER_BYTES - remaining.get())
             .saturating_add(entry.size());
@@ -113,7 +115,7 @@ pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
     Ok(folder)
 }
 
-/// A reader that fails once `remaining` bytes were read.
+/// A reader that subtracts the bytes it reads from `remaining`, and fails if too few remain.
 struct LimitedReader<'a, R> {
     reader: R,
     remaining: &'a Cell<u64>,

@@ -2,7 +2,7 @@
 
 use crate::terminal;
 
-/// Progress is shown in increments of this size.
+/// Progress is rounded down to a multiple of this percentage.
 const INCREMENT_PERCENT: u64 = 20;
 
 /// Prints a line when a step begins and after each fifth of it.
@@ -10,25 +10,26 @@ const INCREMENT_PERCENT: u64 = 20;
 pub(super) struct Progress {
     title: String,
     /// The percentage at which the next line is printed.
-    next: u64,
+    next_percent: u64,
 }
 
 impl Progress {
     pub(super) fn new(title: impl Into<String>) -> Progress {
-        Progress { title: title.into(), next: 0 }
+        Progress { title: title.into(), next_percent: 0 }
     }
 
     pub(super) fn show(&mut self, done: u64, total: u64) {
-        if let Some(line) = self.line(done, total) {
+        if let Some(line) = self.next_line(done, total) {
             terminal::note_line(line);
         }
     }
 
-    fn line(&mut self, done: u64, total: u64) -> Option<String> {
+    /// Returns the line to print, or `None` if this increment was already shown or `total` is zero.
+    fn next_line(&mut self, done: u64, total: u64) -> Option<String> {
         let percent =
             done.saturating_mul(100).checked_div(total)? / INCREMENT_PERCENT * INCREMENT_PERCENT;
-        (percent >= self.next).then(|| {
-            self.next = percent + INCREMENT_PERCENT;
+        (percent >= self.next_percent).then(|| {
+            self.next_percent = percent + INCREMENT_PERCENT;
             format!("{}: {percent} %", self.title)
         })
     }
@@ -41,9 +42,10 @@ mod tests {
     #[test]
     fn each_increment_is_shown_once() {
         let mut progress = Progress::new("reading");
+        let steps = [1, 2, 45, 46, 100, 100];
         let lines: Vec<_> =
-            [1, 2, 45, 46, 100, 100].iter().filter_map(|done| progress.line(*done, 100)).collect();
+            steps.into_iter().filter_map(|done| progress.next_line(done, 100)).collect();
         assert_eq!(lines, ["reading: 0 %", "reading: 40 %", "reading: 100 %"]);
-        assert_eq!(Progress::new("nothing").line(0, 0), None);
+        assert_eq!(Progress::new("nothing").next_line(0, 0), None);
     }
 }

@@ -16,7 +16,8 @@ use tachometer_rules::status::{StoredAlert, showing, stored_alerts};
 
 use super::{ms, rule_file};
 
-/// The name of the group of stored alerts, and of the checks that show the stored health.
+/// The name of the rule group that shows the stored alerts, and of the checks that show the stored
+/// health.
 const NAME: &str = "recorded";
 /// The `action` annotation of a stored alert whose rule is not known.
 pub(super) const ADVICE: &str = "The program's rules were not stored; load them with --rules FILE";
@@ -32,20 +33,22 @@ const HEALTH_QUERY: &str = "tachometer_health_state{component!=\"metrics\"} \
 /// The query for the number of firing alerts.
 const FIRING_QUERY: &str = "tachometer_rule_alerts{alertstate=\"firing\"}";
 
+/// The last recorded alerts and health of all the opened processes together.
 #[derive(Debug, Default)]
 pub(super) struct RecordedState {
     alerts: Vec<StoredAlert>,
     /// The worst state of each component, or `None` if it was unknown.
     health: BTreeMap<String, Option<HealthState>>,
     /// The number of firing alerts that the processes counted.
-    firing: f64,
+    firing_count: f64,
     /// Whether any process evaluated rules or recorded its health.
     was_monitored: bool,
 }
 
 impl RecordedState {
-    /// Reads what each process in `ends` recorded last. If `has_instances` is set, each process's
-    /// series have its name as their `instance` label.
+    /// Reads what each process recorded last. `ends` has each process's name and the Unix time of
+    /// its last snapshot. If `has_instances` is set, each process's series have its name as their
+    /// `instance` label.
     pub(super) fn read(
         source: &dyn Source,
         ends: &[(String, Duration)],
@@ -75,7 +78,7 @@ impl RecordedState {
                 *worst = sample.value.as_float().and_then(state_of_level).max(*worst);
             }
             let counts = read(FIRING_QUERY)?;
-            recorded.firing +=
+            recorded.firing_count +=
                 counts.iter().filter_map(|sample| sample.value.as_float()).sum::<f64>();
             recorded.was_monitored |= !counts.is_empty();
         }
@@ -84,7 +87,7 @@ impl RecordedState {
     }
 
     /// Returns rules that show the stored alerts. `replayed` holds the user's rules. A stored alert
-    /// is omitted if one of those has the same name.
+    /// is omitted if one of the user's rules has the same name.
     pub(super) fn rules(
         &self,
         bundles: &[Bundle],
@@ -93,6 +96,8 @@ impl RecordedState {
         let rules = || replayed.iter().flat_map(RuleFile::groups).flat_map(|group| group.rules());
         let mut alerts = self.alerts.clone();
         alerts.retain(|alert| rules().all(|rule| rule.name() != alert.name()));
+        // An alert is shown only if a rule has its name, and the first such rule is used. Add a
+        // placeholder for each name after the bundles' rules, to cover alerts that no bundle has.
         let placeholder = |name: &str| -> anyhow::Result<_> {
             let expression =
                 format!("ALERTS{{{:?}}}", Matcher::new("alertname", MatchOp::Equal, name)?);
@@ -105,13 +110,13 @@ impl RecordedState {
         Ok(showing(NAME, &alerts, &definitions))
     }
 
-    /// Returns a builder whose checks report each unhealthy component whose recorded state no
-    /// stored alert explains. `replays_alerts` is true if the user's rules are evaluated over the
-    /// data.
+    /// Returns a builder with health checks that reproduce the recorded state of each component
+    /// (see [`Self::outcome`]). A further check warns if the history lacks the alerts.
+    /// `replays_alerts` is true if the user's rules are evaluated over the data.
     pub(super) fn health(&self, replays_alerts: bool) -> HealthBuilder {
         let mut builder = Health::builder();
         let mut outcomes = Vec::new();
-        // Reserve two components for `metrics` and `other`.
+        // Leave room for two components: `metrics`, and `other` for alerts without a component.
         for (component, state) in self.health.iter().take(MAX_HEALTH_COMPONENTS - 2) {
             builder = builder.component(component);
             outcomes
@@ -119,8 +124,8 @@ impl RecordedState {
         }
         let has_stored_firing_alert =
             self.alerts.iter().any(|alert| alert.state == AlertState::Firing);
-        if self.health.is_empty() && self.firing > 0.0 && !has_stored_firing_alert {
-            let message = format!("{} alerts were firing. {ADVICE}", self.firing);
+        if self.health.is_empty() && self.firing_count > 0.0 && !has_stored_firing_alert {
+            let message = format!("{} alerts were firing. {ADVICE}", self.firing_count);
             outcomes.push((METRICS_COMPONENT, CheckOutcome::warning(message)));
         } else if !self.was_monitored && !replays_alerts {
             let message = "The history has no record of alerts; assess it with --rules FILE";
@@ -152,7 +157,8 @@ impl RecordedState {
     }
 }
 
-/// Returns the recording rules of `bundles` whose results the history lacks. Panels need them.
+/// Returns recording rules for the derived series of `bundles` that the history lacks, because the
+/// bundles' panels query those series.
 pub(super) fn missing_series(
     source: &dyn Source,
     bundles: &[Bundle],
@@ -167,6 +173,7 @@ pub(super) fn missing_series(
     rule_file("derived", rules.collect())
 }
 
+/// Converts a value of `tachometer_health_state` to a state, or `None` if no state has that level.
 fn state_of_level(level: f64) -> Option<HealthState> {
     use HealthState::{Critical, Failing, Healthy, Warning};
     [Healthy, Warning, Critical, Failing]

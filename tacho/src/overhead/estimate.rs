@@ -4,8 +4,9 @@
 //! thread is inside one. In the instrumented run, a share `m` of the CPU time is in marked hooks or
 //! engine threads. Some of that time is spent even without metrics: setting the marks, and library
 //! calls inside a marked section. The control run has the same marks but records no metrics, and
-//! finds a share `c`. The unmarked work is the same in both, so metrics multiply the CPU time by
-//! `(1 - c) / (1 - m)`. Only shares are compared, so the machine's speed may differ between runs.
+//! its marked share is `c`. The unmarked work is the same in both runs, so metrics multiply the CPU
+//! time by `(1 - c) / (1 - m)`. Only shares are compared, so the machine's speed may differ between
+//! runs.
 
 use serde::Serialize;
 
@@ -36,6 +37,7 @@ pub struct Batch {
 pub struct Run(pub [Batch; BATCHES]);
 
 impl Run {
+    /// Returns the sum of `field` over all batches.
     pub fn total(&self, field: impl Fn(&Batch) -> f64) -> f64 {
         self.0.iter().map(field).sum()
     }
@@ -44,6 +46,8 @@ impl Run {
     fn unmarked_share(&self) -> (f64, f64) {
         let unmarked = |batch: &Batch| batch.cpu - batch.hooks - batch.engine;
         let share = self.total(unmarked) / self.total(|batch| batch.cpu);
+        // The share is a ratio of two sums, so its error is estimated from how far each batch's
+        // unmarked time is from the time that the overall share predicts.
         let squares = self.total(|batch| (unmarked(batch) - share * batch.cpu).powi(2));
         let count = BATCHES as f64;
         (share, (squares * count / (count - 1.0)).sqrt() / self.total(unmarked))
@@ -69,11 +73,13 @@ pub struct Cost {
     pub interval: (f64, f64),
     /// Hooks and engine, as a share of one core.
     pub core_share: f64,
-    /// The cluster's clock reads per operation.
+    /// The number of times that the cluster under test reads the clock, per operation.
     pub clock_reads: f64,
     /// The time that `clock_reads` take in a tight loop, which is a lower bound for `hooks_ns`.
     pub floor_ns: f64,
+    /// The number of profiler samples in the instrumented run.
     pub samples: u64,
+    /// The number of profiler samples in the control run.
     pub control_samples: u64,
 }
 
@@ -81,6 +87,7 @@ impl Cost {
     pub fn new(instrumented: &Run, control: &Run, clock_read_ns: f64) -> Self {
         let (share, error) = instrumented.unmarked_share();
         let (control_share, control_error) = control.unmarked_share();
+        // Both shares are of unmarked time, so this is the module documentation's formula.
         let factor = control_share / share;
         let overhead = factor - 1.0;
         let margin = T_QUANTILE * factor * error.hypot(control_error);
@@ -164,6 +171,7 @@ pub(super) mod tests {
         let (mut covered, trials) = (0, 1_000);
         for _ in 0..trials {
             // Metrics add 1 % to a baseline of which 0.5 % is marked.
+            // As in a real measurement, the control run has half as many samples.
             let cost = Cost::new(&simulate(375, 0.015 / 1.01), &simulate(188, 0.005), 0.0);
             covered += u32::from((cost.interval.0..=cost.interval.1).contains(&0.01));
         }

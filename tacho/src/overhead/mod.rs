@@ -45,7 +45,7 @@ pub struct Overhead {
     #[serde(flatten)]
     pub setup: Setup,
     pub build: Build,
-    /// The latencies that are sampled.
+    /// The latencies that are timed for only a sample of operations.
     pub sampled: Vec<Sampled>,
     #[serde(flatten)]
     pub cost: Cost,
@@ -109,7 +109,7 @@ pub async fn measure<S: System>(args: &S::Args) -> anyhow::Result<Overhead> {
     })
 }
 
-/// The state that both runs share.
+/// The state that the instrumented run and the control run share.
 struct Session<'a, S: System> {
     args: &'a S::Args,
     sample_every: NonZeroU32,
@@ -122,11 +122,12 @@ impl<S: System> Session<'_, S> {
         let (system, load) = start_warm::<S>(self.args, metrics, self.sample_every).await?;
         let run = self.profile(&load, time, metrics.is_some()).await;
         load.stop().await;
-        let healthy = system.check().await;
-        healthy.and(system.shutdown().await)?;
+        let check_result = system.check().await;
+        check_result.and(system.shutdown().await)?;
         run
     }
 
+    /// Profiles the process for `time`, which is divided into equal batches.
     async fn profile(
         &mut self,
         load: &Load,
@@ -149,7 +150,8 @@ impl<S: System> Session<'_, S> {
                 operations: (load.totals().acknowledged - done_before) as f64,
                 elapsed: start.elapsed().as_secs_f64(),
                 cpu: cpu.without_polling().as_secs_f64(),
-                // Busy polling is sampled too, so the share is relative to the whole process.
+                // The profiler also samples busy polling, so `hook_share` is a share of the
+                // process's total CPU time.
                 hooks: hook_share * cpu.process.as_secs_f64(),
                 engine: engine.context("the system reports no CPU time of threads")?.as_secs_f64(),
                 samples: counts.samples as f64,

@@ -8,7 +8,7 @@ use tachometer_support::input::{read_file, text::decoded};
 
 /// The maximum number of errors that get an excerpt from the file.
 const MAX_EXCERPTS: usize = 100;
-/// Longer lines get no excerpt.
+/// The maximum length of a source line that is shown. An error in a longer line gets no excerpt.
 const MAX_EXCERPT_BYTES: usize = 4 << 10;
 
 /// Formats an expression and its error, with a caret if `reason` has a position.
@@ -41,13 +41,15 @@ pub fn annotate_file_errors(error: &str) -> String {
     error.lines().enumerate().map(annotate).collect::<Vec<_>>().join("\n")
 }
 
+/// Returns a line with a caret under the one-based `column` of `text`. Like an excerpt, the line is
+/// indented by two spaces.
 fn caret_line(text: &str, column: usize) -> String {
     // Keep tabs, so that the caret lines up with its character.
     let blank = |char: char| if char == '\t' { '\t' } else { ' ' };
     let before: String = text.chars().take(column - 1).collect();
-    // An escaped character is printed as several characters.
-    let before: String = escape_lines(&before).chars().map(blank).collect();
-    format!("  {before}^")
+    // Measure the escaped text, because a control character is printed as several characters.
+    let padding: String = escape_lines(&before).chars().map(blank).collect();
+    format!("  {padding}^")
 }
 
 /// Splits `invalid parameter "query": 1:5: parse error: …` into the one-based line and column, and
@@ -75,17 +77,21 @@ fn source_line(error: &str) -> Option<(String, usize)> {
         };
         Path::new(path).is_file().then_some((path, line, column))
     });
+    // Use the last position, because an error in a rule file follows the position of the setting
+    // that names the rule file.
     let (path, line, column): (_, usize, _) = positions.next_back()?;
     let text = read_file(Path::new(path), MAX_CONFIG_BYTES.max(MAX_RULE_FILE_BYTES)).ok()?;
     let text = decoded(&text).ok()?;
     let line_at = |line: usize| text.lines().nth(line.checked_sub(1)?);
     let named_line = line_at(line)?;
-    let reported =
+    // An error in a rule file can end with its column, as in `(column 11)`.
+    let trailing_column =
         error.rsplit_once("(column ").and_then(|(_, rest)| rest.strip_suffix(')')?.parse().ok());
-    let column = reported.or(column);
+    let column = trailing_column.or(column);
     let Some((expression_line, expression_column, _)) = parse_position(error) else {
         return Some((named_line.to_owned(), column?));
     };
+    // Find the column at which the expression starts. By default, it is the value after `expr:`.
     let start_column = column.or_else(|| {
         // The 6 below is the length of `expr:`, plus one because columns are one-based.
         let (before, value) = named_line.split_once("expr:")?;

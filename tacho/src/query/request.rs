@@ -20,6 +20,7 @@ const DEFAULT_POINTS: u32 = 60;
 ///
 /// Fails with advice if the process does not respond or rejects the query.
 pub fn run(args: &QueryArgs) -> anyhow::Result<String> {
+    // `noted` collects the warnings and notes of all queries that the closure runs.
     let (answer, notes) = noted(|| execute(args));
     for (kind, texts) in [("warning", notes.warnings), ("note", notes.infos)] {
         for text in texts {
@@ -54,9 +55,10 @@ fn execute(args: &QueryArgs) -> anyhow::Result<String> {
         let newest = now(&backend).map_err(failed)?;
         return Ok(show::no_match_message(evaluated_at.unwrap_or(newest), newest));
     }
-    let at = evaluated_at.or_else(|| show::time_of(&answer)).unwrap_or_default();
-    let (times, _) = noted(|| query_timestamps(&backend, args, &answer, at));
-    Ok(show::text(&answer, times.as_ref(), at))
+    let at_ms = evaluated_at.or_else(|| show::time_of(&answer)).unwrap_or_default();
+    // Discard the warnings and notes of this extra query, which the user did not write.
+    let (times, _) = noted(|| query_timestamps(&backend, args, &answer, at_ms));
+    Ok(show::text(&answer, times.as_ref(), at_ms))
 }
 
 /// Returns the process's current time in Unix milliseconds, which is where its data ends.
@@ -66,21 +68,22 @@ pub(crate) fn now(backend: &Backend) -> Result<i64, BackendError> {
 
 /// Queries the timestamps of an instant query's samples. A timestamp is meaningful only if the
 /// query returns the stored series unchanged. Such a series still has its metric name, so this
-/// returns `None` if any sample lacks one.
+/// function returns `None` if any sample has no metric name.
 fn query_timestamps(
     backend: &Backend,
     args: &QueryArgs,
     answer: &Answer,
-    at: i64,
+    at_ms: i64,
 ) -> Option<Answer> {
     let Answer::Vector(samples) = answer else { return None };
     if samples.is_empty() || samples.iter().any(|sample| sample.labels.metric().is_none()) {
         return None;
     }
     // If this query fails, the table has no age column.
-    backend.instant(&format!("timestamp({})", args.expression), Some(at)).ok()
+    backend.instant(&format!("timestamp({})", args.expression), Some(at_ms)).ok()
 }
 
+/// Converts `error` to a message for the user, which quotes the expression if it was rejected.
 fn explain(args: &QueryArgs, error: &BackendError) -> anyhow::Error {
     match error {
         BackendError::Answered { kind, reason, .. } if kind == "bad_data" => {

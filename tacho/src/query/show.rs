@@ -20,8 +20,10 @@ const MAX_COLUMN_WIDTH: usize = 512;
 /// timestamp that occurs in any series.
 const MAX_BARS: usize = 1 << 24;
 
-/// Formats a result as a table with one row per series. If `times` has the result of
-/// `timestamp(…)`, a column shows each sample's age at `at_ms`. Range results get a sparkline.
+/// Formats a result as a table with one row per series. Range results get a sparkline.
+///
+/// `times` is the result of the same query wrapped in `timestamp(…)`. If it is given, a column
+/// shows each sample's age at `at_ms`.
 pub fn text(answer: &Answer, times: Option<&Answer>, at_ms: i64) -> String {
     match answer {
         Answer::Scalar { value, .. } => format!("{}\n", format_number(*value)),
@@ -36,7 +38,7 @@ pub fn text(answer: &Answer, times: Option<&Answer>, at_ms: i64) -> String {
                 };
                 let time = times.get(&without_metric_name(&sample.labels));
                 let age = time.map(|time| age(at_ms.saturating_sub(*time))).unwrap_or_default();
-                rows.push(vec![series(&sample.labels), value, age]);
+                rows.push(vec![format_series(&sample.labels), value, age]);
             }
             if times.is_empty() {
                 for row in &mut rows {
@@ -54,7 +56,7 @@ pub fn text(answer: &Answer, times: Option<&Answer>, at_ms: i64) -> String {
             } else {
                 (&[][..], "too many points to draw; query fewer series or a shorter range\n")
             };
-            rows.extend(ranges.iter().map(|range| row(range, times)));
+            rows.extend(ranges.iter().map(|range| range_row(range, times)));
             table(&rows) + note
         }
     }
@@ -90,7 +92,7 @@ pub fn time_of(answer: &Answer) -> Option<i64> {
     }
 }
 
-/// The timestamp of each series, in Unix milliseconds.
+/// Reads each series' timestamp, in Unix milliseconds, from the result of a `timestamp(…)` query.
 fn times_of(answer: &Answer) -> HashMap<Labels, i64> {
     let Answer::Vector(samples) = answer else { return HashMap::new() };
     let time = |sample: &Sample| sample.as_float().map(|seconds| (seconds * 1000.0) as i64);
@@ -104,7 +106,7 @@ fn without_metric_name(labels: &Labels) -> Labels {
     Labels::new(labels.iter().filter(|(name, _)| *name != METRIC_NAME))
 }
 
-fn series(labels: &Labels) -> String {
+fn format_series(labels: &Labels) -> String {
     if labels.is_empty() { "{}".to_owned() } else { escape(&labels.to_string()).into_owned() }
 }
 
@@ -120,7 +122,8 @@ fn all_times(ranges: &[SampleRange]) -> Vec<i64> {
     all
 }
 
-fn row(range: &SampleRange, times: &[i64]) -> Vec<String> {
+/// Returns the table cells for one series of a range result, with a sparkline over `times`.
+fn range_row(range: &SampleRange, times: &[i64]) -> Vec<String> {
     // Plot histograms by their count, the most informative single number.
     let counts = range.histograms.iter().map(|(time, histogram)| (*time, histogram.count()));
     let mut points: Vec<(i64, f64)> = range.floats.iter().copied().chain(counts).collect();
@@ -131,7 +134,7 @@ fn row(range: &SampleRange, times: &[i64]) -> Vec<String> {
     let format_cell = |value: Option<f64>| value.map(format_number).unwrap_or_default();
     let extreme = |value: f64| format_cell(value.is_finite().then_some(value));
     vec![
-        series(&range.labels),
+        format_series(&range.labels),
         format_cell(points.first().map(|point| point.1)),
         format_cell(points.last().map(|point| point.1)),
         extreme(low),
@@ -141,7 +144,8 @@ fn row(range: &SampleRange, times: &[i64]) -> Vec<String> {
     ]
 }
 
-/// Draws a bar for each time, or a blank where there is no value.
+/// Draws a bar for each time, or a blank where there is no value. `points` are pairs of a time and
+/// a value, sorted by time. The bars are scaled from `low` to `high`.
 fn bars(points: &[(i64, f64)], times: &[i64], low: f64, high: f64) -> String {
     let bar = |time: &i64| {
         let point = points.binary_search_by_key(time, |point| point.0).ok();
@@ -151,6 +155,7 @@ fn bars(points: &[(i64, f64)], times: &[i64], low: f64, high: f64) -> String {
                 let fraction = (value / 2.0 - low / 2.0) / (high / 2.0 - low / 2.0);
                 BARS[((fraction * 7.0).round() as usize).min(7)]
             }
+            // All finite values are equal, so draw them at half height.
             Some(value) if value.is_finite() => BARS[3],
             Some(value) if value == f64::INFINITY => '^',
             Some(value) if value == f64::NEG_INFINITY => 'v',
@@ -160,7 +165,8 @@ fn bars(points: &[(i64, f64)], times: &[i64], low: f64, high: f64) -> String {
     times.iter().map(bar).collect::<String>().trim_end().to_owned()
 }
 
-/// Aligns the first column to the left and numbers to the right. Bars are not padded.
+/// Formats `rows` as a table, with the first column aligned to the left and numbers to the right.
+/// Sparklines are not padded.
 fn table(rows: &[Vec<String>]) -> String {
     let columns = rows.first().map_or(0, Vec::len);
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max();
@@ -211,12 +217,13 @@ fn format_number(value: f64) -> String {
     }
 }
 
+/// Formats the age of a sample.
 fn age(ms: i64) -> String {
     match u64::try_from(ms) {
         Ok(0) => "0 s".to_owned(),
         Ok(ms) if ms < 60_000 => format_duration(Duration::from_millis(ms)),
         Ok(ms) => humantime::format_duration(Duration::from_secs(ms / 1000)).to_string(),
-        // The process's clock is ahead.
+        // The age is negative if the process's clock is ahead.
         Err(_) => format!("-{}", format_duration(Duration::from_millis(ms.unsigned_abs()))),
     }
 }
@@ -224,7 +231,7 @@ fn age(ms: i64) -> String {
 fn format_time(ms: i64) -> String {
     let at =
         u64::try_from(ms).ok().and_then(|ms| UNIX_EPOCH.checked_add(Duration::from_millis(ms)));
-    // RFC 3339 cannot express a later year than 9999. The limit is the start of the year 10000.
+    // RFC 3339 cannot express a year after 9999. The number below is the start of the year 10000.
     match at.filter(|_| ms < 253_402_300_800_000) {
         Some(at) => humantime::format_rfc3339_millis(at).to_string(),
         None => format!("{} s", ms as f64 / 1000.0),
@@ -365,6 +372,6 @@ mod tests {
         assert!(lines[2].ends_with("    ▄  ▄"), "{output}");
         assert!(lines[1].contains("3.5"), "{output}");
         let extremes = range(&[(0, f64::MIN), (1, f64::MAX)]);
-        assert_eq!(row(&extremes, &[0, 1]).last().unwrap(), "▁█");
+        assert_eq!(range_row(&extremes, &[0, 1]).last().unwrap(), "▁█");
     }
 }

@@ -98,7 +98,8 @@ pub struct SoakArgs {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Faults(pub Option<Duration>);
 
-// An interval that is valid for Raft faults must also be valid for HotStuff faults.
+// `--faults` is checked only against the minimum for Raft faults, so that minimum must be at least
+// the minimum for HotStuff faults.
 const _: () = assert!(faults::SHORTEST_MEAN.as_secs() >= fault::SHORTEST.as_secs());
 
 impl SoakArgs {
@@ -106,7 +107,7 @@ impl SoakArgs {
     ///
     /// # Errors
     ///
-    /// Names the conflicting flags and the reason.
+    /// Returns an error that names the conflicting flags and the reason.
     pub fn check(&self) -> anyhow::Result<()> {
         let is_hotstuff = self.workload == WorkloadKind::HotStuff;
         if is_hotstuff && self.faults.0.is_some_and(|mean| mean > fault::LONGEST) {
@@ -118,7 +119,7 @@ impl SoakArgs {
         Ok(())
     }
 
-    /// Returns the limits that fail the run.
+    /// Returns the limits that the run must stay within.
     pub fn limits(&self) -> Limits {
         Limits {
             memory_growth: self.max_memory_growth,

@@ -1,4 +1,5 @@
-//! Runs a cluster as a workload, with seeded clients and injected faults.
+//! Runs a cluster as the workload of a soak test. The clients' operations and the injected faults
+//! are derived from a random seed.
 //!
 //! The `raft` and `hotstuff` modules implement [`SoakCluster`] for their clusters.
 
@@ -24,11 +25,11 @@ const DEFAULT_CLIENTS: u32 = 64;
 
 /// The parts of a soak test that depend on the cluster.
 pub trait SoakCluster: System {
-    /// The name used by `--workload` and in the artifact.
+    /// The name used by `--workload` and in the artifact (the file of the run's results).
     const NAME: &'static str;
 
-    /// The largest payload of an operation. A payload is a random number from 0 up, which the
-    /// [`Writer`] uses as a key or a value.
+    /// The largest payload of an operation. A payload is a random number in `0..=MAX_PAYLOAD`,
+    /// which the [`Writer`] uses as a key or a value.
     const MAX_PAYLOAD: u64;
 
     /// Settings to record in the artifact, in addition to clients and faults.
@@ -42,7 +43,8 @@ pub trait SoakCluster: System {
     /// Creates a client. Each client has a unique `number`.
     fn writer(&self, number: u32) -> impl Writer;
 
-    /// Injects seeded faults, `mean` apart on average, until the run ends.
+    /// Injects faults until the run ends. `mean` is the average time between faults, and `seed`
+    /// determines any random choices.
     fn inject_faults(
         self: Arc<Self>,
         seed: u64,
@@ -116,6 +118,7 @@ impl<S: SoakCluster> Workload for ClusterWorkload<S> {
     }
 }
 
+/// Performs the operations of `schedule` one at a time, until `stop` is set.
 async fn write_until(
     mut stop: watch::Receiver<bool>,
     mut writer: impl Writer,
@@ -131,8 +134,8 @@ async fn write_until(
                 () = tokio::time::sleep_until(due.into()) => {}
             }
         }
-        // Measure from the scheduled start, if there is one, so that the latency includes any
-        // delay.
+        // Measure from the scheduled start, if there is one, so that the latency includes the time
+        // by which the operation started late.
         let started_at = operation.due.unwrap_or_else(Instant::now);
         if writer.write(operation.payload).await {
             operations.succeeded(started_at.elapsed());

@@ -26,7 +26,7 @@ const ISOLATED_MS: (u64, u64) = (500, 5_000);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fault {
     /// The delay after the end of the previous fault.
-    pub after: Duration,
+    pub delay: Duration,
     pub kind: FaultKind,
 }
 
@@ -39,11 +39,12 @@ pub enum FaultKind {
     Isolate { follower: u64, duration: Duration },
 }
 
-/// The faults of `seed`, `mean` apart on average.
+/// Returns the endless sequence of faults for `seed`. `mean` is the average delay between faults.
 pub fn plan(seed: u64, mean: Duration) -> impl Iterator<Item = Fault> {
     let mut random = Random::stream(seed, "faults", 0);
     std::iter::from_fn(move || {
         // Draw every value each time, so that the kind of one fault does not shift later draws.
+        // The gap is exponentially distributed, but limited to ten times its mean.
         let gap = mean.saturating_sub(MIN_GAP).mul_f64(random.exponential().min(10.0));
         let (kills_leader, follower) = (random.chance(0.5), 1 + random.below(NODES - 1));
         let (shortest, longest) = ISOLATED_MS;
@@ -53,7 +54,7 @@ pub fn plan(seed: u64, mean: Duration) -> impl Iterator<Item = Fault> {
         } else {
             FaultKind::Isolate { follower, duration }
         };
-        Some(Fault { after: MIN_GAP + gap, kind })
+        Some(Fault { delay: MIN_GAP + gap, kind })
     })
 }
 
@@ -68,12 +69,13 @@ pub async fn inject_faults(
         tokio::select! {
             // A closed channel also means that the run has ended.
             _ = stop_signal.changed() => return Ok(()),
-            () = tokio::time::sleep(fault.after) => {}
+            () = tokio::time::sleep(fault.delay) => {}
         }
         match fault.kind {
             FaultKind::KillLeader => kills::kill_leader(&*cluster, &timeline).await?,
             FaultKind::Isolate { follower, duration } => {
                 let leader = cluster.wait_for_leader(ELECTION_TIMEOUT).await?;
+                // Node IDs start at 1.
                 let node = (leader - 1 + follower) % NODES + 1;
                 cluster.set_isolated(node, true);
                 timeline.add(Event::FollowerIsolated { node });
@@ -100,13 +102,14 @@ mod tests {
         assert_eq!(first(3), first(3));
         assert_ne!(first(3), first(4));
         let all = first(3);
-        let mean = all.iter().map(|fault| fault.after).sum::<Duration>() / 400;
-        // One second plus an exponential with a mean of nine. The standard error is half a second.
+        let mean = all.iter().map(|fault| fault.delay).sum::<Duration>() / 400;
+        // Each delay is one second plus an exponentially distributed time with a mean of nine
+        // seconds. Over 400 faults, the standard error of the mean is half a second.
         assert!((8.0..12.0).contains(&mean.as_secs_f64()), "{mean:?}");
         let kills = all.iter().filter(|fault| fault.kind == FaultKind::KillLeader).count();
         assert!((150..250).contains(&kills), "{kills}");
         for fault in all {
-            assert!(fault.after >= MIN_GAP);
+            assert!(fault.delay >= MIN_GAP);
             if let FaultKind::Isolate { follower, duration } = fault.kind {
                 assert!((1..NODES).contains(&follower));
                 assert!((0.5..5.0).contains(&duration.as_secs_f64()), "{duration:?}");

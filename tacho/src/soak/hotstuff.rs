@@ -1,4 +1,4 @@
-//! The HotStuff workload: clients write seeded values while one replica is stopped periodically.
+//! The HotStuff workload: clients write random values while one replica is stopped periodically.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,11 +27,12 @@ impl SoakCluster for Cluster {
 
     async fn inject_faults(
         self: Arc<Self>,
-        _: u64,
-        span: Duration,
+        _seed: u64,
+        interval: Duration,
         context: RunContext,
     ) -> anyhow::Result<()> {
-        fault::inject(Fault::Stop, self, span, context).await
+        // Nothing is random: after each `interval`, the replica is either stopped or restarted.
+        fault::inject(Fault::Stop, self, interval, context).await
     }
 }
 

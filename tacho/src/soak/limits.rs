@@ -1,4 +1,4 @@
-//! The limits that fail a soak test. They are checked every minute and at the end.
+//! The limits that a soak test must stay within. They are checked every minute and at the end.
 
 use std::str::FromStr;
 use std::time::Duration;
@@ -25,7 +25,7 @@ impl FromStr for Growth {
             let is_valid = percent.is_finite() && percent >= 0.0;
             return if is_valid { Ok(Self::Share(percent / 100.0)) } else { Err(hint()) };
         }
-        // A bare number is ambiguous between a percentage and bytes.
+        // Reject a bare number, because it could mean either a percentage or bytes.
         let has_unit = text.ends_with(char::is_alphabetic);
         let bytes = if has_unit { parse_size(text).ok() } else { None };
         bytes.map(Self::Bytes).ok_or_else(hint)
@@ -102,7 +102,7 @@ mod tests {
     const MIB: u64 = 1 << 20;
 
     #[test]
-    fn growth_is_a_share_or_bytes() {
+    fn growth_and_share_flags_are_parsed() {
         let read = |text: &str| text.parse::<Growth>();
         assert_eq!(read("20%"), Ok(Growth::Share(0.2)));
         assert_eq!(read("64MiB"), Ok(Growth::Bytes(64 * MIB)));

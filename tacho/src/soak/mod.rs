@@ -1,4 +1,5 @@
-//! `tacho soak`: runs a seeded workload for a long time, and fails if it exceeds a limit.
+//! `tacho soak`: runs a workload for a long time, and fails if the run exceeds a limit on memory
+//! growth, errors or latency. A random seed determines the load and the injected faults.
 //!
 //! ```text
 //! args ─► run ─► workload (record, raft, …) ─► operations ─► engine ─► limits ─► report, artifact, progress

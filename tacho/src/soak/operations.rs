@@ -42,7 +42,7 @@ impl Operations {
     }
 }
 
-/// Reads the operation results from a snapshot. The memory is left unset.
+/// Reads the operation counts and latency from a snapshot. [`Results::memory`] is left as `None`.
 pub fn results(snapshot: &Snapshot) -> Results {
     let count = |result| snapshot.counter_with(TOTAL, &[("result", result)]).unwrap_or(0);
     let latency = snapshot.histogram(LATENCY).ok();

@@ -12,9 +12,11 @@ const WIDTH: usize = 24;
 pub struct Progress {
     pub elapsed: Duration,
     pub total_duration: Duration,
+    /// Successful operations per second since the previous line.
     pub per_second: f64,
     /// The p99 latency since the previous line.
     pub p99: Option<Duration>,
+    /// The number of failed operations since the start of the run.
     pub failed: u64,
     /// Resident memory, in bytes.
     pub resident: Option<u64>,

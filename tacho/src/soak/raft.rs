@@ -1,4 +1,4 @@
-//! The Raft workload: clients write to seeded keys while faults are injected.
+//! The Raft workload: clients write to random keys while faults are injected.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,9 +47,12 @@ impl SoakCluster for Cluster {
     }
 }
 
+/// A client that uses each operation's payload as the key to write.
 struct KeyWriter {
     client: Client,
+    /// The client's unique number.
     number: u32,
+    /// The number of writes that the client has started.
     writes: u64,
 }
 

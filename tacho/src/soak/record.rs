@@ -28,7 +28,8 @@ const DEFAULT_THREADS: u32 = 2;
 /// The number of histogram values, and of counter pairs, that one operation records.
 const BATCH: u64 = 64;
 
-/// The mean lifetime of a recording thread. The thread that replaces it reuses its shard.
+/// The mean lifetime of a recording thread. When a thread exits, its shard (the storage into which
+/// it recorded) is reused by a later thread.
 const MEAN_LIFETIME: Duration = Duration::from_millis(1_500);
 
 /// The number of distinct values of the `peer` label. The family has capacity for only half of
@@ -43,7 +44,9 @@ const MAX_SLEEP: Duration = Duration::from_millis(20);
 struct Handles {
     started: Counter,
     finished: Counter,
+    /// Two counters that are always incremented in one group, so they must be equal.
     pairs: [Counter; 2],
+    /// Each batch adds its payload to this counter and subtracts it again.
     balance: UpDownCounter,
     sizes: Histogram,
     by_peer: Family<Counter, 1>,
@@ -109,9 +112,9 @@ impl Handles {
     }
 }
 
-/// Checks the invariants of a complete snapshot.
-fn check_invariants(now: &Snapshot) -> anyhow::Result<()> {
-    let count = |name: &str| now.counter(name).unwrap_or(0);
+/// Checks that no more batches finished than started, and that the paired counters are equal.
+fn check_invariants(snapshot: &Snapshot) -> anyhow::Result<()> {
+    let count = |name: &str| snapshot.counter(name).unwrap_or(0);
     let (started, finished) =
         (count("soak_batches_started_total"), count("soak_batches_finished_total"));
     ensure!(
@@ -177,9 +180,10 @@ impl Workload for RecordWorkload {
             join(client)?;
             bail!("a thread exited unexpectedly");
         }
-        let now = self.engine.refresh();
-        // The invariants are not guaranteed in an incomplete snapshot.
-        if now.is_complete() { check_invariants(&now) } else { Ok(()) }
+        let snapshot = self.engine.refresh();
+        // A snapshot is incomplete if the engine timed out waiting for a thread's update. The
+        // invariants are not guaranteed in such a snapshot.
+        if snapshot.is_complete() { check_invariants(&snapshot) } else { Ok(()) }
     }
 
     async fn stop(self) -> anyhow::Result<()> {
@@ -249,6 +253,7 @@ impl Client {
         Ok(())
     }
 
+    /// Records batches until `lifetime` has elapsed or the run ends, and returns their totals.
     fn record_for(&mut self, lifetime: Duration, random: &mut Random, sizes: &Values) -> Tally {
         let spawned_at = Instant::now();
         let mut tally = Tally::default();

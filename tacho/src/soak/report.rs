@@ -13,6 +13,7 @@ use crate::timeline::{TimedEvent, as_seconds};
 /// The process's memory at one moment of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Reading {
+    /// The time since the start of the run.
     #[serde(serialize_with = "as_seconds")]
     pub at: Duration,
     pub resident_bytes: u64,
@@ -99,7 +100,8 @@ impl fmt::Display for Report {
         write_facts(f, rows)?;
         write_distributions(f, self.latency.as_slice())?;
         writeln!(f, "\n{:<12}{:>14}{:>14}{:>10}", "memory", "resident", "virtual", "threads")?;
-        let (count, step) = (self.memory.len(), self.memory.len().div_ceil(MEMORY_ROWS));
+        let count = self.memory.len();
+        let step = count.div_ceil(MEMORY_ROWS);
         let is_shown = |index: &usize| index.is_multiple_of(step) || index + 1 == count;
         for index in (0..count).filter(is_shown) {
             let Reading { at, resident_bytes, virtual_bytes, threads } = &self.memory[index];
@@ -156,6 +158,7 @@ memory            resident       virtual   threads
       60.0s       12.0 MiB     192.0 MiB         9
 ";
         assert_eq!(report.to_string(), expected);
+        // A day with one reading per minute is thinned out. Each printed row has "MiB" twice.
         let long = Report {
             memory: (0..=1_440).map(|at| reading(60 * at, at)).collect(),
             ..report.clone()

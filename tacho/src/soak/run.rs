@@ -50,6 +50,7 @@ struct Soak<'a> {
     seed: u64,
     engine: Arc<Engine>,
     timeline: Arc<Timeline>,
+    /// The file to which the results are written during the run, if `--artifact` was given.
     artifact: Option<Artifact>,
     limits: Limits,
     memory: Vec<Reading>,
@@ -62,7 +63,7 @@ struct Soak<'a> {
 async fn soak<W: Workload>(args: &SoakArgs) -> anyhow::Result<Report> {
     let seed = args.seed.unwrap_or_else(random_seed);
     terminal::note_line(format_args!("soak of {}, seed {seed}", W::NAME));
-    // Create the artifact first, so that an unwritable file fails before anything starts.
+    // Create the artifact first, so that an unwritable file is reported before anything starts.
     let artifact = match &args.artifact {
         Some(file) => Some(artifact_builder::<W>(args, seed).create(file)?),
         None => None,
@@ -200,7 +201,7 @@ impl Soak<'_> {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         self.read_memory();
         let mut previous = self.engine.snapshot();
-        let mut next_minute = MINUTE;
+        let mut next_limit_check = MINUTE;
         let mut next_line = Duration::ZERO;
         let result = loop {
             tokio::select! {
@@ -222,14 +223,16 @@ impl Soak<'_> {
                 let line = progress::line(&progress(&previous, &now, elapsed, total_duration));
                 printer.show_line(&events, &line);
                 next_line = elapsed + line_interval;
-                // The engine has its own timer, so `now` may be the same snapshot as `previous`.
+                // The next line shows the changes since `now`. The engine has its own timer, so
+                // there may be no newer snapshot by then.
                 previous = now.clone();
             }
-            if elapsed >= next_minute {
-                next_minute += MINUTE;
+            if elapsed >= next_limit_check {
+                next_limit_check += MINUTE;
                 self.read_memory();
                 let violations = self.limits.violations(&self.results(&now));
                 if !violations.is_empty() {
+                    // The stop reason does not matter here, because a violation fails the run.
                     break Ok((StopReason::Elapsed, violations));
                 }
             }
@@ -240,8 +243,8 @@ impl Soak<'_> {
 
     /// Returns the results so far.
     fn results(&self, snapshot: &Snapshot) -> Results {
-        let now = self.memory.last().map(|reading| reading.resident_bytes);
-        Results { memory: self.baseline_memory.zip(now), ..results(snapshot) }
+        let resident_bytes = self.memory.last().map(|reading| reading.resident_bytes);
+        Results { memory: self.baseline_memory.zip(resident_bytes), ..results(snapshot) }
     }
 
     /// Records a memory reading and returns the resident bytes.
@@ -275,6 +278,7 @@ impl Soak<'_> {
     }
 }
 
+/// Computes the values of a progress line. The rate and latency cover the time since `previous`.
 fn progress(
     previous: &Snapshot,
     now: &Snapshot,
@@ -294,6 +298,7 @@ fn progress(
     }
 }
 
+/// Writes the last snapshot, the totals and the verdict to the artifact.
 fn end_artifact(artifact: Artifact, report: &Report, last: &Arc<Snapshot>) -> anyhow::Result<()> {
     artifact.metrics(last);
     artifact.fact("operations", report.operations as f64);

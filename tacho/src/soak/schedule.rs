@@ -1,4 +1,4 @@
-//! Schedules a client's operations: back to back, or at seeded arrival times.
+//! Schedules a client's operations: back to back, or at random times that a seed determines.
 
 use std::time::{Duration, Instant};
 
@@ -13,7 +13,9 @@ pub struct Schedule {
 
 #[derive(Debug)]
 enum Load {
+    /// Operations are due at random times, regardless of when earlier ones finish.
     Open(Box<OpenLoop>),
+    /// Each operation starts as soon as the previous one has finished.
     Closed(Box<LoopClient>),
 }
 
@@ -22,13 +24,13 @@ enum Load {
 pub struct ScheduledOperation {
     /// The scheduled start, from which latency is measured, or `None` to start immediately.
     pub due: Option<Instant>,
-    /// The operation's payload.
+    /// A random number, which the workload uses as a key or a value.
     pub payload: u64,
 }
 
 impl Schedule {
     /// Creates the schedule for one client. `clients` is the number of clients, and `rate` is their
-    /// combined number of operations per second.
+    /// combined number of operations per second. Without a `rate`, operations run back to back.
     pub fn new(
         seed: u64,
         client_index: u64,
@@ -43,7 +45,8 @@ impl Schedule {
                 Load::Open(Box::new(OpenLoop::new(client_seed, arrivals, payloads)))
             }
             None => {
-                let load = ClosedLoop::new(seed, Values::fixed(0), payloads);
+                let think_ns = Values::fixed(0);
+                let load = ClosedLoop::new(seed, think_ns, payloads);
                 Load::Closed(Box::new(load.client(client_index)))
             }
         };
@@ -88,6 +91,7 @@ mod tests {
             assert_ne!(operations(7, rate), operations(8, rate));
         }
         assert!(operations(7, None).iter().all(|(due, _)| due.is_none()));
+        // Each of the four clients has a rate of 100 per second, so 100 operations take about 1 s.
         let last = operations(7, Some(400.0))[99].0.unwrap();
         assert!((0.6..1.5).contains(&last.as_secs_f64()), "100 a second: {last:?}");
     }

@@ -24,6 +24,7 @@ pub struct Settings {
     pub rate: Option<f64>,
     /// The mean time between faults, or `None` for no faults.
     pub faults: Option<Duration>,
+    /// Where the nodes of the Raft workload store their log.
     pub log: LogKind,
     /// The parent of temporary directories, or `None` for the system's default.
     pub folder: Option<PathBuf>,
@@ -45,7 +46,7 @@ impl Settings {
 /// A load that runs until it is stopped, and records each operation in [`Settings::operations`].
 #[allow(async_fn_in_trait, reason = "used in this package alone, on one task")]
 pub trait Workload: Sized {
-    /// The name used by `--workload` and in the artifact.
+    /// The name used by `--workload` and in the artifact (the file of the run's results).
     const NAME: &'static str;
 
     /// Settings to record in the artifact.
@@ -54,8 +55,8 @@ pub trait Workload: Sized {
     /// Starts the load.
     async fn start(settings: &Settings) -> anyhow::Result<Self>;
 
-    /// Called every second. An error fails the whole run, so individual failed operations must not
-    /// be reported here.
+    /// Checks that the workload is still working. This is called every second. An error fails the
+    /// whole run, so individual failed operations must not be reported here.
     async fn check(&mut self) -> anyhow::Result<()>;
 
     /// Stops within a few seconds, after which nothing is recorded. Returns an error if a final

@@ -52,8 +52,8 @@ impl System for Cluster {
     const DESCRIPTOR: Descriptor = Descriptor {
         operations: "transactions",
         operation: "transaction",
-        // The replicas busy-poll, so CPU time does not scale with the rate. See
-        // `hotstuff::priority`.
+        // The CPU cost of metrics cannot be stated for a given rate, because the replicas busy-poll
+        // and their CPU time does not scale with the rate. See `hotstuff::priority`.
         stated_rate: None,
         latency: ("end to end", "hotstuff_end_to_end_duration_seconds"),
         rows: ROWS,
@@ -61,14 +61,14 @@ impl System for Cluster {
     };
 
     async fn start(
-        _: &HotStuffArgs,
+        _args: &HotStuffArgs,
         metrics: Option<&Registry>,
-        _: NonZeroU32,
+        _sample_every: NonZeroU32,
     ) -> anyhow::Result<Self> {
         Cluster::start(ClusterConfig { metrics: metrics.cloned() }).await
     }
 
-    fn sampled(_: NonZeroU32) -> Vec<Sampled> {
+    fn sampled(_sample_every: NonZeroU32) -> Vec<Sampled> {
         vec![
             Sampled { latency: "storage read", one_in: store::ONE_READ_IN, row: Some(STORE_READ) },
             Sampled { latency: "storage write", one_in: store::ONE_WRITE_IN, row: None },
@@ -98,10 +98,10 @@ impl System for Cluster {
     }
 
     async fn cluster_state(&self) -> String {
-        let view = self.view();
+        let state = self.view();
         let mut text =
-            format!("view {:<6}  blocks {:<7}  behind", view.view, format_integer(view.blocks));
-        for (replica, behind) in &view.behind {
+            format!("view {:<6}  blocks {:<7}  behind", state.view, format_integer(state.blocks));
+        for (replica, behind) in &state.behind {
             let behind = behind.map_or("-".to_owned(), format_integer);
             text += &format!(" {replica}:{behind}");
         }
@@ -109,6 +109,7 @@ impl System for Cluster {
     }
 
     async fn check(&self) -> anyhow::Result<()> {
+        // This calls the inherent method of the same name, as does `shutdown` below.
         self.check().await
     }
 

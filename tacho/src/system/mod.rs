@@ -26,7 +26,7 @@ pub trait System: Target + Send + Sync + Sized + 'static {
     /// The flags of the system's command.
     type Args: Flags;
 
-    /// The names and rows used in its output.
+    /// The system's built-in rules, and the names and metrics that its output shows.
     const DESCRIPTOR: Descriptor;
 
     /// Starts the cluster, recording into `metrics` if given. Frequent operations are timed once in
@@ -43,7 +43,7 @@ pub trait System: Target + Send + Sync + Sized + 'static {
     /// Starts the faults that the flags request.
     fn start_faults(self: &Arc<Self>, args: &Self::Args, context: &RunContext) -> Tasks;
 
-    /// Pauses or resumes recording.
+    /// Pauses or resumes the recording of metrics.
     fn pause(&self, is_paused: bool);
 
     /// Describes the cluster's state for the status line.
@@ -58,6 +58,7 @@ pub trait System: Target + Send + Sync + Sized + 'static {
 
 /// The flags of a command that runs a system.
 pub trait Flags {
+    /// Returns the flags that all systems share.
     fn run(&self) -> &RunArgs;
 
     /// Describes the run for the summary.
@@ -67,9 +68,10 @@ pub trait Flags {
 /// A latency that is timed for one operation in `one_in`.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Sampled {
+    /// The name of the latency, such as `log append`.
     pub latency: &'static str,
     pub one_in: NonZeroU32,
-    /// The name of its row in the summary, if it has one.
+    /// The name of the latency's row in the summary, if it has a row.
     #[serde(skip)]
     pub row: Option<&'static str>,
 }

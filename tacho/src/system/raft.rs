@@ -48,12 +48,12 @@ impl Flags for RaftArgs {
     }
 
     fn setup(&self) -> Setup {
-        let (mut text, log) = (format!("log {}", self.log), Some(self.log));
+        let mut text = format!("log {}", self.log);
         if self.groups > 1 {
             text = format!("{} groups, {text}", format_integer(self.groups));
         }
         let RunArgs { clients, rate, .. } = self.run;
-        Setup { clients, rate, text, log, descriptor: Cluster::DESCRIPTOR }
+        Setup { clients, rate, text, log: Some(self.log), descriptor: Cluster::DESCRIPTOR }
     }
 }
 
@@ -108,6 +108,7 @@ impl System for Cluster {
     }
 
     async fn check(&self) -> anyhow::Result<()> {
+        // This calls the inherent method of the same name, as does `shutdown` below.
         self.check().await
     }
 
@@ -157,6 +158,7 @@ impl System for Groups {
     }
 
     async fn check(&self) -> anyhow::Result<()> {
+        // This calls the inherent method of the same name, as does `shutdown` below.
         self.check().await
     }
 
@@ -193,6 +195,7 @@ fn spawn_faults(nodes: &Arc<impl Nodes>, args: &RaftArgs, context: &RunContext) 
     tasks
 }
 
+/// Makes the nodes take Raft snapshots of their state every `interval`, until the run ends.
 async fn take_snapshots(
     nodes: Arc<impl Nodes>,
     interval: Duration,

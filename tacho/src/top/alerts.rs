@@ -60,7 +60,9 @@ pub(super) fn by_cause(alerts: &[RawAlert], now: Duration) -> Vec<Alert> {
 /// Severities, from the most severe.
 const SEVERITIES: [&str; 3] = ["page", "critical", "warning"];
 
-/// Merges the alerts of one cause into a row, taking the name and summary from the first.
+/// Merges the alerts of one cause into a row. The name and summary come from the first alert. The
+/// state and severity come from the most severe firing alert, or from the first if none is firing.
+/// The caller fills in `groups`.
 fn merge_alerts(members: &[&RawAlert], node: Option<String>, now: Duration) -> Alert {
     let first = members[0];
     let severity = |alert: &RawAlert| alert.labels.get("severity").cloned().unwrap_or_default();
@@ -87,7 +89,7 @@ fn merge_alerts(members: &[&RawAlert], node: Option<String>, now: Duration) -> A
         severity: severity(worst),
         labels: if node.is_some() { String::new() } else { common.join(" ") },
         node,
-        others: members.len() - 1,
+        other_alerts: members.len() - 1,
         groups: 0,
         has_pending: members.iter().any(|alert| alert.state != "firing"),
         summary: first.annotations.get("summary").cloned().unwrap_or_default(),

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use super::view::Threshold;
 
 /// The maximum number of default panels that also appear in the overview.
-const HEADLINES: usize = 12;
+const MAX_HEADLINES: usize = 12;
 
 /// The parts of a bundle's declaration that are shown. A bundle is a set of related metrics with
 /// their panels.
@@ -25,18 +25,22 @@ pub(super) struct Section {
     pub panels: Vec<PanelSpec>,
 }
 
+/// The declaration of a panel: what to query, and how to plot it.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct PanelSpec {
     pub metric: String,
     pub labels: Vec<Label>,
     pub title: String,
+    /// The question that the panel helps an operator to answer.
     pub question: String,
+    /// The type of chart, such as `lines`, `heatmap` or `timeline`.
     pub kind: String,
     pub unit: String,
     /// Whether the panel also appears in the overview.
     pub headline: bool,
     pub low_is_worse: bool,
+    /// The histogram whose values the panel plots, if any.
     pub histogram: Option<String>,
     /// The queries to plot. The expressions of alerts come first, one for each threshold.
     pub targets: Vec<Target>,
@@ -70,8 +74,10 @@ pub(super) struct Metadata {
     kind: String,
 }
 
-/// Returns panels for the service's own metrics, unless one of the `declared` bundles describes the
-/// service. `metadata` is only called if none does.
+/// Returns a bundle of default panels for the service's own metrics.
+///
+/// If a `declared` bundle already describes the service, returns `None` without calling `metadata`.
+/// Any bundle other than the generic `process` bundle counts as describing the service.
 pub(super) fn undeclared(
     declared: &[Bundle],
     metadata: impl FnOnce() -> Option<BTreeMap<String, Vec<Metadata>>>,
@@ -86,9 +92,10 @@ pub(super) fn undeclared(
     let mut panels: Vec<PanelSpec> = service_metrics
         .filter_map(|(name, entries)| default_panel(name, &entries.first()?.kind))
         .collect();
-    for panel in panels.iter_mut().take(HEADLINES) {
+    for panel in panels.iter_mut().take(MAX_HEADLINES) {
         panel.headline = true;
     }
+    // Metrics whose names start with the same word share a section.
     let mut sections: BTreeMap<String, Vec<PanelSpec>> = BTreeMap::new();
     for panel in panels {
         let prefix = panel.metric.split(['_', ':']).next().unwrap_or_default();
@@ -98,7 +105,8 @@ pub(super) fn undeclared(
     Some(Bundle { id: String::new(), title: "Metrics".to_owned(), sections })
 }
 
-/// Plots a counter's rate, a histogram's quantiles or a gauge's value.
+/// Returns a panel that plots a counter's rate, a histogram's quantiles or a gauge's value. An info
+/// metric gets no panel.
 fn default_panel(name: &str, kind: &str) -> Option<PanelSpec> {
     let target = |expression, legend: &str| Target { expression, legend: legend.to_owned() };
     let quantile = |(quantile, legend)| {
@@ -112,6 +120,7 @@ fn default_panel(name: &str, kind: &str) -> Option<PanelSpec> {
         ("counter", unit) => {
             let unit = match unit {
                 "bytes" => "bytes_per_second",
+                // A rate in seconds per second has no unit.
                 "seconds" => "number",
                 _ => "per_second",
             };

@@ -18,7 +18,8 @@ use crate::text::format_integer;
 const MAX_ALERTS: usize = 5;
 /// The maximum number of lines (plotted series) shown in a panel.
 const MAX_LINES: usize = 4;
-/// A timeline, which plots states, shows more lines, because each one is a cluster member.
+/// The maximum number of lines shown in a timeline, which is a panel that plots states. The limit
+/// is higher because a timeline has a line for each cluster member.
 const MAX_TIMELINE_LINES: usize = 9;
 /// The minimum terminal width for two columns of panels.
 const MIN_TWO_COLUMN_WIDTH: u16 = 100;
@@ -60,8 +61,8 @@ pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
         Some(Err(error)) => frame.render_widget(Paragraph::new(error.as_str()).red(), query_area),
         None => {}
     }
-    let last = draw_panels(frame, view, state, panels);
-    frame.render_widget(Paragraph::new(key_help(view, state, last)), foot);
+    let last_panel = draw_panels(frame, view, state, panels);
+    frame.render_widget(Paragraph::new(key_help(view, state, last_panel)), foot);
     // Ratatui drops control characters, but not bidirectional controls, so remove those here. They
     // cannot be escaped instead, because the escaped text would not fit in one cell.
     for cell in &mut frame.buffer_mut().content {
@@ -83,6 +84,7 @@ fn severity_style(name: &str) -> Style {
     }
 }
 
+/// Returns the two rows at the top: the process's overall status, and the status of each component.
 fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
     let health = &view.health;
     let mut first = vec![Span::from(view.url.as_str()).bold(), Span::from(" ")];
@@ -158,8 +160,10 @@ fn alert_rows(alerts: &[Alert]) -> Vec<Row<'_>> {
             };
             let age = alert.age.and_then(|age| Duration::try_from_secs_f64(age).ok());
             let age = age.map(figures::seconds);
-            let others =
-                if alert.others == 0 { String::new() } else { format!(" +{}", alert.others) };
+            let others = match alert.other_alerts {
+                0 => String::new(),
+                count => format!(" +{count}"),
+            };
             // Put the node or labels first, so that a narrow terminal does not cut them off.
             let subject = alert.node.as_deref().unwrap_or(&alert.labels);
             Row::from(vec![
@@ -187,6 +191,8 @@ fn alert_rows(alerts: &[Alert]) -> Vec<Row<'_>> {
 
 /// Draws the tab bar, scrolled to include the selected tab.
 fn tab_line<'a>(view: &'a View, state: &State, width: u16) -> Row<'a> {
+    // Start at the selected tab, and include earlier tabs while they fit. Each tab is followed by
+    // two spaces. 16 columns are left for the `‹` and the leftmost tab, which is not measured.
     let mut first = state.tab();
     let mut available = usize::from(width).saturating_sub(16);
     while first > 0 && view.tabs.get(first).is_some_and(|tab| tab.chars().count() + 2 < available) {
@@ -209,9 +215,9 @@ fn tab_line<'a>(view: &'a View, state: &State, width: u16) -> Row<'a> {
     Row::from(spans)
 }
 
-/// Draws the key help and, if some panels are hidden, the visible range. `last` is the number of
-/// the last visible panel.
-fn key_help<'a>(view: &View, state: &'a State, last: usize) -> Row<'a> {
+/// Draws the key help and, if some panels are hidden, the numbers of the visible panels.
+/// `last_panel` is the one-based number of the last visible panel.
+fn key_help<'a>(view: &View, state: &'a State, last_panel: usize) -> Row<'a> {
     if let Some(text) = state.typing() {
         return Row::from(vec![
             Span::from("PromQL: ").bold(),
@@ -222,8 +228,8 @@ fn key_help<'a>(view: &View, state: &'a State, last: usize) -> Row<'a> {
     }
     let range = humantime::format_duration(state.range()).to_string();
     let total = view.panels.len();
-    let visible = if last - state.top.min(last) < total {
-        format!(" {}–{last} of {total}", state.top + 1)
+    let visible = if last_panel - state.first_panel.min(last_panel) < total {
+        format!(" {}–{last_panel} of {total}", state.first_panel + 1)
     } else {
         String::new()
     };
@@ -233,6 +239,7 @@ fn key_help<'a>(view: &View, state: &'a State, last: usize) -> Row<'a> {
     .dim()
 }
 
+/// The height of the result of the user's query. An error message gets at most six rows.
 fn answer_height(answer: &Result<Panel, String>) -> u16 {
     match answer {
         Ok(panel) => height(panel),
@@ -243,6 +250,7 @@ fn answer_height(answer: &Result<Panel, String>) -> u16 {
 /// The height of a panel, including its border.
 fn height(panel: &Panel) -> u16 {
     let limit = if panel.kind == "timeline" { MAX_TIMELINE_LINES } else { MAX_LINES };
+    // If some lines are left out, one more row shows their number.
     let lines = panel.lines.len().clamp(1, limit)
         + usize::from(panel.lines.len() > limit || panel.omitted > 0);
     u16::try_from(lines + 2).unwrap_or(u16::MAX)
@@ -262,7 +270,7 @@ fn draw_panels(frame: &mut Frame<'_>, view: &View, state: &State, area: Rect) ->
     };
     // Fill row by row, so that adjacent panels align at the top.
     let mut y = area.y;
-    let mut last = state.top.min(view.panels.len());
+    let mut last = state.first_panel.min(view.panels.len());
     for row in view.panels[last..].chunks(columns.len()) {
         let remaining = area.bottom() - y;
         if remaining < MIN_PANEL_HEIGHT {
@@ -285,7 +293,8 @@ fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
     let block = Block::bordered().border_type(BorderType::Rounded).border_style(style).title(title);
     let inner = block.inner(area);
     frame.render_widget(block, area);
-    let (total, available_rows) = (panel.lines.len() + panel.omitted, usize::from(inner.height));
+    let total = panel.lines.len() + panel.omitted;
+    let available_rows = usize::from(inner.height);
     // With space for only one row, show a line rather than the number of omitted lines.
     let visible_count =
         if total <= available_rows { total } else { available_rows.saturating_sub(1).max(1) };
@@ -301,8 +310,8 @@ fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
     let value_width = widest(|(_, value)| value.chars().count());
     let mut rows: Vec<Row<'_>> = lines
         .iter()
-        .map(|(line, last)| {
-            line_row(panel, line, name_width, inner.width, format!("{last:>value_width$}"))
+        .map(|(line, latest)| {
+            line_row(panel, line, name_width, inner.width, format!("{latest:>value_width$}"))
         })
         .collect();
     if total > visible_count && inner.height > 1 {
@@ -335,29 +344,30 @@ fn line_row<'a>(
     line: &Line,
     name_width: usize,
     width: u16,
-    last: String,
+    latest: String,
 ) -> Row<'a> {
     let name = shorten(&line.name, name_width);
     let gap = usize::from(name_width > 0);
-    let available = usize::from(width).saturating_sub(name_width + gap + last.chars().count() + 1);
+    let chart_width =
+        usize::from(width).saturating_sub(name_width + gap + latest.chars().count() + 1);
     let style =
         if panel.exceeds_threshold(line) { Style::new().red().bold() } else { Style::new().bold() };
     let mut spans = vec![Span::from(format!("{name:name_width$}{:gap$}", ""))];
     if panel.states.is_empty() {
         // Use each cell's maximum, so that spikes stay visible in a narrow chart.
-        spans.push(Span::from(sparkline(&resample(&line.points, available, max_value))).cyan());
+        spans.push(Span::from(sparkline(&resample(&line.points, chart_width, max_value))).cyan());
     } else {
         let newest = |points: &[Option<f64>]| points.iter().rev().copied().flatten().next();
-        let points = resample(&line.points, available, newest);
+        let points = resample(&line.points, chart_width, newest);
         spans.extend(points.iter().map(|point| state_cell(panel, *point)));
     }
-    spans.push(Span::styled(format!(" {last}"), style));
+    spans.push(Span::styled(format!(" {latest}"), style));
     Row::from(spans)
 }
 
-/// Shortens a list of labels to `limit` characters. Label names are dropped first, because the
-/// values are what distinguishes the lines. Next, the start of the text is dropped, because lines
-/// often share it.
+/// Shortens a line's name, such as `rpc=vote peer=2`, to `limit` characters. Label names are
+/// dropped first, because the values are what distinguishes the lines. Next, the start of the text
+/// is dropped, because lines often share it.
 fn shorten(name: &str, limit: usize) -> String {
     if name.chars().count() <= limit {
         return name.to_owned();
@@ -372,18 +382,18 @@ fn shorten(name: &str, limit: usize) -> String {
     }
 }
 
-/// Resamples `points` to `available` cells. `pick` combines the points that share a cell.
+/// Resamples `points` to `cell_count` cells. `pick` combines the points that share a cell.
 fn resample(
     points: &[Option<f64>],
-    available: usize,
+    cell_count: usize,
     pick: impl Fn(&[Option<f64>]) -> Option<f64>,
 ) -> Vec<Option<f64>> {
     let cell = |nth: usize| {
-        let from = nth * points.len() / available;
-        let to = ((nth + 1) * points.len() / available).max(from + 1);
+        let from = nth * points.len() / cell_count;
+        let to = ((nth + 1) * points.len() / cell_count).max(from + 1);
         pick(points.get(from..to).unwrap_or_default())
     };
-    (0..available).map(cell).collect()
+    (0..cell_count).map(cell).collect()
 }
 
 fn max_value(points: &[Option<f64>]) -> Option<f64> {

@@ -1,4 +1,5 @@
-//! Fetches the data for a screen: health, alerts, bundles and the panels of one tab.
+//! Fetches the data for a screen: health, alerts, bundles (the declarations of the process's
+//! panels) and the panels of one tab.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -21,7 +22,8 @@ use crate::limits::MAX_TOP_RESPONSE_VALUES;
 
 /// The maximum number of series that are kept for one expression.
 const MAX_LINES: usize = 64;
-/// The number of points in a chart that merges more than [`MAX_LINES`] histograms.
+/// The number of points in a chart that merges more than [`MAX_LINES`] histograms. Each point of
+/// such a chart is expensive, so it has fewer than the usual [`POINTS`].
 const COARSE_POINTS: i64 = 10;
 
 /// The times at which a chart is evaluated. `start`, `end` and `step` are in milliseconds.
@@ -67,19 +69,19 @@ pub struct Feed {
     /// The process's time at the last poll.
     now: Duration,
     /// The view from the last successful poll.
-    last: View,
+    last_view: View,
 }
 
 impl Feed {
     pub fn new(backend: Backend, url: &str) -> Feed {
-        let last = View { url: url.to_owned(), ..View::default() };
+        let last_view = View { url: url.to_owned(), ..View::default() };
         Feed {
             backend,
             url: url.to_owned(),
             bundles: None,
             undeclared: None,
             now: Duration::ZERO,
-            last,
+            last_view,
         }
     }
 
@@ -97,12 +99,14 @@ impl Feed {
             _ => Health { status: "unknown".to_owned(), ..Health::default() },
         };
         self.now = health.now();
-        // A restarted process may declare different bundles.
-        let has_restarted = health.generation < self.last.health.generation;
-        if self.bundles.is_none() || has_restarted || self.last.poll_error.is_some() {
+        // Fetch the bundles again if the process may have restarted, because it may now declare
+        // different ones. A restart resets the generation, which is the snapshot's sequence number.
+        let has_restarted = health.generation < self.last_view.health.generation;
+        if self.bundles.is_none() || has_restarted || self.last_view.poll_error.is_some() {
             self.bundles = Some(self.get_json("/api/v1/bundles")?);
         }
-        // Metrics can appear at any time, because a `static` is registered when it is first used.
+        // Rebuild the default panels on every poll. New metrics can appear at any time, because a
+        // metric in a `static` is registered when it is first used.
         let declared = self.bundles.as_deref().unwrap_or_default();
         self.undeclared = bundles::undeclared(declared, || self.get_json("/api/v1/metadata").ok());
         let alerts = self.alerts();
@@ -121,15 +125,15 @@ impl Feed {
         view.panels = specs.iter().map(|panel| self.panel(panel, selection)).collect();
         view.answer =
             selection.expression.as_ref().map(|expression| self.answer(expression, selection));
-        self.last.clone_from(&view);
+        self.last_view.clone_from(&view);
         Ok(view)
     }
 
     /// Returns the last view, marked as disconnected with `error`.
     pub fn disconnected(&mut self, error: &anyhow::Error) -> View {
         let text = error.to_string();
-        self.last.poll_error = Some(text.lines().next().unwrap_or_default().to_owned());
-        self.last.clone()
+        self.last_view.poll_error = Some(text.lines().next().unwrap_or_default().to_owned());
+        self.last_view.clone()
     }
 
     fn get_json<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
@@ -182,6 +186,7 @@ impl Feed {
         }
     }
 
+    /// Runs the queries of `spec`, and returns the panel with its lines.
     fn panel(&self, spec: &PanelSpec, selection: &Selection) -> Panel {
         let mut panel = Panel {
             title: spec.title.clone(),
@@ -200,20 +205,20 @@ impl Feed {
         // The expressions of alerts come first, one for each threshold.
         let alert_count = spec.thresholds.len();
         for (nth, target) in spec.targets.iter().enumerate() {
-            // `$window` is left in the expression. The process substitutes it, because only the
-            // process knows the resolution of its history.
+            // `$window` is left in the expression for the process to substitute, because the rate
+            // window depends on the resolution of the process's history.
             let order = Order::for_target(spec, nth);
             let grid =
                 if nth >= alert_count && histogram_count > MAX_LINES { coarse } else { fine };
-            // A quantile of all histograms is a single series.
+            // A quantile over all of the histograms is a single series, so it needs no count query.
             let is_merged = nth >= alert_count && histogram_count > 0 && target.is_quantile();
             let total = if is_merged { 1 } else { self.count(&target.expression, grid) };
             let narrowed =
                 (total > MAX_LINES).then(|| self.narrow(&target.expression, order, grid));
             let expression = narrowed.flatten().unwrap_or_else(|| target.expression.clone());
-            // Lines are normally named by the labels in which they differ. The few series of a
-            // narrowed panel may all have the same group or node, so such a panel always shows its
-            // declared labels and the group, node and replica.
+            // Lines are normally named by the labels in which they differ. If only the worst series
+            // are shown, they may all have the same group or node. The names then always include
+            // the panel's declared labels and the group, node and replica.
             let declared_labels = spec.labels.iter().map(|label| &*label.name);
             let name_labels =
                 declared_labels.chain(["group", "node", "replica"]).filter(|_| total > MAX_LINES);
@@ -230,8 +235,8 @@ impl Feed {
                             line.threshold = Some(nth);
                         }
                     }
-                    // Count omitted series, except those of an alert's expression in a panel that
-                    // has other expressions: such series are normally hidden anyway.
+                    // Count the omitted series. Skip an alert's expression if the panel also has
+                    // other expressions, because the alert's series are then normally hidden.
                     if nth >= alert_count || spec.targets.len() == alert_count {
                         let line_count =
                             if total > MAX_LINES { total.max(line_count) } else { line_count };
@@ -242,6 +247,7 @@ impl Feed {
                 Err(error) => panel.error = Some(error),
             }
         }
+        // If the panel also has other lines, prefix each alert's lines with the name of the alert.
         if spec.targets.len() > alert_count {
             for line in &mut panel.lines {
                 let threshold = line.threshold.and_then(|nth| spec.thresholds.get(nth));
@@ -252,10 +258,10 @@ impl Feed {
         }
         // List lines beyond a threshold first. Hide alert expressions that are within their
         // thresholds, unless the panel has no other lines.
-        let has_others = panel.lines.iter().any(|line| line.threshold.is_none());
+        let has_plain_lines = panel.lines.iter().any(|line| line.threshold.is_none());
         let mut lines = std::mem::take(&mut panel.lines);
         lines.retain(|line| {
-            line.threshold.is_none() || !has_others || panel.exceeds_threshold(line)
+            line.threshold.is_none() || !has_plain_lines || panel.exceeds_threshold(line)
         });
         lines.sort_by_key(|line| !panel.exceeds_threshold(line));
         panel.lines = lines;
@@ -298,8 +304,9 @@ impl Feed {
         worst::narrow(expression, order, |ranking| self.instant(ranking, grid))
     }
 
-    /// Returns the worst lines of `expression`, worst first, and its total number of series. Lines
-    /// are named by the legend, the given labels, and the labels in which they differ.
+    /// Returns up to [`MAX_LINES`] lines of `expression`, worst first according to `order`, and the
+    /// total number of series. Lines are named by the legend, the given labels, and the labels in
+    /// which they differ.
     fn lines(
         &self,
         expression: &str,
@@ -313,9 +320,10 @@ impl Feed {
             Answer::Matrix(series) => series,
             _ => Vec::new(),
         };
-        // In a small timeline, keep only what each replica reports about itself. A large timeline,
-        // for which the caller passes `labels`, is not filtered, because its worst series are often
-        // one replica's report about another.
+        // In a small timeline (a chart of states), keep only what each replica reports about
+        // itself. The caller passes `labels` only if there are more than `MAX_LINES` series. Such
+        // a large timeline is not filtered, because its worst series are often one replica's
+        // report about another.
         let is_small_timeline = matches!(order, Order::States(_)) && labels.is_empty();
         let series = if is_small_timeline { self_reports(series) } else { series };
         let mut differing = differing_labels(&series);
@@ -337,8 +345,8 @@ impl Feed {
     }
 }
 
-/// If several replicas each report on all nodes, keeps only each one's report on itself, as the
-/// dashboard does.
+/// If several replicas each report on all nodes, keeps only each replica's report on itself, as the
+/// dashboard does. The `replica` label names the reporter, and the `node` label the subject.
 pub(super) fn self_reports(mut series: Vec<SampleRange>) -> Vec<SampleRange> {
     let is_self_report =
         |range: &SampleRange| Some(range.labels.get("node")? == range.labels.get("replica")?);
@@ -380,11 +388,11 @@ fn line_name(series: &SampleRange, legend: &str, differing: &BTreeSet<String>) -
             }
         }
     }
-    let others = series
+    let extra_labels = series
         .labels
         .iter()
         .filter(|(label, _)| differing.contains(*label) && !in_legend.contains(label));
-    for (label, value) in others {
+    for (label, value) in extra_labels {
         let part = match label {
             "__name__" => value.to_owned(),
             _ => format!("{label}={value}"),

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crate::text::format_duration;
 
-const THOUSANDS: [&str; 5] = ["", "k", "M", "G", "T"];
-const BINARY: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
+const SI_PREFIXES: [&str; 5] = ["", "k", "M", "G", "T"];
+const BYTE_UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
 
 /// Formats a duration in whole seconds.
 pub fn seconds(duration: Duration) -> String {
@@ -26,11 +26,11 @@ pub fn value(value: f64, unit: &str) -> String {
     }
     match unit {
         "seconds" => signed_seconds(value),
-        "bytes" => scaled(value, 1024.0, &BINARY),
-        "bytes_per_second" => scaled(value, 1024.0, &BINARY) + "/s",
+        "bytes" => scaled(value, 1024.0, &BYTE_UNITS),
+        "bytes_per_second" => scaled(value, 1024.0, &BYTE_UNITS) + "/s",
         "ratio" => format!("{:.1} %", value * 100.0),
-        "per_second" => scaled(value, 1000.0, &THOUSANDS) + "/s",
-        _ => scaled(value, 1000.0, &THOUSANDS),
+        "per_second" => scaled(value, 1000.0, &SI_PREFIXES) + "/s",
+        _ => scaled(value, 1000.0, &SI_PREFIXES),
     }
 }
 
@@ -64,6 +64,7 @@ fn scaled(value: f64, base: f64, units: &[&str]) -> String {
         size if size < 100.0 => 1,
         _ => 0,
     };
+    // A unit of bytes follows a space (`1.50 KiB`), but a bare prefix does not (`1.50k`).
     let gap = if units[unit].len() > 1 || units[unit] == "B" { " " } else { "" };
     format!("{scaled:.decimals$}{gap}{}", units[unit])
 }

@@ -1,8 +1,8 @@
 //! `tacho top`: shows a running process's health, alerts and panels in the terminal.
 //!
 //! `feed` polls the process, `view` holds its data, and `state` holds the user's selection. `draw`
-//! renders both, and `figures` formats numbers. `bundles` describes the panels, `worst` selects and
-//! orders their series, and `alerts` groups alerts by cause.
+//! renders the data and the selection, and `figures` formats numbers. `bundles` describes the
+//! panels, `worst` selects and orders their series, and `alerts` groups alerts by cause.
 
 mod alerts;
 mod bundles;
@@ -66,9 +66,9 @@ pub fn run(args: &TopArgs) -> anyhow::Result<()> {
     let mut feed = Feed::new(args.access.backend(&args.url)?, &args.url);
     let mut state = State::new(args.range);
     // Poll before entering the alternate screen, so that a wrong address gives a plain error.
-    let first = feed.read(&state.selection())?;
+    let first_view = feed.read(&state.selection())?;
     if args.once || !io::stdout().is_terminal() {
-        return print(&first, &mut state);
+        return print(&first_view, &mut state);
     }
     let (selection_tx, selections) = mpsc::channel();
     let (view_tx, views) = mpsc::channel();
@@ -77,7 +77,7 @@ pub fn run(args: &TopArgs) -> anyhow::Result<()> {
         .spawn(move || poll_loop(&mut feed, &selections, &view_tx))
         .context("cannot start a thread")?;
     let mut terminal = ratatui::try_init().context("cannot use the terminal")?;
-    let result = event_loop(&mut terminal, first, &mut state, &selection_tx, &views);
+    let result = event_loop(&mut terminal, first_view, &mut state, &selection_tx, &views);
     ratatui::restore();
     result
 }
@@ -101,6 +101,8 @@ fn poll_loop(feed: &mut Feed, selections: &Receiver<Selection>, views: &Sender<V
     }
 }
 
+/// Redraws the screen and handles keys until the user quits. Sends each new selection to the
+/// polling thread, and receives new views from that thread.
 fn event_loop(
     terminal: &mut ratatui::DefaultTerminal,
     mut view: View,

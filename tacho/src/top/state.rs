@@ -25,15 +25,17 @@ const RANGES: [Duration; 7] = [
 pub struct Selection {
     pub tab: usize,
     pub range: Duration,
+    /// The PromQL expression that the user entered, if any.
     pub expression: Option<String>,
 }
 
+/// Everything that the user controls with the keyboard.
 #[derive(Clone, Debug)]
 pub struct State {
     tab: usize,
     range: Duration,
     /// The scroll position: the index of the first visible panel.
-    pub top: usize,
+    pub first_panel: usize,
     paused: bool,
     expression: Option<String>,
     /// The expression being typed, if the prompt is open.
@@ -42,7 +44,7 @@ pub struct State {
 
 impl State {
     pub fn new(range: Duration) -> State {
-        State { tab: 0, range, top: 0, paused: false, expression: None, typing: None }
+        State { tab: 0, range, first_panel: 0, paused: false, expression: None, typing: None }
     }
 
     pub fn selection(&self) -> Selection {
@@ -68,7 +70,7 @@ impl State {
     /// Clamps the tab and the scroll position to those that exist in `view`.
     pub fn clamp_to(&mut self, view: &View) {
         self.tab = self.tab.min(view.tabs.len().saturating_sub(1));
-        self.top = self.top.min(view.panels.len().saturating_sub(1));
+        self.first_panel = self.first_panel.min(view.panels.len().saturating_sub(1));
     }
 
     /// Handles a key, and returns whether to quit.
@@ -101,13 +103,15 @@ impl State {
             KeyCode::BackTab | KeyCode::Left | KeyCode::Char('h') => {
                 self.select_tab((self.tab + tabs - 1) % tabs);
             }
-            KeyCode::Down | KeyCode::Char('j') => self.top += 1,
-            KeyCode::Up | KeyCode::Char('k') => self.top = self.top.saturating_sub(1),
-            KeyCode::PageDown => self.top += 4,
-            KeyCode::PageUp => self.top = self.top.saturating_sub(4),
-            KeyCode::Home => self.top = 0,
-            KeyCode::Char('+' | '=') => self.widen(),
-            KeyCode::Char('-') => self.narrow(),
+            KeyCode::Down | KeyCode::Char('j') => self.first_panel += 1,
+            KeyCode::Up | KeyCode::Char('k') => {
+                self.first_panel = self.first_panel.saturating_sub(1);
+            }
+            KeyCode::PageDown => self.first_panel += 4,
+            KeyCode::PageUp => self.first_panel = self.first_panel.saturating_sub(4),
+            KeyCode::Home => self.first_panel = 0,
+            KeyCode::Char('+' | '=') => self.widen_range(),
+            KeyCode::Char('-') => self.narrow_range(),
             _ => {}
         }
         false
@@ -115,14 +119,14 @@ impl State {
 
     fn select_tab(&mut self, tab: usize) {
         self.tab = tab;
-        self.top = 0;
+        self.first_panel = 0;
     }
 
-    fn widen(&mut self) {
+    fn widen_range(&mut self) {
         self.range = RANGES.into_iter().find(|range| *range > self.range).unwrap_or(self.range);
     }
 
-    fn narrow(&mut self) {
+    fn narrow_range(&mut self) {
         self.range = RANGES.into_iter().rfind(|range| *range < self.range).unwrap_or(self.range);
     }
 }

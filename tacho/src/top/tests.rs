@@ -55,7 +55,7 @@ fn view() -> View {
         alerts: vec![Alert {
             name: "RaftFollowerLag".into(),
             node: Some("replica 2".into()),
-            others: 2,
+            other_alerts: 2,
             groups: 1,
             has_pending: false,
             state: "firing".into(),
@@ -83,6 +83,7 @@ fn a_screen_has_health_alerts_and_panels() {
         "consensus critical",
         "firing   warning  replica 2 Raft follower 2 lags for 12s  RaftFollowerLag +2",
         "Overview  Raft: Commits",
+        // The timeline draws each state as its first letter: follower, then leader.
         "ffl",
         "leader",
         "4.00 s",
@@ -117,6 +118,7 @@ fn the_status_is_not_healthy_while_something_is_pending_degraded_or_unknown() {
     let mut view = view();
     view.health.status = "healthy".into();
     assert_eq!(view.status(), "warning", "a process without a health report ignores its alerts");
+    // With `rules` present, the process's status already takes its alerts into account.
     view.health.rules = Some(serde::de::IgnoredAny);
     assert_eq!(view.status(), "healthy", "the alert is silenced");
     (view.alerts[0].state, view.alerts[0].has_pending) = ("pending".into(), true);
@@ -149,7 +151,7 @@ fn an_expression_and_its_error_are_shown() {
 #[test]
 fn small_terminals_do_not_panic() {
     let mut state = State::new(Duration::from_secs(300));
-    state.top = 99;
+    state.first_panel = 99;
     for size in [(1, 1), (10, 3), (40, 8), (300, 5)] {
         screen(&view(), &state, size).unwrap();
     }
@@ -171,7 +173,8 @@ fn keys_navigate_query_pause_and_quit() {
     for _ in 0..9 {
         assert!(!press(&mut state, KeyCode::Down));
     }
-    assert_eq!(state.top, 2);
+    // Scrolling stops at the last of the three panels.
+    assert_eq!(state.first_panel, 2);
     press(&mut state, KeyCode::Char('+'));
     assert_eq!(state.selection().range, Duration::from_secs(900));
     for _ in 0..9 {
@@ -185,7 +188,7 @@ fn keys_navigate_query_pause_and_quit() {
     assert_eq!((state.typing(), state.selection().expression), (Some("uq"), None));
     press(&mut state, KeyCode::Enter);
     assert_eq!(state.selection().expression.as_deref(), Some("uq"));
-    // Escape closes the query before it quits.
+    // While a query is shown, Escape closes the query instead of quitting.
     assert!(!press(&mut state, KeyCode::Esc));
     assert_eq!(state.selection().expression, None);
     press(&mut state, KeyCode::Char(' '));
@@ -203,7 +206,7 @@ fn replicas_reporting_on_all_nodes_get_one_row_each() {
     let all = vec![report("1", "1"), report("2", "1"), report("1", "2"), report("2", "2")];
     let labels_kept: Vec<_> = self_reports(all).into_iter().map(|range| range.labels).collect();
     assert_eq!(labels_kept, [Labels::new([("node", "1")]), Labels::new([("node", "2")])]);
-    // With a single reporter, its view of the other nodes is all there is.
+    // If only one replica reports, its reports on the other nodes are kept too.
     assert_eq!(self_reports(vec![report("1", "1"), report("2", "1")]).len(), 2);
 }
 

@@ -6,8 +6,8 @@ use serde::Deserialize;
 
 /// How long the process may take to respond before it is shown as unresponsive.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
-/// An engine with a manual clock that lags real time by more than this is shown as a history that
-/// has ended (see `tacho open`), rather than as a live process.
+/// If the engine's clock is manual and lags real time by more than this, the data is shown as a
+/// history that has ended (see `tacho open`), rather than as a live process.
 const MAX_LIVE_LAG: Duration = Duration::from_secs(3);
 /// The end of the year 9999, since the Unix epoch. A later reported time is ignored, because it
 /// cannot be formatted and may overflow a `SystemTime`.
@@ -42,11 +42,15 @@ pub struct Health {
     pub status: String,
     /// The engine's state: `running`, or `by hand` for an opened history.
     pub state: String,
+    /// A description of what is wrong, if anything is.
     pub why: Option<String>,
+    /// The sequence number of the latest snapshot.
     pub generation: Option<u64>,
     /// The time of the response, or the end of a history opened with `tacho open`, in Unix seconds.
     pub generated_at: Option<f64>,
+    /// The age of the latest snapshot.
     pub age_seconds: Option<f64>,
+    /// The interval between snapshots.
     pub interval_seconds: Option<f64>,
     pub components: Vec<Component>,
     /// The ways in which monitoring itself is impaired.
@@ -58,6 +62,7 @@ pub struct Health {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct Degradation {
+    /// A description of the problem.
     pub what: String,
 }
 
@@ -104,7 +109,8 @@ impl Health {
         (self.state == "by hand" && ago > MAX_LIVE_LAG).then_some((end, ago))
     }
 
-    /// Returns whether the latest snapshot is older than both three intervals and three seconds.
+    /// Returns whether the latest snapshot is more than three intervals old, and also more than
+    /// three seconds old.
     pub fn is_stale(&self) -> bool {
         let interval = self.interval_seconds.unwrap_or(1.0);
         self.age_seconds.is_some_and(|age| age > (3.0 * interval).max(3.0))
@@ -117,7 +123,8 @@ pub struct Component {
     pub name: String,
     #[serde(rename = "state")]
     pub status: String,
-    /// Earlier releases report an unknown component as healthy, with this flag.
+    /// Whether the component's rules have no data. Earlier releases report such a component as
+    /// healthy rather than unknown.
     pub no_data: bool,
 }
 
@@ -136,7 +143,7 @@ pub struct Alert {
     /// The node that caused the alerts, if known.
     pub node: Option<String>,
     /// The number of other alerts with the same cause.
-    pub others: usize,
+    pub other_alerts: usize,
     /// The number of consensus groups that are affected.
     pub groups: usize,
     /// Whether any alert of the cause is pending.
@@ -155,19 +162,22 @@ pub struct Alert {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Panel {
     pub title: String,
+    /// The question that the panel helps an operator to answer.
     pub question: String,
     pub unit: String,
+    /// The type of chart, such as `lines`, `heatmap` or `timeline`.
     pub kind: String,
     pub thresholds: Vec<Threshold>,
     /// The value and name of each state, for a panel that plots states.
     pub states: Vec<(f64, String)>,
     pub lines: Vec<Line>,
-    /// The number of further series that are not in `lines`, because they are not among the worst.
+    /// The number of series that were left out of `lines`, which holds only the worst series.
     pub omitted: usize,
     /// The error of a failed query.
     pub error: Option<String>,
 }
 
+/// The condition of the alert named `alert`, such as `> 1.0`.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Threshold {
@@ -193,7 +203,7 @@ impl Threshold {
 pub struct Line {
     pub name: String,
     pub points: Vec<Option<f64>>,
-    /// The index of the threshold, if the line plots an alert's expression.
+    /// An index into [`Panel::thresholds`], if the line plots an alert's expression.
     pub threshold: Option<usize>,
 }
 
@@ -204,11 +214,14 @@ impl Panel {
         threshold.zip(line.last()).is_some_and(|(threshold, value)| threshold.is_met(value))
     }
 
-    /// Returns the unit of a line. An alert's line among other lines is shown as a plain number,
-    /// except in a heatmap, because its expression may have a different unit from the panel.
+    /// Returns the unit of a line, which is normally the panel's unit.
+    ///
+    /// If the panel mixes alerts' lines with other lines, an alert's line is shown as a plain
+    /// number, because its expression may have a different unit. In a heatmap, all lines have the
+    /// panel's unit.
     pub fn unit_of(&self, line: &Line) -> &str {
-        let has_others = self.lines.iter().any(|other| other.threshold.is_none());
-        if line.threshold.is_some() && has_others && self.kind != "heatmap" {
+        let has_plain_lines = self.lines.iter().any(|other| other.threshold.is_none());
+        if line.threshold.is_some() && has_plain_lines && self.kind != "heatmap" {
             "number"
         } else {
             &self.unit

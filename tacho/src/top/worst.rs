@@ -40,7 +40,8 @@ const CROSS_SERIES: [&str; 12] = [
 pub(super) enum Order<'a> {
     Highest,
     Lowest,
-    /// The values are states with these names.
+    /// The values encode states, and [`BAD_STATES`] ranks them. Each pair is a value and the name
+    /// of its state.
     States(&'a [(f64, String)]),
 }
 
@@ -56,6 +57,8 @@ impl<'a> Order<'a> {
         }
     }
 
+    /// Returns a score for `value` that is higher for worse values. A state scores its one-based
+    /// position in [`BAD_STATES`], or 0 if it is not a bad state.
     fn badness(self, value: f64) -> f64 {
         match self {
             Order::Highest => value,
@@ -96,8 +99,11 @@ impl<'a> Order<'a> {
     }
 }
 
-/// Restricts the selectors of `expression` to the label values of its worst series, which `instant`
-/// finds by evaluating a ranking. Returns `None` if that could change the values of the series.
+/// Restricts the selectors of `expression` to the label values of its worst series. `instant` must
+/// evaluate an instant query, and is used to find those series.
+///
+/// Returns `None` if the restriction could change the values of the series, or if there are no
+/// labels to restrict by.
 pub(super) fn narrow(
     expression: &str,
     order: Order<'_>,
