@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use crate::cpu_time::{polling_time, process_time, threads_time, useful_polling_time};
 
-/// The name of the aggregator's thread, and the prefix of the engine's other threads.
+/// The name of every thread of the metrics engine starts with this prefix.
 const ENGINE_THREAD_PREFIX: &str = "tachometer";
 
 /// Returns the CPU time of all live threads of the engine and its components, such as the history,
-/// the rules and the listener. Returns `None` if there are none or the system does not report it.
+/// the rules and the listener. Returns `None` if there are no such threads, or if the operating
+/// system does not report the CPU time of threads.
 pub fn engine_time() -> Option<Duration> {
     threads_time(|name| name.starts_with(ENGINE_THREAD_PREFIX))
 }
@@ -21,6 +22,7 @@ pub struct CpuTime {
     polling: Duration,
     /// The part of `polling` that was useful work.
     useful_polling: Duration,
+    /// The result of [`engine_time`].
     pub engine: Option<Duration>,
 }
 
@@ -65,7 +67,8 @@ mod tests {
                 while thread_time() < Duration::from_millis(50) {}
                 engine_time()
             });
-            // The time of a running thread can be one scheduler tick out of date.
+            // Expect less than 50 ms, because the reported time of a running thread can be one
+            // scheduler tick out of date.
             assert!(rules.unwrap().join().unwrap() >= Some(Duration::from_millis(30)));
         });
     }

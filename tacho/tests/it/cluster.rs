@@ -1,4 +1,5 @@
-//! The Raft cluster under load and faults. Neither kind of log loses an acknowledged write.
+//! The Raft cluster under load and faults. No acknowledged write is lost, whether the log is in
+//! memory or on disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -27,6 +28,7 @@ use tacho::timeline::Timeline;
 use tachometer::catalogue::raft::RaftMetrics;
 use tokio::task::JoinSet;
 
+/// The written value of each key.
 type Writes = BTreeMap<u64, Value>;
 
 /// Counts acknowledged writes.
@@ -41,7 +43,7 @@ impl Progress {
     }
 }
 
-/// Runs clients that each write their own keys until `work` ends; returns the acknowledged writes.
+/// Runs clients that each write their own keys until `work` ends. Returns the acknowledged writes.
 async fn write_while(cluster: &Cluster, work: impl AsyncFnOnce(&Progress)) -> Writes {
     const CLIENTS: u64 = 8;
     let progress = Progress::default();
@@ -79,14 +81,14 @@ async fn assert_no_write_is_lost(cluster: &Cluster, acknowledged: &Writes) {
     assert!(state.revision >= acknowledged.len() as u64);
 }
 
-/// Writes enough entries under load for several snapshots.
+/// Runs a cluster under load until every node has compacted its log, and checks that all agree.
 async fn runs_and_compacts(log: LogKind) {
     let config = ClusterConfig { snapshot_after_entries: 300, ..ClusterConfig::new(log) };
     let cluster = cluster_with(config).await;
     let load = Load::start(&cluster, 16);
     for id in 1..=NODES {
         until("the log is compacted", async || {
-            cluster.metrics(id).await.is_some_and(|metrics_now| metrics_now.purged.is_some())
+            cluster.metrics(id).await.is_some_and(|metrics| metrics.purged.is_some())
         })
         .await;
     }
@@ -117,6 +119,7 @@ async fn survives_kills(log: LogKind) {
         progress.wait_for_more(200).await;
     })
     .await;
+    // Each of the two kills has three events: the kill, the election and the restart.
     assert_eq!(timeline.since(0).len(), 6);
     assert_no_write_is_lost(&cluster, &acknowledged).await;
     cluster.shutdown().await.expect("the cluster stops");
@@ -162,6 +165,7 @@ fn tear_tail(cluster: &Cluster, id: NodeId) {
     let last = paths.filter(|path| path.extension().is_some_and(|name| name == "log")).max();
     let last = last.expect("there is a segment");
     let mut file = std::fs::OpenOptions::new().append(true).open(last).expect("the segment opens");
+    // The header announces a payload of 200 bytes, but the file ends long before that.
     file.write_all(&[200, 0, 0, 0, 1, 2, 3, 4, 5, 6]).expect("the segment is writable");
 }
 
@@ -208,8 +212,8 @@ async fn every_metric_of_the_catalogue_is_filled() {
     };
     let cluster = cluster_with(config).await;
     let mut missing: BTreeSet<&str> = RaftMetrics::NAMES.iter().copied().collect();
-    let meanwhile = || drop(scrape(address, &mut missing));
-    let LeftBehind { leader, follower, load } = leave_behind(&cluster, 4, meanwhile).await;
+    let on_poll = || drop(scrape(address, &mut missing));
+    let LeftBehind { leader, follower, load } = leave_behind(&cluster, 4, on_poll).await;
     until("the follower has the snapshot", async || {
         let scraped = scrape(address, &mut missing);
         let installed = "raft_snapshot_apply_duration_seconds_count";
@@ -277,6 +281,7 @@ async fn a_cluster_without_metrics_measures_nothing() {
     let state = agreed_state(&cluster).await;
     assert_eq!(state.values.len(), 1);
     for id in 1..=NODES {
+        // A probe is a node's instrumentation. `Stamp::NONE` shows that it does not read the clock.
         let probe = cluster.probe(id).await.expect("there is a probe");
         assert!(!probe.is_recording() && probe.stamp() == Stamp::NONE);
     }

@@ -33,8 +33,9 @@ fn the_summary_can_be_json() {
     assert!(summary["acknowledged"].as_u64().is_some_and(|writes| writes > 0), "{out}");
 }
 
-/// Adds up the rates in the progress lines, each of which covers about a second.
-fn writes(progress: &str) -> u64 {
+/// Estimates the number of writes so far, by adding up the rates in the progress lines. Each line
+/// covers about a second.
+fn estimate_writes(progress: &str) -> u64 {
     let rate = |line: &str| -> Option<u64> {
         let (before, _) = line.split_once(" writes/s")?;
         before.split_whitespace().next_back()?.replace(',', "").parse().ok()
@@ -49,7 +50,7 @@ fn a_measured_run_has_figures_in_its_summary() {
     // Use a long timeout, so that a stalled machine does not cause an incomplete snapshot.
     let (output, out, err) =
         output_until(tacho(line).env("TACHOMETER_ENGINE_CUT_TIMEOUT", "60s"), |err| {
-            err.contains("commit p99") && writes(err) >= 3_000
+            err.contains("commit p99") && estimate_writes(err) >= 3_000
         });
     let run_time = began.elapsed();
     assert!(output.status.success(), "{err}");
@@ -58,8 +59,9 @@ fn a_measured_run_has_figures_in_its_summary() {
     let row = |name: &str| rows.iter().find(|row| row["name"] == name).expect(name);
     let commit = row("proposal to commit, sampled");
     assert_eq!(commit["unit"], "seconds");
+    // By default every commit is timed, but only one apply operation in 32.
     assert_eq!((&commit["one_in"], &row("apply, sampled")["one_in"]), (&1.into(), &32.into()));
-    // Every write is timed, but a proposal that is retried can commit twice.
+    // Every write is timed, but the counts match only roughly: a retried proposal can commit twice.
     let acknowledged = summary["acknowledged"].as_f64().expect("a number");
     let ratio = commit["count"].as_f64().expect("a number") / acknowledged;
     assert!((0.7..1.4).contains(&ratio), "{ratio} of {out}");
@@ -110,20 +112,21 @@ fn rules_fire_and_resolve_while_a_follower_is_cut_off() {
     assert!(output.status.success(), "{err}");
     let summary: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     let events = summary["events"].as_array().expect("events");
-    let first = |from: usize, wanted: &dyn Fn(&serde_json::Value) -> bool| {
+    // Returns the index of the first matching event at or after `from`. Panics if there is none.
+    let find_event = |from: usize, wanted: &dyn Fn(&serde_json::Value) -> bool| {
         let found = events.iter().skip(from).position(wanted);
         from + found.unwrap_or_else(|| panic!("{out}"))
     };
-    let isolated = first(0, &|event| event["event"] == "follower_isolated");
+    let isolated = find_event(0, &|event| event["event"] == "follower_isolated");
     let node = events[isolated]["node"].to_string();
     let alert = |event: &serde_json::Value, state: &str| {
         let replica_label = format!("replica=\"{node}\"");
         let labels = event["labels"].as_str().unwrap_or_default();
         event["event"] == "alert" && event["state"] == state && labels.contains(&replica_label)
     };
-    // The alert may also have fired before the first election.
-    let firing = first(isolated, &|event| alert(event, "firing"));
-    first(firing, &|event| alert(event, "resolved"));
+    // Search from the isolation, because the alert may also have fired before the first election.
+    let firing = find_event(isolated, &|event| alert(event, "firing"));
+    find_event(firing, &|event| alert(event, "resolved"));
     assert_eq!(
         (&events[firing]["name"], &events[firing]["severity"]),
         (&"Lonely".into(), &"page".into())
@@ -146,7 +149,7 @@ fn a_running_cluster_serves_queries() {
         assert!(output.status.success(), "{err}");
         serde_json::from_str::<serde_json::Value>(&out).expect("JSON").to_string()
     };
-    // Recorded series exist after the first evaluation.
+    // Wait for the first evaluation of this recording rule, which gives one series per node.
     wait_until("the recorded series", || {
         query("count(raft:leader_changes:increase5m)").contains("\"3\"")
     });
@@ -154,7 +157,7 @@ fn a_running_cluster_serves_queries() {
     let fetch = |path: &str| get(address, path).expect("the listener is running");
     assert!(fetch("/api/v1/rules").1.contains("RaftNoLeader"));
     assert!(fetch("/api/v1/alerts").1.contains("\"alerts\":"));
-    // An election or a late snapshot makes the cluster unhealthy for a moment.
+    // Retry, because an election or a late snapshot makes the cluster unhealthy for a moment.
     let (_, health) =
         wait_for("health", || Some(fetch("/health")).filter(|(status, _)| *status == 200));
     assert!(health.contains("\"consensus\""), "{health}");
@@ -252,6 +255,7 @@ fn a_configuration_is_checked_printed_and_used() {
     assert!(!err.contains("metrics at"), "{err}");
     let summary: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     let facts = summary["engine"].as_array().expect("facts");
+    // A cut is the step in which the engine collects the values for a snapshot.
     let cuts = facts.iter().find(|fact| fact["name"] == "cuts").expect("cuts");
     assert_eq!(cuts["value"], "0", "the default interval would have caused a cut");
 }

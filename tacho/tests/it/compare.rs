@@ -1,4 +1,5 @@
-//! `--compare` compares with two baselines: paused metrics, and a cluster without a probe.
+//! Tests `--compare`, which measures the cost of metrics against two baselines: paused metrics, and
+//! a cluster without a probe (the code that records metrics). Each round has several trials.
 
 use serde_json::Value;
 
@@ -16,6 +17,7 @@ fn assert_has_ratio(json: &Value) {
     for name in ["median_with_metrics_ns", "median_without_metrics_ns"] {
         assert!(json[name].as_f64().is_some_and(|ns| ns > 0.0), "{json}");
     }
+    // The `stated` figure is the share of one core that metrics cost at 10,000 writes per second.
     let share = json["median_extra_ns"].as_f64().map(|ns| ns * 10_000.0 / 1e9);
     assert_eq!(json["stated"]["per_second"].as_f64(), Some(1e4));
     assert_eq!(json["stated"]["extra_share"].as_f64(), share);
@@ -27,12 +29,14 @@ fn a_comparison_at_a_fixed_rate_prints_the_ratio() {
     let (output, out, err) = output(tacho(line));
     assert!(output.status.success(), "{err}");
     assert_has_ratio(&serde_json::from_str(&out).unwrap());
+    // A round has two trials with metrics, and two with paused metrics.
     assert_eq!(last_round(&err).matches("metrics:").count(), 4, "{err}");
 }
 
 #[test]
 fn clusters_with_and_without_a_probe_are_interleaved() {
-    // The engine restarts in every round, but process-wide settings can only be applied once.
+    // Include a `[process]` setting. It can be applied only once, although the engine restarts in
+    // every round.
     let folder = tempfile::tempdir().unwrap();
     let config = folder.path().join("tacho.toml");
     std::fs::write(&config, "[process]\nmax_shards = 32\n[recording]\nsample_every = 4\n").unwrap();

@@ -13,6 +13,7 @@ use test_support::loopback::{free_address, wait};
 /// A marker that occurs in every secret.
 const SECRET: &str = "hunter2";
 
+/// Builds a command from whitespace-separated arguments, followed by `file`.
 fn tacho(line: &str, file: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tacho"));
     command.args(line.split_whitespace()).arg(file);
@@ -28,7 +29,8 @@ fn run(mut command: Command) -> (Output, String) {
     (output, printed)
 }
 
-/// Starts a server that accepts every request and sends it to the returned channel, in lowercase.
+/// Starts a server that accepts every request. Returns its URL, and a channel that receives the
+/// text of each request in lowercase.
 fn server() -> (String, mpsc::Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let url = format!("http://{}", listener.local_addr().expect("its address"));
@@ -199,7 +201,7 @@ fn a_run_applies_its_configuration() {
     let facts = summary["engine"].as_array().expect("facts");
     let pushed = facts.iter().find(|fact| fact["name"] == "pushed to store").expect("a target");
     assert!(pushed["value"].as_str().is_some_and(|value| value.ends_with(" sent")), "{pushed}");
-    // Every command is timed, so the count covers all acknowledged writes.
+    // With `sample_every = 1`, every write is timed, so the count covers all acknowledged writes.
     let rows = summary["distributions"].as_array().expect("rows");
     let commit =
         rows.iter().find(|row| row["name"] == "proposal to commit, sampled").expect("a row");
@@ -213,13 +215,13 @@ fn listen_flag_keeps_the_configured_credentials() {
     let file = folder.path().join("tacho.toml");
     let text = format!("[listener]\nenabled = false\nbearer_tokens = [\"{SECRET}\"]\n");
     std::fs::write(&file, text).expect("the file is written");
-    let free = free_address();
-    let line = format!("raft --clients 4 --log memory --for 90s --listen {free} --config");
+    let address = free_address();
+    let line = format!("raft --clients 4 --log memory --for 90s --listen {address} --config");
     let mut command = tacho(&line, &file);
     let command = command.stdout(Stdio::null()).stderr(Stdio::null());
     let mut child = command.spawn().expect("the command runs");
     let mut stream =
-        test_support::loopback::wait_for("the listener", || TcpStream::connect(free).ok());
+        test_support::loopback::wait_for("the listener", || TcpStream::connect(address).ok());
     stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").expect("the request is sent");
     let mut response = String::new();
     stream.read_to_string(&mut response).expect("the response is read");

@@ -6,6 +6,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+/// Runs `tacho generate` with the output directory `out`. Returns whether it succeeded, and its
+/// standard output and error together.
 fn generate(line: &str, out: &Path) -> (bool, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tacho"));
     let result = command
@@ -78,6 +80,7 @@ fn the_requested_files_are_written() {
 #[test]
 fn staleness_thresholds_follow_the_interval() {
     let folder = tempfile::tempdir().expect("a folder");
+    // Data is stale after three intervals.
     let default = 3 * tachometer::limits::DEFAULT_PUSH_INTERVAL.as_secs();
     for (line, file, seconds) in [
         ("rules", "raft.yml", default),

@@ -23,13 +23,14 @@ async fn a_replaced_group_leaves_no_series_and_its_successor_inherits_faults() {
     let config = ClusterConfig { metrics: Some(registry), ..ClusterConfig::new(LogKind::Memory) };
     let groups = Groups::start(config, 3).await.expect("the groups start");
     let names = || {
-        // An ended series appears in one more snapshot.
+        // Refresh twice, because a series that has ended still appears in one more snapshot.
         engine.refresh();
         engine.refresh();
         Vec::from_iter(group_names(&engine.snapshot()))
     };
     assert_eq!(names(), ["demo/0", "demo/1", "demo/2"]);
 
+    // Stop node 2 in all groups. The group that is created next must also start without that node.
     groups.kill(2).await.expect("the node stops");
     groups.replace_one(&Timeline::begin()).await.expect("a group is replaced");
     assert_eq!(names(), ["demo/0", "demo/2", "demo/3"]);

@@ -18,8 +18,9 @@ use tachometer::catalogue::hotstuff2::{
 /// The timeout for waiting on a condition, long enough for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Metrics that an honest in-memory cluster never sets (see `tacho::hotstuff`), or that are usually
-/// 0 when scraped (the network's tests cover those).
+/// Metrics that this test does not require to have data. An honest in-memory cluster never sets
+/// most of them (see `tacho::hotstuff`). The rest are usually 0 when scraped, and are covered by
+/// the network's tests.
 const NOT_EXERCISED: [&str; 5] = [
     "bandwidth_limit_bytes",
     "contracts",
@@ -80,6 +81,7 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
         assert_consistent(&scraped);
         scraped
     };
+    // All faults target the replica with the least voting power, so the rest keep committing.
     let is_lightest = from_replica(LIGHTEST);
     until("transactions are final", || {
         scrape().sum("hotstuff_transactions_committed_total") > 100.0
@@ -99,6 +101,7 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
     cluster.switch().set_isolated(LIGHTEST, true);
     until("the partition is seen", || {
         let scraped = scrape();
+        // The isolated replica has lost three peers, and each of those peers has lost one.
         let affected_peers = "hotstuff_partition_affected_peers";
         scraped.sum_where(affected_peers, &is_lightest) == 3.0 && scraped.sum(affected_peers) == 6.0
     })
@@ -106,27 +109,28 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
     cluster.switch().set_isolated(LIGHTEST, false);
 
     cluster.stop(LIGHTEST).await.expect("the replica stops");
-    let behind = height(&cluster, LIGHTEST);
+    let height_at_stop = height(&cluster, LIGHTEST);
     let by_timeout = |scraped: &ScrapeResponse| {
         scraped.sum_where("hotstuff_view_changes_total", |sample| sample.has("reason", "timeout"))
     };
-    let failed = by_timeout(&scrape());
-    until("views fail without the replica", || by_timeout(&scrape()) >= failed + 3.0).await;
-    until("the other replicas keep committing", || height(&cluster, 1) > behind + 5).await;
+    let timeouts = by_timeout(&scrape());
+    until("views fail without the replica", || by_timeout(&scrape()) >= timeouts + 3.0).await;
+    until("the other replicas keep committing", || height(&cluster, 1) > height_at_stop + 5).await;
     let scraped = scrape();
+    // Each of the three running replicas has two active peers.
     assert_eq!(scraped.sum_where("hotstuff_active_peers", |sample| !is_lightest(sample)), 6.0);
     assert_eq!(scraped.sum_where("hotstuff_active_peers", &is_lightest), 0.0);
     cluster.restart(LIGHTEST).await.expect("the replica starts");
-    let missed = height(&cluster, 1);
-    until("the replica has caught up", || height(&cluster, LIGHTEST) > missed).await;
+    let target_height = height(&cluster, 1);
+    until("the replica has caught up", || height(&cluster, LIGHTEST) > target_height).await;
     until("the metrics show that the replica has caught up", || {
-        scrape().sum_where("hotstuff_committed_height", &is_lightest) > missed as f64
+        scrape().sum_where("hotstuff_committed_height", &is_lightest) > target_height as f64
     })
     .await;
     cluster.check().await.expect("all replicas run");
     // Replicas report their proposals asynchronously, so wait for them.
     until("all committed blocks are counted as proposed", || {
-        scrape().sum("hotstuff_blocks_proposed_total") > missed as f64
+        scrape().sum("hotstuff_blocks_proposed_total") > target_height as f64
     })
     .await;
 
@@ -136,7 +140,7 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
     assert!(missing.is_empty(), "never filled: {missing:?}");
     scraped.assert_histograms_are_consistent();
     assert!(scraped.samples("hotstuff_current_view").count() == REPLICAS as usize);
-    for block in 0..=height(&cluster, LIGHTEST).min(missed) {
+    for block in 0..=height(&cluster, LIGHTEST).min(target_height) {
         let hashes: BTreeSet<_> = (1..=REPLICAS)
             .map(|id| cluster.replica(id).expect("the replica exists").block_at(block))
             .collect();
@@ -176,7 +180,7 @@ fn assert_consistent(scraped: &ScrapeResponse) {
     assert_eq!(sum("blocks_committed_total"), sum("block_transactions_count"));
     for id in 1..=REPLICAS {
         let id = id.to_string();
-        // Heights count from 0, and every replica started at height 0.
+        // Heights start at 0, so a replica at `height` has committed at most `height + 1` blocks.
         let height = sum_with("committed_height", "replica", &id);
         let committed = sum_with("blocks_committed_total", "replica", &id);
         assert!(committed <= height + 1.0, "replica {id}: {committed} blocks to height {height}");
@@ -208,18 +212,19 @@ fn stopping_a_replica_fires_and_resolves_alerts() {
         (&"4 replicas".into(), &serde_json::Value::Null)
     );
     let events = summary["events"].as_array().expect("events");
-    let first = |from: usize, wanted: &dyn Fn(&serde_json::Value) -> bool| {
+    // Returns the index of the first matching event at or after `from`. Panics if there is none.
+    let find_event = |from: usize, wanted: &dyn Fn(&serde_json::Value) -> bool| {
         let found = events.iter().skip(from).position(wanted);
         from + found.unwrap_or_else(|| panic!("{out}\n{err}"))
     };
     let alert = |event: &serde_json::Value, name: &str, state: &str| {
         event["event"] == "alert" && event["name"] == name && event["state"] == state
     };
-    let stopped = first(0, &|event| event["event"] == "replica_stopped");
-    let peer_gone = first(stopped, &|event| alert(event, "PeerGone", "firing"));
-    first(stopped, &|event| alert(event, "ViewsFail", "firing"));
-    let restarted = first(peer_gone, &|event| event["event"] == "replica_restarted");
-    first(restarted, &|event| alert(event, "PeerGone", "resolved"));
+    let stopped = find_event(0, &|event| event["event"] == "replica_stopped");
+    let peer_gone = find_event(stopped, &|event| alert(event, "PeerGone", "firing"));
+    find_event(stopped, &|event| alert(event, "ViewsFail", "firing"));
+    let restarted = find_event(peer_gone, &|event| event["event"] == "replica_restarted");
+    find_event(restarted, &|event| alert(event, "PeerGone", "resolved"));
     let rows = summary["distributions"].as_array().expect("rows");
     let row = |name: &str| rows.iter().find(|row| row["name"] == name).expect(name);
     let acknowledged = summary["acknowledged"].as_u64().expect("a number");
@@ -243,5 +248,6 @@ fn a_comparison_reports_the_ratios_to_the_paused_probe() {
         // One round is too few for a confidence interval.
         assert!(estimate["interval"].is_null(), "{out}");
     }
+    // A round has two trials with metrics, and two with paused metrics.
     assert_eq!(last_round(&err).matches(" metrics: ").count(), 4, "{err}");
 }

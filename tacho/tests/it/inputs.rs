@@ -12,7 +12,9 @@ use serde_json::{Value, json};
 use tachometer::testing::artifact::Artifact;
 use tempfile::tempdir;
 
+/// Text with a terminal escape sequence, other control characters, and a right-to-left override.
 const HOSTILE: &str = "a\x1b[2J\u{9b}\x7f\u{202e}\r\nb";
+/// [`HOSTILE`] as `tacho` must print it.
 const ESCAPED: &str = r"a\u001b[2J\u009b\u007f\u202e\r\nb";
 
 /// Runs `tacho` in `directory` after the shell commands `setup`. Returns the exit code, and
@@ -84,6 +86,7 @@ fn files_that_expand_are_refused_within_bounded_memory() {
     let write = |name: &str, text: &str| fs::write(directory.path().join(name), text).unwrap();
     let rule =
         format!("  - &r {{alert: A, expr: up, annotations: {{s: {}}}}}\n", "x".repeat(500_000));
+    // 8,000 YAML aliases of a 500 kB rule would expand to 4 GB.
     write("r.yml", &format!("groups:\n- name: g\n  rules:\n{rule}{}", "  - *r\n".repeat(8_000)));
     write("c.toml", "[rules]\nfiles = [\"r.yml\"]\n");
     assert_refused(directory.path(), "config check c.toml", "the file expands to more than");
@@ -149,6 +152,8 @@ fn artifacts_are_shown_with_control_characters_escaped() {
     let artifact = builder.create(directory.path().join("a.json")).unwrap();
     artifact.event(HOSTILE, HOSTILE);
     artifact.fail(HOSTILE).unwrap();
+    // `count` is the number of hostile texts that the command prints. `diff` prints no events, but
+    // prints each run's name, ID, error and fact value separately.
     for (line, count) in [("artifact show a.json", 7), ("artifact diff --all a.json a.json", 9)] {
         let text = run_ok(directory.path(), line);
         assert_no_controls(&text);
@@ -279,5 +284,6 @@ fn a_very_long_label_does_not_widen_the_other_rows() {
         json!({"resultType": "vector", "result": [series(&"x".repeat(70_000)), series("y")]});
     let url = server(move |_| (200, json!({"status": "success", "data": data}).to_string()));
     let text = run_ok(Path::new("."), &format!("query up --url {url}"));
+    // The first column is padded to at most 512 characters.
     assert_eq!(text.lines().last(), Some(&*format!("{:512}      2", "{l=\"y\"}")));
 }

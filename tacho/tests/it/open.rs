@@ -41,7 +41,7 @@ fn run_and_kill_cluster(folder: &Path) {
     let line = "raft --log memory --rate 200 --isolate-follower 3s --listen 127.0.0.1:0 --config";
     let mut cluster = Process::spawn(tacho(line).arg(&config).arg("--rules").arg(&rules));
     cluster.wait_for_line("alert firing: RaftFollowerSilent");
-    // Rows reach the disk on another thread, which may lag behind the alert.
+    // Another thread writes the history to disk, and may lag behind the alert.
     wait_until("the alert on disk", || {
         let firing = [("alertname", "RaftFollowerSilent"), ("alertstate", "firing")];
         let history = History::builder().directory(&directory).open();
@@ -89,26 +89,28 @@ fn a_killed_cluster_opens_with_its_last_state() {
     assert!(message.starts_with("node: ") && message.contains(" series, "), "{message}");
     assert_eq!(values(&url, "raft_current_term").len(), 3);
     let alerts = alerts(&url);
-    let silent = alerts.iter().find(|one| one["labels"]["alertname"] == "RaftFollowerSilent");
+    let silent = alerts.iter().find(|alert| alert["labels"]["alertname"] == "RaftFollowerSilent");
     assert_eq!(silent.expect("the alert is stored")["state"], "firing");
     assert_eq!(get(&format!("{url}/api/v1/bundles"))["data"][0]["id"], "raft");
 
-    // Pack the directory, and open the archive beside it on the same time axis.
+    // Pack the directory, and open both the directory and the archive together.
     let packed = folder.path().join("node.tar.gz").display().to_string();
     let (_, out, err) = output(tacho("artifact pack").args([&node, &packed]));
     assert!(out.contains("tacho open") && err.is_empty(), "{out}{err}");
     let (_open, url, _) = start_open(&[&node, &format!("copy={packed}")]);
     let both = values(&url, "raft_current_term");
-    let count_of = |name: &str| both.iter().filter(|one| one["metric"]["instance"] == name).count();
+    let count_of =
+        |name: &str| both.iter().filter(|series| series["metric"]["instance"] == name).count();
     assert_eq!((both.len(), count_of("node"), count_of("copy")), (6, 3, 3));
-    let one = values(&url, "sum(raft_current_term{instance=~%22c.*%22})");
-    assert_eq!(one.len(), 1);
+    let sum_of_copy = values(&url, "sum(raft_current_term{instance=~%22c.*%22})");
+    assert_eq!(sum_of_copy.len(), 1);
 }
 
 #[test]
 fn a_thread_that_delayed_snapshots_is_named() {
-    // Use a separate process, because the open group below would also delay the snapshots of other
-    // tests' engines, some of which have a long timeout.
+    // A thread below holds a `group()` guard, which makes snapshots wait for it. Use a separate
+    // process, because the guard would also delay the snapshots of other tests' engines, some of
+    // which have a long timeout.
     own_process(|| {
         let folder = tempfile::tempdir().expect("a folder");
         let engine =
@@ -127,6 +129,7 @@ fn a_thread_that_delayed_snapshots_is_named() {
                 "{message}"
             );
         };
+        // This gauge shows for how long a thread has been delaying snapshots.
         let straggler_seconds =
             |now: &Snapshot| now.gauge("tachometer_straggler_seconds").unwrap_or(f64::NAN);
         let wait = |condition: &dyn Fn(f64) -> bool| {
@@ -162,8 +165,8 @@ fn paths_without_a_history_are_rejected() {
     assert!(err.contains("has no history"), "{err}");
 }
 
-/// Writes the history of a service with its own rule and metrics, which dies while its alert is
-/// firing.
+/// Writes the history of a service that runs for `seconds`, and dies while an alert is firing. The
+/// service has its own rule and metrics.
 fn write_dead_service(folder: &Path, seconds: u64) {
     let registry = Registry::new();
     let slow = registry.gauge("kv_wait_seconds", "How long clients wait.").expect("a gauge");
@@ -184,6 +187,7 @@ fn write_dead_service(folder: &Path, seconds: u64) {
     history.sync(Duration::from_secs(60)).expect("the file is written");
 }
 
+/// The Unix time at which the histories start: 2023-11-14T22:13:20Z.
 const START: u64 = 1_700_000_000;
 const RULES: &str = "
 groups:
@@ -209,10 +213,10 @@ fn a_service_that_died_with_a_firing_alert_is_critical() {
     assert_eq!(alert["labels"]["alertname"], "KvSlow");
     assert!(alert["activeAt"].to_string().contains("2023-11-14T22:13:21"), "{alert}");
     assert_eq!(values(&url, "ALERTS").len(), 1);
-    // The service's own metrics get headline panels.
+    // The service's own metrics get panels that appear in the overview.
     let bundles = get(&format!("{url}/api/v1/bundles"));
     let service_bundle =
-        bundles["data"].as_array().expect("a list").iter().find(|one| one["id"] == "kv");
+        bundles["data"].as_array().expect("a list").iter().find(|bundle| bundle["id"] == "kv");
     let panels = service_bundle.expect("a bundle")["sections"][0]["panels"].clone();
     assert_eq!((&panels[0]["title"], &panels[0]["headline"]), (&"Requests".into(), &true.into()));
 
@@ -244,6 +248,7 @@ fn a_service_that_died_with_a_firing_alert_is_critical() {
 #[test]
 fn the_node_that_died_first_is_named() {
     let folder = tempfile::tempdir().expect("a folder");
+    // Each pair is a node and its lifetime in seconds. The one second that `n3` lacks is tolerated.
     let nodes = [("n1", 180), ("n2", 60), ("n3", 179)];
     let write_history = |(name, seconds): (&str, u64)| {
         let directory = folder.path().join(name);
@@ -251,7 +256,7 @@ fn the_node_that_died_first_is_named() {
         directory.display().to_string()
     };
     let directories = nodes.map(write_history);
-    let (_open, url, message) = start_open(&directories.each_ref().map(|one| &**one));
+    let (_open, url, message) = start_open(&directories.each_ref().map(|path| &**path));
     let first =
         "DataEnded{instance=\"n2\"}, critical, The data ends first, at 2023-11-14T22:14:20Z";
     assert!(message.contains(first) && message.matches("DataEnded").count() == 1, "{message}");
@@ -277,10 +282,12 @@ fn a_node_between_two_of_its_snapshots_has_not_ended() {
         history.sync(Duration::from_secs(60)).expect("the file is written");
         directory.display().to_string()
     };
+    // Snapshots are 30 s apart. `n2` ends 25 s before `n1`, which is less than one interval, but
+    // `n3` ends 100 s before `n1`.
     let directories = [("n1", 100), ("n2", 75), ("n3", 0)].map(write_history);
-    let (_open, url, message) = start_open(&directories.each_ref().map(|one| &**one));
+    let (_open, url, message) = start_open(&directories.each_ref().map(|path| &**path));
     let ended = values(&url, "ALERTS{alertname=%22DataEnded%22}");
-    let names: Vec<_> = ended.iter().map(|one| &one["metric"]["instance"]).collect();
+    let names: Vec<_> = ended.iter().map(|series| &series["metric"]["instance"]).collect();
     assert_eq!(names, ["n3"], "{message}");
 }
 
@@ -308,6 +315,7 @@ fn run_and_open(leader: f64, builder: MonitorBuilder) -> (Process, String, Strin
 
 #[test]
 fn only_alerts_that_fired_are_shown() {
+    // A leader of -1 means that there is none. That raises no alert if the process has no rules.
     for (leader, builder) in
         [(1.0, Monitor::builder()), (-1.0, Monitor::builder().default_rules([]))]
     {
@@ -343,6 +351,7 @@ fn a_failed_check_is_shown_in_health_and_not_as_an_alert() {
 
 #[test]
 fn a_stop_that_an_earlier_release_recorded_as_a_failure_is_ignored() {
+    // State 3 means failing. Earlier releases recorded it in the last snapshot of a clean stop.
     for (states, status) in [([0.0, 0.0, 3.0], "healthy"), ([0.0, 3.0, 3.0], "failing")] {
         let folder = tempfile::tempdir().expect("a folder");
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(START)));

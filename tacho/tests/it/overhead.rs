@@ -1,4 +1,4 @@
-//! `--overhead` profiles real clusters.
+//! Tests `--overhead`, which profiles a real cluster to measure the CPU time that metrics add.
 #![cfg(target_os = "linux")]
 
 use serde_json::Value;
@@ -24,8 +24,10 @@ fn measure(line: &str) -> Value {
 #[test]
 fn raft_reads_the_clock_twice_per_write() {
     let json = measure("raft --overhead --log memory --for 4s --json");
-    // Each batch can miss or gain the reads since a thread's last sample.
+    // The count is approximate. A thread reports its clock reads only when it is sampled, so reads
+    // can be counted in the wrong part of the run.
     assert!((1.5..2.5).contains(&json["clock_reads"].as_f64().unwrap()), "{json}");
+    // The profiler must have found some time in the code that records metrics, before calibration.
     let marked = json["hooks_ns"].as_f64().unwrap() + json["calibration_ns"].as_f64().unwrap();
     assert!(marked > 0.0, "{json}");
 }

@@ -33,8 +33,8 @@ fn the_release_profile_optimizes_tls() {
 
 #[test]
 fn the_bench_profile_equals_cargos_default_release_profile() {
-    // Any other key is rejected. Even `codegen-units = 16` differs from the default, because it
-    // stops rustc from merging small units.
+    // The profile may set only these keys, and only to these values. Even `codegen-units = 16`
+    // differs from the default, because setting it stops rustc from merging small units.
     let defaults: Table = toml::from_str("opt-level = 3\nlto = false\ndebug = false").unwrap();
     // The bench profile inherits the settings and the overrides of the release profile.
     let mut effective = BTreeMap::<String, Table>::new();

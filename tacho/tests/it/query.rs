@@ -11,10 +11,15 @@ use tachometer::query::Settings;
 use tachometer::{Engine, History, Listener, ListenerBuilder, ManualClock, Registry, Unit};
 use test_support::loopback::free_address;
 
+/// The Unix time at which the history starts: 2023-11-14T22:13:20Z.
 const START: u64 = 1_700_000_000;
+/// The Unix time at which the history ends: 2023-11-14T22:18:20Z.
 const NOW: u64 = START + 300;
 
 /// A listener that serves five minutes of history.
+///
+/// `commits_total` rises by 2 per second on node `n1`. On `node 2`, it rises by 4 per second in the
+/// second half only, so both series end at 600. `wait_seconds` records 1 ms every second.
 struct Fixture {
     _engine: Engine,
     listener: Listener,
@@ -75,6 +80,7 @@ fn run(mut command: Command) -> (i32, String, String) {
     (status.code().expect("an exit code"), text(stdout), text(stderr))
 }
 
+/// Creates a temporary directory, which the caller must remove.
 fn folder(name: &str) -> PathBuf {
     let folder =
         PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}", std::process::id()));
@@ -151,7 +157,7 @@ fn ranges_are_shown_as_bars() {
     assert!(lines[1].contains("node=\"n1\"") && lines[1].contains(" 9  ▄▄▄▄▄▄▄▄▄"), "{out}");
     assert!(lines[2].contains("node=\"node 2\"") && lines[2].contains("  0 "), "{out}");
     assert!(lines[2].contains('▁') && lines[2].ends_with("████"), "{out}");
-    // The default is sixty steps.
+    // The default is 60 steps, which gives 61 points.
     assert!(run_query(&["--range", "1m"]).contains(" 61  "));
     let json = run_query(&["--range", "4m", "--step", "30s", "--json"]);
     let json: Value = serde_json::from_str(&json).expect("JSON");
@@ -192,6 +198,7 @@ fn errors_suggest_a_fix() {
         "{err}"
     );
     let (code, _, err) = run(tacho(&[
+        // This expression parses but cannot be evaluated, so its error has no caret.
         "label_replace(commits_total, \"\", \"\", \"\", \"\")",
         "--url",
         &url,

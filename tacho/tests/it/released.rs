@@ -1,4 +1,5 @@
 //! The commands, flags and archives of each release keep working: see `tests/released/README.md`.
+//! A release is named by its commit hash, such as `018ab02`.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Stdio};
@@ -81,7 +82,7 @@ struct Running(Child);
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // An error means that it has already exited.
+        // An error means that the child has already exited.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
@@ -120,7 +121,8 @@ fn assert_archive_opens(release: &str) {
         let body: Value = serde_json::from_str(&body).expect("JSON");
         body["data"]["result"][0]["value"][1].clone()
     };
-    // Three processes wrote the history in turn. These times are those of their last snapshots.
+    // Three processes wrote the history in turn. Their last snapshots were taken 90, 7,510 and
+    // 7,645 seconds after the Unix time 1,700,000,000.
     assert_eq!(value("level{node='n1'}", 90), "900");
     assert_eq!(value("level{node='n1'}", 7_510), "3100");
     assert_eq!(value("level{node='n1'}", 7_645), "450");

@@ -1,5 +1,5 @@
-//! `tacho raft --stall` and `tacho slowest`: a stalled write is listed with its node and stage, in the
-//! running process and in `tacho open` after the process was killed.
+//! `tacho raft --stall` and `tacho slowest`: a stalled write is listed with its node and stage, in
+//! the running process and in `tacho open` after the process was killed.
 
 use std::time::Duration;
 
@@ -18,12 +18,15 @@ fn slowest(url: &str) -> Vec<Value> {
     answer["data"].as_array().expect("a list").clone()
 }
 
+/// Returns the duration of a write or of one of its stages, in seconds.
 fn seconds(json: &Value) -> f64 {
     json["duration"].as_f64().expect("a duration")
 }
 
-/// Runs `tacho raft` with `flags`, and expects a write that stalled in `stage`. A stall takes 300
-/// ms, and the threshold of 0.29 s allows for the difference between two clocks.
+/// Runs `tacho raft` with `flags`, and expects a write that stalled in `stage`.
+///
+/// A stall takes 300 ms. The threshold is 0.29 s, to allow for the difference between the clock of
+/// the stall's timer and the engine's clock.
 fn check_stall_is_found(flags: &str, stage: &str) {
     let folder = tempfile::tempdir().expect("a folder");
     let (directory, config) = (folder.path().join("history"), folder.path().join("tacho.toml"));
@@ -34,7 +37,8 @@ fn check_stall_is_found(flags: &str, stage: &str) {
         Process::spawn(command.arg("--folder").arg(folder.path()).arg("--config").arg(&config));
     let url = format!("http://{}", cluster.wait_for_address());
 
-    // On a busy machine, leaders can change and other writes can be slow too.
+    // Look for a write on any node that the log reports as stalled. On a busy machine, leaders can
+    // change and other writes can be slow too.
     let write = wait_for("a stalled write", || {
         let node = |line: String| {
             let (before, _) = line.split_once(", the leader of demo/0, stalls")?;
@@ -54,7 +58,7 @@ fn check_stall_is_found(flags: &str, stage: &str) {
     assert!((stages.iter().map(seconds).sum::<f64>() - seconds(&write)).abs() < 1e-9, "{write}");
 
     let id = write["id"].as_str().expect("a string");
-    // Rows reach the disk on another thread.
+    // Another thread writes the history to disk, so wait for that before killing the process.
     wait_until("the write on disk", || {
         History::builder().directory(&directory).open().is_ok_and(|history| {
             let all = history.slowest(Duration::ZERO, Duration::MAX);

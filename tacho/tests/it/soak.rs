@@ -1,4 +1,5 @@
-//! `tacho soak` and `tacho artifact` as a user runs them.
+//! `tacho soak` and `tacho artifact` as a user runs them. A soak is a long-running load test, and
+//! an artifact is the file to which it writes its results.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -33,8 +34,8 @@ fn passed_and_failed_soaks_leave_artifacts_that_can_be_compared() {
     assert_eq!((&report["status"], &report["seed"]), (&"passed".into(), &7.into()));
     let number = |value: &Value| value.as_f64().expect("a number");
     let succeeded = number(&report["succeeded"]);
-    // The rate is 400 operations per second. A busy machine may do fewer, or run for longer than
-    // two seconds.
+    // The run should do 400 operations per second for two seconds. The bounds are loose, because a
+    // busy machine may do fewer operations, or run for longer.
     assert!((50.0..500.0 * number(&report["seconds"])).contains(&succeeded), "{report}");
     let latency = &report["latency"];
     assert_eq!(number(&latency["count"]), succeeded);
@@ -195,8 +196,8 @@ fn a_kill_leaves_an_artifact_that_can_be_shown() {
     assert!(text.contains("soak_operations_total"), "{text}");
 }
 
-/// Soaks a cluster with the flags in `line`. Returns the report and its event names, which must
-/// match the artifact's.
+/// Runs a soak of a cluster with the flags in `line`, and asserts that the report and the artifact
+/// have the same events. Returns the report and the names of the events.
 fn soak_cluster(line: &str, file: &Path) -> (Value, Vec<String>) {
     let line = format!("soak --seed 8 --json {line} --artifact");
     let (output, out, err) = output(tacho(&line).arg(file));
@@ -217,7 +218,7 @@ fn soak_cluster(line: &str, file: &Path) -> (Value, Vec<String>) {
 fn a_raft_cluster_is_soaked_with_the_faults_of_a_seed() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("run.json");
-    // The seed kills the leader after 1.3 s, and isolates a follower after 3.7 s.
+    // With seed 8, the leader is killed after 1.3 s, and a follower is isolated after 3.7 s.
     let line = "--for 5s --clients 8 --log memory --rate 300 --faults 2s";
     let (report, names) = soak_cluster(line, &file);
     assert_eq!(report["workload"], "raft");

@@ -1,5 +1,5 @@
-//! The dashboard of a cluster without a history. A real Prometheus scrapes it as text, evaluates
-//! the rules and serves the queries.
+//! The dashboard of a cluster that keeps no history of its own. A real Prometheus scrapes the
+//! cluster in the text format, evaluates the rules and serves the queries.
 
 use std::path::Path;
 use std::process::Command;
@@ -42,7 +42,7 @@ fn prometheus() -> Server {
     })
 }
 
-/// Starts a cluster that `prometheus` scrapes, and that forwards queries to it.
+/// Starts a cluster that forwards its queries to `prometheus`, and adds the cluster as a target.
 fn cluster(folder: &Path, prometheus: &Server) -> Cluster {
     let config = folder.join("tacho.toml");
     let text = format!("[history]\nenabled = false\nbackend = \"http://{}\"\n", prometheus.address);
@@ -51,10 +51,10 @@ fn cluster(folder: &Path, prometheus: &Server) -> Cluster {
     let cluster = Cluster::start("127.0.0.1:0", "9s", &arguments);
     let targets = json!([{ "targets": [cluster.address.to_string()] }]).to_string();
     // Rename the file into place, so that Prometheus never reads it half written.
-    let (new, targets_file) =
-        (prometheus.folder.join("new"), prometheus.folder.join("targets.json"));
-    std::fs::write(&new, targets)
-        .and_then(|()| std::fs::rename(&new, targets_file))
+    let temporary_file = prometheus.folder.join("new");
+    let targets_file = prometheus.folder.join("targets.json");
+    std::fs::write(&temporary_file, targets)
+        .and_then(|()| std::fs::rename(&temporary_file, targets_file))
         .expect("written");
     cluster
 }
@@ -93,6 +93,7 @@ fn dashboard_works_with_a_prometheus_backend() {
     save_screenshot(&browser, "backend-dark.png");
     check_query_box(&browser);
     check_phone_layout(&browser, "backend-phone.png");
+    // The invalid query of `check_query_box` logs a 400, and reading pixels logs a warning.
     let console_errors = browser.console_errors();
     let console_errors: Vec<_> = console_errors
         .iter()
@@ -105,11 +106,11 @@ fn dashboard_works_with_a_prometheus_backend() {
         || ["/api/v1/query_range", "/api/v1/query"].map(|path| request_count(&prometheus, path));
     std::thread::sleep(Duration::from_secs(2));
     browser.wait("all ranges", |browser| (browser.count("[aria-busy=true]") == 0).then_some(()));
-    let before = count();
+    let [ranges_before, instants_before] = count();
     std::thread::sleep(Duration::from_secs(11));
-    let after = count();
-    assert_eq!(after[0] - before[0], 0.0, "ranges");
-    assert!(after[1] > before[1], "the latest values are queried");
+    let [ranges_after, instants_after] = count();
+    assert_eq!(ranges_after - ranges_before, 0.0, "ranges");
+    assert!(instants_after > instants_before, "the latest values are queried");
     wait_for_state(&browser, "live");
 
     drop(prometheus);

@@ -1,4 +1,5 @@
-//! The controls of the panels and of the time range. All times are those of a manual clock.
+//! Tests the dashboard's controls for panels and for the time range. The service under test runs on
+//! a manual clock.
 
 use serde_json::json;
 use tachometer::catalogue::raft::RaftMetrics;
@@ -16,8 +17,9 @@ const ORDERS: &str = "[data-metric=shop_orders]";
 const REQUESTS: &str = "[data-metric=shop_requests_total]";
 const STOCK: &str = "[data-metric=shop_stock]";
 
-/// Runs a service for a minute. It has two Raft groups of three nodes, and three routes, of which
-/// one is slow and one has a very long name that looks like markup.
+/// Runs a service for a minute. It has two Raft groups of three nodes, which commit 10 and 30
+/// entries per second. It also has three routes with 5 requests per second each. One route is slow,
+/// and one has a very long name that looks like markup.
 fn shop() -> Process {
     let registry = Registry::new();
     let mut replicas = Vec::new();
@@ -39,7 +41,8 @@ fn shop() -> Process {
     let rule = "{alert: Busy, expr: 'shop_requests_total > 0', labels: {severity: critical}, \
                 annotations: {summary: '{{ $labels.route }} is busy'}}";
     let rules = RuleFile::parse("rules.yml", &format!("groups: [{{name: g, rules: [{rule}]}}]"));
-    let mut process = Process::start(&registry, rules.expect("rules"), true);
+    let has_health = true;
+    let mut process = Process::start(&registry, rules.expect("rules"), has_health);
     let long = format!("<img>{}", "W".repeat(240));
     for second in 1..=60 {
         for (route, milliseconds) in [("/cart", 2), ("/search", 400), (&*long, 1)] {
@@ -56,7 +59,8 @@ fn shop() -> Process {
     process
 }
 
-/// Scrolls to a panel, because only visible panels load, and waits for a part of it to have `text`.
+/// Waits until the element `part` of `panel` has exactly `text`. Both are CSS selectors. Scrolls to
+/// the panel first, because only visible panels load.
 fn wait_for_text(browser: &Browser, panel: &str, part: &str, text: &str) {
     browser.wait(&format!("{text:?} in {panel} {part}"), |browser| {
         browser.run(&format!("document.querySelector('{panel}')?.scrollIntoView()"));
@@ -72,12 +76,13 @@ fn reload(browser: &Browser) {
 
 fn check_totals(browser: &Browser) {
     wait_for_text(browser, REQUESTS, ".figure", "total 15/s");
-    // Each of the three nodes counts every entry of its group.
+    // All three nodes count every entry of their group, but the total counts each entry only once.
     wait_for_text(browser, COMMITTED, ".figure", "total 40/s");
     browser.click(&format!("{COMMITTED} [data-tool=split]"));
     browser.click(&format!("{COMMITTED} [data-label='*']"));
     wait_for_text(browser, COMMITTED, ".figure", "40/s");
     browser.click(&format!("{COMMITTED} [data-label=group]"));
+    // A legend's text has no separators. This one reads "b", "30/s", "a", "10/s".
     wait_for_text(browser, COMMITTED, ".legend", "b30/sa10/s");
     browser.click(&format!("{COMMITTED} [data-label=replica]"));
     wait_for_text(browser, COMMITTED, ".legend", "node 140/snode 240/snode 340/s");
@@ -85,7 +90,7 @@ fn check_totals(browser: &Browser) {
 }
 
 fn check_splitting(browser: &Browser) {
-    // The values of a gauge are not added.
+    // A gauge shows the maximum of each group instead of the sum: 33 for "b" and 13 for "a".
     browser.click(&format!("{TERM} [data-tool=split]"));
     wait_for_text(browser, TERM, ".split", "DefaultBy groupBy node");
     browser.click(&format!("{TERM} [data-label=group]"));
@@ -108,6 +113,7 @@ fn check_splitting(browser: &Browser) {
 fn check_enlarging_and_axis_labels(browser: &Browser) {
     wait_for_text(browser, STOCK, ".figure", "123 M");
     browser.run(
+        // Record the left edge of each label in millions that is drawn on a canvas.
         "const prototype = CanvasRenderingContext2D.prototype, { fillText } = prototype;
          window.leftEdges = {};
          prototype.fillText = function (text, x, y) {
@@ -137,12 +143,14 @@ fn check_enlarging_and_axis_labels(browser: &Browser) {
     wait_for_size(false);
 }
 
+/// Checks that typing a time range or moving it updates the URL, and that typed times are parsed
+/// correctly. `now` is the end of the data, in Unix seconds.
 fn check_time_range(browser: &Browser, now: u64) {
     let wait_for_range = |range: &str| {
         let script = "return location.hash.slice(1).split('&').filter((part) => /^(from|to|range)=/.test(part)).join('&')";
         browser.wait(range, |browser| (browser.run(script) == range).then_some(()));
     };
-    let fixed = |from: u64, to: u64| format!("from={}&to={}", now - from, now - to);
+    let seconds_ago = |from: u64, to: u64| format!("from={}&to={}", now - from, now - to);
     let enter = |from: &str, to: &str| {
         for (id, text) in [("from", from), ("to", to)] {
             browser.run(&format!(
@@ -157,25 +165,25 @@ fn check_time_range(browser: &Browser, now: u64) {
     let error = browser.text("#times-error").expect("a message");
     assert!(error.starts_with("\"noon\" is not a time."), "{error}");
     enter("now-40s", "now-20s");
-    wait_for_range(&fixed(40, 20));
+    wait_for_range(&seconds_ago(40, 20));
     // The chart ends with the range, after 40 of the 60 seconds.
     wait_for_text(browser, ORDERS, ".figure", "40");
     browser.click("#earlier");
-    wait_for_range(&fixed(50, 30));
+    wait_for_range(&seconds_ago(50, 30));
     browser.click("#wider");
-    wait_for_range(&fixed(60, 20));
+    wait_for_range(&seconds_ago(60, 20));
     browser.click("#later");
     wait_for_range("range=40");
 
     // 2026-03-01 12:00 in a time zone that is nine hours ahead of UTC.
     const NOON: i64 = 1_772_334_000;
     browser.cdp("Emulation.setTimezoneOverride", &json!({ "timezoneId": "Asia/Tokyo" }));
-    let fixed = |from: i64, to: i64| json!({ "from": NOON + from, "to": NOON + to });
+    let since_noon = |from: i64, to: i64| json!({ "from": NOON + from, "to": NOON + to });
     for (from, to, expected) in [
         ("now-1h30m", "now", json!({ "range": 5_400, "from": null, "to": null })),
-        (" 9:00", "11:59:30", fixed(-10_800, -30)),
-        ("2026-02-28", "2026-02-28 12:00", fixed(-129_600, -86_400)),
-        ("2026-03-01T02:00:00Z", "1772333999", fixed(-3_600, -1)),
+        (" 9:00", "11:59:30", since_noon(-10_800, -30)),
+        ("2026-02-28", "2026-02-28 12:00", since_noon(-129_600, -86_400)),
+        ("2026-03-01T02:00:00Z", "1772333999", since_noon(-3_600, -1)),
         ("11:00", "10:00", json!("The end must be later than the start")),
         ("13:00", "14:00", json!("The start is later than the newest data")),
         ("now-60w", "now", json!("The range must not be longer than a year")),
@@ -191,9 +199,10 @@ fn check_time_range(browser: &Browser, now: u64) {
     }
 }
 
-/// Selects a time by keyboard on a heat map whose operations have no stages.
+/// Checks the notes that replace the list of slowest operations when there is nothing to list. The
+/// service records plain durations rather than stages, so no operations are kept.
 fn check_missing_operations(browser: &Browser, now: u64) {
-    let note = |start: &str| {
+    let wait_for_note = |start: &str| {
         browser.wait(start, |browser| {
             browser.text(".slowest .note").filter(|text| text.starts_with(start))
         })
@@ -201,24 +210,25 @@ fn check_missing_operations(browser: &Browser, now: u64) {
     wait_for_text(browser, DURATION, ".legend .name", "p50");
     browser.run(&format!("document.querySelector('{DURATION} .chart').focus()"));
     browser.press(ENTER);
-    note("No operations were kept for this time.");
+    wait_for_note("No operations were kept for this time.");
     let hash = browser.run("return decodeURIComponent(location.hash)").to_string();
     assert!(
         hash.contains(&format!("slowest=shop_request_duration_seconds={}-{now}", now - 3)),
         "{hash}"
     );
-    // A server of an earlier version does not have the route.
+    // Simulate a server of an earlier version, which has no `/slowest` route.
     browser.run(
         "const { fetch } = window;
          window.fetch = async (url, options) => `${url}`.includes('/slowest') ? new Response('', { status: 404 }) : fetch(url, options)",
     );
     browser.click(&format!("{DURATION} .slowest .actions button"));
-    note("This server does not keep the slowest operations.");
+    wait_for_note("This server does not keep the slowest operations.");
     browser.click(&format!("{DURATION} [data-tool=slowest]"));
     assert_eq!(browser.count(".slowest:not([hidden]), .panel.wide"), 0);
 }
 
-/// Shows the long label in a legend, an alert and a filter.
+/// Checks that the long route name neither widens the page nor is interpreted as markup, in a
+/// legend, an alert or a filter.
 fn check_long_label(browser: &Browser) {
     let long = format!("{REQUESTS} .legend li:has([title^='route <img>']) button");
     wait_for_text(browser, REQUESTS, ".figure", "total 15/s");

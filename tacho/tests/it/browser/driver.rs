@@ -28,6 +28,7 @@ pub struct Browser {
 }
 
 impl Browser {
+    /// Starts a headless browser whose window has the given size, in pixels.
     pub fn start(width: u32, height: u32) -> Self {
         let profile = tempfile::tempdir().expect("a folder");
         let port = free_address().port();
@@ -53,12 +54,12 @@ impl Browser {
                      --disable-component-update --disable-sync --disable-dev-shm-usage --hide-scrollbars --lang=en";
         arguments.extend(flags.split_whitespace().map(str::to_owned));
         let options = json!({ "args": arguments, "excludeSwitches": ["enable-automation"] });
-        let wanted = json!({ "capabilities": { "alwaysMatch": {
+        let request = json!({ "capabilities": { "alwaysMatch": {
             "browserName": "chrome",
             "goog:chromeOptions": options,
             "goog:loggingPrefs": { "browser": "ALL", "performance": "ALL" },
         } } });
-        let response = browser.send(&format!("{address}/session"), &wanted);
+        let response = browser.send(&format!("{address}/session"), &request);
         let id = response["sessionId"].as_str().unwrap_or_else(|| panic!("no session: {response}"));
         browser.session = format!("{address}/session/{id}");
         browser
@@ -85,6 +86,7 @@ impl Browser {
         value
     }
 
+    /// Navigates to `address`.
     pub fn go(&self, address: &str) {
         self.command("url", &json!({ "url": address }));
     }
@@ -113,8 +115,8 @@ impl Browser {
         self.wait(selector, |browser| (browser.run(&script) == true).then_some(()));
     }
 
-    /// Clicks with the mouse at a `fraction` of an element's width, without scrolling. Returns `None`
-    /// if there is no such element, or that point is outside the window.
+    /// Clicks with the mouse at a `fraction` of an element's width, without scrolling. Returns
+    /// `None` if there is no such element, or if that point is outside the window.
     pub fn click_at(&self, selector: &str, fraction: f64) -> Option<()> {
         let point = self.run(&format!(
             "const box = document.querySelector({selector:?})?.getBoundingClientRect();
@@ -128,7 +130,7 @@ impl Browser {
         ]);
         let actions = json!([{ "type": "pointer", "id": "mouse", "actions": steps }]);
         self.command("actions", &json!({ "actions": actions }));
-        // Let the timers that the click has set run.
+        // Yield to the page's event loop, so that any immediate timers set by the click can run.
         self.run("return new Promise((done) => setTimeout(done))");
         Some(())
     }

@@ -1,4 +1,4 @@
-//! The dashboard of a process with 1,000 Raft groups. All times are those of a manual clock.
+//! The dashboard of a process with 1,000 Raft groups. The process runs on a manual clock.
 
 use std::time::Duration;
 
@@ -14,7 +14,8 @@ const NODE: &str = ".alert[data-node='node 3']";
 /// The height of a small laptop's browser window, in pixels.
 const FIRST_SCREEN_HEIGHT: u32 = 600;
 
-/// The text of an element, if all of it is on the first screen.
+/// Returns the text of an element, if the whole element is visible without scrolling in a window of
+/// [`FIRST_SCREEN_HEIGHT`].
 fn on_first_screen(browser: &Browser, selector: &str) -> Option<String> {
     let script = format!(
         "const element = document.querySelector({selector:?});
@@ -24,6 +25,7 @@ fn on_first_screen(browser: &Browser, selector: &str) -> Option<String> {
     browser.run(&script).as_str().map(str::to_owned)
 }
 
+/// Waits until the first entry of the legend of `panel` contains all of `parts`.
 fn wait_for_first_entry(browser: &Browser, panel: &str, parts: &[&str]) {
     browser.run(&format!("document.querySelector('{panel}').scrollIntoView()"));
     browser.wait(&format!("{parts:?} first in {panel}"), |browser| {
@@ -42,6 +44,7 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     browser.wait_for_health("healthy");
     browser.wait("the first panel", |browser| browser.text(&format!("{TIMELINE} .legend li")));
 
+    // The process is node 1. It leads every third group, so it notices the stop in 334 groups.
     broker.stop_node_3();
     broker.run(3);
     browser.wait_for_health("pending");
@@ -72,6 +75,7 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
 
     wait_for_first_entry(&browser, TIMELINE, &["node 3 · reporting node 1", "none"]);
     wait_for_first_entry(&browser, LAG, &[Broker::WORST_GROUP, "follower 3", "8.8 min"]);
+    // Each of the 334 groups that node 1 leads has two followers.
     let portion = browser.text(&format!("{LAG} .portion"));
     assert_eq!(portion.as_deref(), Some("The 8 highest of 668 series:"));
     // Group N commits 10 + N % 97 entries per second, which adds up to 56,995.

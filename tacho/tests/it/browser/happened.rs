@@ -23,7 +23,7 @@ const STEP: u64 = 15;
 const MINUTE: u64 = 60;
 const HOUR: u64 = 60 * MINUTE;
 
-/// A service of one version, with a queue.
+/// One run of a service on a manual clock, with a gauge for the length of its queue.
 struct Service {
     queue: Gauge,
     clock: ManualClock,
@@ -53,12 +53,13 @@ impl Service {
         self.engine.refresh();
     }
 
+    /// Sets the queue's length, and takes a snapshot every [`STEP`] for `seconds`.
     fn run_for(&self, queue: f64, seconds: u64) {
         self.queue.set(queue);
         for step in 0..seconds / STEP {
             self.step(STEP);
-            // A manual clock can add rows faster than they are written, and a full queue drops
-            // them.
+            // Flush regularly. With a manual clock, snapshots can arrive faster than the history
+            // writes them to disk, and the history drops them once its queue of writes is full.
             if step % 100 == 0 {
                 self.history.flush(Duration::from_secs(60)).expect("a disk");
             }
@@ -100,6 +101,7 @@ fn past_alerts_and_restarts_appear_on_the_timeline() {
     let listener = builder.bind(&new.engine, "127.0.0.1:0").expect("a port");
     let is_stopped = AtomicBool::new(false);
     std::thread::scope(|scope| {
+        // Keep taking snapshots, or the dashboard would report stale data.
         scope.spawn(|| {
             while !is_stopped.load(Ordering::Relaxed) {
                 std::thread::sleep(Duration::from_secs(1));
@@ -126,6 +128,7 @@ fn past_alerts_and_restarts_appear_on_the_timeline() {
             };
             assert!(events.iter().any(|event| is_match(&event)), "{time} {prefix}: {events:?}");
         }
+        // Both alerts fired for the 20 minutes in which the queue's length was 60.
         let is_long =
             |event: &&(u64, String)| event.1.contains(", 19 min") || event.1.contains(", 20 min");
         assert_eq!(events.iter().filter(is_long).count(), 2, "{events:?}");

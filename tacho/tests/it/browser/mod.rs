@@ -1,5 +1,5 @@
-//! Tests the dashboard in Chromium against a real cluster whose leaders are killed, with its own
-//! history and with a Prometheus backend.
+//! Tests the dashboard in Chromium. The test in this file runs a real cluster whose leaders are
+//! killed. The submodules test other setups, and share the helpers in this file.
 //!
 //! With `PAGE_SCREENSHOTS=FOLDER`, the tests save screenshots in that directory.
 
@@ -23,6 +23,7 @@ use test_support::loopback::free_address;
 const TIMELINE: &str = "[data-metric=raft_node_state]";
 const LATENCY: &str = "[data-metric=raft_commit_latency_seconds]";
 
+/// Returns `Some` if the dashboard is in `state`: `live`, `stale`, `gone` or `past`.
 fn is_in_state(browser: &Browser, state: &str) -> Option<()> {
     (browser.run("return document.body.dataset.state") == state).then_some(())
 }
@@ -159,7 +160,8 @@ fn check_query_box(browser: &Browser) {
 
 /// Checks that filters change the selectors of an expression and nothing else.
 fn check_selector_filters(browser: &Browser) {
-    let wanted = r#"node=~"|a\"b\\.1""#;
+    // In the expected expressions below, `F` stands for this matcher.
+    let matcher = r#"node=~"|a\"b\\.1""#;
     for (text, filtered) in [
         ("a", "a{F}"),
         (
@@ -180,7 +182,7 @@ fn check_selector_filters(browser: &Browser) {
             "return import('/page/promql.js').then((promql) => promql.filtered({}, {{node: 'a\"b.1'}}))",
             json!(text)
         );
-        assert_eq!(browser.run(&script), filtered.replace('F', wanted), "{text}");
+        assert_eq!(browser.run(&script), filtered.replace('F', matcher), "{text}");
     }
 }
 
@@ -195,7 +197,7 @@ fn check_filters_and_links(browser: &Browser, url: &str) {
     assert_eq!(browser.count("#filters .chip"), 0);
     browser.run(&format!("document.querySelector({button:?}).click()"));
     browser.wait("all series", |browser| (browser.count(button) == 3).then_some(()));
-    // A shift-click filters all panels.
+    // A shift-click filters all panels. This panel then has one series, and no legend buttons.
     browser.run(&format!(
         "document.querySelectorAll({button:?})[1].dispatchEvent(new MouseEvent('click', {{ shiftKey: true, bubbles: true }}))"
     ));
@@ -241,12 +243,12 @@ fn check_keyboard_navigation(browser: &Browser) {
     assert!(label[1].as_str().is_some_and(|label| label.starts_with("Role: ")), "{label}");
     let outline = browser.run("return getComputedStyle(document.activeElement).outlineStyle");
     assert_ne!(outline, "none");
-    let at = format!("{TIMELINE} .at");
+    let cursor_time = format!("{TIMELINE} .at");
     browser.wait("the time at the cursor", |browser| {
         // Press the key in each attempt. All charts share the cursor, which is hidden whenever
         // scrolling moves a chart out from under the mouse.
         browser.press(LEFT);
-        browser.text(&at).filter(|text| text.contains(':'))
+        browser.text(&cursor_time).filter(|text| text.contains(':'))
     });
     // Every control needs an accessible name, and every image an alternative text.
     let nameless = "return [...document.querySelectorAll('button, input, a, [tabindex=\"0\"]')].filter((one) => \
@@ -310,7 +312,7 @@ fn dashboard_shows_a_cluster_and_reports_its_loss() {
     check_keyboard_navigation(&browser);
     check_phone_layout(&browser, "page-phone.png");
 
-    // The invalid query logs a 400, and this test's pixel reads log a warning.
+    // The invalid query of `check_query_box` logs a 400, and reading pixels logs a warning.
     let is_expected =
         |entry: &String| entry.contains("status of 400") || entry.contains("willReadFrequently");
     let console_errors: Vec<String> =
@@ -328,6 +330,7 @@ fn dashboard_shows_a_cluster_and_reports_its_loss() {
         "{requested:?}"
     );
 
+    // Suspend the process, resume it, kill it, and start a new one.
     cluster.process.signal(libc::SIGSTOP);
     wait_for_state(&browser, "stale");
     let banner = browser.text("#stale").expect("a banner");

@@ -1,5 +1,5 @@
-//! The dashboard of a process that has run for a day. Every range has data, although older history
-//! is coarser.
+//! The dashboard's view of the past: a process that has run for a day, and a history that has
+//! ended. Every time range has data, although older data is stored at a coarser resolution.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,8 +28,8 @@ const DAY: u64 = 86_400;
 /// Records `seconds` of writes at a constant rate.
 fn write(store: &StoreMetrics, seconds: u64) {
     store.writes.add(10 * seconds);
-    for at in 0..10 * seconds {
-        store.wait.record(1_000_000 + at % 7 * 500_000);
+    for index in 0..10 * seconds {
+        store.wait.record(1_000_000 + index % 7 * 500_000);
     }
 }
 
@@ -39,10 +39,12 @@ fn every_range_has_its_panels() {
     let registry = Registry::new();
     let store = StoreMetrics::register(&registry).expect("its own registry");
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
-    // Start in the last second of a history step, so that the rows are evenly spaced.
+    // Start 25 hours ago, in the last second of one of the history's 15-second steps, so that the
+    // stored samples are evenly spaced.
     let clock = ManualClock::at(Duration::from_secs((now - DAY - 3_600) / 15 * 15 - 1));
     let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("an engine");
     let history = History::builder().start(&engine).expect("default settings");
+    // Take a snapshot every 15 seconds, except in the last 20 minutes, which get one per second.
     let steps = std::iter::repeat_n(15, (DAY + 2_400) as usize / 15);
     let step = |seconds| {
         write(&store, seconds);

@@ -1,4 +1,4 @@
-//! The dashboard of a service without bundles.
+//! The dashboard of a service that has only plain metrics, and declares no bundles of panels.
 
 use tachometer::rules::RuleFile;
 use tachometer::{Counter, Gauge, Registry};
@@ -19,7 +19,9 @@ fn rules() -> RuleFile {
 fn static_metrics_are_charted_even_if_first_used_after_the_page_has_loaded() {
     static ORDERS: Counter = Counter::new("orders_total", "Orders placed.");
     static QUEUE: Gauge = Gauge::new("queue", "Orders that are waiting.");
-    let mut process = Process::start(Registry::global(), rules(), false);
+    let has_health = false;
+    let mut process = Process::start(Registry::global(), rules(), has_health);
+    // Calls `record` once per second for five seconds, and returns the dashboard's URL.
     let mut run = |record: fn()| {
         for _ in 0..5 {
             record();
@@ -44,7 +46,8 @@ fn static_metrics_are_charted_even_if_first_used_after_the_page_has_loaded() {
 fn the_page_is_only_healthy_while_nothing_is_pending_firing_degraded_or_unknown() {
     let registry = Registry::new();
     let queue = registry.gauge("queue", "Orders that are waiting.").expect("a gauge");
-    let mut process = Process::start(&registry, rules(), false);
+    let has_health = false;
+    let mut process = Process::start(&registry, rules(), has_health);
     process.advance(1);
     let browser = Browser::start(1440, 900);
     browser.go(&process.url());
@@ -56,6 +59,7 @@ fn the_page_is_only_healthy_while_nothing_is_pending_firing_degraded_or_unknown(
         browser.wait_for_health(status);
     }
 
+    // Report a problem with monitoring itself. It lasts until `condition` is dropped.
     let condition = process.engine.handle().condition(Part::History, "the history has room again");
     condition.raise(Level::Warn, format_args!("the history is full"));
     process.advance(1);
@@ -75,7 +79,8 @@ fn a_component_is_unknown_until_one_of_its_alerting_rules_has_data() {
     let rule = "{alert: QueueLong, expr: queue > 5, labels: {component: orders}}";
     let file = RuleFile::parse("rules.yml", &format!("groups: [{{name: g, rules: [{rule}]}}]"));
     let registry = Registry::new();
-    let mut process = Process::start(&registry, file.expect("rules"), true);
+    let has_health = true;
+    let mut process = Process::start(&registry, file.expect("rules"), has_health);
     process.advance(1);
     let browser = Browser::start(1440, 900);
     browser.go(&process.url());

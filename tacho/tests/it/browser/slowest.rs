@@ -1,4 +1,5 @@
-//! Finds a stalled write among many real Raft groups, while they run and after `kill -9`.
+//! Uses the dashboard to find a stalled write among many real Raft groups, both while they run and
+//! in their history after `kill -9`.
 
 use std::time::Duration;
 
@@ -17,16 +18,16 @@ const RANGE: f64 = 300.0;
 /// difference between the timer's clock and the engine's.
 const STALL_SECONDS: f64 = 0.29;
 
-/// A write to `demo/0` that was stalled.
+/// A stalled write to `demo/0`, the Raft group in which stalls are injected.
 #[derive(Debug)]
 struct Write {
     node: String,
     id: String,
-    /// In seconds since the Unix epoch.
+    /// The time at which the write finished, in seconds since the Unix epoch.
     end: f64,
 }
 
-/// The latest stalled write that `server` has kept.
+/// Returns the latest write that stalled in `stage` on one of `nodes`, according to `server`.
 fn stalled_write(server: &Cluster, stage: &str, nodes: &[String]) -> Option<Write> {
     // An overloaded server may refuse the request.
     let Ok((200, body)) = get(server.address, "/api/v1/slowest?limit=0") else { return None };
@@ -45,7 +46,8 @@ fn stalled_write(server: &Cluster, stage: &str, nodes: &[String]) -> Option<Writ
     all.max_by(|a, b| a.end.total_cmp(&b.end))
 }
 
-/// The nodes that the cluster's log reports as stalled. On a busy machine the leader can change.
+/// Returns the nodes that the cluster's log reports as stalled. Only the leader is stalled, but
+/// there can be several such nodes, because the leader can change on a busy machine.
 fn stalled_nodes(cluster: &Cluster) -> Vec<String> {
     let node = |line: &String| {
         let (before, _) = line.split_once(", the leader of demo/0, stalls")?;
@@ -63,6 +65,7 @@ fn is_listed(browser: &Browser, stage: &str, Write { node, id, .. }: &Write) -> 
              part.title, part.getBoundingClientRect().width];
          }})"
     );
+    // A row is `[place, id, title of the stage's bar, width of that bar]`.
     let is_stalled = |row: &Value| {
         let time = row[2].as_str()?.strip_prefix(&stage.replace('_', " "))?;
         let (number, unit) = time.trim().split_once(' ')?;
@@ -73,13 +76,14 @@ fn is_listed(browser: &Browser, stage: &str, Write { node, id, .. }: &Write) -> 
     browser.run(&script).as_array().expect("rows").iter().any(|row| is_stalled(row) == Some(true))
 }
 
-/// Opens the dashboard and finds `write` with at most two clicks: on its time in the heat map and,
-/// if a busy machine made ten other writes even slower, on "Show more".
+/// Opens the dashboard and finds `write` with at most two clicks. The first click is on the write's
+/// time in the heat map. The second, on "Show more", is needed only if a busy machine made ten
+/// other writes even slower.
 ///
 /// The test cannot read the time axis, so it corrects the click position by the difference between
 /// the write's time and the selected time.
 fn find(browser: &Browser, server: &Cluster, stage: &str, write: &Write) {
-    let first_screen = format!(
+    let reset_view = format!(
         "document.querySelector('{PANEL} [data-tool=slowest][aria-expanded=true]')?.click(); scrollTo(0, 0)"
     );
     let selected_time =
@@ -88,7 +92,7 @@ fn find(browser: &Browser, server: &Cluster, stage: &str, write: &Write) {
     browser.go(&server.dashboard_url());
     let mut position = 1.0_f64;
     browser.wait(&format!("{write:?} in the list"), |browser| {
-        browser.run(&first_screen);
+        browser.run(&reset_view);
         position = position.clamp(0.002, 0.998);
         browser.click_at(&format!("{PANEL} .u-over"), position)?;
         // The click misses if a new alert has just moved the chart.
@@ -102,6 +106,8 @@ fn find(browser: &Browser, server: &Cluster, stage: &str, write: &Write) {
     });
 }
 
+/// Runs `tacho raft --stall` with `stall`, and checks that the dashboard finds a write that stalled
+/// in `stage`. Then kills the process, and checks the same in `tacho open`.
 fn check_stall(browser: &Browser, groups: u32, stall: &str, stage: &str) {
     let folder = tempfile::tempdir().expect("a folder");
     let (history, config) = (folder.path().join("history"), folder.path().join("tacho.toml"));
@@ -121,7 +127,7 @@ fn check_stall(browser: &Browser, groups: u32, stall: &str, stage: &str) {
     save_screenshot(browser, &format!("slowest-{stall}.png"));
     browser.go("about:blank");
 
-    // The history reaches the disk on another thread.
+    // Another thread writes the history to disk, so wait for that before killing the process.
     let write = browser.wait("a stalled write on disk", |_| stalled_write_in(&open()));
     drop(cluster);
     let opened = open();

@@ -17,6 +17,7 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(600);
 pub struct Process {
     pub engine: Engine,
     clock: ManualClock,
+    /// The time of `clock`, in seconds since the Unix epoch.
     now: u64,
     listener: Listener,
     _rules: RuleManager,
@@ -55,7 +56,7 @@ impl Process {
         self.now
     }
 
-    /// Closes the listener. The engine is dropped only after that.
+    /// Closes the listener, and only then drops the engine.
     pub fn stop_listening(self) {
         self.listener.stop();
     }
@@ -81,6 +82,7 @@ struct Group {
 pub struct Broker {
     pub process: Process,
     groups: Vec<Group>,
+    /// The log index that every group has reached.
     entries: u64,
     /// The time at which node 3 stopped.
     stopped_at: Option<u64>,
@@ -88,7 +90,7 @@ pub struct Broker {
 
 impl Broker {
     /// The group in which the stopped node 3 lags most, by [`WORST_LAG`](Self::WORST_LAG) seconds.
-    /// Its name is among the last in label order.
+    /// The name sorts near the end, so a panel lists this group first only if it sorts by value.
     pub const WORST_GROUP: &str = "orders/99";
     pub const WORST_LAG: f64 = 526.0;
 
@@ -114,7 +116,8 @@ impl Broker {
         };
         let groups = (0..count).map(group).collect();
         let rules = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).expect("rules");
-        let process = Process::start(&registry, rules, true);
+        let has_health = true;
+        let process = Process::start(&registry, rules, has_health);
         let mut broker = Broker { process, groups, entries: 0, stopped_at: None };
         for _ in 0..4 {
             broker.run(3);
@@ -140,21 +143,21 @@ impl Broker {
                 index.set(self.entries as f64);
             }
             raft.entries_committed.add((10 + number % 97) * seconds);
-            let Some([second, third]) = followers else { continue };
+            let Some([node_2, node_3]) = followers else { continue };
             raft.commit_latency.record(1_000_000 + 3_000 * number);
             let record_response = |peer: &PeerMetrics| {
                 peer.requests(Rpc::AppendEntries).ok.add(seconds);
                 peer.last_heartbeat.set(now as f64);
             };
-            record_response(second);
+            record_response(node_2);
             let Some(stopped_at) = self.stopped_at else {
-                record_response(third);
+                record_response(node_3);
                 continue;
             };
             roles[2].set(NodeState::None.value());
-            third.requests(Rpc::AppendEntries).failed(RpcError::ConnectionRefused);
+            node_3.requests(Rpc::AppendEntries).failed(RpcError::ConnectionRefused);
             let is_worst = format!("orders/{number}") == Self::WORST_GROUP;
-            third.lag_seconds.set(if is_worst {
+            node_3.lag_seconds.set(if is_worst {
                 Self::WORST_LAG
             } else {
                 (now - stopped_at) as f64

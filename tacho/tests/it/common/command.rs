@@ -20,7 +20,7 @@ pub fn output(mut command: impl BorrowMut<Command>) -> (Output, String, String) 
 }
 
 /// Like [`output`], but interrupts the command once `should_stop` returns `true` for the standard
-/// error read so far. The command must have its own deadline, in case that never happens.
+/// error read so far. The command must have its own deadline, in case it is never interrupted.
 pub fn output_until(
     command: &mut Command,
     mut should_stop: impl FnMut(&str) -> bool,
@@ -53,7 +53,8 @@ pub fn has_in_order(text: &str, parts: &[&str]) -> bool {
     })
 }
 
-/// Returns the progress output of `--compare` since it last had to repeat a stalled round.
+/// Returns the progress output of `--compare` that follows the last announcement of a repeated
+/// round, or all of the output if no round stalled and had to be repeated.
 pub fn last_round(progress: &str) -> &str {
     progress.rsplit_once("repeating this round").map_or(progress, |(_, rest)| rest)
 }

@@ -48,9 +48,10 @@ pub async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
     met.await.unwrap_or_else(|_| panic!("timed out waiting until {what}"));
 }
 
-/// Starts a monitor and returns it with its address. A snapshot waits for updates in progress until
-/// the cut timeout. Here that is long enough for every snapshot to be complete, because series may
-/// contradict each other in an incomplete snapshot.
+/// Starts a monitor and returns it with the address of its listener.
+///
+/// A snapshot waits up to `cut_timeout` for updates in progress. If it gives up, its series may
+/// contradict each other. This monitor has a long timeout, so that every snapshot is complete.
 pub fn start_served_monitor(rules: RuleLoader) -> (Monitor, SocketAddr) {
     let mut config = Config::default();
     // On a busy machine, a thread may be preempted within an update for longer than the default.
@@ -62,15 +63,16 @@ pub fn start_served_monitor(rules: RuleLoader) -> (Monitor, SocketAddr) {
     (monitor, address)
 }
 
-/// A cluster under load, one of whose followers needs a snapshot.
+/// The result of [`leave_behind`]: `follower` needs a Raft snapshot from `leader` to catch up, and
+/// `load` is still running.
 pub struct LeftBehind {
     pub leader: NodeId,
     pub follower: NodeId,
     pub load: Load,
 }
 
-/// Takes a snapshot, and isolates a follower until the leader has purged entries that the follower
-/// lacks. Calls `on_poll` on every poll.
+/// Takes a Raft snapshot, and isolates a follower until the leader has purged entries that the
+/// follower lacks. Calls `on_poll` repeatedly while waiting for the purge.
 pub async fn leave_behind(
     cluster: &Cluster,
     clients: usize,

@@ -1,4 +1,4 @@
-//! Runs a command in the background, and follows its standard error.
+//! Runs a command in the background, and collects the lines of its standard error.
 
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
@@ -35,7 +35,8 @@ impl Process {
         self.log.lock().expect("no panic").clone()
     }
 
-    /// Consumes lines until `parse` accepts one, and returns its result.
+    /// Consumes lines until `parse` returns `Some`, and returns that value. `what` describes the
+    /// line in the message of a timeout.
     pub fn find_line<T>(&mut self, what: &str, parse: impl Fn(&str) -> Option<T>) -> T {
         wait(|| {
             let log = self.log.lock().expect("no panic");

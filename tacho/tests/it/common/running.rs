@@ -37,7 +37,7 @@ pub fn rules(folder: &Path, window: &str) -> Vec<String> {
     ["--rules", BUILT_IN_RULES, "--rules", &rules.display().to_string()].map(str::to_owned).into()
 }
 
-/// A `tacho` process with a dashboard, which receives SIGKILL on drop.
+/// A `tacho` process that serves a dashboard at `address`. The process receives SIGKILL on drop.
 pub struct Cluster {
     pub process: Process,
     pub address: SocketAddr,

@@ -18,10 +18,11 @@ pub fn get(address: SocketAddr, path: &str) -> io::Result<(u16, String)> {
 #[derive(Debug)]
 pub struct ScrapeResponse(Vec<Sample>);
 
-/// One line: name, labels as text, value.
+/// One line of a scrape response.
 #[derive(Debug)]
 pub struct Sample {
     pub name: String,
+    /// The text between the braces, such as `group="a",replica="1"`.
     pub labels: String,
     pub value: f64,
 }
@@ -79,6 +80,7 @@ impl ScrapeResponse {
     pub fn assert_histograms_are_consistent(&self) {
         for count in self.0.iter().filter(|sample| sample.name.ends_with("_count")) {
             let metric = count.name.trim_end_matches("_count");
+            // Splits a bucket's labels into the series' own labels and the value of `le`.
             let labels = |bucket: &Sample| {
                 let (rest, bound) = bucket.labels.rsplit_once("le=").expect("a bound");
                 (rest.trim_end_matches(',').to_owned(), bound.to_owned())

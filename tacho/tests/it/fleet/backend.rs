@@ -1,5 +1,5 @@
-//! A fleet without a history. A real Prometheus scrapes the same engines, and the fleet forwards
-//! queries to it.
+//! Tests a fleet (the monitor that `tacho fleet` runs over many processes) that keeps no history. A
+//! real Prometheus scrapes the same processes, and the fleet forwards queries to Prometheus.
 
 use std::path::Path;
 use std::process::Command;
@@ -17,7 +17,8 @@ use test_support::servers::{Server, first_event};
 /// The scrape interval and timeout, long enough for a busy machine.
 const SCRAPE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Starts a Prometheus that scrapes `nodes`, with native histograms or as text.
+/// Starts a Prometheus that scrapes `nodes`. It uses native histograms if `native` is set, and the
+/// text format otherwise.
 fn prometheus(nodes: &[Node], native: bool) -> Server {
     let targets = nodes.iter().map(|node| node.listener.local_addr().to_string());
     let config = Scrape::new(targets).interval(SCRAPE_INTERVAL).to_yaml().expect("addresses");
@@ -35,7 +36,8 @@ fn prometheus(nodes: &[Node], native: bool) -> Server {
     Server::start_with("fleet-backend", 1, "/-/ready", command)
 }
 
-/// Checks the totals of the dashboard endpoints.
+/// Checks the totals of the dashboard endpoints against the values that the test records. `context`
+/// identifies the setup in failure messages.
 fn check_dashboard_totals(fleet: &Fleet, context: &str) {
     let overview = || get_json(fleet, "/api/v1/dashboard/overview").1;
     wait_until(&format!("{context}: totals"), || {
@@ -109,6 +111,7 @@ fn check_dashboard_requests(fleet: &Fleet, native: bool) {
     });
 }
 
+/// Returns the time at which the fleet's queries are evaluated, in Unix seconds.
 fn fleet_time(fleet: &Fleet) -> f64 {
     number(fleet, "vector(time())").expect("a time")
 }
@@ -149,6 +152,7 @@ fn queries_are_forwarded_to_the_backend() {
     });
 }
 
+/// Records a little traffic: an ingestion of 2 ms, a query of 5 ms, and more orders than users.
 fn record(nodes: &[Node; 2]) {
     nodes[0].store.events_ingested_by_type.at(["order"]).add(3);
     nodes[1].store.events_ingested_by_type.at(["user"]).add(1);

@@ -1,8 +1,8 @@
-//! A fleet and Prometheus scrape the same etcd cluster with the same rules, and agree while its
-//! members fail.
+//! A fleet (the monitor that `tacho fleet` runs) and Prometheus scrape the same etcd cluster with
+//! the same rules. Their alerts and rates must agree while members of the cluster fail.
 //!
-//! The test compares the timestamps of each side's samples, so a busy machine slows the test
-//! without failing it.
+//! The test compares the timestamps of the samples that the fleet and Prometheus store, so a busy
+//! machine slows the test without failing it.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -23,6 +23,7 @@ const INTERVAL: f64 = 2.0;
 /// The resolution at which the states of alerts are read, in seconds.
 const STEP: f64 = 0.05;
 
+/// The recording rule `evaluated` stores a sample at each evaluation, which shows when rules ran.
 const RULES: &str = r#"
 groups:
 - name: etcd
@@ -121,22 +122,23 @@ impl Api {
         gaps
     }
 
-    /// The first and the last time since `from` at which `condition` became true. They differ if a
-    /// scrape that timed out made it false for a while.
+    /// The first and the last time since `from` at which `condition` became true. The two times
+    /// differ if a scrape timed out, and made the condition false for a while.
     fn onsets(self, condition: &str, from: f64) -> (f64, f64) {
         let series = self.range(condition, from, now() + STEP);
         let times = times(series.first().unwrap_or_else(|| panic!("never: {condition}")));
+        // A gap of more than one step between samples means that the condition was false.
         let last = times.windows(2).rfind(|pair| pair[1] - pair[0] > 1.5 * STEP);
         (times[0], last.map_or(times[0], |pair| pair[1]))
     }
 
-    /// Returns an upper bound on the delay of any alert since `from`. It is the sum of the longest
-    /// scrape delay, the longest scrape (the result of the query `duration`) and the longest gap
-    /// between evaluations.
-    fn lateness(self, duration: &str, from: f64) -> f64 {
+    /// Returns an upper bound on the delay of any alert since `from`, in seconds. The bound is the
+    /// sum of the longest delay before a scrape, the duration of the longest scrape (which
+    /// `duration_query` returns), and the longest gap between evaluations.
+    fn lateness(self, duration_query: &str, from: f64) -> f64 {
         let from = from - 3.0 * INTERVAL;
         let longest = |selector| self.gaps(selector, from).pop().unwrap_or_else(|| now() - from);
-        let duration = self.number(duration, now()).expect("durations");
+        let duration = self.number(duration_query, now()).expect("durations");
         (longest("up") - INTERVAL).max(0.0) + duration + longest("evaluated")
     }
 }
@@ -146,6 +148,7 @@ fn times(series: &Value) -> Vec<f64> {
     samples.iter().map(|sample| sample[0].as_f64().expect("a time")).collect()
 }
 
+/// Returns the selector for a firing alert.
 fn alert(name: &str, instance: &str) -> String {
     format!(r#"ALERTS{{alertstate="firing",alertname="{name}",instance="{instance}"}}"#)
 }
@@ -179,10 +182,14 @@ impl Comparison {
             ([self.fleet, self.prometheus].map(|api| api.onsets(&condition, from)), condition)
         };
         let all: Vec<_> = fired.chain(resolved).map(onsets).collect();
-        let ours = "histogram_quantile(1, sum(tachometer_source_poll_duration_seconds))";
-        let theirs = "max(max_over_time(scrape_duration_seconds[10m]))";
-        let lateness = self.fleet.lateness(ours, from) + self.prometheus.lateness(theirs, from);
+        // These queries return the duration of the longest scrape.
+        let fleet_query = "histogram_quantile(1, sum(tachometer_source_poll_duration_seconds))";
+        let prometheus_query = "max(max_over_time(scrape_duration_seconds[10m]))";
+        let lateness = self.fleet.lateness(fleet_query, from)
+            + self.prometheus.lateness(prometheus_query, from);
         for ([ours, theirs], condition) in all {
+            // Each side has a range from its first to its last onset. Find the gap between the
+            // two ranges, which is negative if they overlap.
             let apart = (ours.0 - theirs.1).max(theirs.0 - ours.1);
             let what = format!("{condition}: {apart:.2} s apart, with {lateness:.2} s of lateness");
             assert!(apart <= INTERVAL + lateness + STEP, "{what}");
@@ -292,10 +299,12 @@ fn alerts_and_rates_match_prometheus_through_a_leader_kill_quorum_loss_and_resta
     let second = both.leader(&members);
     alerts.push(alert("MemberDown", &members[second].name));
     alerts.push(alert("InsufficientMembers", ""));
+    // The three indices add up to 3, so this is the only member that still runs.
     alerts.push(alert("NoLeader", &members[3 - first - second].name));
     both.expect(&alerts, || members[second].process = None);
     both.expect_rates(&rates(&members));
-    // Scrapes of a dead member do not back off. A late scrape is followed by a shorter gap.
+    // Scrapes of a dead member do not back off. Check the median gap, because a late scrape makes
+    // one gap longer and the next one shorter.
     let dead = format!(r#"up{{instance="{}"}}"#, members[first].name);
     wait(|| match ours.gaps(&dead, killed) {
         gaps if gaps.len() > 2 && (gaps[gaps.len() / 2] / INTERVAL - 1.0).abs() < 0.25 => Ok(()),
@@ -303,14 +312,15 @@ fn alerts_and_rates_match_prometheus_through_a_leader_kill_quorum_loss_and_resta
     });
 
     both.expect(&[], || {
-        for at in [first, second] {
-            members[at].start(folder, &cluster);
+        for index in [first, second] {
+            members[index].start(folder, &cluster);
         }
     });
     both.expect_rates(&rates(&members));
     both.expect_rates(&traffic);
 
-    // Stop short of now, because a scrape may arrive between the query's two selections.
+    // A member's series must end as soon as it is down. End the range before the present, because
+    // a new scrape could arrive between the evaluations of the query's two selectors.
     let to = now() - 2.0 * INTERVAL;
     let stale_series = "count(etcd_server_is_leader and on (instance) up == 0)";
     assert_eq!(

@@ -1,4 +1,5 @@
-//! Fixtures for fleet tests: engines to scrape, and HTTP helpers to query the fleet.
+//! Fixtures for tests of a fleet, the monitor that `tacho fleet` runs over many processes: engines
+//! for the fleet to scrape, and HTTP helpers to query it.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -11,7 +12,7 @@ use tachometer::catalogue::event_store::EventStoreMetrics;
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::{Engine, Listener, Registry};
 
-/// The scrape interval, which is also the timeout of a poll.
+/// The scrape interval, which is also the timeout of a scrape.
 pub const INTERVAL: Duration = Duration::from_secs(1);
 
 /// An engine with a listener, which stands in for a separate process.
@@ -32,11 +33,13 @@ impl Node {
         Node { raft, store, listener, _engine: engine }
     }
 
+    /// Returns the `--target` value for this node, in the form `NAME=ADDRESS`.
     pub fn target(&self, name: &str) -> String {
         format!("{name}={}", self.listener.local_addr())
     }
 }
 
+/// Returns the arguments of a fleet that scrapes `targets` and listens on a free port.
 pub fn args(targets: &[String]) -> FleetArgs {
     FleetArgs {
         targets: targets.iter().map(|target| target.parse().expect(target)).collect(),
@@ -49,7 +52,7 @@ pub fn args(targets: &[String]) -> FleetArgs {
     }
 }
 
-/// A fleet with a listener.
+/// A fleet that can be queried: a [`Fleet`] in this process, or the address of a separate process.
 pub trait Listening {
     fn listen_address(&self) -> SocketAddr;
 }

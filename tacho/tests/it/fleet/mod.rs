@@ -1,4 +1,5 @@
-//! Tests a fleet over HTTP, with real engines and misbehaving servers as its targets.
+//! Tests a fleet, the monitor that `tacho fleet` runs over many processes. Its targets are real
+//! engines and misbehaving servers, and the tests query it over HTTP.
 
 mod backend;
 mod etcd;
@@ -30,18 +31,19 @@ fn server(respond: impl Fn(TcpStream) + Clone + Send + 'static) -> SocketAddr {
 #[test]
 fn fleet_p99_merges_histograms_instead_of_averaging() {
     let nodes = [Node::start(), Node::start(), Node::start()];
-    let targets: Vec<_> = (0..3).map(|at| nodes[at].target(&format!("n{at}"))).collect();
+    let targets: Vec<_> = (0..3).map(|i| nodes[i].target(&format!("n{i}"))).collect();
     let fleet = Fleet::start(&args(&targets)).expect("the fleet starts");
     wait_for_number(&fleet, "sum(fleet_target_up)", 3.0);
     // Wait until the empty histograms are scraped, so that the rates cover all later values.
     wait_for_number(&fleet, "count(raft_commit_latency_seconds)", 3.0);
-    // One node is busy and fast, one is slower, and one is nearly idle and very slow.
+    // One node is busy and fast, one is slower, and one is nearly idle and very slow. Each records
+    // `count` latencies, spread evenly from `minimum` nanoseconds to twice that.
     let mut all = Vec::new();
     let mut p99s = Vec::new();
     for (node, (count, minimum)) in
         nodes.iter().zip([(20_000u64, 500_000u64), (10_000, 2_000_000), (90, 700_000_000)])
     {
-        let mut values: Vec<u64> = (0..count).map(|at| minimum + minimum * at / count).collect();
+        let mut values: Vec<u64> = (0..count).map(|i| minimum + minimum * i / count).collect();
         for value in &values {
             node.raft.commit_latency.record(*value);
         }
@@ -77,9 +79,12 @@ fn the_alert_for_a_dead_target_does_not_wait_for_the_next_poll() {
     wait_until("its alert fires", || {
         let (_, answer) = get_json(&fleet, "/api/v1/alerts");
         let alerts = answer["data"]["alerts"].as_array().expect("a list").clone();
-        let mut firing = alerts.iter().filter(|one| one["state"] == "firing");
-        assert!(firing.clone().all(|one| !one["labels"].to_string().contains("n1")), "{answer}");
-        firing.any(|one| one["labels"]["alertname"] == "FleetTargetDown")
+        let mut firing = alerts.iter().filter(|alert| alert["state"] == "firing");
+        assert!(
+            firing.clone().all(|alert| !alert["labels"].to_string().contains("n1")),
+            "{answer}"
+        );
+        firing.any(|alert| alert["labels"]["alertname"] == "FleetTargetDown")
     });
     fleet.stop();
 }
@@ -105,6 +110,7 @@ fn misbehaving_targets_do_not_affect_healthy_ones() {
             }
         }
     });
+    // This server exposes a histogram of the other targets as a gauge.
     let mistyped = server(move |mut stream| {
         let mut request = [0; 4_096];
         let _ = stream.read(&mut request);
@@ -142,7 +148,7 @@ fn misbehaving_targets_do_not_affect_healthy_ones() {
         wait_for_number(&fleet, &format!("fleet_target_up{{instance=\"{bad}\"}}"), 0.0);
         wait_until("polls of the target have failed", || {
             let status = fleet.sources().status();
-            status.iter().any(|one| one.name == bad && one.failures > 1)
+            status.iter().any(|source| source.name == bad && source.failures > 1)
         });
     }
     wait_for_number(&fleet, "fine{instance=\"lies\"}", 1.0);
@@ -150,6 +156,7 @@ fn misbehaving_targets_do_not_affect_healthy_ones() {
         let query = "fleet_target_contradicting_series_total{instance=\"lies\"}";
         number(&fleet, query).is_some_and(|series| series >= 1.0)
     });
+    // Peer 3 lags by 0.5 s, which is 50 times the median of the other peers.
     wait_for_number(&fleet, "fleet_peer_slowness_ratio{instance=\"one\",peer=\"3\"}", 50.0);
     drop(killed);
     wait_for_number(&fleet, "fleet_target_up{instance=\"killed\"}", 0.0);
@@ -164,7 +171,8 @@ fn misbehaving_targets_do_not_affect_healthy_ones() {
         let stale = format!("max_over_time(fleet_target_stale{{instance=\"{good}\"}}[5m])");
         wait_for_number(&fleet, &stale, 0.0);
     }
-    // A bundle is declared as soon as a target exposes any of its series.
+    // The fleet declares a bundle (a set of related metrics, with their panels and rules) as soon
+    // as a target exposes any series of that bundle.
     wait_until("Raft's bundle is declared", || {
         let bundles = fleet.engine().registry().bundles();
         bundles.iter().any(|bundle| bundle.name() == "RaftMetrics")
@@ -194,7 +202,8 @@ fn the_dashboards_numbers_add_up() {
     wait_for_number(&fleet, "sum(allsource_control_plane_core_health_status)", 2.0);
     wait_for_number(&fleet, "sum(allsource_control_plane_core_events_total)", 1_234.0);
     wait_until("latencies and rates are known", || {
-        // A new series has an increase only if it changes after its first poll.
+        // Record on every attempt. A new series has an increase only if it changes after its first
+        // poll.
         nodes[0].store.events_ingested_by_type.at(["order"]).add(3);
         nodes[1].store.events_ingested_by_type.at(["user"]).add(1);
         nodes[0].store.ingestion_duration.record(2_000_000);
@@ -209,7 +218,7 @@ fn the_dashboards_numbers_add_up() {
             && near("p95_query_latency_ms", 5.0)
             && performance["events_per_second"].as_f64().is_some_and(|rate| rate > 0.0)
     });
-    // On a busy machine a node may miss a poll, which removes its values until the next.
+    // On a busy machine a node may miss a poll, which removes its values until the next poll.
     wait_until("both nodes are there", || {
         let all = overview();
         let health = &all["health"];
@@ -219,12 +228,12 @@ fn the_dashboards_numbers_add_up() {
             && health["wal_segments"] == 4.0
     });
     wait_until("entities are ranked", || {
-        // A node first polled after its events has a value but no increase, so keep recording.
+        // Keep recording, because events from before a node's first poll give no increase.
         nodes[0].store.events_ingested_by_type.at(["order"]).add(3);
         nodes[1].store.events_ingested_by_type.at(["user"]).add(1);
         let (status, top) = get_json(&fleet, "/api/v1/dashboard/top_entities?limit=5");
         assert_eq!(status, 200, "{top}");
-        let entity = |at: usize| top["entities"][at]["entity"].clone();
+        let entity = |rank: usize| top["entities"][rank]["entity"].clone();
         entity(0) == "order" && entity(1) == "user"
     });
     wait_until("a point with all events", || {
@@ -247,7 +256,7 @@ fn the_dashboards_numbers_add_up() {
         let reason = answer["error"].as_str().expect("an error");
         assert!(reason.contains(word), "{path}: {reason}");
     }
-    // The control plane records its own requests.
+    // The fleet counts the requests to these endpoints. Five of those above had status 400.
     let refused = "sum(allsource_control_plane_http_requests_total{status=\"400\"})";
     wait_for_number(&fleet, refused, 5.0);
     fleet.stop();
@@ -258,7 +267,8 @@ fn targets_are_added_and_removed_on_reload() {
     let (fixed, added) = (Node::start(), Node::start());
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("fleet.toml");
-    // The fleet must not see the empty file that a plain write starts with.
+    // Rename each version into place. A plain write first truncates the file, and the fleet could
+    // load that empty file.
     let write = |text: &str| {
         let next = folder.path().join("next.toml");
         fs::write(&next, text)
@@ -272,7 +282,7 @@ fn targets_are_added_and_removed_on_reload() {
     wait_for_number(&fleet, "fleet_targets", 1.0);
     let polls = |name: &str| {
         let status = fleet.sources().status();
-        status.iter().find(|one| one.name == name).map(|one| one.polls)
+        status.iter().find(|source| source.name == name).map(|source| source.polls)
     };
     let text = format!(
         "[sources.comes]\ntype = \"page\"\nurl = \"http://{}/metrics\"\n",
@@ -304,6 +314,7 @@ fn target(text: String) -> SocketAddr {
 
 #[test]
 fn series_that_are_left_out_degrade_health_and_consensus_is_unknown() {
+    // The first series has too long a label, and the second has the wrong type for its name.
     let long = "y".repeat(5_000);
     let text = format!(
         "long{{statement=\"{long}\"}} 1\n# TYPE process_open_fds counter\nprocess_open_fds 1\n"
@@ -319,7 +330,7 @@ fn series_that_are_left_out_degrade_health_and_consensus_is_unknown() {
     wait_until("consensus is unknown", || {
         let health = get_json(&fleet, "/health").1;
         let mut components = health["components"].as_array().into_iter().flatten();
-        components.any(|one| one["name"] == "consensus" && one["state"] == "unknown")
+        components.any(|entry| entry["name"] == "consensus" && entry["state"] == "unknown")
     });
     fleet.stop();
 }
@@ -332,6 +343,7 @@ fn built_in_rules_follow_the_scrape_interval() {
     let fleet = Fleet::start(&args).expect("the fleet starts");
     wait(|| {
         let rules = get_json(&fleet, "/api/v1/rules?rule_name%5B%5D=RaftDataStale").1.to_string();
+        // Data is stale after three intervals of 30 seconds.
         rules.contains("> 90").then_some(()).ok_or(rules)
     });
     fleet.stop();

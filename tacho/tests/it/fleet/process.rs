@@ -34,9 +34,9 @@ fn configuration_is_reloaded_until_sigterm() {
     let targets = [one.target("one"), two.target("two")];
     let (mut process, fleet) =
         start_fleet(&["--target", &targets[0], "--target", &targets[1], "--config", path]);
-    let series = "count(raft_commit_latency_seconds)";
+    let node_count = "count(raft_commit_latency_seconds)";
     wait_for_number(&fleet, "sum(fleet_target_up)", 2.0);
-    wait_for_number(&fleet, series, 2.0);
+    wait_for_number(&fleet, node_count, 2.0);
     wait_until("the rules of the targets' bundles are loaded", || {
         let rules = get_json(&fleet, "/api/v1/rules").1.to_string();
         ["RaftNoLeader", "FleetTargetDown"].iter().all(|name| rules.contains(name))
@@ -48,18 +48,18 @@ fn configuration_is_reloaded_until_sigterm() {
     // Add a target, change it, break the file, and remove the target.
     write(&source(&added, ""));
     process.wait_for_line("3 targets");
-    wait_for_number(&fleet, series, 3.0);
+    wait_for_number(&fleet, node_count, 3.0);
     write(&source(&added, "labels = { zone = \"b\" }\n"));
     wait_for_number(&fleet, "count(raft_commit_latency_seconds{zone=\"b\"})", 1.0);
     wait_for_number(&fleet, "up{instance=\"comes\",zone=\"b\"}", 1.0);
-    wait_for_number(&fleet, series, 3.0);
+    wait_for_number(&fleet, node_count, 3.0);
     write("[sources.comes\n");
     process.wait_for_line("was not applied");
     wait_for_number(&fleet, "fleet_targets", 3.0);
     write("");
     process.wait_for_line("2 targets");
     wait_for_number(&fleet, "fleet_targets", 2.0);
-    wait_for_number(&fleet, series, 2.0);
+    wait_for_number(&fleet, node_count, 2.0);
     wait_for_number(&fleet, "count(fleet_target_up)", 2.0);
 
     // A process-wide section is not reloaded.
@@ -74,7 +74,8 @@ fn configuration_is_reloaded_until_sigterm() {
     assert!(status.success(), "{status:?}");
 }
 
-/// A second attempt to open a named pipe would block, because it has no writer any more.
+/// The configuration is a named pipe that is written once. If the fleet opened it a second time at
+/// startup, the fleet would block, because the pipe has no writer any more.
 #[test]
 fn configuration_is_loaded_once_at_startup() {
     let folder = tempfile::tempdir().expect("a folder");

@@ -1,5 +1,6 @@
-//! Four HotStuff replicas on a slow network, one of which misbehaves, runs out of space, is
-//! isolated and is stopped.
+//! Checks the HotStuff panels and alerts in Prometheus, against a cluster of four replicas. One
+//! replica misbehaves, runs out of space, is isolated and is stopped. Then commits are halted, and
+//! the network is slowed down.
 
 use tacho::hotstuff::cluster::Cluster;
 use tacho::hotstuff::config::{ClusterConfig, LIGHTEST, REPLICAS, ReplicaId};
@@ -14,8 +15,8 @@ use crate::prometheus::{
     wait_for_panel_data,
 };
 
-/// The scrape interval, which is also the timeout. Scraping four replicas is slow on a busy
-/// machine, and a scrape timeout marks all series stale.
+/// The scrape interval, which is also the timeout. It is long because scraping four replicas is
+/// slow on a busy machine, and a scrape timeout marks all series stale.
 const INTERVAL: &str = "2s";
 
 /// Panels that cannot have data in this cluster.
@@ -32,7 +33,7 @@ const SILENT_ALERTS: Exceptions = &[
     ("HotStuffStorageErrors", "the in-memory store does not fail"),
 ];
 
-async fn set(cluster: &Cluster, fault: Fault, is_on: bool) {
+async fn set_fault(cluster: &Cluster, fault: Fault, is_on: bool) {
     fault.set(cluster, is_on).await.expect("the cluster runs");
 }
 
@@ -61,24 +62,25 @@ async fn every_panel_has_data_and_every_alert_fires() {
     let prometheus = Prometheus::start("hotstuff", INTERVAL, address);
     let (server, bundles) = (prometheus.address, HotStuffMetrics::declarations());
 
-    set(&cluster, Fault::FillStorage, true).await;
-    set(&cluster, Fault::Byzantine, true).await;
+    set_fault(&cluster, Fault::FillStorage, true).await;
+    set_fault(&cluster, Fault::Byzantine, true).await;
     wait_for_alerts(server, &["HotStuffByzantineBehavior", "HotStuffTransactionsRefused"]).await;
-    set(&cluster, Fault::Byzantine, false).await;
-    set(&cluster, Fault::Isolate, true).await;
+    set_fault(&cluster, Fault::Byzantine, false).await;
+    set_fault(&cluster, Fault::Isolate, true).await;
     wait_for_alerts(server, &["HotStuffPartitioned", "HotStuffMessageLoss", "HotStuffStorageFull"])
         .await;
-    set(&cluster, Fault::Isolate, false).await;
-    set(&cluster, Fault::FillStorage, false).await;
+    set_fault(&cluster, Fault::Isolate, false).await;
+    set_fault(&cluster, Fault::FillStorage, false).await;
     wait_until_caught_up(&cluster, LIGHTEST).await;
 
-    // Each stop closes three connections.
+    // Trigger `HotStuffPeerDisconnects`: each stop closes three connections. `LIGHTEST` is the
+    // replica with the least voting power, so the cluster keeps committing.
     for _ in 0..2 {
         cluster.stop(LIGHTEST).await.expect("the replica stops");
         cluster.restart(LIGHTEST).await.expect("the replica starts");
         wait_until_caught_up(&cluster, LIGHTEST).await;
     }
-    set(&cluster, Fault::HaltCommits, true).await;
+    set_fault(&cluster, Fault::HaltCommits, true).await;
     wait_for_alerts(
         server,
         &[
@@ -90,11 +92,12 @@ async fn every_panel_has_data_and_every_alert_fires() {
         ],
     )
     .await;
-    set(&cluster, Fault::HaltCommits, false).await;
+    set_fault(&cluster, Fault::HaltCommits, false).await;
+    // `HaltCommits` dropped the messages from `CRITICAL`, a replica that every commit needs.
     wait_until_caught_up(&cluster, CRITICAL).await;
-    set(&cluster, Fault::SlowNetwork, true).await;
+    set_fault(&cluster, Fault::SlowNetwork, true).await;
     wait_for_alerts(server, &["HotStuffPeerLatencyHigh"]).await;
-    set(&cluster, Fault::SlowNetwork, false).await;
+    set_fault(&cluster, Fault::SlowNetwork, false).await;
     wait_for_panel_data(server, &bundles, SILENT_PANELS).await;
     load.stop().await;
     cluster.check().await.expect("all replicas run");

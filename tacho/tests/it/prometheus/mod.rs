@@ -21,10 +21,12 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 /// The rate window, which suits the scrape interval of [`server`].
 const WINDOW: &str = "10s";
 
-/// The names of alerts that never fire or of metrics that have no data, each with the reason. These
-/// are called "silent".
+/// Pairs of a name and a reason, for the alerts that are expected never to fire or the metrics that
+/// are expected to have no data. The functions below call such alerts and metrics "silent".
 type Exceptions = &'static [(&'static str, &'static str)];
 
+/// Polls `probe` until it returns `Ok`. An `Err` describes the current state, for the message of a
+/// timeout.
 async fn until(what: &str, mut probe: impl AsyncFnMut() -> Result<(), String>) {
     let began = Instant::now();
     while let Err(state) = probe().await {
@@ -37,7 +39,10 @@ async fn until(what: &str, mut probe: impl AsyncFnMut() -> Result<(), String>) {
 fn fired(server: SocketAddr) -> BTreeSet<String> {
     let query = "count by (alertname) (max_over_time(ALERTS{alertstate=\"firing\"}[15m]))";
     let found = results(server, query).unwrap_or_default();
-    found.iter().filter_map(|one| Some(one["metric"]["alertname"].as_str()?.to_owned())).collect()
+    found
+        .iter()
+        .filter_map(|series| Some(series["metric"]["alertname"].as_str()?.to_owned()))
+        .collect()
 }
 
 /// Waits until all of `alerts` have fired.
@@ -56,8 +61,8 @@ async fn wait_for_alerts(server: SocketAddr, alerts: &[&str]) {
     println!("{alerts:?} fired after {:.1} s", began.elapsed().as_secs_f64());
 }
 
-/// Waits until an absence alert is firing now. It may also have fired before the first scrape, so
-/// its history proves nothing.
+/// Waits until an alert about absent data is firing now. An earlier firing would prove nothing,
+/// because such an alert may also fire before the first scrape.
 async fn wait_for_absence_alert(server: SocketAddr, alert: &str) {
     let query = format!("ALERTS{{alertname=\"{alert}\",alertstate=\"firing\"}}");
     until(&format!("{alert} fires"), async || match results(server, &query) {
@@ -72,18 +77,20 @@ async fn wait_for_absence_alert(server: SocketAddr, alert: &str) {
 async fn wait_for_panel_data(server: SocketAddr, bundles: &[Bundle], silent: Exceptions) {
     let dashboards: Vec<Value> =
         generate::grafana(bundles).iter().map(Dashboard::to_json).collect();
-    let mut open = Open::of(&dashboards, WINDOW);
-    assert!(open.len() > 60, "{} queries", open.len());
+    // The queries that have not returned data yet.
+    let mut pending = Open::of(&dashboards, WINDOW);
+    assert!(pending.len() > 60, "{} queries", pending.len());
     let names: Vec<&str> = silent.iter().map(|(name, _)| *name).collect();
-    let wanted = open.with(&names);
+    let silent_queries = pending.with(&names);
     for (name, reason) in silent {
-        assert!(wanted.iter().any(|query| query.contains(name)), "{name} is on no panel: {reason}");
+        let is_on_a_panel = silent_queries.iter().any(|query| query.contains(name));
+        assert!(is_on_a_panel, "{name} is on no panel: {reason}");
     }
-    until("every panel has data", async || match open.poll(server) {
-        remaining if *remaining == wanted => Ok(()),
+    until("every panel has data", async || match pending.poll(server) {
+        remaining if *remaining == silent_queries => Ok(()),
         remaining => {
             let [without_data, with_data] =
-                [remaining.difference(&wanted), wanted.difference(remaining)]
+                [remaining.difference(&silent_queries), silent_queries.difference(remaining)]
                     .map(|queries| queries.cloned().collect::<Vec<_>>());
             Err(format!("no data: {without_data:#?}; unexpected data: {with_data:#?}"))
         }
@@ -91,16 +98,17 @@ async fn wait_for_panel_data(server: SocketAddr, bundles: &[Bundle], silent: Exc
     .await;
 }
 
-/// Asserts that every alert of `bundles` has fired, except those in `silent`. Stale data alerts are
-/// ignored: Prometheus ends the series of an unresponsive target, so they only fire if the whole
-/// machine pauses.
+/// Asserts that every alert of `bundles` has fired, except those in `silent`.
+///
+/// Alerts about stale data are ignored. Prometheus ends the series of an unresponsive target, so
+/// these alerts fire only if the whole machine pauses.
 fn assert_alerts_fired(server: SocketAddr, bundles: &[Bundle], silent: Exceptions) {
     let is_checked = |name: &String| !name.ends_with("DataStale");
     let fired = fired(server);
     let alerts: BTreeSet<String> =
         bundles.iter().flat_map(Bundle::alerts).map(|alert| alert.name.to_owned()).collect();
     let silent: BTreeSet<String> = silent.iter().map(|(name, _)| (*name).to_owned()).collect();
-    let never = alerts.difference(&fired).filter(|name| is_checked(name));
-    let never: BTreeSet<String> = never.cloned().collect();
-    assert_eq!(never, silent, "the alerts that never fired must be those listed as silent");
+    let unfired = alerts.difference(&fired).filter(|name| is_checked(name));
+    let unfired: BTreeSet<String> = unfired.cloned().collect();
+    assert_eq!(unfired, silent, "the alerts that never fired must be those listed as silent");
 }

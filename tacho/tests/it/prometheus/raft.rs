@@ -1,4 +1,5 @@
-//! Three Raft nodes with an isolated follower, killed leaders and slow commits.
+//! Checks the Raft panels and alerts in Prometheus, against a cluster of three nodes with an
+//! isolated follower, killed leaders and slow commits.
 
 use std::time::Duration;
 
@@ -20,8 +21,8 @@ use crate::prometheus::{
 /// 10,000, so that a lagging follower soon needs a snapshot.
 const SNAPSHOT_AFTER: u64 = 12_000;
 
-/// The scrape interval. After `server` has shortened the rules' durations, the shortest window
-/// spans two and a half intervals.
+/// The scrape interval. [`Prometheus::start`] shortens the durations in the rules, after which the
+/// shortest window spans two and a half intervals.
 const INTERVAL: &str = "1s";
 
 /// A delay that is above the latency alert's threshold of 250 ms, and well below the time after
@@ -46,8 +47,8 @@ async fn every_panel_has_data_and_every_alert_fires() {
     let load = Load::start(&cluster, 4);
 
     cluster.set_isolated(follower, true);
-    let lags = ["RaftFollowerLag", "RaftFollowerLagEntries", "RaftRpcErrors", "RaftNoLeader"];
-    wait_for_alerts(server, &lags).await;
+    let alerts = ["RaftFollowerLag", "RaftFollowerLagEntries", "RaftRpcErrors", "RaftNoLeader"];
+    wait_for_alerts(server, &alerts).await;
     common::until("the leader has purged what the follower lacks", async || {
         common::has_purged(&cluster, leader).await
     })

@@ -9,8 +9,8 @@ use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
 use test_support::loopback::free_address;
 
-/// The factor by which durations shrink. A failed view takes two seconds, so with a larger factor a
-/// window could miss it.
+/// The factor by which durations shrink. A failed HotStuff view (a round of consensus) takes two
+/// seconds. With a larger factor, a rule's window could be too short to include one.
 const SPEEDUP: u32 = 6;
 
 /// A Prometheus process, which is killed on drop.
@@ -66,13 +66,14 @@ fn start(folder: &Path, address: SocketAddr) -> Child {
 fn accelerate(rules: &str) -> String {
     let mut out = String::with_capacity(rules.len());
     let mut rest = rules;
-    let next = |rest: &str| {
-        let ends = ["[", "offset ", "for: "].into_iter();
-        ends.filter_map(|lead| Some(rest.find(lead)? + lead.len())).min()
+    // Finds the next position at which a duration can start, which is just after a prefix.
+    let next_start = |rest: &str| {
+        let prefixes = ["[", "offset ", "for: "].into_iter();
+        prefixes.filter_map(|prefix| Some(rest.find(prefix)? + prefix.len())).min()
     };
-    while let Some(at) = next(rest) {
-        out += &rest[..at];
-        rest = &rest[at..];
+    while let Some(offset) = next_start(rest) {
+        out += &rest[..offset];
+        rest = &rest[offset..];
         let end = rest.find(|c: char| !c.is_ascii_alphanumeric()).unwrap_or(rest.len());
         match humantime::parse_duration(&rest[..end]) {
             Ok(duration) => out += &format!("{}ms", (duration / SPEEDUP).as_millis()),

@@ -31,20 +31,20 @@ fn generation(screen: &Screen) -> Option<u64> {
     row.split("generation ").nth(1)?.split(' ').next()?.parse().ok()
 }
 
-/// A panel's first line, below its title.
+/// Returns the first line below the title of a panel, without the panels beside it.
 fn line_of(screen: &Screen, title: &str) -> Option<String> {
     let rows = rows(screen);
     let wanted = format!("╭ {title} ");
-    let (at, row) = rows.iter().enumerate().find(|(_, row)| row.contains(&wanted))?;
-    let before = row.split(&wanted).next()?.chars().count();
-    let width = row.chars().skip(before).position(|corner| corner == '╮')? + 1;
-    Some(rows.get(at + 1)?.chars().skip(before).take(width).collect())
+    let (title_index, row) = rows.iter().enumerate().find(|(_, row)| row.contains(&wanted))?;
+    let left_edge = row.split(&wanted).next()?.chars().count();
+    let width = row.chars().skip(left_edge).position(|corner| corner == '╮')? + 1;
+    Some(rows.get(title_index + 1)?.chars().skip(left_edge).take(width).collect())
 }
 
 /// Saves the screen if `TOP_PICTURE` is set, once there is a minute of data.
 fn take_picture(terminal: &mut Terminal) {
     let Some(file) = std::env::var_os("TOP_PICTURE") else { return };
-    terminal.wait("nearly a minute of data", |screen| generation(screen).filter(|at| *at > 50));
+    terminal.wait("nearly a minute of data", |screen| generation(screen).filter(|now| *now > 50));
     terminal.wait_for_row(&["firing", "ElectionHeld"]);
     // Wait until the screen is no longer being redrawn.
     let (mut last, mut since) = (String::new(), std::time::Instant::now());
@@ -82,7 +82,7 @@ fn top_follows_a_cluster_through_a_restart() {
 
     // The values must keep changing.
     let first = terminal.wait("a generation", generation);
-    terminal.wait("a later generation", |screen| generation(screen).filter(|at| *at > first + 1));
+    terminal.wait("a later generation", |screen| generation(screen).filter(|now| *now > first + 1));
     let commit_line = |screen: &Screen| {
         line_of(screen, "Entries committed per second")
             .filter(|line| line.contains("/s") && line.contains('▇'))
@@ -109,6 +109,7 @@ fn top_follows_a_cluster_through_a_restart() {
     terminal.wait("an answer", |screen| {
         line_of(screen, "sum(raft_running)").filter(|line| line.ends_with(" 3│"))
     });
+    // Erase the expression with Backspace (0x7f), which removes its panel.
     terminal.press(&format!("/{}{ENTER}", "\x7f".repeat(20)));
     terminal.wait_without("sum(raft_running)");
 
@@ -135,7 +136,7 @@ fn top_follows_a_cluster_through_a_restart() {
     terminal.wait_for_row(&["GONE"]);
     terminal.wait_for_row(&["Showing the last data received."]);
     let _cluster = start_cluster(&address, folder.path());
-    terminal.wait("the new process", |screen| generation(screen).filter(|at| *at < before));
+    terminal.wait("the new process", |screen| generation(screen).filter(|now| *now < before));
     terminal.wait_without("GONE");
 
     terminal.press("q");

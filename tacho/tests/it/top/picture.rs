@@ -16,7 +16,8 @@ const MARGIN: f64 = 10.0;
 /// The characters that are drawn as shapes.
 const SHAPES: [char; 14] = ['─', '│', '╭', '╮', '╰', '╯', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
-/// The dark and light palettes: foreground, background, and the sixteen ANSI colours.
+/// The foreground, the background and the sixteen ANSI colours. Each entry is a CSS class, its
+/// colour in the dark theme, and its colour in the light theme.
 const COLOURS: [(&str, &str, &str); 18] = [
     ("text", "#d8dee9", "#24292f"),
     ("ground", "#14181f", "#ffffff"),
@@ -38,7 +39,7 @@ const COLOURS: [(&str, &str, &str); 18] = [
     ("c15", "#ffffff", "#ffffff"),
 ];
 
-/// The style of a cell.
+/// The style of a cell. `text` and `background` are CSS classes from [`COLOURS`].
 #[derive(Clone, Debug, PartialEq)]
 struct Style {
     text: String,
@@ -99,30 +100,27 @@ pub fn svg(screen: &Screen) -> String {
     out + "</svg>\n"
 }
 
-/// The SVG path of all shapes, by style.
+/// The SVG path data of all shapes, keyed by their CSS classes.
 #[derive(Debug, Default)]
 struct Shapes(BTreeMap<String, String>);
 
 impl Shapes {
     /// Draws a cell as a shape. Returns `false` if it holds text instead.
     fn draw(&mut self, cell: &Cell, x: f64, y: f64) -> bool {
+        // Half the cell's width, half its height, and the radius of a corner.
         let (w, h, r) = (WIDTH / 2.0, HEIGHT / 2.0, 4.0);
-        let (middle, centre, right, bottom) = (x + w, y + h, x + WIDTH, y + HEIGHT);
+        let (mid_x, mid_y, right, bottom) = (x + w, y + h, x + WIDTH, y + HEIGHT);
         let path = match cell.contents() {
-            "─" => format!("M{x:.1} {centre:.1}H{right:.1}"),
-            "│" => format!("M{middle:.1} {y:.1}V{bottom:.1}"),
+            "─" => format!("M{x:.1} {mid_y:.1}H{right:.1}"),
+            "│" => format!("M{mid_x:.1} {y:.1}V{bottom:.1}"),
             "╭" => {
-                format!(
-                    "M{middle:.1} {bottom:.1}v{:.1}q0 {:.1} {r} {:.1}H{right:.1}",
-                    r - h,
-                    -r,
-                    -r
-                )
+                format!("M{mid_x:.1} {bottom:.1}v{:.1}q0 {:.1} {r} {:.1}H{right:.1}", r - h, -r, -r)
             }
-            "╮" => format!("M{x:.1} {centre:.1}h{:.1}q{r} 0 {r} {r}V{bottom:.1}", w - r),
-            "╰" => format!("M{middle:.1} {y:.1}v{:.1}q0 {r} {r} {r}H{right:.1}", h - r),
-            "╯" => format!("M{x:.1} {centre:.1}h{:.1}q{r} 0 {r} {:.1}V{y:.1}", w - r, -r),
+            "╮" => format!("M{x:.1} {mid_y:.1}h{:.1}q{r} 0 {r} {r}V{bottom:.1}", w - r),
+            "╰" => format!("M{mid_x:.1} {y:.1}v{:.1}q0 {r} {r} {r}H{right:.1}", h - r),
+            "╯" => format!("M{x:.1} {mid_y:.1}h{:.1}q{r} 0 {r} {:.1}V{y:.1}", w - r, -r),
             text => {
+                // The bars `▁` to `█` are U+2581 to U+2588, and are one to eight eighths high.
                 let nth = text.chars().next().map_or(0, u32::from).checked_sub(0x2580);
                 let Some(eighths) = nth.filter(|nth| (1..=8).contains(nth)) else { return false };
                 let bar_height = HEIGHT * f64::from(eighths) / 8.0;
@@ -140,6 +138,7 @@ impl Shapes {
         true
     }
 
+    /// Adds `path` to the shapes. `kind` is a CSS class: `s` for a solid shape, or `l` for a line.
     fn add(&mut self, style: &Style, kind: &str, path: &str) {
         *self.0.entry(format!("{} {kind}", class(style))).or_default() += path;
     }
@@ -179,8 +178,10 @@ fn draw_row(out: &mut String, shapes: &mut Shapes, screen: &Screen, row: u16, co
         let text: String = (column..end).map(|at| cell(at).contents()).collect();
         let text = text.replace('&', "&amp;").replace('<', "&lt;");
         let class = class(&style);
-        let (x, base, length) = (x_of(column), y + HEIGHT * 0.74, f64::from(end - column) * WIDTH);
-        writeln!(out, "<text class=\"{class}\" x=\"{x:.1}\" y=\"{base:.1}\" textLength=\"{length:.1}\">{text}</text>")
+        let x = x_of(column);
+        let baseline = y + HEIGHT * 0.74;
+        let length = f64::from(end - column) * WIDTH;
+        writeln!(out, "<text class=\"{class}\" x=\"{x:.1}\" y=\"{baseline:.1}\" textLength=\"{length:.1}\">{text}</text>")
             .expect("memory");
         column = end;
     }
@@ -194,6 +195,7 @@ fn rect(out: &mut String, class: &str, x: f64, y: f64, width: f64, height: f64) 
     .expect("memory");
 }
 
+/// Returns the CSS classes for `style`: its text colour, `b` if it is bold, and `d` if it is dim.
 fn class(style: &Style) -> String {
     let mut class = style.text.clone();
     class += if style.bold { " b" } else { "" };

@@ -1,4 +1,5 @@
-//! `tacho top` for a process with many Raft groups, and for one without bundles.
+//! `tacho top` for a process with many Raft groups, and for a process that declares no bundles of
+//! panels.
 
 use tachometer::Registry;
 use tachometer::rules::RuleFile;
@@ -12,7 +13,7 @@ fn screen(process: &Process) -> String {
     out
 }
 
-/// The row below the title of a panel. It includes the row of the neighbouring panel.
+/// Returns the screen row below the title of a panel, including the part in a neighbouring panel.
 fn first_row<'a>(screen: &'a str, title: &str) -> &'a str {
     let mut rows = screen.lines().skip_while(|row| !row.contains(&format!("╭ {title} ─")));
     rows.nth(1).unwrap_or_else(|| panic!("{title} is missing in\n{screen}"))
@@ -28,10 +29,12 @@ fn a_stopped_node_has_one_row_and_the_worst_series_come_first() {
 
     broker.run(6);
     let text = screen(&broker.process);
+    // The process leads a third of the 120 groups, and has two followers in each of them.
     let rows: Vec<&str> = text.lines().filter(|row| row.starts_with("firing")).collect();
     assert!(matches!(rows[..], [row] if row.contains("replica 3 (40 groups)")), "{text}");
     let lag = first_row(&text, "Follower lag");
     assert!(lag.contains(Broker::WORST_GROUP) && lag.contains("526 s"), "{text}");
+    // The panel shows 4 of those 80 followers.
     assert!(text.contains("… and 76 more"), "{text}");
     assert!(first_row(&text, "Role").contains("none"), "{text}");
 }
@@ -41,7 +44,8 @@ fn a_service_without_bundles_has_panels() {
     let registry = Registry::new();
     let orders = registry.counter("orders_total", "Orders placed.").expect("a counter");
     let rules = RuleFile::parse("rules.yml", "groups: []").expect("rules");
-    let mut process = Process::start(&registry, rules, true);
+    let has_health = true;
+    let mut process = Process::start(&registry, rules, has_health);
     for _ in 0..10 {
         orders.add(7);
         process.advance(1);

@@ -19,10 +19,10 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub const RIGHT: &str = "\x1b[C";
 pub const ENTER: &str = "\r";
 
-/// A program in a pseudo-terminal, which is killed on drop.
+/// A program that runs in a pseudo-terminal. The program is killed on drop.
 pub struct Terminal {
     child: Child,
-    /// The controlling side, which takes key presses and yields the output.
+    /// The test's side of the terminal. Key presses are written to it, and output is read from it.
     controller: File,
     parser: Arc<Mutex<Parser>>,
 }
