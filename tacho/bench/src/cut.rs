@@ -26,8 +26,9 @@ const COUNTERS: usize = 10_000;
 const HISTOGRAMS: usize = 100;
 /// The number of values that each thread records in each histogram per round.
 const VALUES: usize = 500;
-/// Two untimed snapshots fill both buffers, and two more let the aggregator's tables grow.
-const WARM_UP: usize = 4;
+/// The number of initial rounds whose times are discarded. Two rounds fill both buffers, and two
+/// more let the aggregator's tables grow.
+const WARM_UP_ROUNDS: usize = 4;
 
 /// For each row: its name, the description of its baseline, the percentage of series that change,
 /// and the percentage of memory that the baseline reads.
@@ -70,10 +71,12 @@ impl Handles {
         }
     }
 
-    /// Returns the bytes in use in one buffer of one shard: the counters, the histogram headers,
-    /// and 128 buckets and a sum for each power-of-two range that has values. A header is three
-    /// words, and a word is 8 bytes.
-    fn bytes(&self) -> usize {
+    /// Returns the bytes in use in one buffer of one shard.
+    ///
+    /// A counter takes one word of 8 bytes. A histogram takes a header of 3 words, plus 129 words
+    /// (128 buckets and a sum) for each power-of-two range that has values.
+    fn buffer_bytes(&self) -> usize {
+        // Values below 256 are in range 0, values below 512 in range 1, and so on.
         let range_of = |ns: &u64| (63 - (ns | 255).leading_zeros()) - 7;
         let ranges: std::collections::BTreeSet<u32> =
             self.latencies[..VALUES].iter().map(range_of).collect();
@@ -83,10 +86,10 @@ impl Handles {
 
 /// Runs the benchmarks whose names `wanted` accepts.
 pub fn run(rounds: u32, wanted: &impl Fn(&str) -> bool, rows: &mut Vec<Row>) -> anyhow::Result<()> {
-    for (path, baseline, changed, read) in ROWS {
+    for (path, baseline, changed_percent, read_percent) in ROWS {
         if wanted(path) {
             let pair = Pair { path, baseline, limit: 3.0, calls: 1 };
-            rows.push(time_snapshots(rounds as usize, pair, changed, read)?);
+            rows.push(time_snapshots(rounds as usize, pair, changed_percent, read_percent)?);
         }
     }
     Ok(())
@@ -105,8 +108,9 @@ fn time_snapshots(
     let engine = Engine::builder().registry(&registry).interval(day).own_metrics(false).start()?;
     // The first two rounds update all series, to fill both buffers.
     let percent_in = |round| if round < 2 { 100 } else { changed_percent };
-    let (barrier, rounds) = (Barrier::new(SHARDS + 1), WARM_UP + rounds);
-    let memory = vec![vec![1u64; handles.bytes() / 8]; SHARDS];
+    let barrier = Barrier::new(SHARDS + 1);
+    let rounds = WARM_UP_ROUNDS + rounds;
+    let memory = vec![vec![1u64; handles.buffer_bytes() / 8]; SHARDS];
     let (mut path_ns, mut baseline_ns) = (Vec::new(), Vec::new());
     std::thread::scope(|scope| {
         for _ in 0..SHARDS {
@@ -128,13 +132,14 @@ fn time_snapshots(
             barrier.wait();
         }
     });
+    // Check that the timed snapshots merged every recorded value.
     let histogram_name = |i| format!("cut_{i}_seconds");
     let snapshot = engine.snapshot();
     let counted = (0..HISTOGRAMS).map(|i| Ok(snapshot.histogram(&histogram_name(i))?.count()));
     let counted = counted.sum::<Result<u64, Error>>()?;
     let recorded = (0..rounds).map(percent_in).sum::<usize>() * HISTOGRAMS / 100 * VALUES * SHARDS;
     anyhow::ensure!(counted == recorded as u64, "the snapshot has {counted} of {recorded} values");
-    Ok(pair.row(path_ns.split_off(WARM_UP), baseline_ns.split_off(WARM_UP), None))
+    Ok(pair.row(path_ns.split_off(WARM_UP_ROUNDS), baseline_ns.split_off(WARM_UP_ROUNDS), None))
 }
 
 /// Times reading `percent` of each shard's memory, a different part in each round.
@@ -154,6 +159,7 @@ mod tests {
 
     #[test]
     fn an_update_changes_the_stated_share_of_series() {
+        // There are `COUNTERS + HISTOGRAMS` = 10,100 series.
         for (percent, expected) in [(1, 101), (100, 10_100)] {
             let registry = Registry::new();
             let handles = Handles::register(&registry).unwrap();

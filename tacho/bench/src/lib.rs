@@ -1,5 +1,5 @@
-//! The benchmarks of `tacho bench`: each recording path, a snapshot and a scrape, interleaved with
-//! their baselines.
+//! The benchmarks of `tacho bench`, which time each way to record a value, a snapshot and a scrape.
+//! Each benchmark alternates between the engine and a baseline, the code that it is compared with.
 //!
 //! This is a separate crate so that it is always optimized, whatever profile the rest of `tacho`
 //! uses. Recording is inlined into the caller, so the caller's settings determine its speed.

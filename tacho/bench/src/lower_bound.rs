@@ -1,9 +1,10 @@
 //! A hand-written lower bound: the minimum work per update that lets a reader take a consistent
 //! snapshot of all threads.
 //!
-//! Each thread has two buffers of cells. An update enters a critical section, loads the index of
-//! the active buffer, adds to cells in it, and leaves the critical section. A histogram update adds
-//! to a bucket and a sum, and compares the value with the minimum and maximum so far.
+//! Each thread has two buffers of *cells*, the words in which it records values. An update enters a
+//! critical section, loads the index of the active buffer, adds to cells in that buffer, and leaves
+//! the critical section. A histogram update adds to a bucket and a sum, and compares the value with
+//! the minimum and maximum so far.
 //!
 //! There is no reader, there are no handles, and all histogram buckets are allocated up front.
 
@@ -23,7 +24,7 @@ pub struct Buffer {
     slots: [AtomicU64; SLOTS],
     buckets: [AtomicU64; BUCKETS],
     sum: AtomicU64,
-    lowest: AtomicU64,
+    minimum: AtomicU64,
     /// The maximum minus the minimum, plus one. Zero if no value has been recorded.
     width: AtomicU64,
 }
@@ -34,14 +35,16 @@ struct Cells {
     buffers: [Buffer; 2],
 }
 
-/// Selects the active buffer.
+/// The lowest bit is the index of the active buffer. A reader would increment this number to switch
+/// buffers.
 static EPOCH: AtomicUsize = AtomicUsize::new(0);
 
 thread_local! {
     static CELLS: Cell<*const Cells> = const { Cell::new(ptr::null()) };
 }
 
-/// Gives the calling thread cells while `work` runs. Returns the sum of all slots and buckets.
+/// Allocates cells for the calling thread, and runs `work`, which may update them. Returns the sum
+/// of all counters and bucket counts.
 pub fn with_cells(work: impl FnOnce()) -> u64 {
     // SAFETY: `Cells` consists of atomic integers, for which zero is valid.
     let cells = unsafe { Box::<Cells>::new_zeroed().assume_init() };
@@ -61,7 +64,8 @@ fn no_cells() -> ! {
 /// Updates the thread's cells inside a critical section.
 #[inline(always)]
 pub fn in_critical_section(record: impl FnOnce(&Buffer)) {
-    // SAFETY: only `with_cells` sets the pointer, to cells that live until it has reset it.
+    // SAFETY: only `with_cells` sets the pointer, and it resets the pointer before it frees the
+    // cells.
     let cells = unsafe { CELLS.get().as_ref() }.unwrap_or_else(|| no_cells());
     cells.state.store(usize::MAX, Relaxed);
     compiler_fence(SeqCst);
@@ -73,7 +77,7 @@ pub fn in_critical_section(record: impl FnOnce(&Buffer)) {
 /// Updates the thread's cells without a critical section.
 #[inline(always)]
 pub fn unsynchronized(record: impl FnOnce(&Buffer)) {
-    // SAFETY: as above.
+    // SAFETY: see `in_critical_section`.
     record(&unsafe { CELLS.get().as_ref() }.unwrap_or_else(|| no_cells()).buffers[0]);
 }
 
@@ -106,7 +110,7 @@ impl Buffer {
         self.add_value(value);
         // One comparison tests both ends of the range, because a value below the minimum wraps
         // around to a large number.
-        if value.wrapping_sub(self.lowest.load(Relaxed)) >= self.width.load(Relaxed) {
+        if value.wrapping_sub(self.minimum.load(Relaxed)) >= self.width.load(Relaxed) {
             self.widen(value);
         }
     }
@@ -115,12 +119,12 @@ impl Buffer {
     #[cold]
     #[inline(never)]
     fn widen(&self, value: u64) {
-        let (lowest, width) = (self.lowest.load(Relaxed), self.width.load(Relaxed));
+        let (minimum, width) = (self.minimum.load(Relaxed), self.width.load(Relaxed));
         let (low, high) = match width {
             0 => (value, value),
-            _ => (lowest.min(value), (lowest + width - 1).max(value)),
+            _ => (minimum.min(value), (minimum + width - 1).max(value)),
         };
-        self.lowest.store(low, Relaxed);
+        self.minimum.store(low, Relaxed);
         self.width.store((high - low).saturating_add(1), Relaxed);
     }
 }
@@ -141,11 +145,12 @@ mod tests {
             unsynchronized(|buffer| {
                 buffer.add(7, 1);
                 assert_eq!(
-                    (buffer.lowest.load(Relaxed), buffer.width.load(Relaxed)),
+                    (buffer.minimum.load(Relaxed), buffer.width.load(Relaxed)),
                     (3, u64::MAX / 2 - 2)
                 );
             });
         });
+        // The counter is at 2 + 1, and the histogram has three values.
         assert_eq!(counted, 6);
     }
 }

@@ -6,17 +6,20 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::Serialize;
 
-/// The machine, and the barrier mode that the engine selected on it.
+/// Where and when a measurement was taken.
 #[derive(Clone, Debug, Serialize)]
 pub struct Machine {
     /// The CPU's model name.
     pub processor: String,
     /// The number of logical CPUs that the process may use.
     pub processors: usize,
+    /// The release of the Linux kernel, or an empty string on other systems.
     pub kernel: String,
+    /// How the engine synchronizes updates with snapshots. See [`tachometer::barrier_mode`].
     pub barrier: &'static str,
     /// The time of the measurement, in seconds since the Unix epoch.
     pub unix_time: u64,
+    /// The version of this crate.
     pub version: &'static str,
 }
 

@@ -25,10 +25,12 @@ pub struct Row {
     pub ns: f64,
     pub baseline: &'static str,
     pub baseline_ns: f64,
+    /// The path's time divided by the baseline's. The `raft_compare` rows divide throughputs
+    /// instead, so that higher is better.
     pub ratio: f64,
-    /// The upper limit of the ratio or, for the `raft_compare` rows, its lower limit.
+    /// The highest acceptable ratio or, for the `raft_compare` rows, the lowest.
     pub limit: f64,
-    /// The allocations in one whole round of the path, or `None` if they are not counted.
+    /// The allocations in the last round of the path, or `None` if they are not counted.
     pub allocations: Option<u64>,
 }
 
@@ -43,12 +45,14 @@ impl Row {
     }
 }
 
-/// A comparison: the names of both sides, the limit, and the number of calls per round.
+/// Describes the comparison of a path with its baseline.
 #[derive(Clone, Copy, Debug)]
 pub struct Pair {
     pub path: &'static str,
     pub baseline: &'static str,
+    /// The highest acceptable ratio of the path's time to the baseline's.
     pub limit: f64,
+    /// The number of calls of each side per round.
     pub calls: usize,
 }
 
@@ -128,8 +132,8 @@ unsafe impl GlobalAlloc for CountingAllocator {
         unsafe { System.alloc(layout) }
     }
 
-    // The default implementation would write the zeros, and so make pages resident that the program
-    // never uses.
+    // Forwarded because the default implementation would write the zeros itself. That would make
+    // pages resident even if the program never uses them.
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         ALLOCATIONS.set(ALLOCATIONS.get() + 1);

@@ -1,4 +1,7 @@
-//! Benchmarks of the recording paths.
+//! Benchmarks of the *recording paths*, the different ways to update a metric.
+//!
+//! Each path is compared with a *baseline*, which is simpler code that does similar work. A
+//! comparison's `limit` is the highest acceptable ratio of the path's time to the baseline's.
 //!
 //! Both sides of each comparison use `black_box` in the same way, so that the optimizer can neither
 //! hoist a handle nor merge calls. Latencies are generated in advance, lognormal around 50 µs.
@@ -68,9 +71,10 @@ fn latency_histogram(registry: &Registry) -> Histogram {
     metric.histogram().expect("the same definition each time")
 }
 
-/// Generates lognormal latencies in nanoseconds, with a median of 50 µs. The sum of twelve uniform
-/// numbers approximates a normal one.
+/// Generates 65,536 lognormal latencies in nanoseconds, with a median of 50 µs. The benchmarks
+/// cycle through them with the index `i & 65_535`.
 pub fn latencies() -> Vec<u64> {
+    // A xorshift generator with a fixed seed, which yields numbers from 0 to 1.
     let mut x = 88_172_645_463_325_252u64;
     let mut uniform = || {
         x ^= x << 13;
@@ -78,6 +82,7 @@ pub fn latencies() -> Vec<u64> {
         x ^= x << 17;
         (x >> 11) as f64 / (1u64 << 53) as f64
     };
+    // The sum of twelve uniform numbers, minus 6, approximates a standard normal distribution.
     let mut normal = || (0..12).map(|_| uniform()).sum::<f64>() - 6.0;
     (0..65_536).map(|_| ((normal() * 0.8).exp() * 50_000.0) as u64).collect()
 }
@@ -98,7 +103,7 @@ fn counter_64(rounds: u32, registry: &Registry) -> Row {
     )
 }
 
-/// Like [`Pair::time`], for a baseline that needs the cells of [`with_cells`].
+/// Like [`Pair::time`], for a baseline that needs the per-thread storage of [`with_cells`].
 fn time_with_cells(
     pair: Pair,
     rounds: u32,
@@ -132,8 +137,8 @@ thread_local! {
     static BLOCK: Cell<*mut [u64; 64]> = const { Cell::new(std::ptr::null_mut()) };
 }
 
-/// Adds to a slot of a plain block that a thread-local points to: a per-thread counter without the
-/// engine.
+/// Increments element `slot` of the thread's `BLOCK`, as a per-thread counter would without the
+/// engine. The first call only allocates the block.
 ///
 /// # Safety
 ///
@@ -167,8 +172,8 @@ fn counter_same_plain(rounds: u32, registry: &Registry) -> Row {
     pair.time(rounds, |_| black_box(&counters[0]).inc(), |_| unsafe { bump_block(black_box(7)) })
 }
 
-/// Times two threads that increment the same counter. Both run between the same two barriers, and
-/// each is timed separately.
+/// Times two threads that increment the same counter. A barrier starts them together, and the
+/// result is the mean of their times.
 fn counter_two_threads(rounds: u32, registry: &Registry) -> Row {
     let counter = &counters(registry)[0];
     let time_both_threads = || {
@@ -218,6 +223,7 @@ fn batches(rounds: u32, registry: &Registry) -> Row {
 }
 
 /// Compares `record` with the minimum work of a histogram: one bucket increment per value.
+/// `record` receives the latencies and the index of the call.
 fn time_histogram(
     rounds: u32,
     path: &'static str,
@@ -225,6 +231,7 @@ fn time_histogram(
     record: impl Fn(&[u64], usize),
 ) -> Row {
     let latencies = latencies();
+    // 2^7 buckets for each of 64 powers of two.
     let mut buckets = vec![0u64; 64 << 7];
     let pair = Pair { path, baseline: "a plain HDR bucket array, += 1", limit, calls: CALLS };
     let row = pair.time(
@@ -252,19 +259,19 @@ fn record_group(counters: &[Counter], histogram: &Histogram, latency: u64) {
 
 fn group_of_five(rounds: u32, registry: &Registry) -> Row {
     let (counters, histogram) = (counters(registry), latency_histogram(registry));
-    let (four, latencies) = (&counters[..4], latencies());
+    let (four_counters, latencies) = (&counters[..4], latencies());
     let pair = Pair {
         path: "group_4_counters_1_histogram",
         baseline: "five hand-written updates in a critical section",
-        // A group does more than the baseline: other updates that its thread makes while it is open
-        // become part of it, and its histogram allocates buckets on demand.
+        // The limit is high because a group does more than the baseline. An open group also
+        // includes the thread's other updates, and the histogram allocates buckets on demand.
         limit: 2.0,
         calls: CALLS / 4,
     };
     time_with_cells(
         pair,
         rounds,
-        |i| record_group(four, &histogram, latencies[i & 65_535]),
+        |i| record_group(four_counters, &histogram, latencies[i & 65_535]),
         |i| {
             in_critical_section(|buffer| {
                 (0..4).for_each(|slot| buffer.add(black_box(slot), 1));
@@ -276,7 +283,7 @@ fn group_of_five(rounds: u32, registry: &Registry) -> Row {
 
 fn group_of_five_plain(rounds: u32, registry: &Registry) -> Row {
     let (counters, histogram) = (counters(registry), latency_histogram(registry));
-    let (four, latencies) = (&counters[..4], latencies());
+    let (four_counters, latencies) = (&counters[..4], latencies());
     let pair = Pair {
         path: "group_4_counters_1_histogram_plain",
         baseline: "the five calls made singly",
@@ -285,9 +292,9 @@ fn group_of_five_plain(rounds: u32, registry: &Registry) -> Row {
     };
     pair.time(
         rounds,
-        |i| record_group(four, &histogram, latencies[i & 65_535]),
+        |i| record_group(four_counters, &histogram, latencies[i & 65_535]),
         |i| {
-            for counter in four {
+            for counter in four_counters {
                 black_box(counter).inc();
             }
             black_box(&histogram).record(latencies[i & 65_535]);
@@ -395,6 +402,7 @@ fn family_dynamic(rounds: u32, registry: &Registry) -> Row {
 /// A single-threaded map: the minimum cost of a lookup by two borrowed strings.
 #[derive(Default)]
 struct PlainMap {
+    /// Each entry is a pair of label values and its count.
     entries: HashTable<([Box<str>; 2], u64)>,
     hasher: foldhash::fast::FixedState,
 }
@@ -441,7 +449,7 @@ mod tests {
     }
 
     #[test]
-    fn every_path_gives_a_row() {
+    fn a_selected_path_is_timed_and_does_not_allocate() {
         let mut rows = Vec::new();
         run(1, &|name| name == "counter_same", &mut rows);
         assert_eq!(rows.len(), 1);

@@ -13,7 +13,8 @@ use tachometer::{Buckets, Engine, Error, ManualClock, Registry, Snapshot, TextEn
 use super::measure::{Pair, Row, allocated, time_calls};
 use super::paths::latencies;
 
-/// Sixteen bounds that double from 1 µs, as in the comparison with other libraries.
+/// Sixteen bucket bounds in seconds, doubling from 1 µs. The benchmarks against other metrics
+/// libraries also use sixteen.
 const BOUNDS: &[f64] = &[
     1e-6, 2e-6, 4e-6, 8e-6, 16e-6, 32e-6, 64e-6, 128e-6, 256e-6, 512e-6, 1024e-6, 2048e-6, 4096e-6,
     8192e-6, 16384e-6, 32768e-6,
@@ -55,7 +56,7 @@ pub fn run(rounds: u32, wanted: &impl Fn(&str) -> bool, rows: &mut Vec<Row>) -> 
     Ok(())
 }
 
-/// A hundred counters with a hundred label values each.
+/// Registers a hundred counters with a hundred label values each.
 fn fill_counters(registry: &Registry) -> Result<Vec<Update>, Error> {
     let mut updates: Vec<Update> = Vec::new();
     for name in 0..100 {
@@ -71,7 +72,8 @@ fn fill_counters(registry: &Registry) -> Result<Vec<Update>, Error> {
     Ok(updates)
 }
 
-/// Ten histograms with a hundred label values each.
+/// Registers ten histograms with a hundred label values each, and fills each series with 1,000
+/// values.
 fn fill_histograms(registry: &Registry) -> Result<Vec<Update>, Error> {
     let latencies = latencies();
     let mut updates: Vec<Update> = Vec::new();
@@ -100,7 +102,8 @@ fn time_scrapes(
     fill: Fill,
     changed_percent: Option<usize>,
 ) -> Result<Row, Error> {
-    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1)));
+    let registry = Registry::new();
+    let clock = ManualClock::at(Duration::from_secs(1));
     let updates = fill(&registry)?;
     let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
     let snapshot = engine.refresh();
@@ -119,11 +122,13 @@ fn time_scrapes(
         black_box(&copy);
     };
     let row = if let Some(percent) = changed_percent {
-        let (stride, mut scrapes) = (100 / percent, 0);
+        let stride = 100 / percent;
+        let mut scrapes = 0;
         let (mut path_samples, mut baseline_samples, mut allocations) = (Vec::new(), Vec::new(), 0);
         // The first round warms up.
         for _ in 0..=rounds {
-            let (mut elapsed, before) = (Duration::ZERO, allocated());
+            let mut elapsed = Duration::ZERO;
+            let allocations_before = allocated();
             for _ in 0..SCRAPES {
                 scrapes += 1;
                 for update in updates.iter().skip(scrapes % stride).step_by(stride) {
@@ -133,7 +138,7 @@ fn time_scrapes(
                 encode(&engine.refresh());
                 elapsed += start.elapsed();
             }
-            allocations = allocated() - before;
+            allocations = allocated() - allocations_before;
             path_samples.push(elapsed.as_nanos() as f64 / SCRAPES as f64);
             baseline_samples.push(time_calls(SCRAPES, &mut copy_template));
         }
@@ -148,8 +153,8 @@ fn time_scrapes(
 /// A scrape response split into its numbers and the text between them.
 struct Template {
     text: Vec<u8>,
-    /// For each number, its offset in `text` and its integer part. Any fraction stays
-    /// in `text`.
+    /// For each number, the offset in `text` at which to insert it, and its integer part. Any
+    /// fraction stays in `text`.
     numbers: Vec<(usize, u64)>,
 }
 
@@ -157,15 +162,16 @@ impl Template {
     fn from_response(response: &[u8]) -> Template {
         let (mut text, mut numbers) = (Vec::new(), Vec::new());
         for line in response.split_inclusive(|&byte| byte == b'\n') {
-            let at = line.iter().rposition(|&byte| byte == b' ').map_or(0, |at| at + 1);
-            let digits = line[at..].iter().take_while(|byte| byte.is_ascii_digit()).count();
+            // A sample's value starts after the last space of its line.
+            let start = line.iter().rposition(|&byte| byte == b' ').map_or(0, |space| space + 1);
+            let digits = line[start..].iter().take_while(|byte| byte.is_ascii_digit()).count();
             let number =
-                std::str::from_utf8(&line[at..at + digits]).ok().and_then(|n| n.parse().ok());
+                std::str::from_utf8(&line[start..start + digits]).ok().and_then(|n| n.parse().ok());
             match number {
                 Some(number) if line[0] != b'#' => {
-                    text.extend_from_slice(&line[..at]);
+                    text.extend_from_slice(&line[..start]);
                     numbers.push((text.len(), number));
-                    text.extend_from_slice(&line[at + digits..]);
+                    text.extend_from_slice(&line[start + digits..]);
                 }
                 _ => text.extend_from_slice(line),
             }

@@ -1,4 +1,5 @@
-//! Serializable timestamps from the engine's clock, for use inside commands.
+//! Serializable timestamps from tachometer's clock, which travel inside the commands that a cluster
+//! replicates.
 //!
 //! A timestamp passes through the log, network and state machine of every node. It stays valid
 //! because all nodes share one process and one clock.

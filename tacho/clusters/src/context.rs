@@ -9,9 +9,10 @@ use tokio::time::{Instant, Interval, MissedTickBehavior};
 
 use crate::timeline::Timeline;
 
-/// A background task's view of the run.
+/// The parts of a run that its background tasks share.
 #[derive(Clone, Debug)]
 pub struct RunContext {
+    /// Where the tasks record what they did, such as injecting a fault.
     pub timeline: Arc<Timeline>,
     /// Changes when the run is over.
     pub stopped: watch::Receiver<bool>,

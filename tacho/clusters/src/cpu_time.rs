@@ -22,7 +22,7 @@ pub fn useful_work<T>(work: impl FnOnce() -> T) -> T {
     let start = thread_time();
     let result = work();
     let elapsed = thread_time().saturating_sub(start);
-    // Relaxed, here and in `useful_polling_time`: a statistic.
+    // Relaxed, here and in `useful_polling_time`: the total is only a statistic.
     USEFUL_NS.fetch_add(elapsed.as_nanos() as u64, Ordering::Relaxed);
     result
 }
@@ -37,8 +37,10 @@ pub fn polling_time() -> Duration {
     threads_time(|name| name.as_bytes() == POLLING_THREAD.to_bytes()).unwrap_or_default()
 }
 
-/// Returns the total CPU time of the live threads whose name `matches`, or `None` if there are no
-/// such threads or the system does not report it. Names are truncated to 15 bytes.
+/// Returns the total CPU time of the live threads whose name `matches`. Linux truncates thread
+/// names to 15 bytes.
+///
+/// Returns `None` if there are no such threads, or if the system does not report their CPU time.
 pub fn threads_time(matches: impl Fn(&str) -> bool) -> Option<Duration> {
     let mut total = None;
     for thread in fs::read_dir("/proc/self/task").ok()?.flatten() {
@@ -82,7 +84,7 @@ pub(crate) mod tests {
             useful_work(|| spin(span));
             spin(span);
             notify_done.send(()).unwrap();
-            // Only live threads are counted.
+            // Stay alive until the times have been read, because only live threads are counted.
             let _ = released.recv();
         });
         done.recv().unwrap();
@@ -90,8 +92,8 @@ pub(crate) mod tests {
         let useful = useful_polling_time() - useful_before;
         drop(release);
         thread.join().unwrap();
-        // The thread wasted all of `span`, but the CPU time of a running thread can be one
-        // scheduler tick out of date.
+        // The thread spun for 30 ms outside `useful_work`. Expect only 20 ms, because the CPU time
+        // of a running thread can be one scheduler tick out of date.
         let min_wasted = Duration::from_millis(20);
         assert!(useful >= span && total >= useful + min_wasted, "{useful:?} of {total:?}");
     }

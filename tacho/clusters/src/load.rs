@@ -18,11 +18,12 @@ use tokio::time::{Instant, Interval, interval_at};
 /// How long clients may take to finish their in-flight operations when the load stops.
 const GRACE_PERIOD: Duration = Duration::from_secs(1);
 
-/// The number of operations by outcome.
+/// The number of operations by outcome, and the number of retries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
     pub acknowledged: u64,
     pub failed: u64,
+    /// The number of retries. An operation that is retried twice counts twice.
     pub retried: u64,
 }
 
@@ -71,10 +72,11 @@ fn add(cell: &AtomicU64, by: u64) {
 #[derive(Debug)]
 pub struct Worker {
     number: usize,
+    /// The counters of all clients, indexed by `number`.
     all_counters: Arc<[Counters]>,
     is_stopped: Arc<AtomicBool>,
-    /// The schedule of operations, if the load has a fixed rate.
-    due: Option<Interval>,
+    /// Ticks when an operation is due, if the load has a fixed rate.
+    schedule: Option<Interval>,
 }
 
 impl Worker {
@@ -96,8 +98,8 @@ impl Worker {
 
     /// Waits until the next operation is due. Returns at once if the client is behind schedule.
     pub async fn wait_until_due(&mut self) {
-        if let Some(due) = &mut self.due {
-            due.tick().await;
+        if let Some(schedule) = &mut self.schedule {
+            schedule.tick().await;
         }
     }
 
@@ -138,11 +140,12 @@ impl Load {
         let spacing = rate.map(|rate| Duration::from_secs(1) / rate.get());
         let start = Instant::now();
         for number in 0..clients {
-            let due = spacing.map(|spacing| {
+            // The clients take turns, so that consecutive operations are `spacing` apart.
+            let schedule = spacing.map(|spacing| {
                 interval_at(start + spacing * number as u32, spacing * clients as u32)
             });
             let (all_counters, is_stopped) = (all_counters.clone(), is_stopped.clone());
-            let worker = Worker { number, all_counters, is_stopped, due };
+            let worker = Worker { number, all_counters, is_stopped, schedule };
             tasks.spawn(target.work(worker));
         }
         Self { all_counters, is_stopped, clients: tasks }

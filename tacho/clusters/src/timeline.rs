@@ -21,6 +21,7 @@ pub enum Event {
     LeaderElected {
         node: u64,
         #[serde(serialize_with = "as_seconds", rename = "seconds")]
+        /// The time since the previous leader was shut down.
         took: Duration,
     },
     NodeRestarted {
@@ -84,7 +85,7 @@ pub enum Event {
     StorageFree {
         replica: u64,
     },
-    /// Messages are delayed enough for views to time out.
+    /// Messages are delayed enough for HotStuff's views (rounds) to time out.
     NetworkSlow,
     NetworkFast,
     Alert(AlertChange),
@@ -92,6 +93,7 @@ pub enum Event {
     #[serde(rename = "rule_misses")]
     RuleMetricMissing {
         rule: String,
+        /// A description of the problem.
         note: String,
     },
 }
@@ -113,7 +115,7 @@ impl fmt::Display for AlertChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { state, name, severity, labels, summary } = self;
         write!(f, "alert {state}: {name}{{{labels}}}")?;
-        // The details were already shown when the alert fired.
+        // Show the details only when the alert fires, and do not repeat them when it resolves.
         for detail in [severity, summary] {
             if *state == "firing" && !detail.is_empty() {
                 write!(f, ", {detail}")?;
@@ -266,7 +268,7 @@ impl Timeline {
         self.events.lock().recorded.get(first..).unwrap_or_default().to_vec()
     }
 
-    /// Returns the number of events that were dropped at the limit.
+    /// Returns the number of events that were dropped because the timeline was full.
     pub fn dropped(&self) -> u64 {
         self.events.lock().dropped
     }

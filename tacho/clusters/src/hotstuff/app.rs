@@ -31,23 +31,24 @@ pub const ONE_CHECK_IN: NonZeroU32 = NonZeroU32::new(8).unwrap();
 
 thread_local! {
     /// Selects the transaction validations that are timed.
-    static CHECKS: RefCell<Sampler> = RefCell::new(Sampler::one_in(ONE_CHECK_IN));
+    static CHECK_SAMPLER: RefCell<Sampler> = RefCell::new(Sampler::one_in(ONE_CHECK_IN));
 }
 
-/// How many copies of each transaction a Byzantine replica puts in its blocks. Although that
-/// replica leads only one view in seven, this many copies make up more than half of all validated
-/// transactions.
+/// How many copies of each transaction a Byzantine replica puts in its blocks. That replica
+/// proposes only one block in seven, so it takes this many copies for the duplicates to be more
+/// than half of all validated transactions.
 const COPIES: usize = 64;
 
 /// One replica's application.
 #[derive(Debug)]
 pub struct Accounts {
     replica: ReplicaId,
+    /// The network, which also stores whether this replica is Byzantine.
     switch: Arc<Switch>,
     ledger: Arc<Ledger>,
     probe: Probe,
-    /// Cleared when hotstuff_rs drops the application, at shutdown or because its thread has
-    /// panicked.
+    /// Cleared when hotstuff_rs drops the application. That happens at shutdown, or when the thread
+    /// that runs the application panics.
     is_running: Arc<AtomicBool>,
 }
 
@@ -81,9 +82,11 @@ fn last_nonce(state: &AppBlockTreeView<'_, Store>, account: u64) -> u64 {
 impl App<Store> for Accounts {
     fn produce_block(&mut self, request: ProduceBlockRequest<'_, Store>) -> ProduceBlockResponse {
         let mempool = self.ledger.mempool();
-        // Wait for a transaction, so that an idle cluster produces few empty blocks. This does not
-        // delay the commit of earlier blocks, which needs further blocks on top of them: their
-        // transactions stay in the pool until they commit, so the wait returns at once.
+        // Wait for a transaction, so that an idle cluster produces few empty blocks.
+        //
+        // An earlier block commits only once further blocks are built on it, but this wait does not
+        // delay that commit. The block's transactions stay in the pool until they commit, so the
+        // wait returns at once.
         mempool.wait_until(Instant::now() + IDLE_BLOCK_EVERY);
         // Skip the transactions that an ancestor block already contains.
         let is_new_to_chain = |transaction: &Transaction| {
@@ -95,7 +98,8 @@ impl App<Store> for Accounts {
             chosen = copies.take(BLOCK_TRANSACTIONS).collect();
         }
         let (data, data_hash) = block_data(&chosen);
-        // hotstuff_rs requests the updates again when the leader receives its own proposal.
+        // The response needs no state updates. hotstuff_rs gets them from `validate_block` when the
+        // leader receives its own proposal.
         ProduceBlockResponse {
             data_hash,
             data,
@@ -120,11 +124,12 @@ impl App<Store> for Accounts {
             return ValidateBlockResponse::Invalid;
         }
         let block_started = self.probe.stamp();
+        // The highest nonce so far of each account in the block.
         let mut nonces: HashMap<u64, u64> = HashMap::new();
         let mut updates = AppStateUpdates::new();
         for datum in block.data.iter() {
             let check_started = profile_as_hook(|| {
-                CHECKS.with_borrow_mut(|checks| self.probe.stamp_sampled(checks))
+                CHECK_SAMPLER.with_borrow_mut(|checks| self.probe.stamp_sampled(checks))
             });
             let Some(transaction) = Transaction::decode(datum.bytes()) else {
                 self.probe.transaction_checked(Validity::Invalid, check_started);
@@ -133,7 +138,8 @@ impl App<Store> for Accounts {
             let Transaction { account, nonce, .. } = transaction;
             let last = nonces.entry(account);
             let last = last.or_insert_with(|| last_nonce(request.block_tree(), account));
-            // A duplicate has no effect. A client's retry must not invalidate the block.
+            // Skip a duplicate instead of rejecting the block, because a client's retry can cause
+            // a duplicate.
             let is_new = nonce > *last;
             if is_new {
                 *last = nonce;

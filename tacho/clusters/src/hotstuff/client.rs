@@ -1,8 +1,8 @@
 //! A client that submits its transaction to every running replica, and waits until two replicas
 //! confirm the commit.
 //!
-//! Without a confirmation, it retries until a deadline. Retries are safe, because the nonce makes a
-//! transaction idempotent.
+//! Without a confirmation, the client retries until a deadline. Retries are safe, because each
+//! transaction has a *nonce* (a sequence number per account), and replicas ignore a repeated nonce.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,8 @@ use crate::load::TimedOut;
 /// A transaction fails if it is not confirmed within this time.
 const DEADLINE: Duration = Duration::from_secs(15);
 
-/// The timeout of one attempt. With a replica down, views fail for two seconds at a time.
+/// The timeout of one attempt. It allows for the two seconds that the cluster loses each time it
+/// waits for a replica that is down.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The delay before a retry if no replica accepts the transaction.
@@ -40,6 +41,7 @@ pub struct Client {
     slots: Arc<[Slot]>,
     /// The network that connects the replicas.
     switch: Arc<Switch>,
+    /// Notifies the client when its transaction is confirmed.
     receipts: Arc<Receipts>,
     last_nonce: u64,
 }
@@ -65,7 +67,8 @@ impl Client {
         let mut retries = 0;
         loop {
             let confirmation = self.receipts.expect(account, nonce);
-            if self.offer(transaction, retries > 0) {
+            let is_retry = retries > 0;
+            if self.offer(transaction, is_retry) {
                 if let Ok(Ok(())) = tokio::time::timeout(ATTEMPT_TIMEOUT, confirmation).await {
                     home.probe().transaction_confirmed(submitted_at);
                     return Ok(Confirmed { nonce, retries });

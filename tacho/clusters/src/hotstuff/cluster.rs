@@ -33,11 +33,14 @@ type Threads = Option<Replica<Store>>;
 
 /// A running cluster.
 pub struct Cluster {
+    /// The network that connects the replicas.
     switch: Arc<Switch>,
-    /// The state of each replica, indexed by its ID minus one. It persists while the replica is
-    /// stopped.
+    /// The state of each replica, indexed by its ID minus one. The state persists while the replica
+    /// is stopped.
     slots: Arc<[Slot]>,
+    /// Indexed like `slots`.
     threads: Mutex<Vec<Threads>>,
+    /// Notifies clients when their transactions are confirmed.
     receipts: Arc<Receipts>,
     gauge_task: Option<JoinHandle<()>>,
 }
@@ -51,7 +54,7 @@ impl fmt::Debug for Cluster {
 /// The cluster's state for the status line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterView {
-    /// The highest view that any replica has entered.
+    /// The highest view (round of the HotStuff protocol) that any replica has entered.
     pub view: u64,
     /// The highest number of blocks that any replica has committed.
     pub blocks: u64,
@@ -118,7 +121,7 @@ impl Cluster {
         &self.switch
     }
 
-    /// Pauses or resumes recording. The engine's threads keep running.
+    /// Pauses or resumes recording. tachometer's threads keep running.
     pub fn pause_recording(&self, is_paused: bool) {
         for slot in self.slots.iter() {
             slot.probe().pause(is_paused);
@@ -140,12 +143,12 @@ impl Cluster {
     pub async fn restart(&self, id: ReplicaId) -> anyhow::Result<()> {
         self.replica(id)?;
         let mut threads = self.threads.lock().await;
-        let running = &mut threads[id as usize - 1];
-        if running.is_some() {
+        let replica = &mut threads[id as usize - 1];
+        if replica.is_some() {
             bail!("replica {id} is already running");
         }
         let slots = self.slots.clone();
-        *running = Some(run_blocking(move || slots[id as usize - 1].start()).await?);
+        *replica = Some(run_blocking(move || slots[id as usize - 1].start()).await?);
         Ok(())
     }
 
@@ -174,8 +177,8 @@ impl Cluster {
     /// Returns an error if a replica has stopped unexpectedly.
     pub async fn check(&self) -> anyhow::Result<()> {
         let threads = self.threads.lock().await;
-        for (id, running) in (1..).zip(threads.iter()) {
-            if running.is_some() && !self.replica(id)?.is_running() {
+        for (id, replica) in (1..).zip(threads.iter()) {
+            if replica.is_some() && !self.replica(id)?.is_running() {
                 bail!("replica {id} has stopped unexpectedly");
             }
         }
@@ -184,8 +187,9 @@ impl Cluster {
 
     /// Stops all replicas.
     pub async fn shutdown(self) -> anyhow::Result<()> {
-        // A replica notices that it should stop only when it receives a message or its view times
-        // out. Stop them all at once and disconnect them afterwards, to avoid those timeouts.
+        // A replica checks whether it should stop only when it receives a message or its view times
+        // out. To avoid waiting for timeouts, stop all replicas at once, while they still exchange
+        // messages, and disconnect them afterwards.
         let mut stopping = JoinSet::new();
         for (position, running) in self.threads.into_inner().into_iter().enumerate() {
             if let Some(replica) = running {

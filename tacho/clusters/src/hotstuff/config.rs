@@ -1,4 +1,7 @@
 //! The configuration of a cluster, and the limits on its size.
+//!
+//! HotStuff runs in *views*. In each view, one replica leads: it proposes a block, and the replicas
+//! vote on that block. The votes of a quorum form a *certificate*.
 
 use std::time::Duration;
 
@@ -18,8 +21,8 @@ pub const REPLICAS: u64 = 4;
 /// The number of replicas that may crash or be Byzantine.
 pub const FAULTS: usize = 1;
 
-/// Each replica's voting power, which also determines how often it leads. The last replica leads
-/// one view in seven, and the others two each.
+/// Each replica's voting power, which also determines how often it leads. Of every seven views, the
+/// last replica leads one, and each other replica leads two.
 ///
 /// A block commits when three consecutive views have a certificate, and a certificate needs the
 /// leaders of its own view and of the next. With equal powers and one of four replicas down, there
@@ -34,14 +37,15 @@ pub const LIGHTEST: ReplicaId = REPLICAS;
 /// zero.
 pub const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The number of views after which replicas synchronize their view by voting. Those views form an
-/// *epoch*, in which the unused part of one view's timeout carries over to the next view. In a
+/// The number of views in an *epoch*, after which the replicas vote to synchronize their views.
+///
+/// Within an epoch, the unused part of one view's timeout carries over to the next view. With a
 /// longer epoch, a view that fails after many fast views would therefore wait for the sum of all
 /// their timeouts.
 const EPOCH_VIEWS: u32 = 1;
 
-/// The interval at which a replica advertises its height, so that lagging replicas can choose a
-/// sync peer.
+/// The interval at which a replica advertises its block height, so that a lagging replica can
+/// choose a peer to fetch the missing blocks from.
 const ADVERTISE_EVERY: Duration = Duration::from_millis(250);
 
 /// A replica requests blocks after this time without a new certificate.
@@ -65,8 +69,8 @@ pub const BLOCKS_KEPT: u64 = 10_000;
 /// The reported storage capacity. It is not enforced.
 pub const STORAGE_BYTES: u64 = 256 << 20;
 
-/// The maximum downtime of a replica. Even at one block per 10 ms, its peers still have the blocks
-/// that it missed.
+/// The maximum downtime of a replica. After this time, its peers must still have the blocks that it
+/// missed. The assertion below checks this for a rate of one block per 10 ms.
 pub const MAX_DOWNTIME: Duration = Duration::from_secs(60);
 
 const _: () = assert!(MAX_DOWNTIME.as_millis() / 10 < BLOCKS_KEPT as u128);
@@ -119,6 +123,7 @@ impl Members {
         }
         let mut validators = ValidatorSet::new();
         validators.apply_updates(&updates);
+        // The previous set equals the current set, and no update of the set is in progress.
         let state = ValidatorSetState::new(validators.clone(), validators, None, true);
         (AppStateUpdates::new(), state)
     }
@@ -134,8 +139,8 @@ impl Members {
             .block_sync_blacklist_expiry_time(Duration::from_secs(2))
             .block_sync_trigger_min_view_difference(16)
             .block_sync_trigger_timeout(SYNC_AFTER)
-            // hotstuff_rs never decreases its count of buffered bytes, and drops messages at the
-            // limit.
+            // Make the buffer practically unlimited. hotstuff_rs never decreases its count of
+            // buffered bytes, so it would eventually reach a real limit and drop messages.
             .progress_msg_buffer_capacity(BufferSize::new(1 << 40))
             .epoch_length(EpochLength::new(EPOCH_VIEWS))
             .max_view_time(VIEW_TIMEOUT)

@@ -1,14 +1,18 @@
 //! Handles the events that hotstuff_rs publishes for a replica.
 //!
 //! Events arrive in order on a separate thread, after a short delay. Each has the time at which it
-//! occurred, and durations are computed from those times. The event that ends a view arrives before
-//! the next view starts, so this module can classify view changes:
+//! occurred, and durations are computed from those times.
+//!
+//! A *view* is one round of the protocol. It ends with the votes of a quorum, either for a block
+//! (a *phase certificate*, or PC) or for giving up on the view (a *timeout certificate*, or TC).
+//! The event that ends a view arrives before the event that starts the next view, so this module
+//! can classify view changes:
 //!
 //! | The view ends with | Reason |
 //! |---|---|
 //! | a phase certificate of the view | none; this is normal progress |
 //! | a timeout certificate, after the local timeout | `timeout` |
-//! | a timeout certificate before that | `new_leader` |
+//! | a timeout certificate, before the local timeout | `new_leader` |
 //! | a certificate of a later view | `sync` |
 
 use std::sync::Arc;
@@ -42,13 +46,13 @@ pub struct Observer {
     switch: Arc<Switch>,
     ledger: Arc<Ledger>,
     probe: Probe,
-    views: Mutex<Views>,
+    views: Mutex<ViewState>,
 }
 
 /// The replica's current view, and the times of recent events in it. Only the replica's event
 /// thread takes the lock around this state.
 #[derive(Debug, Default)]
-struct Views {
+struct ViewState {
     view: u64,
     entered_at: Option<SystemTime>,
     /// The view of the last certificate that ended a view, and whether it was a timeout
@@ -56,11 +60,12 @@ struct Views {
     ended_by: Option<(u64, bool)>,
     /// When the message that ended the view arrived.
     ended_at: Option<SystemTime>,
+    /// When the current view first timed out on this replica.
     timed_out_at: Option<SystemTime>,
     /// The start of the current run of consecutive failed views.
-    failed_at: Option<SystemTime>,
+    failing_since: Option<SystemTime>,
     /// The view, block and arrival time of the last proposal.
-    proposed: Option<(u64, CryptoHash, SystemTime)>,
+    last_proposal: Option<(u64, CryptoHash, SystemTime)>,
     vote_received_at: Option<SystemTime>,
     timeout_vote_received_at: Option<SystemTime>,
     sync_requested_at: Option<SystemTime>,
@@ -86,18 +91,19 @@ impl Observer {
         Arc::new(Self { switch, ledger, probe, views: Mutex::default() })
     }
 
-    fn id(&self, key: &VerifyingKey) -> Option<u64> {
+    fn replica_id(&self, key: &VerifyingKey) -> Option<u64> {
         self.switch.members().id(key)
     }
 
     fn view_started(&self, event: &StartViewEvent) {
-        let (at, view) = (event.timestamp, event.view.int());
+        let started_at = event.timestamp;
+        let view = event.view.int();
         let mut views = self.views.lock();
         self.probe.view_entered(view);
         let previous_view = views.view;
         let is_first = views.entered_at.is_none();
         let by_timeout_certificate = match views.ended_by {
-            Some((ended, by_timeout_certificate)) if ended + 1 == view => by_timeout_certificate,
+            Some((ended_view, is_timeout)) if ended_view + 1 == view => is_timeout,
             _ => false,
         };
         let change = if is_first {
@@ -114,13 +120,14 @@ impl Observer {
         if let Some(reason) = change {
             self.probe.view_changed(reason);
             if reason != ViewChange::Sync {
-                let failed_at = views.timed_out_at.or(Some(at));
-                views.failed_at = views.failed_at.or(failed_at);
+                // The previous view failed at its local timeout or, if it had none, just now.
+                let failed_at = views.timed_out_at.or(Some(started_at));
+                views.failing_since = views.failing_since.or(failed_at);
             }
         }
-        self.record_processing_time(MessageKind::AdvanceView, views.ended_at.take(), at);
+        self.record_processing_time(MessageKind::AdvanceView, views.ended_at.take(), started_at);
         views.view = view;
-        views.entered_at = Some(at);
+        views.entered_at = Some(started_at);
         views.timed_out_at = None;
     }
 
@@ -143,20 +150,20 @@ impl Observer {
     fn proposal_received(&self, event: &ReceiveProposalEvent) {
         let mut views = self.views.lock();
         let proposal = &event.proposal;
-        views.proposed = Some((proposal.view.int(), proposal.block.hash, event.timestamp));
-        if let Some(took) = since(views.failed_at.take(), event.timestamp) {
+        views.last_proposal = Some((proposal.view.int(), proposal.block.hash, event.timestamp));
+        if let Some(took) = since(views.failing_since.take(), event.timestamp) {
             self.probe.view_change_finished(took);
         }
     }
 
     fn vote_received(&self, event: &ReceivePhaseVoteEvent) {
-        let Some(validator) = self.id(&event.origin) else { return };
+        let Some(validator) = self.replica_id(&event.origin) else { return };
         let vote = &event.phase_vote;
         let mut views = self.views.lock();
         views.vote_received_at = Some(event.timestamp);
         self.probe.vote_received(validator, vote_phase(vote.phase));
         // A vote can only be checked if this replica saw the view's proposal.
-        if let Some((view, block, _)) = views.proposed
+        if let Some((view, block, _)) = views.last_proposal
             && view == vote.view.int()
             && block != vote.block
         {
@@ -166,8 +173,8 @@ impl Observer {
 
     fn voted(&self, event: &PhaseVoteEvent) {
         self.probe.vote_sent(vote_phase(event.vote.phase));
-        let proposed = self.views.lock().proposed;
-        let proposal = proposed.filter(|(view, ..)| *view == event.vote.view.int());
+        let last_proposal = self.views.lock().last_proposal;
+        let proposal = last_proposal.filter(|(view, ..)| *view == event.vote.view.int());
         self.record_processing_time(
             MessageKind::Proposal,
             proposal.map(|(_, _, received_at)| received_at),
@@ -205,7 +212,8 @@ impl Observer {
         store: Store,
         configuration: Configuration,
     ) -> Replica<Store> {
-        /// Binds a handler to the observer.
+        /// Binds a handler to the observer. The thread that calls handlers busy-polls, so the
+        /// returned handler also lowers that thread's priority, and counts its own time as useful.
         fn bind<E>(
             observer: &Arc<Observer>,
             handle: impl Fn(&Observer, &E) + Send + 'static,
@@ -216,7 +224,8 @@ impl Observer {
                 cpu_time::useful_work(|| handle(&observer, event));
             }
         }
-        /// Like `bind`, for a handler that exists only for metrics.
+        /// Like `bind`, for a handler that exists only for metrics. The profiler attributes the
+        /// handler's time to instrumentation.
         fn bind_as_hook<E: 'static>(
             observer: &Arc<Observer>,
             handle: impl Fn(&Observer, &E) + Send + 'static,

@@ -9,7 +9,7 @@ use super::config::{LIGHTEST, MAX_DOWNTIME, ReplicaId};
 use crate::context::RunContext;
 use crate::timeline::Event;
 
-/// The minimum duration of a fault: the time that two views take to fail.
+/// The minimum duration of a fault. Two views (rounds of the protocol) take this long to time out.
 pub const SHORTEST: Duration = Duration::from_secs(2);
 
 /// The maximum duration of a fault.
@@ -19,11 +19,11 @@ pub const LONGEST: Duration = MAX_DOWNTIME;
 /// view timeout.
 pub const SLOW_NETWORK_DELAY: Duration = Duration::from_millis(700);
 
-/// A replica that is needed for commits. While it is down, the others can only change views. See
-/// [`POWERS`](super::config::POWERS).
+/// A replica that is needed for commits. While it is down, the other replicas move from view to
+/// view but commit nothing. See [`POWERS`](super::config::POWERS).
 pub const CRITICAL: ReplicaId = 1;
 
-/// A fault. Unless noted, it affects the [lightest](LIGHTEST) replica.
+/// A fault. Unless noted, it affects [`LIGHTEST`], the replica with the least voting power.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// The replica is stopped, and later restarted from its stored state.
@@ -33,7 +33,7 @@ pub enum Fault {
     /// The replica votes for blocks that were never proposed, and fills its own blocks with
     /// duplicate transactions.
     Byzantine,
-    /// The replica's disk is nearly full.
+    /// The replica reports that its disk is nearly full.
     FillStorage,
     /// All messages between replicas are delayed by [`SLOW_NETWORK_DELAY`].
     SlowNetwork,
@@ -42,7 +42,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    /// Starts or ends the fault.
+    /// Starts or ends the fault, and returns the event to add to the timeline.
     pub async fn set(self, cluster: &Cluster, is_on: bool) -> anyhow::Result<Event> {
         let replica = LIGHTEST;
         Ok(match self {
@@ -91,8 +91,8 @@ impl Fault {
     }
 }
 
-/// Alternately starts and ends `fault`, once every `span`. When the run ends, any fault other than
-/// [`Fault::Stop`] is ended.
+/// Alternately starts and ends `fault`, once every `span`. When the run is over, this ends an
+/// active fault, except that it does not restart a stopped replica.
 pub async fn inject(
     fault: Fault,
     cluster: Arc<Cluster>,

@@ -1,5 +1,5 @@
-//! One replica's metric handles: the HotStuff bundles with a `replica` label, and the series that
-//! the replica records about each member of the cluster.
+//! One replica's metric handles: the catalogue's HotStuff metrics with a `replica` label, and the
+//! series that the replica records about each member of the cluster.
 
 use std::array;
 use std::sync::atomic::AtomicBool;
@@ -9,10 +9,11 @@ use tachometer::{Registry, catalogue};
 
 use super::config::{REPLICAS, ReplicaId, STORAGE_BYTES};
 
-/// The handles of one replica. The instrumentation hooks only read this struct, so it can stay in
-/// the CPU cache of every thread.
+/// The handles of one replica. Recording only reads this struct, so every CPU can keep a copy in
+/// its cache.
 #[derive(Debug)]
 pub struct Handles {
+    /// Whether recording is paused.
     pub is_paused: AtomicBool,
     pub metrics: HotStuffMetrics,
     /// The series for each member, indexed by its ID minus 1. The application never changes the
@@ -53,7 +54,7 @@ impl Handles {
     }
 }
 
-/// Returns the bundles' built-in rules.
+/// Returns the rules that ship with the catalogue's HotStuff metrics.
 pub fn shipped_rules() -> anyhow::Result<Vec<tachometer::rules::RuleFile>> {
     let bundles = catalogue::hotstuff2::HotStuffMetrics::declarations();
     Ok(vec![tachometer::rules::RuleFile::of_bundles("hotstuff.yml", &bundles)?])

@@ -22,7 +22,8 @@ const MAX_CACHED_BLOCKS: usize = 256;
 /// The number of this replica's proposals whose time to commit is tracked.
 const MAX_TRACKED_PROPOSALS: usize = 64;
 
-/// The committed block at each height, as reported by the first replica to commit it.
+/// The committed block at each height, as reported by the first replica to commit it. All replicas
+/// share this record, so that conflicting commits are detected.
 #[derive(Debug, Default)]
 pub struct Agreement(Mutex<BTreeMap<u64, CryptoHash>>);
 
@@ -47,13 +48,12 @@ struct CachedBlock {
 
 #[derive(Debug, Default)]
 struct BlockCache {
-    /// The cached blocks, by hash.
-    recent: HashMap<[u8; 32], CachedBlock>,
+    by_hash: HashMap<[u8; 32], CachedBlock>,
     /// The hashes of the inserted blocks, oldest first, which is the order of eviction.
     order: VecDeque<[u8; 32]>,
     /// This replica's latest proposals and when it made them, newest first.
     proposals: VecDeque<(CryptoHash, SystemTime)>,
-    /// The number of transactions in `recent`.
+    /// The number of transactions in all cached blocks.
     transaction_count: usize,
 }
 
@@ -62,6 +62,7 @@ struct BlockCache {
 pub struct Ledger {
     replica: ReplicaId,
     mempool: Mempool,
+    /// Notifies clients when their transactions are confirmed.
     receipts: Arc<Receipts>,
     agreement: Arc<Agreement>,
     blocks: Mutex<BlockCache>,
@@ -89,48 +90,49 @@ impl Ledger {
     pub fn cache_bytes(&self) -> usize {
         let blocks = self.blocks.lock();
         blocks.transaction_count * TRANSACTION_BYTES
-            + blocks.recent.len() * size_of::<([u8; 32], CachedBlock)>()
+            + blocks.by_hash.len() * size_of::<([u8; 32], CachedBlock)>()
     }
 
-    /// Called when this replica has proposed `block`.
+    /// Records when this replica proposed `block`, so that the time to its commit can be measured.
     pub fn proposed(&self, block: CryptoHash, at: SystemTime) {
         let mut blocks = self.blocks.lock();
         blocks.proposals.truncate(MAX_TRACKED_PROPOSALS - 1);
         blocks.proposals.push_front((block, at));
     }
 
-    /// Called when `block` has been inserted into the block tree.
+    /// Caches `block`, which hotstuff_rs has just inserted into its block tree.
     pub fn inserted(&self, block: &Block, at: SystemTime) {
         let transactions = transactions(block);
         let mut blocks = self.blocks.lock();
         let hash = block.hash.bytes();
         blocks.transaction_count += transactions.len();
         blocks.order.push_back(hash);
-        let recent = CachedBlock { height: block.height.int(), inserted_at: at, transactions };
-        if let Some(replaced) = blocks.recent.insert(hash, recent) {
+        let cached = CachedBlock { height: block.height.int(), inserted_at: at, transactions };
+        if let Some(replaced) = blocks.by_hash.insert(hash, cached) {
             blocks.transaction_count -= replaced.transactions.len();
         }
         while blocks.order.len() > MAX_CACHED_BLOCKS {
             let oldest = blocks.order.pop_front();
-            if let Some(removed) = oldest.and_then(|hash| blocks.recent.remove(&hash)) {
+            if let Some(removed) = oldest.and_then(|hash| blocks.by_hash.remove(&hash)) {
                 blocks.transaction_count -= removed.transactions.len();
             }
         }
     }
 
-    /// Called when `block` has been committed.
+    /// Processes the commit of `block`: records its metrics, removes its transactions from the
+    /// mempool, and reports them to the waiting clients.
     pub fn committed(&self, block: CryptoHash, at: SystemTime) {
         let mut blocks = self.blocks.lock();
-        let recent = blocks.recent.remove(&block.bytes());
-        blocks.transaction_count -= recent.as_ref().map_or(0, |recent| recent.transactions.len());
+        let cached = blocks.by_hash.remove(&block.bytes());
+        blocks.transaction_count -= cached.as_ref().map_or(0, |cached| cached.transactions.len());
         let proposal = blocks.proposals.iter().find(|(hash, _)| *hash == block);
         let since = |then: SystemTime| at.duration_since(then).ok();
         let since_proposed = proposal.and_then(|(_, then)| since(*then));
         drop(blocks);
-        let cache_result = if recent.is_some() { CacheResult::Hit } else { CacheResult::Miss };
+        let cache_result = if cached.is_some() { CacheResult::Hit } else { CacheResult::Miss };
         self.probe.cache_lookup(cache_result);
-        let since_inserted = recent.as_ref().and_then(|recent| since(recent.inserted_at));
-        let found = recent.map(|recent| (recent.height, recent.transactions));
+        let since_inserted = cached.as_ref().and_then(|cached| since(cached.inserted_at));
+        let found = cached.map(|cached| (cached.height, cached.transactions));
         let Some((height, transactions)) = found.or_else(|| self.read_from_store(&block)) else {
             return;
         };
@@ -165,7 +167,7 @@ impl Ledger {
 }
 
 fn transactions(block: &Block) -> Arc<[Transaction]> {
-    // Validation has already rejected any block with an invalid transaction.
+    // No transaction is dropped here, because validation rejects a block that cannot be decoded.
     block.data.iter().filter_map(|datum| Transaction::decode(datum.bytes())).collect()
 }
 
@@ -225,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn recent_blocks_are_bounded() {
+    fn the_block_cache_is_bounded() {
         let store = Store::new(Probe::default());
         let ledger = Ledger::new(1, Arc::default(), Arc::default(), store, Probe::default());
         for height in 0..2 * MAX_CACHED_BLOCKS as u64 {
@@ -233,7 +235,7 @@ mod tests {
         }
         let blocks = ledger.blocks.lock();
         assert_eq!(
-            (blocks.recent.len(), blocks.transaction_count),
+            (blocks.by_hash.len(), blocks.transaction_count),
             (MAX_CACHED_BLOCKS, MAX_CACHED_BLOCKS)
         );
     }

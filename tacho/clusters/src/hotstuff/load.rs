@@ -20,6 +20,7 @@ async fn put_until_stopped(mut client: Client, mut worker: Worker) {
     let mut completed = 0;
     while !worker.is_stopped() {
         worker.wait_until_due().await;
+        // Make each value unique by combining the account with the number of earlier transactions.
         let value = (u128::from(account) << 64 | u128::from(completed)).to_le_bytes();
         let result = client.put(account, value).await;
         worker.count(result.map(|confirmed| confirmed.retries));

@@ -47,8 +47,8 @@ impl Mempool {
         }
     }
 
-    /// Returns up to `limit` transactions that `is_wanted` accepts, oldest first. They stay in the
-    /// pool until they commit, so that those of an abandoned block are proposed again.
+    /// Returns up to `limit` transactions that `is_wanted` accepts, oldest first. The transactions
+    /// stay in the pool until they commit, so they are proposed again if their block is abandoned.
     pub fn choose(
         &self,
         limit: usize,
@@ -83,7 +83,7 @@ impl Mempool {
 }
 
 /// The clients that wait for a confirmation, by account. Up to [`FAULTS`] replicas may be
-/// Byzantine, so a transaction is confirmed only when more than that many have committed it.
+/// Byzantine, so a transaction is confirmed only when `FAULTS + 1` replicas have committed it.
 #[derive(Debug, Default)]
 pub struct Receipts(Mutex<HashMap<u64, Waiter>>);
 

@@ -1,4 +1,5 @@
-//! An in-process hotstuff_rs cluster that exercises the `hotstuff2` bundles.
+//! An in-process hotstuff_rs cluster that exercises the `hotstuff2` bundles, the catalogue's
+//! ready-made metrics for HotStuff.
 //!
 //! The path of a transaction:
 //!
@@ -8,9 +9,9 @@
 //!   └──── receipts, from two replicas ◄── ledger ◄── events ◄──┘
 //! ```
 //!
-//! `load` runs the clients. `cluster` starts and stops replicas, `replica` assembles one, and
-//! `fault` injects faults periodically. Only `probe` maps events to metrics. It records through the
-//! handles that `handles` registers with the constant label `replica`.
+//! `load` runs the clients. `cluster` starts and stops replicas, `replica` assembles one replica,
+//! and `fault` injects faults periodically. `handles` registers each replica's metrics with a
+//! constant `replica` label. Only `probe` maps events to those metrics.
 //!
 //! # Metrics that this cluster cannot exercise
 //!
@@ -29,8 +30,9 @@
 //!   are detected. hotstuff_rs does not report the signatures and certificates that it rejects.
 //! - `hotstuff_view_changes_total{reason="byzantine"}`: an invalid proposal looks like a missing
 //!   one.
-//! - Nudges, and votes of phases other than `generic`: these occur only while the validator set
-//!   changes, which it never does here. For the same reason, peers are never added or removed.
+//! - Messages of the kind `nudge`, and votes of phases other than `generic`: these occur only while
+//!   the validator set changes, which it never does here. For the same reason, peers are never
+//!   added or removed.
 //! - `hotstuff_message_processing_duration_seconds`: it covers only the messages for which
 //!   hotstuff_rs reports both the start and the end of processing. These are proposals (timed until
 //!   the replica votes), view advances, sync requests, and the votes and timeout votes that
@@ -40,8 +42,9 @@
 //!
 //! - Timeouts are whole seconds (`config::VIEW_TIMEOUT`).
 //! - Four replicas of equal power commit nothing while one is down (`config::POWERS`).
-//! - The timeouts of an epoch's views accumulate (`config::EPOCH_VIEWS`).
-//! - Two threads of each replica busy-poll (`priority`), and a third would too (`network`).
+//! - The unused part of a view's timeout carries over to later views (`config::EPOCH_VIEWS`).
+//! - Two threads of each replica busy-poll (`priority`). A third would busy-poll if receiving a
+//!   message did not block (`network`).
 //! - Blocks that are read from the store lose their data (`store`).
 //! - A timeout vote can crash a replica that rejoins (`network`).
 

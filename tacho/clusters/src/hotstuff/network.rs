@@ -5,7 +5,7 @@
 //!
 //! There are two workarounds for hotstuff_rs 0.4. First, [`Endpoint::recv`] blocks briefly, because
 //! the thread that polls it would otherwise spin. Second, the timeout certificate is removed from
-//! timeout votes, because receiving one crashes a replica that rejoins ("non-increasing view").
+//! timeout votes, because that certificate crashes a replica that rejoins ("non-increasing view").
 //! Lagging replicas instead learn the view from the advance-view messages that all replicas send.
 
 use std::fmt;
@@ -53,6 +53,7 @@ struct Port {
     is_isolated: AtomicBool,
     is_muted: AtomicBool,
     is_byzantine: AtomicBool,
+    /// Records the replica's metrics.
     probe: Probe,
 }
 
@@ -96,6 +97,7 @@ impl Switch {
         local.waiting.store(0, Ordering::Relaxed);
         *local.inbox.write() = Some(sender);
         for peer in self.running().filter(|peer| *peer != id) {
+            // The connection is inbound for the peer, and outbound for `id`.
             self.port(peer).probe.peer_connected(true);
             local.probe.peer_connected(false);
         }
@@ -114,6 +116,7 @@ impl Switch {
             local.probe.peer_disconnected(Disconnection::Shutdown);
         }
         self.update_peer_gauges();
+        // `update_peer_gauges` skips stopped replicas, so reset the gauges of `id` here.
         local.probe.set_peer_counts(0, 0);
     }
 
@@ -138,9 +141,9 @@ impl Switch {
 
     /// Starts or stops dropping the messages from `id` and the votes sent to it.
     ///
-    /// The replica still receives blocks. If it did not, it could miss some blocks at a time when
-    /// it has committed one block more than its peers, which can happen to a leader. hotstuff_rs
-    /// 0.4 would then never sync that replica, and the cluster would not commit again.
+    /// The replica still receives blocks, to avoid a stall in hotstuff_rs 0.4. A leader can be one
+    /// committed block ahead of its peers. If it missed blocks in that state, hotstuff_rs would
+    /// never sync it, and the cluster would not commit again.
     pub fn set_muted(&self, id: ReplicaId, is_muted: bool) {
         // Relaxed: see `set_isolated`.
         self.port(id).is_muted.store(is_muted, Ordering::Relaxed);
@@ -207,7 +210,7 @@ impl Switch {
         self.delivered.load(Ordering::Relaxed)
     }
 
-    /// Puts `envelope` into the inbox of `to`, and calls `on_send` just before.
+    /// If `to` is reachable, calls `on_send` and then puts `envelope` into the inbox of `to`.
     fn deliver(
         &self,
         to: ReplicaId,
@@ -222,7 +225,7 @@ impl Switch {
         let inbox = inbox.as_ref().ok_or(ConnectionError::ConnectionRefused)?;
         // Count the message as sent before the receiver can count it as received.
         on_send();
-        // Relaxed: statistics.
+        // Relaxed: `waiting` and `delivered` are only statistics.
         port.waiting.fetch_add(1, Ordering::Relaxed);
         if inbox.send(envelope).is_err() {
             port.waiting.fetch_sub(1, Ordering::Relaxed);
@@ -259,6 +262,7 @@ impl Endpoint {
             PacemakerMessage::TimeoutVote(vote),
         )) = &mut message
         {
+            // Remove the timeout certificate; see the module documentation.
             vote.highest_tc = None;
         }
         if self.switch.is_byzantine(self.id)
@@ -266,6 +270,7 @@ impl Endpoint {
                 HotStuffMessage::PhaseVote(vote),
             )) = &mut message
         {
+            // Invert the hash, so that the vote is for a block that was never proposed.
             vote.block = CryptoHash::new(vote.block.bytes().map(|byte| !byte));
         }
         // Serializing to memory cannot fail.
@@ -301,7 +306,8 @@ impl Network for Endpoint {
             &message,
             Message::ProgressMessage(ProgressMessage::BlockSyncAdvertiseMessage(_))
         ) {
-            // Only the block sync server sends this message, and its thread busy-polls.
+            // Only the block sync server sends this message, so this is the server's thread. Lower
+            // its priority, because it busy-polls.
             priority::lower_priority();
         }
         let (kind, bytes) = self.encode(message);

@@ -1,8 +1,8 @@
 //! Lowers the priority of the threads of hotstuff_rs that busy-poll.
 //!
 //! Each replica has two such threads: one calls event handlers, and one serves blocks to peers. At
-//! normal priority, eight such threads would occupy two cores almost completely, and a run would
-//! only measure their polling.
+//! normal priority, the eight threads of four replicas would occupy two cores almost completely,
+//! and a run would only measure their polling.
 
 use std::cell::Cell;
 
@@ -14,8 +14,8 @@ thread_local! {
     static IS_LOWERED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Permanently gives the calling thread the lowest priority. Does nothing on later calls, or on
-/// systems without per-thread priorities.
+/// Permanently gives the calling thread the lowest priority, and names it as a polling thread. Does
+/// nothing on later calls, or on systems other than Linux.
 pub fn lower_priority() {
     if IS_LOWERED.replace(true) {
         return;
@@ -25,7 +25,7 @@ pub fn lower_priority() {
         // On Linux, a thread ID selects only that thread. Lowering a priority needs no privileges.
         let _ =
             rustix::process::setpriority_process(Some(rustix::thread::gettid()), LOWEST_PRIORITY);
-        // The name lets `cpu_time` tell this thread's polling from useful work.
+        // `cpu_time` finds the polling threads by this name, to measure their CPU time.
         let _ = rustix::thread::set_name(crate::cpu_time::POLLING_THREAD);
     }
 }

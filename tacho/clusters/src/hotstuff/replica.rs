@@ -23,9 +23,12 @@ use crate::profiler::enter_hook;
 #[derive(Debug)]
 pub struct Slot {
     id: ReplicaId,
+    /// The network that connects the replicas.
     switch: Arc<Switch>,
     store: Store,
+    /// The replica's pending transactions and uncommitted blocks. Cleared when the replica stops.
     ledger: Arc<Ledger>,
+    /// Records the replica's metrics.
     probe: Probe,
     is_running: Arc<AtomicBool>,
 }
@@ -33,10 +36,11 @@ pub struct Slot {
 /// A replica's progress.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
+    /// The highest view (round of the protocol) that the replica has entered.
     pub view: u64,
     /// The height of the last committed block, or `None` before the first commit.
     pub committed_height: Option<u64>,
-    /// The view of the highest certificate.
+    /// The highest view in which the replica has seen a quorum vote for a block.
     pub certified_view: u64,
 }
 

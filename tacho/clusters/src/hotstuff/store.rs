@@ -2,7 +2,7 @@
 //! counted, and a sample is timed.
 //!
 //! Like a disk, the store survives a restart of its replica. hotstuff_rs leaves pruning to the
-//! store, so committing a block removes the block whose height is lower by [`BLOCKS_KEPT`].
+//! store, so committing the block at height `h` removes the block at `h - BLOCKS_KEPT`.
 
 use std::cell::RefCell;
 use std::num::NonZeroU32;
@@ -27,8 +27,8 @@ pub const ONE_READ_IN: NonZeroU32 = NonZeroU32::new(32).unwrap();
 pub const ONE_WRITE_IN: NonZeroU32 = NonZeroU32::new(8).unwrap();
 
 thread_local! {
-    static READS: RefCell<Sampler> = RefCell::new(Sampler::one_in(ONE_READ_IN));
-    static WRITES: RefCell<Sampler> = RefCell::new(Sampler::one_in(ONE_WRITE_IN));
+    static READ_SAMPLER: RefCell<Sampler> = RefCell::new(Sampler::one_in(ONE_READ_IN));
+    static WRITE_SAMPLER: RefCell<Sampler> = RefCell::new(Sampler::one_in(ONE_WRITE_IN));
 }
 
 /// The size of a store.
@@ -70,7 +70,8 @@ impl Entries {
     }
 
     fn get(&self, probe: &Probe, key: &[u8]) -> Option<Vec<u8>> {
-        let started = profile_as_hook(|| READS.with_borrow_mut(|reads| probe.read_started(reads)));
+        let started =
+            profile_as_hook(|| READ_SAMPLER.with_borrow_mut(|sampler| probe.read_started(sampler)));
         let value = self.map.get(key).cloned();
         if started != Stamp::NONE {
             profile_as_hook(|| probe.timed_read_finished(key_type(key), started));
@@ -80,10 +81,11 @@ impl Entries {
 
     /// Removes the block at `height`, if it exists. Returns the number of keys removed.
     fn remove_block(&mut self, height: u64) -> u64 {
-        let at_height = keys::concat(&keys::BLOCK_AT_HEIGHT, &height.to_le_bytes());
-        let Some(hash) = self.map.get(&at_height).cloned() else { return 0 };
-        let block = keys::concat(&keys::BLOCKS, &hash);
-        let field_key = |field: &[u8]| keys::concat(&block, field);
+        // hotstuff_rs stores each field of a block, and each part of its data, under its own key.
+        let height_key = keys::concat(&keys::BLOCK_AT_HEIGHT, &height.to_le_bytes());
+        let Some(hash) = self.map.get(&height_key).cloned() else { return 0 };
+        let block_prefix = keys::concat(&keys::BLOCKS, &hash);
+        let field_key = |field: &[u8]| keys::concat(&block_prefix, field);
         let data_prefix = field_key(&keys::BLOCK_DATA);
         let length = self.map.get(&field_key(&keys::BLOCK_DATA_LEN));
         let length =
@@ -92,12 +94,12 @@ impl Entries {
             (0..length.unwrap_or(0)).map(|index| keys::concat(&data_prefix, &index.to_le_bytes()));
         let fields =
             [keys::BLOCK_HEIGHT, keys::BLOCK_JUSTIFY, keys::BLOCK_DATA_HASH, keys::BLOCK_DATA_LEN];
-        let children = keys::concat(&keys::BLOCK_TO_CHILDREN, &hash);
+        let children_key = keys::concat(&keys::BLOCK_TO_CHILDREN, &hash);
         let removed: Vec<Vec<u8>> = fields
             .iter()
             .map(|field| field_key(field))
             .chain(data_keys)
-            .chain([children, at_height])
+            .chain([children_key, height_key])
             .collect();
         for key in &removed {
             self.remove(key);
@@ -151,7 +153,8 @@ impl KVStore for Store {
             };
             let committed_height = committed_height(&key);
             let timed = profile_as_hook(|| {
-                let started = WRITES.with_borrow_mut(|writes| self.probe.stamp_sampled(writes));
+                let started =
+                    WRITE_SAMPLER.with_borrow_mut(|sampler| self.probe.stamp_sampled(sampler));
                 (started != Stamp::NONE).then(|| (key_type(&key), started))
             });
             entries.insert(key, value);
@@ -301,6 +304,7 @@ mod tests {
         let block_bytes = store.size().bytes;
         commit(&mut store, BLOCKS_KEPT - 1, &[b"one", b"two"]);
         assert_eq!(store.size().bytes, 2 * block_bytes);
+        // This commit adds one block and prunes the block at height 0.
         commit(&mut store, BLOCKS_KEPT, &[b"one", b"two"]);
         assert_eq!(store.size().bytes, 2 * block_bytes);
     }
@@ -318,6 +322,7 @@ mod tests {
             store.write(batch);
         };
         write(&mut store, Some(b"12345"));
+        // The key takes 2 bytes: a one-byte prefix and the `a`.
         assert_eq!(store.size(), Size { bytes: 7, state_bytes: 7, accounts: 1 });
         write(&mut store, Some(b"123"));
         assert_eq!(store.size(), Size { bytes: 5, state_bytes: 5, accounts: 1 });

@@ -20,10 +20,11 @@ pub struct Transaction {
     pub submitted_at: Stamp,
 }
 
-/// The encoded size of a transaction without its trailing checksum.
+/// The encoded size of a transaction's fields: 8 bytes each for the account, nonce and timestamp,
+/// and 16 for the value.
 const BODY_BYTES: usize = 40;
 
-/// The encoded size of a transaction.
+/// The encoded size of a transaction: its fields, followed by their CRC-32.
 pub const TRANSACTION_BYTES: usize = BODY_BYTES + 4;
 
 impl Transaction {
@@ -56,7 +57,7 @@ impl Transaction {
     }
 }
 
-/// An account's key in the state.
+/// Returns an account's key in the application's state.
 pub fn account_key(account: u64) -> [u8; 8] {
     account.to_le_bytes()
 }
@@ -66,7 +67,7 @@ pub fn account_state(transaction: &Transaction) -> Vec<u8> {
     [transaction.nonce.to_le_bytes().as_slice(), &transaction.value].concat()
 }
 
-/// The inverse of [`account_state`].
+/// Decodes the nonce and value that [`account_state`] encoded. Returns `None` for invalid input.
 pub fn read_account(state: &[u8]) -> Option<(u64, Value)> {
     let (nonce, value) = state.split_first_chunk()?;
     Some((u64::from_le_bytes(*nonce), value.try_into().ok()?))

@@ -1,9 +1,10 @@
 //! A sampling profiler that measures the share of CPU time spent in instrumentation hooks.
 //!
-//! A hook takes about as long as a clock read, so timing it would mostly measure the clock.
-//! Instead, each hook sets a thread-local flag with [`enter_hook`]. While a [`Profiler`] runs, each
-//! scheduler tick interrupts the running threads, and a signal handler counts whether their flag is
-//! set. This needs no hardware counters, and ignores the time in which a thread is not running.
+//! A *hook* is code that the application runs only to record metrics. A hook takes about as long as
+//! a clock read, so timing it would mostly measure the clock. Instead, each hook sets a
+//! thread-local flag with [`enter_hook`]. While a [`Profiler`] runs, each scheduler tick interrupts
+//! the running threads, and a signal handler counts how often the flag is set and how often it is
+//! clear. This needs no hardware counters, and ignores the time in which a thread is not running.
 
 #[cfg(target_os = "linux")]
 mod timer;
@@ -138,6 +139,7 @@ pub struct Counts {
 }
 
 impl Counts {
+    /// Returns the increase of each count since `earlier`.
     pub fn since(self, earlier: Self) -> Self {
         Self {
             hook_samples: self.hook_samples - earlier.hook_samples,
@@ -231,7 +233,8 @@ pub(crate) mod tests {
             let profiler = Profiler::start().unwrap();
             let (start, mut hook_time, mut reads) = (thread_time(), Duration::ZERO, 0_u64);
             while profiler.counts().samples < SAMPLES {
-                // Vary the period, so that it cannot synchronize with the scheduler's tick.
+                // Vary the span from 20 to 120 µs, so that the loop cannot synchronize with the
+                // scheduler's tick.
                 let span = Duration::from_micros(20 + reads * 37 % 101);
                 let entered = thread_time();
                 profile_as_hook(|| spin(span));
@@ -249,7 +252,8 @@ pub(crate) mod tests {
             let share = counts.hook_samples as f64 / counts.samples as f64;
             // The tolerance is more than five standard deviations.
             assert!((share - expected).abs() < 0.12, "{share} instead of {expected}");
-            // The next sample of this thread publishes its remaining reads.
+            // Wait for more samples, because only a sample adds the thread's remaining clock reads
+            // to the total.
             while profiler.counts().samples < counts.samples + 10 {}
             assert_eq!(profiler.counts().clock_reads, reads);
         });

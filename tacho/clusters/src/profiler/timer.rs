@@ -45,8 +45,9 @@ pub fn start_on_all_threads(handler: extern "C" fn(libc::c_int)) -> io::Result<V
 
 impl Timer {
     fn start(thread: libc::pid_t) -> io::Result<Self> {
-        // The kernel's encoding of a thread's CPU clock, as `pthread_getcpuclockid` returns it. The
-        // 6 is `CPUCLOCK_PERTHREAD_MASK | CPUCLOCK_SCHED`.
+        // Compute the ID of the thread's CPU clock, as `pthread_getcpuclockid` does. Linux encodes
+        // it as the inverted thread ID, followed by three bits for the type of clock. The type 6 is
+        // `CPUCLOCK_PERTHREAD_MASK | CPUCLOCK_SCHED`.
         let clock = (!thread << 3) | 6;
         // SAFETY: zero is valid for all fields.
         let mut event: libc::sigevent = unsafe { mem::zeroed() };
@@ -58,8 +59,8 @@ impl Timer {
         check(unsafe { libc::timer_create(clock, &mut event, &mut id) })?;
         let timer = Self(id);
         let schedule = libc::itimerspec { it_interval: PERIOD, it_value: PERIOD };
-        // SAFETY: the timer exists, and the pointer that would receive the previous schedule may be
-        // null.
+        // SAFETY: the timer exists. The last argument, an output for the previous schedule, is
+        // allowed to be null.
         check(unsafe { libc::timer_settime(timer.0, 0, &schedule, ptr::null_mut()) })?;
         Ok(timer)
     }

@@ -1,7 +1,10 @@
 //! Marks where the openraft adapter's code begins and ends, for the [profiler](crate::profiler).
 //!
-//! The adapter wraps a node's log, state machine and network. [`hook`] goes around each wrapper and
-//! [`application`] inside it, so that only the wrapper's own time is attributed to the hooks.
+//! The adapter records metrics by wrapping a node's log, state machine and network. The profiler
+//! splits CPU time between the *hooks* (the code that records metrics) and the application. Each
+//! component is therefore nested as `hook(adapter(application(component)))`, so that only the
+//! adapter's own time is attributed to the hooks.
+//!
 //! Operations that occur only at startup, elections or snapshots are not marked.
 
 #![allow(clippy::result_large_err, reason = "the error types are openraft's")]
@@ -30,10 +33,12 @@ use crate::profiler::{Section, attribute};
 #[derive(Debug)]
 pub struct Boundary<T, const HOOK: bool>(T);
 
+/// Attributes the time spent in `inner` to the hooks.
 pub fn hook<T>(inner: T) -> Boundary<T, true> {
     Boundary(inner)
 }
 
+/// Attributes the time spent in `inner` to the application.
 pub fn application<T>(inner: T) -> Boundary<T, false> {
     Boundary(inner)
 }
@@ -43,6 +48,8 @@ pub fn application<T>(inner: T) -> Boundary<T, false> {
 /// inspects entries inside such an iterator.
 struct CallerIter<I> {
     entries: I,
+    /// Whether the caller is a hook. The caller is on the other side of the boundary, so this is
+    /// the opposite of the boundary's `HOOK`.
     in_hook: bool,
 }
 

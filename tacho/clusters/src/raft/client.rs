@@ -41,7 +41,7 @@ pub struct Written {
 
 /// Selects the commands to timestamp.
 enum Timing {
-    /// The cluster has no probe.
+    /// The cluster records no metrics.
     Never,
     /// Every command is timed. Unlike a one-in-one sampler, this draws no random numbers.
     Always,
@@ -72,8 +72,11 @@ pub struct Client {
     router: Arc<Router>,
     leader: Option<Arc<Endpoint>>,
     timing: Timing,
+    /// Times out attempts; see [`Client::attempt`].
     timer: Pin<Box<Sleep>>,
+    /// The number of attempts of all writes so far, which also identifies the current attempt.
     attempts: u64,
+    /// The value of `attempts` when `timer` last expired.
     attempt_at_last_expiry: u64,
 }
 
@@ -84,7 +87,7 @@ impl fmt::Debug for Client {
 }
 
 impl Client {
-    /// Creates a client that times one command in `sample_every`, or none.
+    /// Creates a client that times one command in `sample_every`. With `None`, it times nothing.
     pub fn new(router: Arc<Router>, sample_every: Option<NonZeroU32>) -> Self {
         let timer = Box::pin(tokio::time::sleep(ATTEMPT_TIMEOUT));
         Self {
@@ -97,7 +100,7 @@ impl Client {
         }
     }
 
-    /// Sends the following writes to the group that `router` belongs to.
+    /// Sends the following writes to the Raft group that `router` belongs to.
     pub fn switch_to(&mut self, router: Arc<Router>) {
         self.router = router;
         self.leader = None;
@@ -129,8 +132,8 @@ impl Client {
         }
     }
 
-    /// Sends the write to the current leader. Returns `None` if there is no leader, or if the write
-    /// is rejected or times out.
+    /// Sends the write to the current leader, and returns its [revision](Written::revision).
+    /// Returns `None` if there is no leader, or if the write is rejected or times out.
     ///
     /// All writes share one timer, so that a write needs no timer operation or clock read. An
     /// attempt times out if it is in flight at two consecutive expirations.

@@ -20,10 +20,11 @@ use super::types::{NodeId, RaftMetrics};
 /// The polling interval while waiting for a leader.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// A node's storage and probe, which survive restarts, and the node itself while it runs.
+/// The parts of a node that survive restarts, and the node itself while it runs.
 #[derive(Debug)]
 struct Slot {
     storage: Storage,
+    /// Records the node's metrics.
     probe: NodeProbe,
     node: Option<Node>,
 }
@@ -34,6 +35,7 @@ pub struct Cluster {
     config: Arc<ClusterConfig>,
     router: Arc<Router>,
     slots: Mutex<BTreeMap<NodeId, Slot>>,
+    /// Contains each node's directory. `None` if the logs are in memory.
     folder: Option<TempDir>,
 }
 
@@ -71,7 +73,7 @@ impl Cluster {
         let router = Arc::new(Router::new(NODES).with_follower_delay(config.follower_delay));
         let cluster = Self { config: Arc::new(config), router, slots, folder };
         if let Err(error) = cluster.initialize().await {
-            // The first error is the one to report.
+            // Report the initialization error, even if the shutdown fails too.
             let _ = cluster.shutdown().await;
             return Err(error);
         }
@@ -106,7 +108,7 @@ impl Cluster {
         Client::new(self.router.clone(), sample_every)
     }
 
-    /// Pauses or resumes the hooks for entries and RPCs. The engine's threads keep running.
+    /// Pauses or resumes recording metrics for entries and RPCs. tachometer's threads keep running.
     pub fn pause_recording(&self, is_paused: bool) {
         let running = (1..=NODES).filter_map(|id| self.router.endpoint(id));
         for endpoint in running {
@@ -191,11 +193,12 @@ impl Cluster {
         let slots = self.slots.lock().await;
         let leader_metrics =
             slots.get(&leader).and_then(|slot| slot.node.as_ref()).map(Node::metrics);
-        let last = leader_metrics.as_ref().and_then(|metrics| metrics.last_log_index).unwrap_or(0);
+        let last_index =
+            leader_metrics.as_ref().and_then(|metrics| metrics.last_log_index).unwrap_or(0);
         let replication = leader_metrics.as_ref().and_then(|metrics| metrics.replication.as_ref());
         let lag = |id: &NodeId| {
             let matched = replication?.get(id)?.map_or(0, |matched| matched.index);
-            Some(last.saturating_sub(matched))
+            Some(last_index.saturating_sub(matched))
         };
         let followers = slots.iter().filter(|(id, _)| **id != leader);
         let followers =
@@ -217,14 +220,14 @@ impl Cluster {
     /// Like [`shutdown`](Self::shutdown), but also unregisters the group's series.
     pub async fn remove(mut self) -> anyhow::Result<()> {
         let probes: Vec<_> = self.slots.get_mut().values().map(|slot| slot.probe.clone()).collect();
-        let stopped = self.shutdown().await;
+        let result = self.shutdown().await;
         for probe in probes {
             probe.unregister();
         }
-        stopped
+        result
     }
 
-    /// Stops all nodes and deletes their data.
+    /// Stops all nodes and deletes their data, even if a node fails to stop.
     pub async fn shutdown(self) -> anyhow::Result<()> {
         let mut stopped = Ok(());
         for (id, slot) in self.slots.into_inner() {

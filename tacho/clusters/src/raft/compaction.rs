@@ -1,7 +1,7 @@
 //! Requests a snapshot when a node's log grows too large, after which openraft purges the log.
 //!
-//! The task reads openraft's metrics channel at an interval, because waiting for changes on the
-//! channel would wake it for every entry.
+//! One task per node reads openraft's metrics channel at an interval. Waiting for changes on the
+//! channel instead would wake the task for every entry.
 
 use std::fmt;
 use std::sync::Arc;
@@ -45,10 +45,12 @@ impl Compaction {
         }
     }
 
+    /// Returns whether the log exceeds its size limit, and enough entries have been applied since
+    /// the last snapshot to make another one worthwhile.
     fn is_log_too_large(&self, metrics: &RaftMetrics) -> bool {
-        let [applied, snapshot] =
+        let [applied_index, snapshot_index] =
             [metrics.last_applied, metrics.snapshot].map(|id| id.map_or(0, |id| id.index));
-        applied.saturating_sub(snapshot) > ENTRIES_KEPT_BEHIND_SNAPSHOT
+        applied_index.saturating_sub(snapshot_index) > ENTRIES_KEPT_BEHIND_SNAPSHOT
             && self.log.with(|log| log.bytes()) > self.config.snapshot_after_bytes
     }
 }

@@ -10,7 +10,7 @@ use openraft::SnapshotPolicy;
 use tachometer::Registry;
 use tachometer::limits::DEFAULT_SAMPLE_EVERY;
 
-/// Nodes are numbered from 1 to this.
+/// The number of nodes. Their IDs start at 1.
 pub const NODES: u64 = 3;
 
 /// A snapshot is taken after this many committed entries.
@@ -29,7 +29,7 @@ pub const ENTRIES_PER_CALL: u64 = 1_000;
 /// The maximum number of commands in one entry.
 pub const COMMANDS_PER_ENTRY: usize = 256;
 
-/// The heartbeat interval of a single group.
+/// The heartbeat interval when only one Raft group runs.
 pub const HEARTBEAT: Duration = Duration::from_millis(50);
 
 /// A run fails if no leader is elected within this time.
@@ -62,7 +62,7 @@ impl fmt::Display for LogKind {
 /// The configuration of a cluster.
 #[derive(Clone, Debug)]
 pub struct ClusterConfig {
-    /// The group's number, which determines its name and its first leader.
+    /// The Raft group's number, which determines its name and its first leader.
     pub group: u64,
     /// The heartbeat interval. Election timeouts are three to six times as long.
     pub heartbeat: Duration,
@@ -107,12 +107,13 @@ impl ClusterConfig {
 
     /// Converts this to openraft's configuration.
     pub(crate) fn openraft(&self) -> anyhow::Result<Arc<openraft::Config>> {
-        let heartbeat = u64::try_from(self.heartbeat.as_millis())?;
+        // openraft takes all durations in milliseconds.
+        let heartbeat_ms = u64::try_from(self.heartbeat.as_millis())?;
         let config = openraft::Config {
             cluster_name: "tacho".to_owned(),
-            heartbeat_interval: heartbeat,
-            election_timeout_min: 3 * heartbeat,
-            election_timeout_max: 6 * heartbeat,
+            heartbeat_interval: heartbeat_ms,
+            election_timeout_min: 3 * heartbeat_ms,
+            election_timeout_max: 6 * heartbeat_ms,
             install_snapshot_timeout: 2_000,
             max_payload_entries: ENTRIES_PER_CALL,
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_after_entries),

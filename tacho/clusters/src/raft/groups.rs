@@ -36,9 +36,9 @@ const MAX_GROUPS_WITH_METRICS: u64 =
 /// The interval at which a group is replaced.
 const REPLACE_EVERY: Duration = Duration::from_secs(2);
 
-/// The heartbeat interval grows by its configured length for every this many groups, so that
-/// heartbeats leave CPU time for writes. For example, 21 to 40 groups use twice the configured
-/// interval.
+/// The number of groups that can use the configured heartbeat interval. More groups use a multiple
+/// of that interval, so that heartbeats leave CPU time for writes: 21 to 40 groups use twice the
+/// interval, 41 to 60 three times, and so on.
 const GROUPS_PER_HEARTBEAT: u32 = 20;
 
 /// The longest heartbeat interval. It keeps healthy followers well within the thresholds of the lag
@@ -51,7 +51,7 @@ const MIN_SNAPSHOT_ENTRIES: u64 = 100;
 /// The number of groups that start or stop concurrently.
 const CONCURRENCY: usize = 32;
 
-/// The interval at which a removal checks whether clients still use the group.
+/// The polling interval while waiting for clients to release a group that is being removed.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The current groups. This handle is shared with the clients.
@@ -79,8 +79,8 @@ impl Members {
 #[derive(Debug, Default)]
 struct State {
     next_group: u64,
-    stopped: BTreeSet<NodeId>,
-    isolated: BTreeSet<NodeId>,
+    stopped_nodes: BTreeSet<NodeId>,
+    isolated_nodes: BTreeSet<NodeId>,
 }
 
 /// Running Raft groups.
@@ -116,7 +116,8 @@ impl Groups {
         let state = Mutex::new(State { next_group: count, ..State::default() });
         let groups = Self { config, members: Members::default(), state };
         let starts = (0..count).map(|group| {
-            let (start, members) = (groups.start_group(group), groups.members());
+            let start = groups.start_group(group);
+            let members = groups.members();
             async move {
                 let group = Arc::new(start.await?);
                 members.0.write().push_back(group);
@@ -124,7 +125,7 @@ impl Groups {
             }
         });
         if let Err(error) = run_all(starts.collect()).await {
-            // The first error is the one to report.
+            // Report the startup error, even if the shutdown fails too.
             let _ = groups.shutdown().await;
             return Err(error);
         }
@@ -149,14 +150,15 @@ impl Groups {
     /// Creates a group, and then removes the oldest group other than the first.
     pub async fn replace_one(&self, timeline: &Timeline) -> anyhow::Result<()> {
         let mut state = self.state.lock().await;
-        // A group needs a quorum for its first election, so it inherits the faults afterwards.
+        // Start the group before applying the active faults to it, because its first election needs
+        // a quorum.
         let created = Arc::new(self.start_group(state.next_group).await?);
         state.next_group += 1;
         self.members.0.write().push_back(created.clone());
-        for node in &state.isolated {
+        for node in &state.isolated_nodes {
             created.set_isolated(*node, true);
         }
-        for node in &state.stopped {
+        for node in &state.stopped_nodes {
             created.kill(*node).await?;
         }
         timeline.add(Event::GroupCreated { group: created.config().name() });
@@ -188,20 +190,20 @@ impl Groups {
 }
 
 impl Nodes for Groups {
-    async fn elected(&self) -> anyhow::Result<NodeId> {
-        self.members.nth(0).elected().await
+    async fn elected_leader(&self) -> anyhow::Result<NodeId> {
+        self.members.nth(0).elected_leader().await
     }
 
     async fn kill(&self, node: NodeId) -> anyhow::Result<()> {
         let mut state = self.state.lock().await;
-        state.stopped.insert(node);
+        state.stopped_nodes.insert(node);
         let groups = self.members.all().into_iter();
         run_all(groups.map(|group| async move { group.kill(node).await }).collect()).await
     }
 
     async fn restart(&self, node: NodeId) -> anyhow::Result<()> {
         let mut state = self.state.lock().await;
-        state.stopped.remove(&node);
+        state.stopped_nodes.remove(&node);
         let groups = self.members.all().into_iter();
         run_all(groups.map(|group| async move { group.restart(node).await }).collect()).await
     }
@@ -209,9 +211,9 @@ impl Nodes for Groups {
     async fn isolate(&self, node: NodeId, is_isolated: bool) {
         let mut state = self.state.lock().await;
         if is_isolated {
-            state.isolated.insert(node);
+            state.isolated_nodes.insert(node);
         } else {
-            state.isolated.remove(&node);
+            state.isolated_nodes.remove(&node);
         }
         for group in self.members.all() {
             group.set_isolated(node, is_isolated);
@@ -287,6 +289,7 @@ mod tests {
     async fn groups_whose_histograms_do_not_fit_are_refused_before_any_starts() {
         let error = Groups::start(ClusterConfig::new(LogKind::Memory), MAX_GROUPS).await;
         let error = error.unwrap_err().to_string();
+        // 6695 is `MAX_GROUPS_WITH_METRICS`.
         assert!(error.ends_with("use at most 6695 groups, or --no-metrics"), "{error}");
     }
 }

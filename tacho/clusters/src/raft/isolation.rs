@@ -29,7 +29,8 @@ pub async fn isolate_followers(
                 None
             }
             None => {
-                let leader = cluster.elected().await?;
+                let leader = cluster.elected_leader().await?;
+                // Choose the follower whose ID follows the leader's, wrapping around.
                 let node = leader % NODES + 1;
                 cluster.isolate(node, true).await;
                 timeline.add(Event::FollowerIsolated { node });

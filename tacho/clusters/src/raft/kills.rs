@@ -12,7 +12,7 @@ use crate::timeline::{Event, Timeline};
 /// How long a killed node stays down.
 pub const DOWNTIME: Duration = Duration::from_secs(1);
 
-/// The shortest interval that leaves time for an election and a restart.
+/// The shortest interval between kills that leaves time for an election and a restart.
 pub const SHORTEST_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Kills the leader every `interval` until the run is over.
@@ -30,12 +30,12 @@ pub async fn kill_leaders(
 
 /// Kills the leader, waits for a new one, and restarts the old one.
 pub async fn kill_leader(cluster: &impl Nodes, timeline: &Timeline) -> anyhow::Result<()> {
-    let killed = cluster.elected().await?;
+    let killed = cluster.elected_leader().await?;
     let started = Instant::now();
     cluster.kill(killed).await?;
     timeline.add(Event::LeaderKilled { node: killed });
 
-    let leader = cluster.elected().await?;
+    let leader = cluster.elected_leader().await?;
     let took = started.elapsed();
     timeline.add(Event::LeaderElected { node: leader, took });
 

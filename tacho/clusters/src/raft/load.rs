@@ -38,14 +38,15 @@ impl Target for Groups {
 async fn write_to_each_group(members: Members, mut worker: Worker) {
     let (index, clients) = (worker.number(), worker.clients());
     let mut client = members.nth(0).client();
-    let keys = KEYS.div_ceil(members.count() as u64);
+    let key_count = KEYS.div_ceil(members.count() as u64);
     let mut writes = 0;
     while !worker.is_stopped() {
         worker.wait_until_due().await;
-        // Holding the group delays its removal until the write completes.
+        // The clients start at evenly spaced groups, and move on by one group per write. Holding
+        // `group` delays its removal until the write completes.
         let group = members.nth(index * members.count() as u64 / clients + writes);
         client.switch_to(group.router());
-        let result = client.put((index + writes * clients) % keys, value(index, writes)).await;
+        let result = client.put((index + writes * clients) % key_count, value(index, writes)).await;
         worker.count(result.map(|written| written.retries));
         writes += 1;
     }

@@ -1,4 +1,5 @@
-//! An in-process openraft cluster that exercises the `raft` bundle.
+//! An in-process openraft cluster that exercises the `raft` bundle, the catalogue's ready-made
+//! metrics for Raft.
 //!
 //! The path of a write:
 //!
@@ -13,8 +14,8 @@
 //! network and `Raft` in the openraft adapter, which records the metrics. `probe` describes this
 //! cluster's entries to the adapter, and `boundary` marks the adapter's code for the profiler.
 //!
-//! A `cluster` is one Raft group. `groups` runs many of them on the same three nodes, and `nodes`
-//! lets a fault act on one group or on many through the same trait.
+//! `cluster` runs one Raft group, and `groups` runs many groups on the same three nodes. `nodes`
+//! defines a trait through which a fault can act on either.
 
 mod boundary;
 pub mod client;

@@ -1,5 +1,7 @@
 //! One running node: openraft with its log, state machine, network and the tasks that batch
 //! proposals.
+//!
+//! With metrics, tachometer's openraft adapter wraps the log, state machine and network.
 
 use std::fmt;
 use std::io;
@@ -55,7 +57,9 @@ pub struct Node {
     router: Arc<Router>,
     log: LogHandle,
     state: StateHandle,
+    /// The tasks that batch proposals.
     lanes: Lanes,
+    /// The task that requests a snapshot when the log grows too large.
     compaction: JoinHandle<()>,
 }
 
@@ -86,13 +90,16 @@ impl Node {
                 log.attach(router.clone(), hooks.append_timer()).with_stalls(next_stall.clone());
             let machine = StateMachine::restored(snapshots)?.with_stalls(next_stall.clone());
             let (log_handle, state) = (log.handle(), machine.handle());
-            let (network, settings) =
-                (Network { node: id, router: router.clone() }, config.openraft()?);
+            let network = Network { node: id, router: router.clone() };
+            let settings = config.openraft()?;
+            // `application` and `hook` only mark, for the profiler, where the adapter's code begins
+            // and ends.
             let (network, log, machine) =
                 (application(network), application(log), application(machine));
             let raft = if hooks.metrics().is_some() {
                 let log = match config.log {
                     LogKind::Memory => hooks.log(log),
+                    // An append to disk completes after `append` has returned, so the log times it.
                     LogKind::Disk => hooks.log(log).times_itself(),
                 };
                 let (network, machine) = (hooks.network(network), hooks.state_machine(machine));
@@ -100,9 +107,10 @@ impl Node {
             } else {
                 // The call looks the same as above, but its arguments lack the adapter's wrappers
                 // and so have other types. This compiles openraft's core a second time, so that the
-                // baseline of `--compare` runs without the wrappers.
+                // run without metrics in `--compare` does not pay for the wrappers.
                 openraft::Raft::new(id, settings, hook(network), hook(log), hook(machine)).await?
             };
+            // Let the adapter track openraft's own metrics of this node.
             let raft = hooks.follow(raft);
 
             let (proposals, lanes) = Lanes::start(&raft, &router);

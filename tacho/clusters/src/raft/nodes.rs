@@ -1,4 +1,5 @@
-//! The operations that faults perform on nodes, whether the nodes run one Raft group or many.
+//! The operations that inject faults into nodes, whether the nodes run one Raft group or many. A
+//! node runs one *replica* of each group.
 
 use super::cluster::Cluster;
 use super::config::NODES;
@@ -8,8 +9,8 @@ use super::types::NodeId;
 
 /// Three nodes into which faults can be injected.
 pub trait Nodes: Send + Sync + 'static {
-    /// Waits until the first group has a running leader, and returns it.
-    fn elected(&self) -> impl Future<Output = anyhow::Result<NodeId>> + Send;
+    /// Waits until the first group has a running leader, and returns the leader's ID.
+    fn elected_leader(&self) -> impl Future<Output = anyhow::Result<NodeId>> + Send;
 
     /// Shuts down a node's replica in every group.
     fn kill(&self, node: NodeId) -> impl Future<Output = anyhow::Result<()>> + Send;
@@ -20,8 +21,8 @@ pub trait Nodes: Send + Sync + 'static {
     /// Disconnects a node from its peers, or reconnects it.
     fn isolate(&self, node: NodeId, is_isolated: bool) -> impl Future<Output = ()> + Send;
 
-    /// Makes the leader of the first group stall once. Returns the group's name and the leader, if
-    /// there is one.
+    /// Makes the leader of the first group stall once. Returns the group's name and the leader's
+    /// ID, or `None` if the group has no running leader.
     fn stall_leader(&self, stall: Stall) -> Option<(String, NodeId)>;
 
     /// Requests a Raft snapshot on every running replica.
@@ -29,7 +30,7 @@ pub trait Nodes: Send + Sync + 'static {
 }
 
 impl Nodes for Cluster {
-    async fn elected(&self) -> anyhow::Result<NodeId> {
+    async fn elected_leader(&self) -> anyhow::Result<NodeId> {
         self.wait_for_leader(self.config().election_timeout()).await
     }
 

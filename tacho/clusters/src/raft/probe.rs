@@ -1,5 +1,5 @@
-//! A node's instrumentation: the openraft adapter, and a histogram of client latency, which the
-//! `raft` bundle does not have.
+//! A node's *probe*, which records its metrics. The probe consists of tachometer's openraft adapter
+//! and a histogram of client latency, which the adapter does not measure.
 //!
 //! A disabled probe costs one branch. It returns [`Stamp::NONE`] without reading the clock.
 //!
@@ -57,6 +57,8 @@ impl Contents<Types> for Commands {
         }
     }
 
+    /// Classifies a failed RPC as a network error if a node is isolated, and otherwise as a refused
+    /// connection. openraft keeps only the name of the cause's type, so this compares names.
     fn unreachable(&self, error: &Unreachable) -> RpcError {
         let cause = error.source().and_then(|cause| cause.downcast_ref::<AnyError>());
         match cause.and_then(AnyError::get_type) {
@@ -71,10 +73,10 @@ impl Contents<Types> for Commands {
 pub struct NodeProbe {
     /// The hooks for the node's network, log, state machine and `Raft`.
     pub hooks: Probe<Types, Commands>,
-    /// The latency of a write from its first proposal to its response, and the weight of each
-    /// observation.
+    /// The histogram of the time from a write's first proposal to its response, and the number of
+    /// times to record each latency (`sample_every`).
     writes: Option<(Histogram, u64)>,
-    /// The scope that holds all series of this replica.
+    /// The scoped registry that holds all series of this replica.
     scope: Option<Registry>,
 }
 

@@ -1,7 +1,7 @@
 //! Batches the proposals of many clients into log entries.
 //!
 //! A node has one queue of proposals and several tasks, called lanes. A lane drains the queue,
-//! proposes the commands as one entry, waits until it is applied, and responds to the clients.
+//! proposes the commands as one entry, waits for the entry to be applied, and answers the clients.
 //! Proposals accumulate while all lanes are waiting, so a busier log gets larger batches. The queue
 //! needs no limit, because each client has one write in flight.
 //!
@@ -92,8 +92,9 @@ async fn run_lane(raft: Raft, queue: Queue, router: Arc<Router>) {
             tokio::time::sleep(delay).await;
         }
         let batch = pending.iter().map(|proposal| proposal.command).collect();
-        // This attributes the whole call to the hooks, including openraft's part of it.
-        // `--overhead` measures that part in a run without metrics, and subtracts it.
+        // The profiler counts this whole call as instrumentation, although openraft does part of
+        // the work. `--overhead` measures openraft's part in a run without metrics, and subtracts
+        // it.
         let response = match attribute(true, raft.client_write(batch)).await {
             Ok(response) => Ok(response.data),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
@@ -113,7 +114,8 @@ async fn run_lane(raft: Raft, queue: Queue, router: Arc<Router>) {
     }
 }
 
-/// Takes at least one pending proposal. Returns `false` if the queue is closed.
+/// Waits for a proposal, and then moves up to one entry's worth of proposals from `queue` to
+/// `pending`. Returns `false` if the queue is closed.
 async fn take_pending(queue: &Queue, pending: &mut Vec<Proposal>) -> bool {
     let mut queue = queue.lock().await;
     if queue.recv_many(pending, COMMANDS_PER_ENTRY).await == 0 {

@@ -36,6 +36,7 @@ pub struct Endpoint {
     pub raft: Raft,
     pub proposals: ProposalSender,
     pub probe: NodeProbe,
+    /// Makes the node's next log write or apply slow, to inject a fault.
     pub next_stall: NextStall,
 }
 
@@ -56,9 +57,12 @@ struct Port {
 pub struct Router {
     /// The ports, indexed by node ID. IDs start at 1, so the first port is unused.
     ports: Box<[Port]>,
-    /// The term and ID of the latest leader that any node has seen, encoded by [`pack`].
+    /// The term and ID of the latest leader that any node has seen, encoded by [`pack`]. Zero
+    /// until the first leader is elected.
     leader: AtomicU64,
+    /// See [`Router::delay_proposals`].
     proposal_delay_ms: AtomicU64,
+    /// See [`Router::with_follower_delay`].
     follower_delay: Option<Duration>,
 }
 
@@ -111,7 +115,7 @@ impl Router {
         }
     }
 
-    /// Makes every node hold each batch of proposals for `delay` before it appends them.
+    /// Makes every node hold each batch of proposals for `delay` before appending the batch.
     pub fn delay_proposals(&self, delay: Duration) {
         let millis = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
         // Relaxed: see `set_isolated`.

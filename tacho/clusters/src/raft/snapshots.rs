@@ -1,9 +1,13 @@
 //! Stores a node's latest snapshot in memory, and also in a file if the log is on disk.
 //!
 //! openraft purges the log up to a snapshot, so a complete snapshot must always exist. The file is
-//! therefore synced under a temporary name and then renamed. Saving a snapshot that is older than
-//! the stored one does nothing. Otherwise, a build that was still running when its node stopped
-//! could finish after the restart and overwrite a newer snapshot. The file's layout is:
+//! therefore synced under a temporary name and then renamed.
+//!
+//! Saving a snapshot that is older than the stored one does nothing. This matters when a node stops
+//! while it is building a snapshot: the build could finish after the restart, and would otherwise
+//! overwrite a newer snapshot.
+//!
+//! The file's layout is:
 //!
 //! ```text
 //! CRC-32 of what follows: u32 LE │ SnapshotMeta, postcard │ state
@@ -27,6 +31,7 @@ const TEMPORARY_FILE: &str = "snapshot.new";
 #[derive(Clone, Debug)]
 pub struct StoredSnapshot {
     pub meta: SnapshotMeta,
+    /// The encoded state of the state machine.
     pub state: Arc<[u8]>,
 }
 
@@ -42,6 +47,7 @@ impl StoredSnapshot {
 #[derive(Debug, Default)]
 pub struct Snapshots {
     latest: Mutex<Option<StoredSnapshot>>,
+    /// The directory of the snapshot file, or `None` if the snapshot is only in memory.
     folder: Option<PathBuf>,
 }
 

@@ -24,7 +24,7 @@ pub enum Stall {
     Apply = 2,
 }
 
-/// A node's pending stall, stored as its discriminant, or 0 if there is none. Clones share it.
+/// A node's pending stall: the discriminant of a [`Stall`], or 0 for none. Clones share the value.
 #[derive(Clone, Debug, Default)]
 pub struct NextStall(Arc<AtomicU8>);
 
@@ -45,7 +45,7 @@ impl NextStall {
     }
 }
 
-/// Stalls the leader of the first group at a regular interval until the run ends.
+/// Stalls the leader of the first Raft group at a regular interval until the run ends.
 pub async fn stall_leaders(
     nodes: Arc<impl Nodes>,
     stall: Stall,

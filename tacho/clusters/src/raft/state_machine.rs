@@ -21,6 +21,7 @@ use super::types::{
 /// The replicated state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
+    /// The last entry that was applied.
     pub applied: Option<LogId>,
     pub membership: Membership,
     /// The number of commands applied since the cluster was created.
@@ -70,7 +71,7 @@ impl StateMachine {
     }
 }
 
-/// Applies the commands of one entry and returns the revision of the first.
+/// Applies the commands of one entry, and returns the revision after the first command.
 fn apply_batch(state: &mut State, batch: &Batch) -> u64 {
     let first = state.revision + 1;
     state.revision += batch.commands().len() as u64;
@@ -151,7 +152,7 @@ impl RaftSnapshotBuilder<Types> for Builder {
         let state = std::mem::take(&mut self.state);
         let snapshots = self.snapshots.clone();
         let built = run_blocking(move || {
-            let stored = StoredSnapshot { meta: meta(&state), state: encode(&state)?.into() };
+            let stored = StoredSnapshot { meta: meta_of(&state), state: encode(&state)?.into() };
             snapshots.save(stored.clone())?;
             Ok(stored)
         });
@@ -161,7 +162,7 @@ impl RaftSnapshotBuilder<Types> for Builder {
     }
 }
 
-fn meta(state: &State) -> SnapshotMeta {
+fn meta_of(state: &State) -> SnapshotMeta {
     SnapshotMeta {
         last_log_id: state.applied,
         last_membership: state.membership.clone(),
@@ -173,6 +174,7 @@ fn encode(state: &State) -> io::Result<Vec<u8>> {
     postcard::to_stdvec(state).map_err(io::Error::other)
 }
 
+/// Decodes a snapshot's state. The last applied entry and the membership are taken from `meta`.
 fn decode(meta: &SnapshotMeta, bytes: &[u8]) -> io::Result<State> {
     let state: State = postcard::from_bytes(bytes).map_err(io::Error::other)?;
     let (applied, membership) = (meta.last_log_id, meta.last_membership.clone());

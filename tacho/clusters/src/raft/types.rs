@@ -1,8 +1,8 @@
 //! openraft's type parameters, and the contents of a log entry.
 //!
-//! openraft 0.9 waits for each append to be durable before it accepts the next proposal. To allow
-//! group commit, each entry therefore holds a [`Batch`] of commands. The log, replication and the
-//! state machine share one allocation per batch.
+//! openraft 0.9 waits for each append to be durable before it accepts the next proposal. Each entry
+//! therefore holds a [`Batch`] of commands, so that one sync makes many commands durable. The log,
+//! replication and the state machine share one allocation per batch.
 
 use std::io::Cursor;
 use std::sync::Arc;
@@ -15,7 +15,8 @@ use super::probe::Commands;
 use crate::clock::Stamp;
 
 openraft::declare_raft_types!(
-    /// Each entry holds one batch. Applying it returns the revision of its first command.
+    /// Each entry holds one batch. Applying a batch returns the *revision* of its first command:
+    /// the number of commands applied up to and including that command.
     pub Types: D = Batch, R = u64, NodeId = u64, Node = ()
 );
 

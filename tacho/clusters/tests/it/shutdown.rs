@@ -10,6 +10,7 @@ use tacho_clusters::raft::cluster::Cluster;
 use tacho_clusters::raft::config::{ClusterConfig, LogKind, NODES};
 use tacho_clusters::raft::load::Load;
 
+/// Returns the number of threads that write a node's log to disk.
 fn log_threads() -> usize {
     let threads = fs::read_dir("/proc/self/task").expect("the threads can be listed");
     let name = |path: std::path::PathBuf| fs::read_to_string(path.join("comm")).unwrap_or_default();
@@ -30,7 +31,8 @@ async fn start_and_shut_down() {
     let run_folder = folder.parent().expect("all nodes' folder").to_path_buf();
     let load = Load::start(&cluster, 4);
     assert!(load.totals().failed == 0 && run_folder.is_dir());
-    // A thread names itself after it starts, and is still listed for a moment after it is joined.
+    // Poll the count, because it lags: a thread names itself only after it starts, and is still
+    // listed for a moment after it is joined.
     wait_until("one thread per node", || log_threads() == NODES as usize);
     cluster.kill(2).await.expect("the node stops");
     wait_until("one thread less", || log_threads() == NODES as usize - 1);

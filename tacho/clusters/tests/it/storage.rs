@@ -19,6 +19,7 @@ use tachometer::facade::openraft::{ProbedLog, ProbedStateMachine};
 use tachometer::limits::DEFAULT_SAMPLE_EVERY;
 use tempfile::TempDir;
 
+/// Attaches `log` to a node that has no metrics.
 fn attached(log: OpenLog) -> LogStore {
     log.attach(Arc::new(Router::new(3)), NodeProbe::off().hooks.append_timer())
 }
@@ -27,7 +28,7 @@ fn machine(snapshots: Snapshots) -> StateMachine {
     StateMachine::restored(Arc::new(snapshots)).expect("an empty state")
 }
 
-/// An in-memory log and state machine, wrapped in the adapter.
+/// An in-memory log and state machine, wrapped in tachometer's openraft adapter.
 struct InMemory;
 
 type Log = ProbedLog<Types, LogStore, Commands>;
@@ -42,6 +43,7 @@ impl StoreBuilder<Types, Log, Machine> for InMemory {
     }
 }
 
+/// A log and state machine in a temporary directory, without the adapter.
 struct OnDisk;
 
 impl StoreBuilder<Types, LogStore, StateMachine, TempDir> for OnDisk {
@@ -53,9 +55,10 @@ impl StoreBuilder<Types, LogStore, StateMachine, TempDir> for OnDisk {
     }
 }
 
-/// Runs the same tests as `Suite::test_all`, but on the caller's runtime. They sleep for eight
-/// seconds in all, and `test_all` offers no way to pause the clock. Compare this list with
-/// `Suite::test_store` when upgrading openraft.
+/// Runs the same tests as `Suite::test_all`, but on the caller's runtime, whose clock can be
+/// paused. Under `test_all`, the tests would sleep for eight seconds in total.
+///
+/// Compare the list of tests with `Suite::test_store` when upgrading openraft.
 async fn run_suite<L, M, B, G>(builder: B)
 where
     L: RaftLogStorage<Types>,
@@ -173,16 +176,17 @@ async fn a_torn_write_is_truncated() {
     let mut log = open(folder.path()).expect("an empty log");
     log.blocking_append((0..3).map(entry)).await.expect("appended");
     let path = segments(folder.path()).pop().expect("a segment");
-    let intact = fs::read(&path).expect("the segment").len();
+    let intact_len = fs::read(&path).expect("the segment").len();
     log.blocking_append([entry(3)]).await.expect("appended");
     drop(log);
-    let whole = fs::read(&path).expect("the segment");
-    assert!(whole.len() > intact);
+    let bytes = fs::read(&path).expect("the segment");
+    assert!(bytes.len() > intact_len);
 
-    for length in [intact, intact + 1, intact + 8, intact + 9, whole.len() - 1] {
+    // Cut the last record before, inside and after its 8-byte header, and inside its payload.
+    for length in [intact_len, intact_len + 1, intact_len + 8, intact_len + 9, bytes.len() - 1] {
         let folder = tempfile::tempdir().expect("a folder");
         let copy = folder.path().join(path.file_name().expect("a name"));
-        fs::write(copy, &whole[..length]).expect("a copy");
+        fs::write(copy, &bytes[..length]).expect("a copy");
         let mut log = open(folder.path()).expect("the log without its tail");
         assert_eq!(indexes(&mut log).await, [0, 1, 2], "cut at {length}");
         log.blocking_append([entry(3)]).await.expect("appended");
@@ -201,10 +205,10 @@ async fn segments_roll_over_and_are_deleted_when_purged() {
     for first in (0..ENTRIES).step_by(500) {
         log.blocking_append((first..first + 500).map(entry)).await.expect("appended");
     }
-    let before = segments(folder.path()).len();
-    assert!(before > 1, "a segment is full after {ENTRIES} entries");
+    let segments_before = segments(folder.path()).len();
+    assert!(segments_before > 1, "a segment is full after {ENTRIES} entries");
     log.purge(log_id(ENTRIES - 10)).await.expect("purged");
-    assert!(segments(folder.path()).len() < before);
+    assert!(segments(folder.path()).len() < segments_before);
     drop(log);
 
     let mut log = open(folder.path()).expect("the log");
@@ -235,6 +239,7 @@ async fn corruption_in_a_closed_segment_is_an_error() {
 #[tokio::test]
 async fn a_missing_segment_is_an_error() {
     let folder = tempfile::tempdir().expect("a folder");
+    // Each opening starts a new segment, so the three segments have three entries each.
     for first in [0, 3, 6] {
         let mut log = open(folder.path()).expect("the log");
         log.blocking_append((first..first + 3).map(entry)).await.expect("appended");

@@ -60,6 +60,7 @@ fn sender_and_receiver_count_exact_bytes() {
     let mut network = test_network();
     network.send(1, 2, request());
     network.send(1, 1, request());
+    // The message that replica 1 sends to itself is delivered, but has no metrics.
     assert_eq!((network.switch.waiting(2), network.switch.delivered()), (1, 2));
     let sent = network.snapshot();
     let count = |snapshot: &Snapshot, name: &str, replica: &str| {
@@ -92,6 +93,7 @@ fn messages_to_unreachable_replicas_are_lost() {
     assert_eq!(count(failed, ("error", "connection_refused")), 1);
     assert_eq!(count("hotstuff_messages_lost_total", ("replica", "3")), 0);
     let gauge = |name: &str, id: &str| snapshot.gauge_with(name, &[("replica", id)]).expect(name);
+    // Of the peers of replica 1, replica 2 is stopped, 3 is isolated, and only 4 is reachable.
     assert_eq!(gauge("hotstuff_active_peers", "1"), 1.0);
     assert_eq!(gauge("hotstuff_partition_affected_peers", "1"), 1.0);
     assert_eq!(gauge("hotstuff_active_peers", "3"), 0.0);
@@ -125,11 +127,12 @@ fn a_slow_network_delays_messages_without_loss() {
     network.send(1, 2, request());
     network.send(3, 2, request());
     assert!(network.receive(1).is_some(), "a message to itself is not delayed");
-    let from: Vec<_> = (0..2).filter_map(|_| Some(network.receive(2)?.0)).collect();
-    assert!(from == [1, 3] && start.elapsed() >= delay, "{from:?}");
+    let senders: Vec<_> = (0..2).filter_map(|_| Some(network.receive(2)?.0)).collect();
+    assert!(senders == [1, 3] && start.elapsed() >= delay, "{senders:?}");
     let snapshot = network.snapshot();
     let latency = snapshot
         .histogram_with("hotstuff_peer_latency_seconds", &[("peer", "2"), ("replica", "1")]);
+    // The histogram's values are in nanoseconds.
     assert!(latency.expect("a latency histogram").min() >= Some(40_000_000));
     network.switch.set_delay(Duration::ZERO);
     assert!(network.switch.due().is_none());

@@ -1,4 +1,7 @@
-//! The hooks for blocks, views, votes and client confirmations.
+//! The hooks for blocks, views (rounds of the protocol), votes and client confirmations.
+//!
+//! A *hook* is a method that the replica calls to record an event in its metrics. Each hook's
+//! documentation describes the event.
 
 use std::time::Duration;
 
@@ -15,8 +18,8 @@ use crate::profiler::enter_hook;
 pub struct Commit<'a> {
     pub height: u64,
     pub transactions: &'a [Transaction],
-    /// The time since the block's insertion, or `None` if the block is no longer cached, as after a
-    /// restart.
+    /// The time since the block was inserted into the block tree, or `None` if that time is no
+    /// longer known, as after a restart.
     pub since_inserted: Option<Duration>,
     /// The time since this replica proposed the block, or `None` if another replica did.
     pub since_proposed: Option<Duration>,
@@ -74,7 +77,7 @@ impl Probe {
         }
     }
 
-    /// A view ended without its phase certificate.
+    /// A view ended without a quorum of votes for its block.
     pub fn view_changed(&self, reason: ViewChange) {
         let _section = enter_hook();
         if let Some(handles) = self.recording() {
@@ -82,7 +85,8 @@ impl Probe {
         }
     }
 
-    /// A proposal arrived, the first since one or more views failed.
+    /// A proposal arrived after one or more failed views. `took` is the time since the first of
+    /// those views failed.
     pub fn view_change_finished(&self, took: Duration) {
         let _section = enter_hook();
         if let Some(handles) = self.recording() {
@@ -120,7 +124,7 @@ impl Probe {
         }
     }
 
-    /// Another replica committed a different block.
+    /// Another replica committed a different block at the same height.
     pub fn safety_violated(&self, kind: SafetyViolation) {
         let _section = enter_hook();
         if let Some(handles) = self.recording() {

@@ -1,12 +1,13 @@
 //! The instrumentation hooks: one method for each event that the `hotstuff2` bundles record.
 //!
-//! Only this module maps events to metrics. A disabled probe costs one branch, and returns
-//! [`Stamp::NONE`] without reading the clock. An enabled probe can be paused, so that one cluster
-//! can be measured with and without metrics. A paused hook costs a load and two branches.
+//! The hooks are the methods of [`Probe`], and only they map events to metrics. A hook of a
+//! disabled probe costs one branch, and any timestamp that it returns is [`Stamp::NONE`], so it
+//! reads no clock. An enabled probe can be paused, so that one cluster can be measured with and
+//! without metrics. A paused hook costs a load and two branches.
 //!
 //! Most hooks call `enter_hook`, so that the [profiler](crate::profiler) attributes their time to
-//! instrumentation. For the other hooks, the caller does so instead, which also covers the time
-//! that it takes to prepare the arguments.
+//! instrumentation. For the other hooks, the caller calls `enter_hook` instead, so that the time to
+//! prepare the arguments is included.
 
 mod consensus;
 mod network;
@@ -39,7 +40,9 @@ pub struct Probe {
 /// The periodically sampled state of a replica.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Observation {
+    /// The size of the replica's store.
     pub size: Size,
+    /// The size of the replica's cache of uncommitted blocks.
     pub cache_bytes: usize,
     /// The number of messages in the replica's inbox.
     pub waiting: usize,
@@ -61,8 +64,8 @@ impl Probe {
         Ok(Self { handles: Some(Arc::new(Handles::register(registry, replica)?)) })
     }
 
-    /// Pauses or resumes recording. An operation that starts during a pause is not timed, and is
-    /// not counted if its count is recorded together with its duration.
+    /// Pauses or resumes recording. An operation that starts during a pause is not timed. If one
+    /// hook records both its count and its duration, the operation is not counted either.
     pub fn pause(&self, is_paused: bool) {
         if let Some(handles) = &self.handles {
             // Relaxed, here and in `recording`: threads need not see the change at the same time.
@@ -129,30 +132,30 @@ mod tests {
         let registry = Registry::new();
         let engine = test_support::manual_engine(&registry);
         let probe = Probe::register(&registry, 1).expect("the metrics register");
-        let snapshot = || {
+        let certificates_and_batches = || {
             let snapshot = engine.refresh();
             let batches = snapshot.histogram("hotstuff_storage_batch_duration_seconds");
             let certificates = snapshot.counter("hotstuff_quorum_certificates_total");
             (certificates.unwrap_or(0), batches.map_or(0, |batches| batches.count()))
         };
-        // Clones share their state.
+        // Record through clones, to check that they share the probe's state.
         let record = |started| {
             probe.clone().certified();
             probe.clone().batch_written(1, 1, 0, started);
         };
         record(probe.stamp());
-        assert_eq!(snapshot(), (1, 1));
+        assert_eq!(certificates_and_batches(), (1, 1));
         probe.pause(true);
         let paused_stamp = probe.stamp();
         assert_eq!(paused_stamp, Stamp::NONE);
         record(paused_stamp);
         assert!(!probe.is_recording());
-        assert_eq!(snapshot(), (1, 1));
+        assert_eq!(certificates_and_batches(), (1, 1));
         probe.pause(false);
         // The batch started during the pause, so its duration is unknown.
         record(paused_stamp);
-        assert_eq!(snapshot(), (2, 1));
+        assert_eq!(certificates_and_batches(), (2, 1));
         record(probe.stamp());
-        assert_eq!(snapshot(), (3, 2));
+        assert_eq!(certificates_and_batches(), (3, 2));
     }
 }

@@ -1,4 +1,7 @@
 //! The hooks for connections and messages.
+//!
+//! A *hook* is a method that the replica calls to record an event in its metrics. Each hook's
+//! documentation describes the event.
 
 use std::time::Duration;
 
@@ -56,7 +59,7 @@ impl Probe {
         }
     }
 
-    /// A message could not be delivered to `to`.
+    /// A message could not be delivered to `to`. It counts as both sent and lost.
     pub fn message_lost(&self, to: ReplicaId, kind: MessageKind, error: ConnectionError) {
         let _section = enter_hook();
         let Some(handles) = self.recording() else { return };

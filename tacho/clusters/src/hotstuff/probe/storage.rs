@@ -1,4 +1,7 @@
 //! The hooks for the store and for the application's state.
+//!
+//! A *hook* is a method that the replica calls to record an event in its metrics. A `started`
+//! argument is the time at which the operation began, or [`Stamp::NONE`] if it is not timed.
 
 use tachometer::{Sampler, group};
 
@@ -18,7 +21,8 @@ impl Probe {
         if sampler.draw().is_some() { Stamp::now() } else { Stamp::NONE }
     }
 
-    /// A timed read finished. It represents [`ONE_READ_IN`] reads.
+    /// A timed read finished. Only one read in [`ONE_READ_IN`] is timed, so the duration is
+    /// recorded that many times.
     #[cold]
     pub fn timed_read_finished(&self, key: KeyType, started: Stamp) {
         if let Some(took) = elapsed_ns(started)
@@ -29,8 +33,8 @@ impl Probe {
         }
     }
 
-    /// A timed write of a key finished. It represents [`ONE_WRITE_IN`] writes. This records only
-    /// the duration, because `batch_written` counts the writes.
+    /// A timed write of a key finished. Only one write in [`ONE_WRITE_IN`] is timed, so the
+    /// duration is recorded that many times. `batch_written` counts the writes.
     #[cold]
     pub fn timed_write_finished(&self, key: KeyType, started: Stamp) {
         let _section = enter_hook();

@@ -5,7 +5,8 @@ use std::ops::{Bound, RangeBounds};
 
 use super::super::types::{Entry, LogId, Vote, payload_bytes};
 
-/// A log's vote, and the consecutive entries that follow the last purged one.
+/// A log's vote, and the consecutive entries that follow the last purged entry. An entry is
+/// *purged* from the front of the log once a snapshot covers it.
 #[derive(Debug, Default)]
 pub struct Entries {
     list: VecDeque<Entry>,
@@ -105,12 +106,12 @@ impl Entries {
 
     /// Removes the entries up to and including `upto` and returns how many there were.
     pub fn purge(&mut self, upto: LogId) -> u64 {
-        let before = self.list.len();
+        let old_len = self.list.len();
         while let Some(first) = self.list.pop_front_if(|first| first.log_id.index <= upto.index) {
             self.bytes -= payload_bytes(&first);
         }
         self.purged = self.purged.max(Some(upto));
-        (before - self.list.len()) as u64
+        (old_len - self.list.len()) as u64
     }
 }
 
@@ -151,6 +152,7 @@ mod tests {
         assert_eq!(entries.last(), Some(log_id(1, 8)));
         assert_eq!(entries.entry(4), None);
         assert_eq!(entries.entry(8).map(|entry| entry.log_id.index), Some(8));
+        // Purging beyond the end removes the four remaining entries.
         assert_eq!(entries.purge(log_id(2, 20)), 4);
         assert_eq!((entries.len(), entries.bytes()), (0, 0));
         assert_eq!(entries.last(), Some(log_id(2, 20)));

@@ -1,8 +1,11 @@
-//! The journal, which appends records to the last of a sequence of segment files.
+//! The journal, which stores the changes to a Raft log as records in a sequence of *segment* files.
 //!
-//! When [`Journal::commit`] returns, its records are on disk, in order. Each segment starts with a
-//! record of the vote and the purged position. A segment is deleted only when all its entries are
-//! purged, and a later segment has synced both that first record and the purge.
+//! Records are appended to the last segment. When [`Journal::commit`] returns, the records added
+//! before it are on disk, in order.
+//!
+//! Each segment starts with a record of the vote and the last purged entry, so that this state
+//! outlives older segments. A segment is deleted only when all its entries are purged, and a later
+//! segment has synced both its own first record and the purge.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -21,7 +24,7 @@ const SEGMENT_BYTES: u64 = 16 << 20;
 #[derive(Clone, Copy, Debug)]
 pub struct SegmentInfo {
     pub number: u64,
-    /// The highest index of any entry in the segment.
+    /// `None` if the segment has no entries.
     pub last_index: Option<u64>,
 }
 
@@ -41,7 +44,7 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Starts segment `number`, which follows those in `closed`.
+    /// Starts segment `number`, which follows the segments in `closed`.
     pub fn create(
         folder: PathBuf,
         closed: VecDeque<SegmentInfo>,
@@ -124,7 +127,8 @@ impl Journal {
         let Some(purged) = self.purged else { return Ok(()) };
         let is_purged = |segment: &mut SegmentInfo| segment.last_index <= Some(purged.index);
         while let Some(segment) = self.closed.pop_front_if(is_purged) {
-            // If a power failure lost the purge record, recovery would find entries missing.
+            // Sync the purge record first. If a power failure lost that record after the segment
+            // was deleted, recovery would report the segment's entries as missing.
             self.active.sync()?;
             fs::remove_file(segment::path(&self.folder, segment.number))?;
         }
@@ -139,9 +143,9 @@ fn create_segment(
     vote: Option<Vote>,
     purged: Option<LogId>,
 ) -> io::Result<LogFile> {
-    let mut first = Vec::new();
-    record::encode(RecordRef::State { vote, purged }, &mut first).map_err(io::Error::other)?;
-    let mut file = LogFile::create(&segment::path(folder, number), &first)?;
+    let mut header = Vec::new();
+    record::encode(RecordRef::State { vote, purged }, &mut header).map_err(io::Error::other)?;
+    let mut file = LogFile::create(&segment::path(folder, number), &header)?;
     file.sync()?;
     Ok(file)
 }

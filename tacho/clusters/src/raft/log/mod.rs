@@ -1,7 +1,8 @@
-//! Implements openraft's log storage with entries in memory and, for `--log disk`, a journal.
+//! Implements openraft's log storage. The entries are kept in memory. With `--log disk`, all
+//! changes are also written to a *journal*, a sequence of append-only files.
 //!
 //! Reads are served from memory, which holds all entries that are not purged. A log on disk also
-//! sends every change to the node's writer thread, and acknowledges it once it is synced.
+//! sends every change to the node's writer thread, and acknowledges the change once it is synced.
 //!
 //! Only openraft's core task changes the log. Replication tasks only read it.
 
@@ -51,8 +52,8 @@ impl OpenLog {
         Ok(Self { entries: Arc::new(Mutex::new(entries)), writer: Some(Arc::new(writer)) })
     }
 
-    /// Attaches the log to a node. The log tells `router` about each leader that it learns of from
-    /// a vote, and times appends to disk with `timer`.
+    /// Attaches the log to a node. The log reports the leader of each committed vote to `router`,
+    /// and times appends to disk with `timer`.
     pub fn attach(self, router: Arc<Router>, timer: AppendTimer) -> LogStore {
         let reader = LogReader { entries: self.entries };
         LogStore { reader, writer: self.writer, router, timer, next_stall: NextStall::default() }
@@ -63,6 +64,7 @@ impl OpenLog {
 #[derive(Debug)]
 pub struct LogStore {
     reader: LogReader,
+    /// `None` if the log is only in memory.
     writer: Option<Arc<Writer>>,
     router: Arc<Router>,
     timer: AppendTimer,
@@ -80,8 +82,8 @@ impl LogStore {
         LogHandle { reader: self.reader.clone(), writer: self.writer.clone() }
     }
 
-    /// If `vote` is committed, tells the router which leader it elected. The router learns this
-    /// before the node acts on the vote, because openraft saves a vote first.
+    /// If `vote` is committed, reports the elected leader to the router. openraft saves a vote
+    /// before it acts on the vote, so the router is updated before the node follows that leader.
     fn report_leader(&self, vote: &Vote) {
         if vote.is_committed() {
             self.router.leader_elected(vote.leader_id().term, vote.leader_id().node_id);

@@ -1,5 +1,7 @@
-//! The records of the journal: changes to the log, encoded with postcard in the frames of
-//! [`tachometer_records`].
+//! The records in which changes to a Raft log are stored on disk.
+//!
+//! Each record is encoded with postcard, and framed by [`tachometer_records`] with its length and
+//! checksum. The records are appended to a sequence of files, called *segments*.
 
 use postcard::Error as CodecError;
 use serde::{Deserialize, Serialize};
@@ -34,8 +36,8 @@ pub enum RecordRef<'a> {
     Purge(LogId),
 }
 
-/// The maximum size of a record. A longer one counts as corrupt. A full batch of commands needs
-/// less than 16 KiB.
+/// The maximum size of a record in bytes. A longer record counts as corrupt. A full batch of
+/// commands needs less than 16 KiB.
 const PAYLOAD_LIMIT: usize = 1 << 20;
 
 /// Encodes `record` and appends it to `buffer`.
@@ -73,6 +75,7 @@ pub(super) mod tests {
         Entry { log_id: log_id(term, index), payload }
     }
 
+    /// Encodes one record of each kind.
     fn encoded(entry: &Entry) -> Vec<u8> {
         let mut bytes = Vec::new();
         encode(RecordRef::State { vote: Some(Vote::new(3, 2)), purged: None }, &mut bytes).unwrap();
@@ -99,6 +102,7 @@ pub(super) mod tests {
         let mut bytes = Vec::new();
         encode(RecordRef::State { vote: None, purged: None }, &mut bytes).unwrap();
         encode(RecordRef::Truncate(7), &mut bytes).unwrap();
+        // Each record is a 4-byte length, a 4-byte CRC-32, the variant's index and its fields.
         let state = b"\x03\0\0\0\x12\xd9\x41\xff\0\0\0";
         let truncate = b"\x02\0\0\0\x9f\xd4\x90\xf4\x03\x07";
         assert_eq!(bytes, [&state[..], truncate].concat());

@@ -1,9 +1,9 @@
-//! Recovers a journal after a restart.
+//! Recovers a Raft log after a restart, by replaying the segment files of its journal.
 //!
-//! Each segment is synced before the next one starts, so only the last can end in a partial record.
-//! Such a record comes from a write that a crash interrupted and that was never acknowledged, so
-//! recovery removes it. Corruption anywhere else is an error, because a node must not start if it
-//! has lost entries that it acknowledged.
+//! Each segment is synced before the next one starts, so only the last segment can end in a partial
+//! record. Such a record comes from a write that a crash interrupted. That write was never
+//! acknowledged, so recovery removes the record. Corruption anywhere else is an error, because a
+//! node must not start if it has lost entries that it acknowledged.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -23,7 +23,7 @@ use super::segment;
 #[derive(Debug)]
 pub enum RecoveryError {
     Io(io::Error),
-    /// A closed segment is corrupt.
+    /// A segment other than the last is corrupt.
     Damaged {
         segment: PathBuf,
         offset: usize,
@@ -75,7 +75,7 @@ pub fn open(folder: &Path) -> Result<(Entries, Journal), RecoveryError> {
     for &number in &numbers {
         let path = segment::path(folder, number);
         let bytes = fs::read(&path)?;
-        let (intact_bytes, last_index) = replay.segment(&path, &bytes)?;
+        let (intact_bytes, last_index) = replay.apply_segment(&path, &bytes)?;
         if intact_bytes < bytes.len() as u64 {
             if Some(&number) != numbers.last() {
                 return Err(RecoveryError::Damaged {
@@ -88,9 +88,9 @@ pub fn open(folder: &Path) -> Result<(Entries, Journal), RecoveryError> {
         }
         closed.push_back(SegmentInfo { number, last_index });
     }
-    let next = numbers.last().map_or(1, |last| last + 1);
+    let next_number = numbers.last().map_or(1, |last| last + 1);
     let Replay { list, vote, purged } = replay.finish(folder)?;
-    let journal = Journal::create(folder.to_path_buf(), closed, next, vote, purged)?;
+    let journal = Journal::create(folder.to_path_buf(), closed, next_number, vote, purged)?;
     Ok((Entries::restored(list, purged, vote), journal))
 }
 
@@ -103,15 +103,19 @@ struct Replay {
 }
 
 impl Replay {
-    /// Replays a segment. Returns the length of its intact part and its highest index.
-    fn segment(&mut self, path: &Path, bytes: &[u8]) -> Result<(u64, Option<u64>), RecoveryError> {
+    /// Replays a segment. Returns the length of its intact part, and its highest entry index.
+    fn apply_segment(
+        &mut self,
+        path: &Path,
+        bytes: &[u8],
+    ) -> Result<(u64, Option<u64>), RecoveryError> {
         let (mut last_index, mut hole) = (None, None);
         let intact_bytes = record::decode(bytes, |record| {
             if let Record::Entry(entry) = &record {
                 let index = entry.log_id.index;
                 last_index = last_index.max(Some(index));
                 // The first entry can have any index, because earlier segments may have been
-                // deleted. `finish` checks it against the purged position.
+                // deleted. `finish` checks that index against the last purged entry.
                 if self.list.back().is_some_and(|last| last.log_id.index + 1 != index) {
                     hole = Some(index);
                     return Err("entries are missing before this one");

@@ -1,4 +1,5 @@
-//! Segment files, named `<number>.log` in a node's directory and numbered in the order of writing.
+//! The *segments* of a Raft log: the files in a node's directory that store the log. They are
+//! numbered in the order of writing, and named like `00000001.log`.
 
 use std::fs;
 use std::io;

@@ -1,7 +1,7 @@
-//! The thread that owns a node's journal and performs group commits.
+//! The thread that writes changes to a node's journal, the files that store its Raft log.
 //!
-//! It takes all pending jobs, writes them with one call, syncs once, and then notifies their
-//! waiters. After an error it stops writing: every later job fails with the same message, and
+//! The thread takes all pending jobs, writes them with one call, syncs once, and then notifies
+//! their waiters. After an error it stops writing: every later job fails with the same message, and
 //! openraft stops the node.
 
 use std::fmt;
@@ -28,11 +28,13 @@ enum Change {
     Purge(LogId),
 }
 
+/// Whom to notify when a change has been written, or has failed.
 #[allow(
     clippy::large_enum_variant,
     reason = "nearly all waiters are appends, and boxing would allocate for each"
 )]
 enum Waiter {
+    /// The guard that times the append for the metrics, and openraft's callback.
     Append(Appending, LogFlushed<Types>),
     Other(oneshot::Sender<io::Result<()>>),
 }
@@ -58,6 +60,7 @@ type Job = (Change, Waiter);
 
 /// A handle to the writer thread.
 pub struct Writer {
+    /// `None` once the writer is closed.
     jobs: Mutex<Option<Sender<Job>>>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
@@ -92,18 +95,18 @@ impl Writer {
     }
 
     pub async fn save_vote(&self, vote: Vote) -> io::Result<()> {
-        self.change(Change::SaveVote(vote)).await
+        self.submit_and_wait(Change::SaveVote(vote)).await
     }
 
     pub async fn truncate(&self, from: u64) -> io::Result<()> {
-        self.change(Change::Truncate(from)).await
+        self.submit_and_wait(Change::Truncate(from)).await
     }
 
     pub async fn purge(&self, upto: LogId) -> io::Result<()> {
-        self.change(Change::Purge(upto)).await
+        self.submit_and_wait(Change::Purge(upto)).await
     }
 
-    async fn change(&self, change: Change) -> io::Result<()> {
+    async fn submit_and_wait(&self, change: Change) -> io::Result<()> {
         let (sender, receiver) = oneshot::channel();
         self.submit((change, Waiter::Other(sender)));
         receiver.await.unwrap_or_else(|_| Err(closed_error()))
@@ -134,18 +137,18 @@ fn write_until_closed(mut journal: Journal, jobs: &Receiver<Job>) {
     let mut waiters = Vec::new();
     let mut error_message: Option<String> = None;
     while let Ok(first) = jobs.recv() {
-        let mut written = Ok(());
+        let mut result = Ok(());
         for (change, waiter) in
             std::iter::once(first).chain(jobs.try_iter().take(JOBS_PER_COMMIT - 1))
         {
             waiters.push(waiter);
-            if error_message.is_none() && written.is_ok() {
-                written = add_to_journal(&mut journal, change);
+            if error_message.is_none() && result.is_ok() {
+                result = add_to_journal(&mut journal, change);
             }
         }
         if error_message.is_none() {
             error_message =
-                written.and_then(|()| journal.commit()).err().map(|error| error.to_string());
+                result.and_then(|()| journal.commit()).err().map(|error| error.to_string());
         }
         for waiter in waiters.drain(..) {
             waiter.notify(match &error_message {
