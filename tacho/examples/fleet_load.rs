@@ -1,5 +1,7 @@
-//! Measures the cost of a fleet: `fleet_load [TARGETS] [SERIES] [SECONDS]`. By default, it polls
-//! 100 targets with 1,000 series each every 5 s, for 40 s.
+//! Measures the cost of `tacho fleet`, which scrapes many targets.
+//!
+//! Usage: `fleet_load [TARGETS] [SERIES] [SECONDS]`. By default, the fleet polls 100 targets with
+//! 1,000 series each every 5 s, for 40 s.
 //!
 //! Every target is a real engine with a listener. The targets run in child processes, whose cost is
 //! not counted. One percent of a target's series are HDR histograms, and all series change between
@@ -16,7 +18,9 @@ use anyhow::Context;
 use tacho::fleet::{Fleet, FleetArgs};
 use tachometer::{Counter, Engine, Histogram, Listener, Registry, Unit};
 
+/// The number of child processes, among which the targets are divided.
 const PROCESSES: usize = 4;
+/// The interval between two polls of a target.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 fn main() -> anyhow::Result<()> {
@@ -27,6 +31,7 @@ fn main() -> anyhow::Result<()> {
             .map_or(Ok(default), |text| text.parse())
             .context("the arguments must be numbers")
     };
+    // The child processes run this program as `fleet_load serve TARGETS SERIES`.
     if arguments.first().is_some_and(|word| word == "serve") {
         return serve(number(1, 25)?, number(2, 1_000)?);
     }
@@ -59,14 +64,17 @@ fn main() -> anyhow::Result<()> {
     // Wait until polls are spread over the interval and every series has been seen.
     std::thread::sleep(INTERVAL * 2);
     let polls = || fleet.sources().status().iter().map(|target| target.polls).sum::<u64>();
-    let (start, before, polls_before) = (Instant::now(), CpuTime::now()?, polls());
+    let start = Instant::now();
+    let cpu_before = CpuTime::now()?;
+    let polls_before = polls();
     let mut max_age = Duration::ZERO;
     while start.elapsed() < Duration::from_secs(seconds as u64) {
         std::thread::sleep(Duration::from_millis(500));
         let ages = fleet.sources().status().into_iter().filter_map(|target| target.age);
         max_age = ages.fold(max_age, Duration::max);
     }
-    let (took, now) = (start.elapsed().as_secs_f64(), CpuTime::now()?);
+    let took = start.elapsed().as_secs_f64();
+    let cpu_after = CpuTime::now()?;
     let poll_count = polls() - polls_before;
     let status = fleet.sources().status();
     let mut durations: Vec<Duration> = status.iter().map(|target| target.took).collect();
@@ -89,14 +97,17 @@ fn main() -> anyhow::Result<()> {
         percentile(50),
         percentile(99)
     );
-    println!("the fleet used {:.1} % of one core", (now.total - before.total) / took * 100.0);
-    for (name, used) in &now.threads {
-        let share = (used - before.threads.get(name).unwrap_or(&0.0)) / took * 100.0;
+    let cpu_seconds = cpu_after.total - cpu_before.total;
+    println!("the fleet used {:.1} % of one core", cpu_seconds / took * 100.0);
+    for (name, used) in &cpu_after.threads {
+        let share = (used - cpu_before.threads.get(name).unwrap_or(&0.0)) / took * 100.0;
+        // Skip the threads whose share would print as 0.0 %.
         if share >= 0.05 {
             println!("  {name}: {share:.1} %");
         }
     }
-    let (resident, peak) = (memory_kb("VmRSS:")? / 1_000, memory_kb("VmHWM:")? / 1_000);
+    let resident = memory_kb("VmRSS:")? / 1_000;
+    let peak = memory_kb("VmHWM:")? / 1_000;
     let history = fleet.engine().snapshot().gauge("tachometer_history_bytes")? / 1e6;
     println!("resident memory: {resident} MB, peak {peak} MB; history: {history:.1} MB");
     fleet.stop();
@@ -146,6 +157,7 @@ fn serve(count: usize, series: usize) -> anyhow::Result<()> {
                 counter.add(round % 7 + 1);
             }
             for latency in latencies {
+                // Two arbitrary primes scatter the values from 0 to 100 ms.
                 for index in 1..200u64 {
                     latency.record((round * 7_919 + index * index * 10_007) % 100_000_000);
                 }
@@ -173,7 +185,8 @@ impl CpuTime {
                 read("schedstat").split(' ').next().unwrap_or_default().parse().unwrap_or(0.0);
             *threads.entry(read("comm").trim().to_owned()).or_default() += ns / 1e9;
         }
-        // This total includes threads that have exited. Its unit is 10 ms.
+        // Read the total from `stat`, which includes threads that have exited. The user and system
+        // times are the 12th and 13th fields after the command name, in ticks of 10 ms.
         let text = fs::read_to_string("/proc/self/stat")?;
         let fields = text.rsplit_once(')').context("/proc/self/stat")?.1.split_whitespace();
         let ticks: f64 =
@@ -182,6 +195,7 @@ impl CpuTime {
     }
 }
 
+/// Returns the value of the line of `/proc/self/status` that starts with `name`.
 fn memory_kb(name: &'static str) -> anyhow::Result<u64> {
     let status = fs::read_to_string("/proc/self/status")?;
     let line = status.lines().find(|line| line.starts_with(name)).context(name)?;

@@ -14,8 +14,7 @@ use crate::terminal::escape;
 /// The environment variable that holds the bearer token.
 pub const TOKEN_VARIABLE: &str = "TACHO_TOKEN";
 
-/// The URL that commands query unless they are given another. It is the default address of `tacho
-/// raft`.
+/// The URL that commands query by default, which is where `tacho raft` listens by default.
 pub const DEFAULT_URL: &str = "http://127.0.0.1:9464";
 
 /// The maximum size of a response, in bytes.
@@ -85,7 +84,7 @@ pub fn explain_error(url: &str, error: &BackendError) -> anyhow::Error {
     }
 }
 
-/// The error for a process that requires credentials.
+/// Returns the error for a process that requires credentials.
 pub fn denied(url: &str) -> anyhow::Error {
     anyhow!(
         "{url} requires credentials\nProvide a bearer token with --token-file or the variable {TOKEN_VARIABLE}."
@@ -125,8 +124,8 @@ pub fn url(text: &str) -> Result<String, String> {
         .map(|_| url.clone())
         .map_err(|error| match error {
             tachometer::Error::InvalidSetting { reason, .. } => reason,
-            // Other errors concern the machine, not the URL, and the first request reports them.
-            // The empty reason makes `or_else` accept the URL.
+            // Other errors concern the machine rather than the URL, so leave them for the first
+            // request to report. An empty reason makes the `or_else` below accept the URL.
             _ => String::new(),
         })
         .or_else(|reason| if reason.is_empty() { Ok(url) } else { Err(reason) })

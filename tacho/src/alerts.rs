@@ -34,8 +34,10 @@ pub fn rule_files(paths: &[PathBuf]) -> anyhow::Result<Option<Vec<RuleFile>>> {
     Ok(Some(RulesConfig { files: paths.to_vec(), ..RulesConfig::default() }.load()?))
 }
 
-/// Like [`rule_files`], but if the files can be reloaded while the process runs, stores their paths
-/// in `config` and returns `None`. The monitor then loads them itself.
+/// Like [`rule_files`], but lets the monitor reload the files while the process runs, if possible.
+///
+/// In that case, this replaces the rules and alert thresholds of `config` with `paths`, and returns
+/// `None`. The monitor then loads the files itself.
 pub fn configure_rules(
     config: &mut Config,
     paths: &[PathBuf],
@@ -51,8 +53,8 @@ pub fn configure_rules(
     Ok(None)
 }
 
-/// How long a metric that a rule reads may be missing before a warning is reported. Most metrics
-/// appear soon after a run starts.
+/// How long to wait before warning that a rule reads a missing metric. The delay avoids warnings
+/// about the many metrics that only appear shortly after a run starts.
 const MISSING_METRIC_GRACE_MS: i64 = 10_000;
 
 /// Buffers alert transitions and missing-metric warnings until the next status line.
@@ -86,7 +88,8 @@ impl RuleObserver for Alerts {
         let changes = evaluation.transitions.iter().filter_map(to_change).map(Event::Alert);
         let mut missing = BTreeMap::new();
         let mut warnings = Vec::new();
-        for (_, rule, note) in rules.notes() {
+        // There is one note for each rule that reads a missing metric.
+        for (_group, rule, note) in rules.notes() {
             let newly_missing = MissingMetric { since_ms: now_ms, is_reported: false };
             let previous = buffer.missing.get(rule).copied().unwrap_or(newly_missing);
             let is_due = now_ms - previous.since_ms >= MISSING_METRIC_GRACE_MS;
@@ -103,19 +106,20 @@ impl RuleObserver for Alerts {
 }
 
 /// Returns an event if an alert fired or resolved. Pending alerts are not reported.
-fn to_change(change: &Transition) -> Option<AlertChange> {
-    let state = match change.to {
+fn to_change(transition: &Transition) -> Option<AlertChange> {
+    let state = match transition.to {
         AlertState::Firing => "firing",
         AlertState::Resolved => "resolved",
         AlertState::Pending | AlertState::Inactive => return None,
     };
-    Some(alert_change(state, &change.rule, &change.alert))
+    Some(alert_change(state, &transition.rule, &transition.alert))
 }
 
 /// Builds the event for an alert of `rule` in `state`.
 pub fn alert_change(state: &'static str, rule: &str, alert: &Alert) -> AlertChange {
     let Alert { labels, annotations, .. } = alert;
     let text = |value: Option<&str>| value.unwrap_or_default().to_owned();
+    // Leave out the labels that are the same for all alerts of a rule.
     let is_identifying =
         |name: &str| !["alertname", "severity", "component", "cluster"].contains(&name);
     let pairs = labels.iter().filter(|(name, _)| is_identifying(name));
@@ -138,7 +142,7 @@ mod tests {
 
     use super::*;
 
-    fn change(to: AlertState) -> Transition {
+    fn transition(to: AlertState) -> Transition {
         let labels = [("alertname", "RaftNoLeader"), ("node", "2"), ("severity", "critical")];
         let alert = Alert {
             labels: Labels::new(labels),
@@ -157,11 +161,11 @@ mod tests {
 
     #[test]
     fn an_alert_change_names_the_alert_and_its_labels() {
-        let firing = to_change(&change(AlertState::Firing)).unwrap();
+        let firing = to_change(&transition(AlertState::Firing)).unwrap();
         let text = r#"alert firing: RaftNoLeader{node="2"}, critical, Raft has no leader"#;
         assert_eq!(firing.to_string(), text);
-        assert_eq!(to_change(&change(AlertState::Resolved)).unwrap().state, "resolved");
-        assert_eq!(to_change(&change(AlertState::Pending)), None);
+        assert_eq!(to_change(&transition(AlertState::Resolved)).unwrap().state, "resolved");
+        assert_eq!(to_change(&transition(AlertState::Pending)), None);
     }
 
     #[test]

@@ -66,15 +66,16 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Report> {
         all_names.borrow_mut().push(name.to_owned());
         name.contains(&args.only)
     };
-    // Run the Raft comparison first. Otherwise its snapshots would also read the shards and series
-    // that the other benchmarks leave behind.
+    // Run the Raft comparison first. Otherwise its snapshots would also read the series and the
+    // per-thread storage that the other benchmarks leave behind.
+    //
     // `|` does not short-circuit, so `wanted` adds both names to `all_names`.
     let is_raft_wanted = wanted("raft_compare") | wanted("raft_compare_no_probe");
-    let raft = if is_raft_wanted { Some(raft(args.rounds)?) } else { None };
+    let raft_rows = if is_raft_wanted { Some(compare_raft(args.rounds)?) } else { None };
     paths::run(args.rounds, &wanted, &mut rows);
     cut::run(args.rounds, &wanted, &mut rows).context("cannot measure snapshots")?;
     text::run(args.rounds, &wanted, &mut rows).context("cannot measure scrapes")?;
-    rows.extend(raft.into_iter().flatten().filter(|row| row.path.contains(&args.only)));
+    rows.extend(raft_rows.into_iter().flatten().filter(|row| row.path.contains(&args.only)));
     if rows.is_empty() {
         bail!(
             "no benchmark name contains {:?}; the benchmarks are {}",
@@ -85,9 +86,10 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Report> {
     Ok(Report { machine: Machine::here(), build: Build::CURRENT, rounds: args.rounds, rows })
 }
 
-/// Compares the in-memory cluster under 256 clients with both baselines of `--compare`: a paused
-/// probe and no probe. These ratios are of throughput, so higher is better.
-fn raft(rounds: u32) -> anyhow::Result<[Row; 2]> {
+/// Compares an in-memory Raft cluster under 256 clients with both baselines of `--compare`: the
+/// same cluster with its probe (its instrumentation) paused, and a cluster with no probe. The
+/// ratios are of throughput, so higher is better.
+fn compare_raft(rounds: u32) -> anyhow::Result<[Row; 2]> {
     let args = RaftArgs::comparison(256, rounds, Duration::from_secs(1));
     let runtime = run::runtime(args.run.workers)?;
     let Comparison { paused, no_probe, .. } =
@@ -157,6 +159,7 @@ mod tests {
         let report = Report { machine: Machine::here(), build: Build::CURRENT, rounds: 1, rows };
 
         let table = report.to_string();
+        // Skip the machine, the build and the column names. The last line is the total.
         let missed: Vec<bool> = table.lines().skip(3).map(|line| line.contains("MISSED")).collect();
         assert_eq!(missed, [false, true, true, false], "{table}");
         assert!(table.ends_with("2 of 3 limits missed\n"), "{table}");

@@ -150,7 +150,8 @@ pub struct RunArgs {
 }
 
 impl RunArgs {
-    /// The flags for a comparison of `rounds` rounds, whose trials each last `trial_duration`.
+    /// Returns the flags for `--compare` with `rounds` rounds. Each trial (one timed run within a
+    /// round) lasts `trial_duration`.
     pub fn comparison(clients: usize, rounds: u32, trial_duration: Duration) -> Self {
         Self {
             clients,
@@ -198,7 +199,7 @@ pub struct RaftArgs {
     /// Repeatedly isolate a follower from its peers for this duration (at least 1s), then reconnect
     /// it for the same duration [default duration: 20s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "20s")]
-    #[arg(value_parser = isolation, conflicts_with_all = ["compare", "overhead"])]
+    #[arg(value_parser = isolation_duration, conflicts_with_all = ["compare", "overhead"])]
     pub isolate_follower: Option<Duration>,
 
     /// Delay each append request to one follower. Requests time out after one heartbeat interval
@@ -220,7 +221,7 @@ pub struct RaftArgs {
 }
 
 impl RaftArgs {
-    /// The flags of a comparison of an in-memory cluster with and without metrics.
+    /// Returns the flags for comparing an in-memory cluster with and without metrics.
     pub fn comparison(clients: usize, rounds: u32, trial_duration: Duration) -> Self {
         Self {
             run: RunArgs::comparison(clients, rounds, trial_duration),
@@ -244,38 +245,38 @@ pub struct HotStuffArgs {
     /// Repeatedly stop one replica for this duration (2s to 1m), then run it for the same duration.
     /// The other replicas keep committing [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = fault, conflicts_with_all = ["compare", "overhead"])]
+    #[arg(value_parser = fault_duration, conflicts_with_all = ["compare", "overhead"])]
     pub stop_replica: Option<Duration>,
 
     /// Like --stop-replica, but disconnect the replica from the network and keep it running
     /// [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = fault, conflicts_with_all = ["compare", "overhead", "stop_replica"])]
+    #[arg(value_parser = fault_duration, conflicts_with_all = ["compare", "overhead", "stop_replica"])]
     pub isolate_replica: Option<Duration>,
 
     /// Make a replica vote for blocks that were never proposed and fill its own blocks with
     /// duplicate transactions. The fault alternates on and off for this duration (2s to 1m)
     /// [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = fault, conflicts_with_all = ["compare", "overhead"])]
+    #[arg(value_parser = fault_duration, conflicts_with_all = ["compare", "overhead"])]
     pub byzantine_replica: Option<Duration>,
 
     /// Simulate a nearly full disk on one replica. The fault alternates on and off for this
     /// duration (2s to 1m) [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = fault, conflicts_with_all = ["compare", "overhead"])]
+    #[arg(value_parser = fault_duration, conflicts_with_all = ["compare", "overhead"])]
     pub crowd_storage: Option<Duration>,
 
     /// Drop a quorum-critical replica's outgoing messages, so that no block commits. The fault
     /// alternates on and off for this duration (2s to 1m) [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = fault, conflicts_with_all = ["compare", "overhead", "stop_replica", "isolate_replica"])]
+    #[arg(value_parser = fault_duration, conflicts_with_all = ["compare", "overhead", "stop_replica", "isolate_replica"])]
     pub halt_commits: Option<Duration>,
 
     /// Delay all messages between replicas enough for views to time out. The fault alternates on
     /// and off for this duration (2s to 1m) [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = fault, conflicts_with_all = ["compare", "overhead"])]
+    #[arg(value_parser = fault_duration, conflicts_with_all = ["compare", "overhead"])]
     pub slow_network: Option<Duration>,
 }
 
@@ -306,7 +307,7 @@ fn kill_interval(text: &str) -> Result<Duration, String> {
     Ok(interval)
 }
 
-fn isolation(text: &str) -> Result<Duration, String> {
+fn isolation_duration(text: &str) -> Result<Duration, String> {
     let span = duration(text)?;
     if span < isolation::SHORTEST {
         let shortest = humantime::format_duration(isolation::SHORTEST);
@@ -315,7 +316,7 @@ fn isolation(text: &str) -> Result<Duration, String> {
     Ok(span)
 }
 
-fn fault(text: &str) -> Result<Duration, String> {
+fn fault_duration(text: &str) -> Result<Duration, String> {
     let span = duration(text)?;
     if !(fault::SHORTEST..=fault::LONGEST).contains(&span) {
         let [least, most] = [fault::SHORTEST, fault::LONGEST].map(humantime::format_duration);
@@ -330,6 +331,7 @@ mod tests {
 
     use super::*;
 
+    /// Parses a command line that must either select `tacho raft` or be invalid.
     fn raft(line: &str) -> Result<RaftArgs, clap::Error> {
         let cli = Cli::try_parse_from(line.split_whitespace())?;
         match cli.command() {
@@ -397,6 +399,7 @@ mod tests {
         ];
         for line in lines {
             let error = raft(line).expect_err(line);
+            // 2 is clap's exit code for a usage error.
             assert_eq!(error.exit_code(), 2, "{line}");
         }
     }

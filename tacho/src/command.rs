@@ -50,7 +50,7 @@ fn soak(args: &SoakArgs) -> anyhow::Result<()> {
     }
 }
 
-/// Runs a system, or measures the cost of its metrics.
+/// Runs a [`System`] (a Raft or HotStuff cluster) under load, or measures the cost of its metrics.
 fn run_system<S: System>(args: &S::Args) -> anyhow::Result<()> {
     let flags = args.run();
     let runtime = run::runtime(flags.workers)?;
@@ -63,6 +63,7 @@ fn run_system<S: System>(args: &S::Args) -> anyhow::Result<()> {
     }
 }
 
+/// Prints `result` as JSON if `json` is set, and otherwise as text.
 fn print(result: &(impl Display + Serialize), json: bool) -> anyhow::Result<()> {
     terminal::print(&if json {
         serde_json::to_string_pretty(result)? + "\n"

@@ -1,4 +1,5 @@
-//! `tacho generate`: writes Grafana and Prometheus files for the built-in bundles.
+//! `tacho generate`: writes Grafana and Prometheus files for the built-in *bundles*, which are
+//! ready-made sets of metrics with their panels and rules.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -104,6 +105,7 @@ fn rule_files(
 }
 
 impl Files {
+    /// Returns the bundles that `--bundle` selects, or all bundles if the flag was not given.
     fn selected_bundles(&self) -> anyhow::Result<Vec<Bundle>> {
         let all = catalogue::declarations();
         let has_prefix =
@@ -130,6 +132,8 @@ impl Files {
     }
 }
 
+/// Writes each pair of a relative path and its text to a file in `directory`. Returns the full
+/// paths, one per line.
 fn write_all(directory: &Path, texts: Vec<(String, String)>) -> anyhow::Result<String> {
     let files: Vec<_> =
         texts.into_iter().map(|(name, text)| (directory.join(name), text)).collect();

@@ -1,9 +1,10 @@
-//! Limits on what `tacho` reads. Input beyond a limit is rejected with an error that names it.
+//! Limits on what `tacho` reads. Input beyond a limit is rejected with an error that names the
+//! limit.
 
 use tachometer::limits::DEFAULT_HISTORY_DISK_BYTES;
 
-/// The maximum number of JSON values in a health, alerts or bundles response that `tacho top`
-/// reads.
+/// The maximum number of JSON values that `tacho top` reads from one response of the health, alerts
+/// or bundles endpoint.
 pub const MAX_TOP_RESPONSE_VALUES: usize = 1 << 20;
 /// The number of bytes that `tacho open` may always extract, however small the archive is: twice
 /// [`DEFAULT_HISTORY_DISK_BYTES`].

@@ -10,7 +10,7 @@ use tachometer::{Error, Monitor, StartError};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Listen {
     Off,
-    /// An address in the syntax of `address` under `[listener]`.
+    /// An address, in the same syntax as the configuration's `[listener] address`.
     At(String),
 }
 
@@ -51,8 +51,8 @@ pub fn settings(listen: Option<Listen>, configured: &ListenerConfig) -> Listener
     settings
 }
 
-/// Starts the listener of `monitor`, if it is enabled, with the endpoints that `add_endpoints`
-/// adds.
+/// Starts the listener of `monitor`, if the listener is enabled. `add_endpoints` can add further
+/// endpoints to it.
 pub fn serve(
     monitor: &mut Monitor,
     add_endpoints: impl FnOnce(ListenerBuilder) -> ListenerBuilder,
@@ -65,8 +65,8 @@ pub fn serve(
     })
 }
 
-/// Adds a suggestion to choose another address to an error from binding a listener. `alternative`
-/// is appended to the message, to offer a second remedy.
+/// Explains an error from binding a listener. For an I/O error, the message suggests another
+/// address, and ends with `alternative`, a second remedy such as `", or --listen off"`.
 pub fn explain(error: Error, settings: &ListenerConfig, alternative: &str) -> anyhow::Error {
     if !matches!(error, Error::Io { .. }) {
         return error.into();

@@ -1,6 +1,7 @@
 //! The status line that a run prints to standard error every second.
 //!
-//! On a terminal it is updated in place. Otherwise each update is a new line.
+//! On a terminal it is updated in place: `\r` returns to the start of the line, and `\x1b[K` erases
+//! the rest of the old text. Otherwise each update is a new line.
 
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
@@ -14,11 +15,11 @@ use crate::timeline::TimedEvent;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Reading {
     pub elapsed: Duration,
+    /// The throughput, in operations per second.
     pub per_second: f64,
-    /// The p99, over the last second, of the latency that the system's [`Descriptor`] names. `None`
-    /// if metrics are disabled.
+    /// The p99 of [`Descriptor::latency`] over the last second, or `None` if metrics are disabled.
     pub p99: Option<Duration>,
-    /// The state of the cluster.
+    /// The formatted state of the cluster, such as its leader and the lag of its followers.
     pub cluster_state: String,
     pub retried: u64,
     pub failed: u64,
@@ -64,7 +65,8 @@ impl StatusPrinter {
 
     /// Like [`StatusPrinter::show`], with a preformatted line.
     pub fn show_line(&self, events: &[TimedEvent], line: &str) {
-        let (mut text, line) = (String::new(), escape(line));
+        let line = escape(line);
+        let mut text = String::new();
         for entry in events {
             text += &self.permanent_line(&escape(&entry.to_string()));
         }

@@ -1,5 +1,5 @@
-//! The engine that measures a run, with a private registry, a snapshot every second and an optional
-//! listener.
+//! The metrics engine that measures a run. It has its own registry and an optional listener, and by
+//! default takes a snapshot every second.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,9 +21,10 @@ use crate::usage::engine_time;
 pub struct Monitor {
     inner: tachometer::Monitor,
     alerts: Arc<Alerts>,
-    /// The locations of the metrics endpoint and the dashboard, if they are served.
-    metrics: Option<String>,
-    dashboard: Option<String>,
+    /// `None` if the metrics are not served.
+    metrics_location: Option<String>,
+    /// `None` if the dashboard is not served.
+    dashboard_location: Option<String>,
     started: Instant,
 }
 
@@ -31,6 +32,7 @@ pub struct Monitor {
 #[derive(Debug, Default)]
 pub struct Measurements {
     pub distributions: Vec<Distribution>,
+    /// Statistics about the engine itself and its components.
     pub engine: Vec<Fact>,
 }
 
@@ -47,7 +49,7 @@ impl Monitor {
     }
 
     /// Starts the engine and its components from `config`. `listen` and `rules` override the
-    /// configured address and rules. `built_in_rules` apply if there are no others.
+    /// configured address and rules. `built_in_rules` apply if no other rules are given.
     pub fn configured(
         config: &Config,
         shared: &SharedConfig,
@@ -67,10 +69,10 @@ impl Monitor {
         listen::serve(&mut inner, |builder| builder)?;
         let Config { listener: settings, history, .. } = inner.config();
         let location = |path| inner.listener().map(|listener| settings.location(listener, path));
-        let metrics = location("/metrics");
-        let dashboard = location("/")
+        let metrics_location = location("/metrics");
+        let dashboard_location = location("/")
             .filter(|_| settings.page && (history.enabled || history.backend.is_some()));
-        Ok(Self { inner, alerts, metrics, dashboard, started: Instant::now() })
+        Ok(Self { inner, alerts, metrics_location, dashboard_location, started: Instant::now() })
     }
 
     /// Returns the registry for the nodes' metrics.
@@ -80,12 +82,12 @@ impl Monitor {
 
     /// Returns the location of the metrics endpoint, for display.
     pub fn metrics(&self) -> Option<&str> {
-        self.metrics.as_deref()
+        self.metrics_location.as_deref()
     }
 
     /// Returns the location of the dashboard, for display.
     pub fn page(&self) -> Option<&str> {
-        self.dashboard.as_deref()
+        self.dashboard_location.as_deref()
     }
 
     /// Returns the listener's address, if there is a listener.
@@ -108,19 +110,19 @@ impl Monitor {
         let usage = EngineUsage { cpu_time: engine_time(), wall: self.started.elapsed() };
         let inner = self.inner;
         inner.stop();
-        let last = inner.engine().stop();
-        let mut engine = report::facts(&last, usage);
+        let last_snapshot = inner.engine().stop();
+        let mut facts = report::facts(&last_snapshot, usage);
         if let Some(history) = inner.history()
             && let Some(rules) = inner.rules()
         {
-            engine.extend(report::history_facts(history, rules));
+            facts.extend(report::history_facts(history, rules));
         }
         let handlers = inner.notifier().into_iter().flat_map(|notifier| notifier.status());
-        engine.extend(handlers.map(|handler| report::handler_fact(&handler)));
+        facts.extend(handlers.map(|handler| report::handler_fact(&handler)));
         if let Some(pusher) = inner.pusher() {
-            engine.extend(report::push_facts(&pusher.stop()));
+            facts.extend(report::push_facts(&pusher.stop()));
         }
-        Measurements { distributions: report::distributions(&last, rows), engine }
+        Measurements { distributions: report::distributions(&last_snapshot, rows), engine: facts }
     }
 }
 

@@ -17,18 +17,20 @@ use crate::text::{format_duration, format_integer, format_mebibytes};
 /// The width of the first column: two spaces of indentation and 46 characters for a name.
 const NAME_WIDTH: usize = 48;
 
-/// Formats the differences between two runs. With `all`, unchanged values are included.
-pub fn diff(before: &Run, after: &Run, all: bool) -> String {
+/// Formats the differences between two runs. With `show_all`, unchanged values are included, and
+/// each series is listed separately.
+pub fn diff(before: &Run, after: &Run, show_all: bool) -> String {
     let mut out = String::new();
     // Writing to a `String` cannot fail.
-    let _ = write_headings(&mut out, before, after);
-    let _ = write_facts(&mut out, before, after, all);
+    let _ = write_run_summaries(&mut out, before, after);
+    let _ = write_facts(&mut out, before, after, show_all);
     let _ = write_memory(&mut out, before, after);
-    let _ = write_metrics(&mut out, before, after, all);
+    let _ = write_metrics(&mut out, before, after, show_all);
     out
 }
 
-fn write_headings(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
+/// Writes each run's name, ID, duration and verdict.
+fn write_run_summaries(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
     for (name, run) in [("before", before), ("after", after)] {
         writeln!(
             out,
@@ -42,7 +44,8 @@ fn write_headings(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
     Ok(())
 }
 
-fn write_facts(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt::Result {
+/// Compares the runs' *facts*, which are their named settings and results.
+fn write_facts(out: &mut String, before: &Run, after: &Run, show_all: bool) -> fmt::Result {
     let seed = |run: &Run| run.seed.map(|seed| seed.to_string());
     let events = |run: &Run| Some(format_integer(run.events.len() as u64 + run.dropped_events));
     let panics = |run: &Run| Some(format_integer(run.panics));
@@ -56,7 +59,7 @@ fn write_facts(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt::R
         let fact = |run: &Run| run.facts.get(name).map(format_fact);
         rows.push((escape(name).into_owned(), fact(before), fact(after)));
     }
-    rows.retain(|(_, before, after)| all || before != after);
+    rows.retain(|(_, before, after)| show_all || before != after);
     if rows.is_empty() {
         return Ok(());
     }
@@ -92,6 +95,7 @@ fn write_memory(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
     write_row(out, "threads, last", threads, |threads| format_integer(threads as u64))
 }
 
+/// Writes the title and column names of a table.
 fn write_header(out: &mut String, title: &str) -> fmt::Result {
     writeln!(out, "\n{title:<NAME_WIDTH$}{:>18}{:>18}{:>12}", "before", "after", "change")
 }
@@ -114,10 +118,12 @@ fn write_row(
     writeln!(out, "  {name:<46}{:>18}{:>18}{change:>12}", text(before), text(after))
 }
 
-fn write_metrics(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt::Result {
-    let (rows_before, rows_after) = (rows(before, all), rows(after, all));
+fn write_metrics(out: &mut String, before: &Run, after: &Run, show_all: bool) -> fmt::Result {
+    let rows_before = rows(before, show_all);
+    let rows_after = rows(after, show_all);
     let names: BTreeSet<&String> = rows_before.keys().chain(rows_after.keys()).collect();
     let (mut rates, mut gauges, mut distributions) = (String::new(), String::new(), String::new());
+    // The lower bound avoids a division by zero.
     let seconds = |run: &Run| run.duration.as_secs_f64().max(1e-9);
     for name in names {
         let found = [rows_before.get(name), rows_after.get(name)];
@@ -133,17 +139,17 @@ fn write_metrics(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt:
                 _ => None,
             });
         let gauge_range = found.map(|found| match found {
-            Some((_, Row::Level(min_value, max_value))) => Some((*min_value, *max_value)),
+            Some((_, Row::GaugeRange(min_value, max_value))) => Some((*min_value, *max_value)),
             _ => None,
         });
         let histogram = found.map(|found| match found {
             Some((_, Row::Histogram(histogram))) => Some(&**histogram),
             _ => None,
         });
-        if counter_rate.iter().flatten().any(|rate| all || *rate != 0.0) {
+        if counter_rate.iter().flatten().any(|rate| show_all || *rate != 0.0) {
             write_row(&mut rates, name, counter_rate, |rate| format!("{rate:.1}"))?;
         }
-        if gauge_range != [None; 2] && (all || gauge_range[0] != gauge_range[1]) {
+        if gauge_range != [None; 2] && (show_all || gauge_range[0] != gauge_range[1]) {
             let texts = gauge_range.map(|range| {
                 range.map_or("-".to_owned(), |(min_value, max_value)| {
                     format_range(min_value, max_value)
@@ -151,7 +157,7 @@ fn write_metrics(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt:
             });
             writeln!(gauges, "  {name:<46}{:>18}{:>18}", texts[0], texts[1])?;
         }
-        if histogram.iter().flatten().any(|histogram| all || !histogram.is_empty()) {
+        if histogram.iter().flatten().any(|histogram| show_all || !histogram.is_empty()) {
             write_distribution(&mut distributions, name, histogram, unit)?;
         }
     }
@@ -173,6 +179,7 @@ fn write_distribution(
     let counts = histograms.map(|histogram| histogram.map(|histogram| histogram.count() as f64));
     write_row(out, &format!("{name}, count"), counts, |count| format_integer(count as u64))?;
     // The runs may have different units, for example if only one of them recorded durations.
+    // Convert the values of both runs to the finer unit.
     let units = histograms.into_iter().flatten().map(HistogramSnapshot::unit);
     let unit = units.max_by_key(|unit| unit.divisor()).unwrap_or(unit);
     let statistic = |read_value: &dyn Fn(&HistogramSnapshot) -> Option<f64>| {

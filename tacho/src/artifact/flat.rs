@@ -14,16 +14,19 @@ pub enum Row<'a> {
     /// A counter's total, in the recorded unit.
     Counter(u64),
     FloatCounter(f64),
-    /// The minimum and maximum of a gauge across its series.
-    Level(f64, f64),
+    /// The minimum and maximum of a gauge or up-down counter across its series.
+    GaugeRange(f64, f64),
     Histogram(Cow<'a, HistogramSnapshot>),
 }
 
-/// Returns a run's rows by name, with their units. The series of a metric are combined into one
-/// row: counters are summed and histograms are merged losslessly. For gauges, the row holds the
-/// lowest and highest value, because a sum of values such as Raft terms, timestamps or log indices
-/// is meaningless. With `by_series`, each series gets its own row instead, and info metrics, state
-/// sets and the engine's own metrics are included.
+/// Returns a run's rows by name, with their units.
+///
+/// The series of a metric are combined into one row: counters are summed and histograms are merged
+/// losslessly. For gauges, the row holds the lowest and highest value, because a sum of values such
+/// as Raft terms, timestamps or log indices is meaningless.
+///
+/// With `by_series`, each series gets its own row instead, and info metrics, state sets and the
+/// engine's own metrics are included.
 pub fn rows(run: &Run, by_series: bool) -> BTreeMap<String, (Unit, Row<'_>)> {
     let mut rows: BTreeMap<String, (Unit, Row<'_>)> = BTreeMap::new();
     let families = run.metrics.iter().flat_map(|metrics| &metrics.families);
@@ -43,14 +46,14 @@ pub fn rows(run: &Run, by_series: bool) -> BTreeMap<String, (Unit, Row<'_>)> {
             let row = match &series.value {
                 JsonValue::Counter(count) => Row::Counter(*count),
                 JsonValue::FloatCounter(total) => Row::FloatCounter(*total),
-                JsonValue::UpDownCounter(count) => Row::Level(*count as f64, *count as f64),
-                JsonValue::Gauge(value) => Row::Level(*value, *value),
+                JsonValue::UpDownCounter(count) => Row::GaugeRange(*count as f64, *count as f64),
+                JsonValue::Gauge(value) => Row::GaugeRange(*value, *value),
                 JsonValue::Histogram(histogram) => Row::Histogram(Cow::Borrowed(histogram)),
                 // Skip value types added by later versions.
                 _ => continue,
             };
             match rows.get_mut(&name) {
-                Some((_, existing)) => add(existing, row),
+                Some((_, existing)) => merge_into(existing, row),
                 None => {
                     rows.insert(name, (family.unit, row));
                 }
@@ -60,7 +63,9 @@ pub fn rows(run: &Run, by_series: bool) -> BTreeMap<String, (Unit, Row<'_>)> {
     rows
 }
 
-/// Returns quantile `q` in the recorded unit. If the histogram has only explicit buckets, the
+/// Returns quantile `q` in the recorded unit.
+///
+/// If the histogram has only explicit buckets (those whose bounds the application chose), the
 /// quantile is interpolated as in PromQL, and the maximum (`q` = 1) is `None`.
 pub fn quantile(histogram: &HistogramSnapshot, q: f64) -> Option<f64> {
     match histogram.explicit().filter(|_| histogram.max().is_none()) {
@@ -71,20 +76,20 @@ pub fn quantile(histogram: &HistogramSnapshot, q: f64) -> Option<f64> {
 }
 
 /// Merges another series of the same metric into its row.
-fn add(existing: &mut Row<'_>, row: Row<'_>) {
+fn merge_into(existing: &mut Row<'_>, row: Row<'_>) {
     match (existing, row) {
         (Row::Counter(total), Row::Counter(value)) => *total = total.saturating_add(value),
         (Row::FloatCounter(total), Row::FloatCounter(value)) => *total += value,
-        (Row::Level(min_value, max_value), Row::Level(low, high)) => {
+        (Row::GaugeRange(min_value, max_value), Row::GaugeRange(low, high)) => {
             *min_value = min_value.min(low);
             *max_value = max_value.max(high);
         }
         (Row::Histogram(total), Row::Histogram(value)) => {
-            // Merging fails only if the precisions differ, which needs an edited file. The first
-            // series is then kept.
+            // Merging fails only if the precisions differ, which can only happen in a file that was
+            // edited by hand. The row then keeps its value.
             let _ = total.to_mut().merge(&value);
         }
-        // If the types differ, the first series is kept too.
+        // If the types differ, the row also keeps its value.
         _ => {}
     }
 }

@@ -1,4 +1,5 @@
-//! `tacho artifact`: shows and compares the result files of runs.
+//! `tacho artifact`: shows and compares *artifacts*, the result files of runs, and archives history
+//! directories.
 
 pub mod diff;
 pub mod flat;

@@ -13,14 +13,14 @@ use crate::text::{format_duration, format_integer, format_mebibytes};
 /// The number of events shown from each end of a run, without `--all`.
 const EVENTS_PER_END: usize = 20;
 
-/// Formats the results of a run.
-pub fn show(run: &Run, all: bool) -> String {
+/// Formats the results of a run. With `show_all`, every series and every event is listed.
+pub fn show(run: &Run, show_all: bool) -> String {
     let mut out = String::new();
     // Writing to a `String` cannot fail.
     let _ = write_heading(&mut out, run);
     let _ = write_memory(&mut out, run);
-    let _ = write_metrics(&mut out, run, all);
-    let _ = write_events(&mut out, run, all);
+    let _ = write_metrics(&mut out, run, show_all);
+    let _ = write_events(&mut out, run, show_all);
     out
 }
 
@@ -74,10 +74,8 @@ fn write_memory(out: &mut String, run: &Run) -> std::fmt::Result {
         run.memory.iter().max_by_key(|reading| reading.memory.resident_bytes).unwrap_or(last);
     writeln!(out, "\n{:<12}{:>14}{:>14}{:>10}", "memory", "resident", "virtual", "threads")?;
     for (name, reading) in [("first", first), ("highest", highest), ("last", last)] {
-        let (resident, virtual_size) = (
-            format_mebibytes(reading.memory.resident_bytes),
-            format_mebibytes(reading.memory.virtual_bytes),
-        );
+        let resident = format_mebibytes(reading.memory.resident_bytes);
+        let virtual_size = format_mebibytes(reading.memory.virtual_bytes);
         let at = format!("at {}", format_duration(reading.at));
         writeln!(
             out,
@@ -88,8 +86,8 @@ fn write_memory(out: &mut String, run: &Run) -> std::fmt::Result {
     Ok(())
 }
 
-fn write_metrics(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
-    let rows = rows(run, all);
+fn write_metrics(out: &mut String, run: &Run, show_all: bool) -> std::fmt::Result {
+    let rows = rows(run, show_all);
     if rows.is_empty() {
         let reason = if run.metrics_left_out { "dropped at the limit" } else { "none" };
         return writeln!(out, "\nmetrics: {reason}");
@@ -106,7 +104,7 @@ fn write_metrics(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
                 let rate = total / run.duration.as_secs_f64().max(1e-9);
                 writeln!(out, "  {name:<46}{:>16}{rate:>14.1}", format_number(*total))?;
             }
-            Row::Level(min_value, max_value) => {
+            Row::GaugeRange(min_value, max_value) => {
                 writeln!(out, "  {name:<46}{:>16}", format_range(*min_value, *max_value))?
             }
             Row::Histogram(_) => {}
@@ -119,7 +117,7 @@ fn write_metrics(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
     writeln!(out)?;
     for (name, (unit, row)) in &rows {
         let Row::Histogram(histogram) = row else { continue };
-        if histogram.is_empty() && !all {
+        if histogram.is_empty() && !show_all {
             continue;
         }
         write!(out, "  {name:<46}{:>11}", format_integer(histogram.count()))?;
@@ -176,13 +174,13 @@ pub fn format_count(count: u64, unit: Unit) -> String {
     }
 }
 
-fn write_events(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
+fn write_events(out: &mut String, run: &Run, show_all: bool) -> std::fmt::Result {
     if run.events.is_empty() {
         return Ok(());
     }
     writeln!(out, "\nevents")?;
     let count = run.events.len();
-    let omitted = if all { 0 } else { count.saturating_sub(2 * EVENTS_PER_END) };
+    let omitted = if show_all { 0 } else { count.saturating_sub(2 * EVENTS_PER_END) };
     for (index, event) in run.events.iter().enumerate() {
         if omitted > 0 && (EVENTS_PER_END..count - EVENTS_PER_END).contains(&index) {
             if index == EVENTS_PER_END {
@@ -214,6 +212,7 @@ mod tests {
         let engine = tachometer::Engine::builder().registry(&registry).manual(&clock).start();
         let scores = engine.unwrap().refresh().histogram("score").unwrap();
         let text = |q| quantile(&scores, q).map(|value| format_signed(value, scores.unit()));
+        // The value is in the bucket from -2 to 0, and a quarter of the way through that is -1.5.
         assert_eq!((text(0.25).as_deref(), text(1.0)), (Some("-1.5"), None));
     }
 
@@ -221,6 +220,7 @@ mod tests {
     fn numbers_are_formatted_for_reading() {
         let formatted = [0.0, 46_228.0, 1_977.660_89, -3.0, f64::NAN, 1e300].map(format_number);
         assert_eq!(formatted[..4], ["0", "46,228", "1977.661", "-3"]);
+        // 1e300 is written out as a 1 and 300 zeros.
         assert_eq!((&*formatted[4], formatted[5].len()), ("NaN", 301));
         assert_eq!(
             (format_range(2.0, 2.0), format_range(-1.0, 1.5)),

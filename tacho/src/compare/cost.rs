@@ -1,4 +1,7 @@
-//! The cost of metrics relative to one baseline.
+//! The cost of metrics relative to one *baseline*, a cluster that records no metrics.
+//!
+//! A comparison consists of *rounds*. Each round measures the cluster with metrics and the
+//! baseline.
 
 use std::fmt;
 
@@ -10,14 +13,17 @@ use super::median;
 use crate::system::Descriptor;
 use crate::text::format_integer;
 
-/// One round's throughput, in operations per second, with metrics and for the baseline.
+/// The measurements of one round.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Round {
+    /// The throughput with metrics, in operations per second.
     pub with_metrics: f64,
+    /// The baseline's throughput.
     pub without_metrics: f64,
     /// The process's CPU time per operation with metrics, in nanoseconds. On a busy machine it
     /// varies less than throughput.
     pub with_metrics_ns: f64,
+    /// The baseline's CPU time per operation.
     pub without_metrics_ns: f64,
     /// The share of one core used by the engine's threads, if the operating system reports it.
     pub engine_share: Option<f64>,
@@ -42,20 +48,22 @@ impl Round {
     /// The share of one core that metrics use at `rate` operations per second: the fixed cost of
     /// the engine's threads plus the cost of recording each operation.
     fn share_at(&self, rate: f64) -> Option<f64> {
-        let engine = self.engine_share?;
-        let recording_ns = self.extra_ns() - 1e9 * engine / self.with_metrics;
-        Some(engine + recording_ns * rate / 1e9)
+        let engine_share = self.engine_share?;
+        // The extra time per operation includes the engine's threads, so subtract their part.
+        let recording_ns = self.extra_ns() - 1e9 * engine_share / self.with_metrics;
+        Some(engine_share + recording_ns * rate / 1e9)
     }
 }
 
 /// The share of one core that metrics use at a given rate.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct CoreShare {
+    /// The rate, in operations per second.
     pub per_second: f64,
     /// The extra CPU time per operation, multiplied by the rate.
     pub extra_share: f64,
-    /// Like `extra_share`, but with the engine's threads as a fixed cost, if their CPU time is
-    /// known.
+    /// Like `extra_share`, but counts the engine's threads as a fixed cost that does not grow with
+    /// the rate. `None` if their CPU time is unknown.
     pub median_share: Option<f64>,
 }
 
@@ -67,6 +75,7 @@ pub struct Cost {
     pub throughput: Estimate,
     /// CPU time per operation with metrics divided by the baseline's.
     pub processor: Estimate,
+    /// The median of the rounds' throughput ratios. The next two fields are their extremes.
     pub median_ratio: f64,
     pub least_ratio: f64,
     pub greatest_ratio: f64,
@@ -121,7 +130,8 @@ impl Cost {
             f,
             "    rounds: median {median_ratio:.4}, from {least_ratio:.4} to {greatest_ratio:.4}"
         )?;
-        let (with, without) = (self.median_with_metrics_ns, self.median_without_metrics_ns);
+        let with = self.median_with_metrics_ns;
+        let without = self.median_without_metrics_ns;
         writeln!(f, "  CPU time ratio: {}", self.processor)?;
         writeln!(
             f,
@@ -129,7 +139,8 @@ impl Cost {
              (medians {with:.1} with, {without:.1} without)"
         )?;
         let Some(stated) = self.stated else { return Ok(()) };
-        let (rate, extra) = (format_integer(stated.per_second as u64), 100.0 * stated.extra_share);
+        let rate = format_integer(stated.per_second as u64);
+        let extra = 100.0 * stated.extra_share;
         write!(f, "  at {rate} {operations}/s: {extra:+.4} % of one core")?;
         if let Some(share) = stated.median_share {
             write!(f, ", or {:+.4} % with the engine's threads as a fixed cost", 100.0 * share)?;

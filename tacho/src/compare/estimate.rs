@@ -1,9 +1,10 @@
 //! Estimates the centre of a set of noisy ratios, with a confidence interval.
 //!
 //! The only assumption is that a ratio is as likely to be too high by some factor as too low. That
-//! holds when both sides are measured in the same way and interleaved. The method is rank-based, so
-//! a disturbed round has no extra weight: it uses the Hodges-Lehmann estimator and the interval of
-//! the Wilcoxon signed-rank test.
+//! holds when the numerator and the denominator are measured in the same way and interleaved.
+//!
+//! The estimate is the Hodges-Lehmann estimator, and the interval is that of the Wilcoxon
+//! signed-rank test. Both are based on ranks, so an outlier has no extra weight.
 
 use std::fmt;
 
@@ -28,13 +29,13 @@ impl Estimate {
     pub fn of(ratios: impl IntoIterator<Item = f64>) -> Self {
         let logs: Vec<f64> = ratios.into_iter().map(f64::ln).collect();
         // The Walsh averages: the mean of every pair, including each value with itself.
-        let pairs = logs.iter().enumerate().flat_map(|(at, first)| {
-            logs[at..].iter().map(move |second| f64::midpoint(*first, *second))
+        let pairs = logs.iter().enumerate().flat_map(|(index, first)| {
+            logs[index..].iter().map(move |second| f64::midpoint(*first, *second))
         });
         let mut means: Vec<f64> = pairs.collect();
         means.sort_unstable_by(f64::total_cmp);
-        let outside = means_outside(logs.len());
-        let interval = outside.map(|out| (means[out].exp(), means[means.len() - 1 - out].exp()));
+        let excluded = means_outside(logs.len());
+        let interval = excluded.map(|n| (means[n].exp(), means[means.len() - 1 - n].exp()));
         Self { ratio: median(means).exp(), interval }
     }
 }
@@ -56,6 +57,7 @@ fn means_outside(count: usize) -> Option<usize> {
             probabilities[sum] = f64::midpoint(probabilities[sum], if_positive);
         }
     }
+    // Find the largest sum whose cumulative probability is at most `TAIL_PROBABILITY`.
     let mut cumulative = 0.0;
     let unlikely = probabilities.iter().take_while(|probability| {
         cumulative += **probability;
@@ -96,7 +98,8 @@ mod tests {
 
     #[test]
     fn outliers_have_no_extra_weight() {
-        let undisturbed: Vec<f64> = (0..40).map(|at| 0.995 * 1.01_f64.powi(at % 5 - 2)).collect();
+        // Forty ratios that are symmetric around 0.995, in steps of 1 %.
+        let undisturbed: Vec<f64> = (0..40).map(|i| 0.995 * 1.01_f64.powi(i % 5 - 2)).collect();
         let mut disturbed = undisturbed.clone();
         (disturbed[7], disturbed[23]) = (0.1, 30.0);
         for ratios in [undisturbed, disturbed] {

@@ -1,5 +1,5 @@
-//! Measures the cost of metrics by running the same load with metrics and against two baselines. A
-//! cluster's *probe* is its instrumentation: the hooks that record its metrics.
+//! Measures the cost of metrics by running the same load on a cluster with metrics and on two
+//! baselines. A cluster's *probe* is its instrumentation: the hooks that record its metrics.
 //!
 //! - **No probe**: a separate cluster without instrumentation, while no engine runs. This captures
 //!   the whole cost, but the difference between two clusters can exceed the cost of metrics.
@@ -7,8 +7,9 @@
 //!   but it misses the cost of the paused hooks, and the cost of the engine's threads is only
 //!   estimated.
 //!
-//! Each round yields one ratio per baseline, and [`Estimate`](estimate::Estimate) combines the
-//! rounds. The `schedule` module describes the order of the trials.
+//! A comparison consists of *rounds*, and a round of several timed runs, called *trials*. Each
+//! round yields one ratio per baseline, and [`Estimate`](estimate::Estimate) combines the rounds.
+//! The `schedule` module describes the order of the trials.
 
 mod cost;
 pub mod estimate;
@@ -36,8 +37,9 @@ pub struct Comparison {
     #[serde(flatten)]
     pub setup: Setup,
     pub build: Build,
-    /// The latencies that are sampled.
+    /// The latencies that are timed for only a sample of the operations.
     pub sampled: Vec<Sampled>,
+    /// The number of trials in which no operation completed.
     pub stalled: StallCounts,
     /// The cost relative to the same cluster with its probe paused.
     #[serde(flatten)]
@@ -60,7 +62,8 @@ impl Comparison {
 
     fn write_rounds(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Descriptor { operation, operations, .. } = self.setup.descriptor;
-        let (per_second, cpu) = (format!("{operations}/s"), format!("CPU ns per {operation}"));
+        let per_second = format!("{operations}/s");
+        let cpu = format!("CPU ns per {operation}");
         writeln!(f, "{:5}{per_second:>54}{cpu:>36}", "")?;
         writeln!(
             f,
@@ -145,8 +148,8 @@ mod tests {
             };
             ratios.iter().map(round).collect()
         };
-        let (paused, no_probe) =
-            (rounds_with_baseline(1e5, 900.0), rounds_with_baseline(1.25e5, 800.0));
+        let paused = rounds_with_baseline(1e5, 900.0);
+        let no_probe = rounds_with_baseline(1.25e5, 800.0);
         Comparison::new(
             Cli::parse_from(["tacho"]).raft.setup(),
             Cluster::sampled(NonZeroU32::new(4).unwrap()),
@@ -171,6 +174,7 @@ mod tests {
         let (_, rest) = text.split_once("with metrics ÷ no probe").unwrap();
         let (no_probe, paused) = rest.split_once("with metrics ÷ paused probe").unwrap();
         for (section, expected) in [
+            // This baseline is 25 % faster, so each ratio is divided by 1.25.
             (no_probe, "median 0.7920, from 0.7840 to 0.8080"),
             (no_probe, "+107.5 ns per write (medians 907.5 with, 800.0 without)"),
             (no_probe, "at 10,000 writes/s: +0.1075 % of one core, or +0.1524 %"),

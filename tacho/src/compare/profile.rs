@@ -7,7 +7,7 @@ use serde::Serialize;
 /// The optimization settings behind a measurement.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Build {
-    /// The `opt-level` of crates that the profile does not override.
+    /// The `opt-level` of the Cargo profile. The profile may override it for individual crates.
     pub opt_level: &'static str,
 }
 

@@ -1,4 +1,4 @@
-//! The schedule of a comparison.
+//! The schedule by which `--compare` measures clusters with and without metrics.
 //!
 //! A trial is a timed run of a cluster under load. Each round starts two fresh clusters, one after
 //! the other, and alternates which goes first. The instrumented cluster runs four trials:
@@ -29,7 +29,6 @@ use crate::system::{Flags, System};
 use crate::text::format_integer;
 use crate::usage::CpuTime;
 
-/// The default number of rounds and duration of a trial.
 const DEFAULT_ROUNDS: u32 = 40;
 const DEFAULT_TRIAL_DURATION: Duration = Duration::from_secs(1);
 
@@ -46,9 +45,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// The delay before each trial, in which operations from the previous trial complete.
 const SETTLE_TIME: Duration = Duration::from_millis(100);
 
-/// The length of a trial's segments under a paced load (`--rate`). The CPUs are then mostly idle,
-/// and the CPU time per operation drifts by a tenth within a second. Interleaving the trials in
-/// short segments makes the drift affect them equally.
+/// The length of the *segments* into which a trial is split under a paced load (`--rate`).
+///
+/// The CPUs are mostly idle under such a load, and the CPU time per operation drifts by a tenth
+/// within a second. Interleaving short segments of all trials makes the drift affect each trial
+/// equally.
 const SEGMENT_DURATION: Duration = Duration::from_millis(50);
 /// The delay before each segment under a paced load.
 const PACED_SETTLE_TIME: Duration = Duration::from_millis(5);
@@ -70,8 +71,8 @@ type Schedule = [Mode; 4];
 const INSTRUMENTED: Schedule = [Mode::Recording, Mode::Paused, Mode::Paused, Mode::Recording];
 const UNINSTRUMENTED: Schedule = [Mode::NoProbe; 4];
 
-/// The number of trials in which no operation was acknowledged, for example during a view change.
-/// Their rounds are repeated.
+/// The number of trials in which no operation was acknowledged, for example because the cluster was
+/// replacing its leader. A round with such a trial is repeated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct StallCounts {
     pub with_metrics: u32,
@@ -92,9 +93,11 @@ pub struct Rounds {
 pub struct TrialRunner<'a, S: System> {
     args: &'a S::Args,
     config: Config,
+    /// The process-wide sections of the configuration.
     shared: SharedConfig,
+    /// The rules given with `--rules`, if any.
     rules: Option<Vec<RuleFile>>,
-    duration: Duration,
+    trial_duration: Duration,
     stalled: StallCounts,
     consecutive_stalls: u32,
     /// Shared by all trials, so that a signal between two trials is not lost.
@@ -110,7 +113,7 @@ impl<'a, S: System> TrialRunner<'a, S> {
             config,
             shared,
             rules: alerts::rule_files(&flags.rules)?,
-            duration: flags.duration.unwrap_or(DEFAULT_TRIAL_DURATION),
+            trial_duration: flags.duration.unwrap_or(DEFAULT_TRIAL_DURATION),
             stalled: StallCounts::default(),
             consecutive_stalls: 0,
             signals: StopSignals::listen()?,
@@ -139,7 +142,8 @@ impl<'a, S: System> TrialRunner<'a, S> {
                     self.report(mode, &trial)?;
                     match mode {
                         Mode::Recording => with_metrics.push(trial),
-                        // The engine's threads keep running while the probe is paused.
+                        // The engine's threads keep running while the probe is paused, so subtract
+                        // their cost from this baseline.
                         Mode::Paused => {
                             with_paused_probe.push(trial.without_engine(self.is_paced()))
                         }
@@ -159,7 +163,7 @@ impl<'a, S: System> TrialRunner<'a, S> {
 
     /// Starts a cluster, measures its trials and stops it. Returns `None` if interrupted.
     async fn run_cluster(&mut self, schedule: Schedule) -> anyhow::Result<Option<[Trial; 4]>> {
-        let monitor = (schedule == INSTRUMENTED).then(|| self.monitor()).transpose()?;
+        let monitor = (schedule == INSTRUMENTED).then(|| self.start_monitor()).transpose()?;
         let registry = monitor.as_ref().map(Monitor::registry);
         let (system, load) = start_warm::<S>(self.args, registry, self.sample_every()).await?;
         let trials = self.measure_trials(schedule, &system, &load).await;
@@ -179,14 +183,14 @@ impl<'a, S: System> TrialRunner<'a, S> {
         system: &S,
         load: &Load,
     ) -> Option<[Trial; 4]> {
-        let paced_segments = self.duration.div_duration_f64(SEGMENT_DURATION) as u32;
+        let paced_segments = self.trial_duration.div_duration_f64(SEGMENT_DURATION) as u32;
         let segments = if self.is_paced() { paced_segments.max(1) } else { 1 };
         let mut trials = schedule.map(|_| Vec::new());
         for _ in 0..segments {
             for (mode, trial) in schedule.into_iter().zip(&mut trials) {
                 system.pause(mode == Mode::Paused);
-                self.settle(load).await;
-                trial.push(self.measure(load, self.duration / segments).await?);
+                self.wait_for_previous_trial(load).await;
+                trial.push(self.measure(load, self.trial_duration / segments).await?);
             }
         }
         Some(trials.map(|segments| Trial::from_segments(&segments)))
@@ -213,13 +217,14 @@ impl<'a, S: System> TrialRunner<'a, S> {
         *stalled += 1;
         self.consecutive_stalls += 1;
         if self.consecutive_stalls == MAX_STALLS {
-            let (operation, elapsed) = (S::DESCRIPTOR.operation, self.duration);
+            let operation = S::DESCRIPTOR.operation;
+            let elapsed = self.trial_duration;
             bail!("no {operation} was acknowledged in {elapsed:?}; increase --for");
         }
         Ok(())
     }
 
-    fn monitor(&mut self) -> anyhow::Result<Monitor> {
+    fn start_monitor(&mut self) -> anyhow::Result<Monitor> {
         // Scrapes are part of the measurement only if the user asks for a listener.
         let listen = self.args.run().listen.clone().unwrap_or(Listen::Off);
         let monitor = Monitor::configured(
@@ -229,7 +234,8 @@ impl<'a, S: System> TrialRunner<'a, S> {
             self.rules.clone(),
             S::DESCRIPTOR.rules,
         )?;
-        // Process-wide settings stay in effect, and applying them a second time is an error.
+        // Clear the process-wide settings for the next monitor. They stay in effect, and applying
+        // them a second time is an error.
         self.config.process = ProcessConfig::default();
         Ok(monitor)
     }
@@ -240,7 +246,7 @@ impl<'a, S: System> TrialRunner<'a, S> {
     }
 
     /// Waits for the previous trial's in-flight operations to finish.
-    async fn settle(&self, load: &Load) {
+    async fn wait_for_previous_trial(&self, load: &Load) {
         if self.is_paced() {
             return tokio::time::sleep(PACED_SETTLE_TIME).await;
         }
@@ -250,17 +256,19 @@ impl<'a, S: System> TrialRunner<'a, S> {
 
     /// Measures `load` for `time`. Returns `None` if the process is interrupted first.
     async fn measure(&mut self, load: &Load, time: Duration) -> Option<Segment> {
-        let (mut before, began) = (CpuTime::now(), Instant::now());
+        let mut cpu_before = CpuTime::now();
+        let began = Instant::now();
         // Read the process's time last, so that it excludes the cost of reading the other clocks.
-        before.process = process_time();
+        cpu_before.process = process_time();
         let operations_before = load.totals().acknowledged;
-        let end = self.signals.wait(Some(time)).await;
+        let stop_reason = self.signals.wait(Some(time)).await;
         if !self.is_paced() {
             wait_for_end_of_burst(load).await;
         }
         let operations = load.totals().acknowledged - operations_before;
-        let (elapsed, used) = (began.elapsed(), CpuTime::now().since(before));
-        (end == StopReason::Elapsed).then_some(Segment { operations, elapsed, used })
+        let elapsed = began.elapsed();
+        let used = CpuTime::now().since(cpu_before);
+        (stop_reason == StopReason::Elapsed).then_some(Segment { operations, elapsed, used })
     }
 }
 
@@ -281,18 +289,20 @@ pub(crate) async fn start_warm<S: System>(
     Ok((system, load))
 }
 
-/// Waits for the end of a burst of responses. A block acknowledges many clients at once, so a trial
-/// that ended within a burst would be skewed. If responses are continuous, this gives up after 100
-/// polls.
+/// Waits until a burst of responses has begun and ended, or for at most 100 polls.
+///
+/// A committed block acknowledges many clients at once, so a trial that ended within such a burst
+/// would be skewed.
 async fn wait_for_end_of_burst(load: &Load) {
-    let (mut last, mut has_begun) = (load.totals().acknowledged, false);
+    let mut previous_count = load.totals().acknowledged;
+    let mut has_begun = false;
     for _ in 0..100 {
         tokio::time::sleep(POLL_INTERVAL).await;
-        let now = load.totals().acknowledged;
-        if has_begun && now == last {
+        let count = load.totals().acknowledged;
+        if has_begun && count == previous_count {
             break;
         }
-        has_begun |= now != last;
-        last = now;
+        has_begun |= count != previous_count;
+        previous_count = count;
     }
 }

@@ -9,8 +9,9 @@ use crate::usage::CpuTime;
 /// The result of one trial.
 #[derive(Clone, Copy, Debug)]
 pub struct Trial {
+    /// The throughput, in operations per second.
     pub per_second: f64,
-    /// CPU time per operation.
+    /// The CPU time per operation, excluding busy polling.
     cpu_ns: f64,
     /// The average number of cores in use, including busy polling.
     cores: f64,
@@ -35,14 +36,16 @@ impl Trial {
         }
     }
 
-    /// Estimates the trial without the engine's threads. Unless the load is paced, the cluster
-    /// would have used the CPU time of those threads for more operations.
+    /// Estimates what the trial would have measured without the engine's threads.
+    ///
+    /// The CPU time per operation is lower. The throughput is also higher, because the cluster
+    /// would have used the freed CPU time, unless the load `is_paced` (has a fixed rate).
     pub fn without_engine(self, is_paced: bool) -> Self {
-        let engine = self.engine_share.unwrap_or(0.0);
-        let engine_fraction = if is_paced { 0.0 } else { engine / self.cores };
+        let engine_cores = self.engine_share.unwrap_or(0.0);
+        let engine_fraction = if is_paced { 0.0 } else { engine_cores / self.cores };
         Self {
             per_second: self.per_second / (1.0 - engine_fraction),
-            cpu_ns: self.cpu_ns - 1e9 * engine / self.per_second,
+            cpu_ns: self.cpu_ns - 1e9 * engine_cores / self.per_second,
             ..self
         }
     }
@@ -68,6 +71,7 @@ pub fn round(with: &[Trial], without: &[Trial]) -> Round {
 pub struct Segment {
     pub operations: u64,
     pub elapsed: Duration,
+    /// The CPU time that the process used during the segment.
     pub used: CpuTime,
 }
 
@@ -79,6 +83,7 @@ mod tests {
     fn the_engines_cpu_time_is_subtracted_from_paused_trials() {
         let trial = Trial { per_second: 990.0, cpu_ns: 1e6, cores: 2.0, engine_share: Some(0.02) };
         let without = trial.without_engine(false);
+        // The engine used 1 % of the two cores, so 990 is 99 % of the throughput without it.
         assert!((without.per_second - 1000.0).abs() < 1e-9, "{without:?}");
         // The 990 operations of one second took 0.99 s of CPU time, of which the engine used 20 ms.
         assert!((without.cpu_ns * 990.0 - 0.97e9).abs() < 1.0, "{without:?}");

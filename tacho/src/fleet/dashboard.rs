@@ -1,6 +1,8 @@
-//! The JSON endpoints under `/api/v1/dashboard`: overview, time series and top entities. They
-//! summarize the targets that are event stores, which are those that export the `event_store`
-//! bundle.
+//! The JSON endpoints under `/api/v1/dashboard`: overview, time series and top entities.
+//!
+//! The endpoints summarize the scrape targets that are event stores. A target is an event store if
+//! it exports the `event_store` bundle, one of the catalogue's ready-made sets of metrics. An
+//! *entity* is a value of a label, such as one event type or one node.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -66,9 +68,10 @@ impl Dashboard {
     /// `/api/v1/dashboard/overview`: totals across all event stores. Unknown values are `null`.
     pub fn overview(&self, nodes: &[Node]) -> JsonResult {
         let prefix = self.bundle.prefix();
-        let rate_range = seconds(self.min_rate_window());
+        let rate_range = promql_duration(self.min_rate_window());
         let rate = |window: &str| format!("sum(rate({prefix}events_ingested_total[{window}]))");
         let ingestion = format!("{prefix}ingestion_duration_seconds");
+        // Use the native histogram if there is one, and otherwise the classic sum and count.
         let mean = format!(
             "histogram_avg(sum(rate({ingestion}[{rate_range}]))) \
              or sum(rate({ingestion}_sum[{rate_range}])) / sum(rate({ingestion}_count[{rate_range}]))"
@@ -111,16 +114,17 @@ impl Dashboard {
             bad_request("the parameter `metric` is required; give a metric name, such as events_ingested_total")
         })?;
         let series = self.series(name)?;
-        let range = range(request, Duration::from_secs(3_600))?;
+        let range = parse_range(request, Duration::from_secs(3_600))?;
         let step = (range / MAX_POINTS).max(self.interval).max(Duration::from_secs(1));
         let step_ms = i64::try_from(step.as_millis()).unwrap_or(i64::MAX);
+        // Round down to a whole step, so that repeated requests use the same points in time.
         let end = now_ms() / step_ms * step_ms;
         let start = end - i64::try_from(range.as_millis()).unwrap_or(i64::MAX);
         let full_name = series.full_name();
         let source_window = rate_window(&*self.source, full_name, (start, end), step);
-        let rate_range = seconds(source_window.max(self.min_rate_window()));
+        let rate_range = promql_duration(source_window.max(self.min_rate_window()));
         let p95 = self.p95_query(series.name(), &rate_range);
-        let (query, shows) = match series.kind() {
+        let (query, statistic) = match series.kind() {
             Kind::Counter => (format!("sum(rate({full_name}[{rate_range}]))"), "rate"),
             Kind::Histogram => (p95, "p95"),
             _ => (format!("sum({full_name})"), "sum"),
@@ -139,7 +143,8 @@ impl Dashboard {
         };
         let (range, step) = (range.as_secs_f64(), step.as_secs_f64());
         Ok(json!({
-            "metric": full_name, "shows": shows, "range_seconds": range, "step_seconds": step, "points": points,
+            "metric": full_name, "shows": statistic, "range_seconds": range, "step_seconds": step,
+            "points": points,
         }))
     }
 
@@ -159,8 +164,9 @@ impl Dashboard {
         let limit = limit.ok_or_else(|| {
             bad_request(format!("`limit` must be a number from 1 to {MAX_ENTITIES}"))
         })?;
-        let range = range(request, Duration::from_secs(300))?;
-        let (prefix, rate_range) = (self.bundle.prefix(), seconds(range));
+        let range = parse_range(request, Duration::from_secs(300))?;
+        let prefix = self.bundle.prefix();
+        let rate_range = promql_duration(range);
         let counter = format!("{prefix}{counter}");
         let query =
             format!("topk({limit}, sum by ({label}) (increase({counter}[{rate_range}])) > 0)");
@@ -173,6 +179,7 @@ impl Dashboard {
                 Some((entity, sample.value.as_float()?))
             })
             .collect();
+        // Sort by descending number of events, and then by name.
         entities.sort_by(|a, b| b.1.total_cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
         let span = range.as_secs_f64();
         let rows = entities.iter().map(|(entity, events)| {
@@ -182,11 +189,13 @@ impl Dashboard {
         Ok(json!({"by": by, "range_seconds": span, "entities": entities}))
     }
 
-    /// Finds a series of the bundle by name, with or without the prefix.
+    /// Finds a series of the bundle by name, with or without the prefix. Series that a recording
+    /// rule derives from an expression are excluded.
     fn series(&self, name: &str) -> Result<&Series, EndpointError> {
-        let mut all = self.bundle.series().iter().filter(|series| series.expression().is_none());
-        let found = all.clone().find(|series| series.full_name() == name);
-        let found = found.or_else(|| all.find(|series| series.name() == name));
+        let mut recorded =
+            self.bundle.series().iter().filter(|series| series.expression().is_none());
+        let found = recorded.clone().find(|series| series.full_name() == name);
+        let found = found.or_else(|| recorded.find(|series| series.name() == name));
         found.ok_or_else(|| {
             let names = self.bundle.series().iter().filter(|series| series.expression().is_none());
             let names: Vec<_> = names.map(Series::name).collect();
@@ -239,12 +248,15 @@ fn bad_request(reason: impl Into<String>) -> EndpointError {
 }
 
 /// Formats a duration for PromQL, in whole seconds.
-fn seconds(span: Duration) -> String {
+fn promql_duration(span: Duration) -> String {
     format!("{}s", span.as_secs().max(1))
 }
 
 /// Parses the request's `range` parameter.
-fn range(request: &EndpointRequest<'_>, default: Duration) -> Result<Duration, EndpointError> {
+fn parse_range(
+    request: &EndpointRequest<'_>,
+    default: Duration,
+) -> Result<Duration, EndpointError> {
     let Some(text) = request.parameter("range") else { return Ok(default) };
     let invalid =
         |reason: String| bad_request(format!("`range`: {reason}; write it as 15m, 1h or 7d"));

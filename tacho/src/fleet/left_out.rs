@@ -12,22 +12,24 @@ use tachometer_engine::diagnostics::{Condition, Level, Part, registry_condition}
 pub(super) struct LeftOut(BTreeMap<String, Condition>);
 
 impl LeftOut {
+    /// Raises the condition of each target whose last scrape left out series, and clears the
+    /// conditions of the other targets. Only a target's first reason is reported.
     pub(super) fn report(&mut self, registry: &Registry, targets: &[SourceStatus]) {
         self.0.retain(|name, _| targets.iter().any(|target| target.name == *name));
         for SourceStatus { name, up, problem, left_out, .. } in targets {
             // Skip a reason that is also the target's `problem`, which is printed elsewhere and has
             // its own alert.
-            let first = left_out.iter().find(|(_, reason)| *up && Some(reason) != problem.as_ref());
-            let Some((count, reason)) = first else {
+            let found = left_out.iter().find(|(_, reason)| *up && Some(reason) != problem.as_ref());
+            let Some((count, reason)) = found else {
                 if let Some(condition) = self.0.get(name) {
                     condition.clear();
                 }
                 continue;
             };
             let recovery = format!("target {name}: series are no longer left out");
-            let new = || registry_condition(registry, Part::Source, recovery);
+            let new_condition = || registry_condition(registry, Part::Source, recovery);
             let message = format!("target {name}: {count} series left out: {reason}");
-            self.0.entry(name.clone()).or_insert_with(new).raise(Level::Warn, message);
+            self.0.entry(name.clone()).or_insert_with(new_condition).raise(Level::Warn, message);
         }
     }
 }

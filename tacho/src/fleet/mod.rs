@@ -1,11 +1,13 @@
 //! `tacho fleet`: scrapes many engines, or any other Prometheus targets, and serves their combined
 //! data.
 //!
-//! `targets` keeps the set of sources in sync with the configuration. The engine, history, rules
-//! and listener are an ordinary [`Monitor`], whose series come from those sources. Every second,
-//! the `watch` thread reloads a changed configuration, records the state of targets and peers
-//! (`recorder`, `peers`), and declares the bundles whose series have appeared. `dashboard` serves
-//! the event store endpoints.
+//! One *source* polls each target, and `targets` keeps the sources in sync with the configuration.
+//! The engine, history, rules and listener are an ordinary [`Monitor`], whose series come from
+//! those sources. `dashboard` serves JSON summaries of the targets that are event stores.
+//!
+//! Every second, the `watch` thread reloads a changed configuration, and records the state of
+//! targets and peers (`recorder`, `peers`). It also declares each *bundle* (a ready-made set of
+//! metrics, with its panels and rules) whose series have appeared.
 
 pub mod args;
 pub mod dashboard;
@@ -67,7 +69,7 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
 #[derive(Debug)]
 pub struct Fleet {
     watch: Watch,
-    dashboard: Option<String>,
+    dashboard_location: Option<String>,
     sources: Sources,
     monitor: Arc<Monitor>,
 }
@@ -76,7 +78,7 @@ pub struct Fleet {
 struct Shared {
     sources: Sources,
     registry: Registry,
-    /// The event stores found at the last tick.
+    /// The event stores that the watcher thread found in its last check.
     nodes: Mutex<Vec<Node>>,
     /// The query source used to rank peers.
     source: Arc<dyn Source>,
@@ -89,7 +91,9 @@ struct WatchContext {
     config_text: Option<Vec<u8>>,
     /// The process-wide sections of the last configuration that could be loaded.
     process_sections: SharedConfig,
+    /// The targets from the command line.
     targets: Vec<Target>,
+    /// The scrape interval of targets that do not configure one.
     interval: Duration,
     /// The targets that are being scraped.
     active: TargetConfigs,
@@ -113,8 +117,8 @@ impl Fleet {
         );
         let rules = alerts::configure_rules(&mut config, &args.rules)?;
         let uses_built_in_rules = rules.is_none() && !has_rules(&config);
-        // The fleet manages its sources itself, so that it can reload them.
         let listener = listen::settings(args.listen.clone(), &config.listener);
+        // Give the monitor no sources. The fleet manages them itself, so that it can reload them.
         let monitor_config = Config { sources: TargetConfigs::new(), listener, ..config };
         let fleet_rules = || bundle_rules([FleetMetrics::declaration()], args.interval);
         let mut monitor = settings::start(
@@ -134,6 +138,7 @@ impl Fleet {
             }
         };
         let recorder = FleetRecorder::register(&registry, &args.event_store_prefix)?;
+        // The fleet reports failed scrapes itself, so the sources must not log them too.
         let sources = tachometer_source::unreported_sources().start(monitor.engine())?;
         let mut active = TargetConfigs::new();
         targets::sync_sources(&sources, &mut active, &wanted, |source| {
@@ -151,7 +156,7 @@ impl Fleet {
         })?;
         let monitor = Arc::new(monitor);
         let location = |listener| monitor.config().listener.location(listener, "/");
-        let dashboard = monitor.listener().map(location);
+        let dashboard_location = monitor.listener().map(location);
         let context = WatchContext {
             config_file: args.config.clone(),
             config_text,
@@ -163,12 +168,12 @@ impl Fleet {
             monitor: monitor.clone(),
             uses_built_in_rules,
         };
-        Ok(Self { watch: Watch::start(shared, context)?, dashboard, sources, monitor })
+        Ok(Self { watch: Watch::start(shared, context)?, dashboard_location, sources, monitor })
     }
 
     /// Returns the dashboard's location, for display.
     pub fn page(&self) -> Option<&str> {
-        self.dashboard.as_deref()
+        self.dashboard_location.as_deref()
     }
 
     /// Returns the listener's address.
@@ -228,7 +233,8 @@ fn bundle_rules(
     bundles: impl IntoIterator<Item = Bundle>,
     interval: Duration,
 ) -> anyhow::Result<Vec<RuleFile>> {
-    // The fleet updates its own series every second, whatever the scrape interval.
+    // Adapt only the scraped bundles' rules to `interval`. The fleet updates its own series every
+    // second, whatever the scrape interval.
     let (internal, scraped): (Vec<_>, Vec<_>) = (bundles.into_iter().map(Bundle::where_present))
         .partition(|bundle| bundle.id() == FleetMetrics::declaration().id());
     let scraped = generate::rules(&scraped)?.into_iter().map(|file| file.sampled_every(interval));

@@ -1,8 +1,11 @@
 //! Ranks peers by how slow they are relative to the rest of their group, for several measures.
 //!
-//! Depending on the measure, a group is either the peers that one node reports on, such as a
-//! leader's followers, or all nodes, if each reports only on itself. A peer's slowness is its value
-//! divided by the median of the others in its group, so 1 means equally fast.
+//! For some measures, one node reports on several peers, as a leader does on its followers. Those
+//! peers form a group. For other measures, each node reports only on itself, and all nodes form one
+//! group.
+//!
+//! A peer's slowness is its value divided by the median of the other peers in its group, so 1 means
+//! equally fast.
 
 use std::collections::BTreeMap;
 
@@ -16,9 +19,9 @@ struct Measure {
     peer_labels: &'static [&'static str],
     /// Whether each reporting node has its own group. Otherwise all peers form one group.
     groups_by_reporter: bool,
-    /// The lower bound of the measure, in seconds. Smaller values are raised to it, so that
-    /// differences between tiny values do not give large ratios.
-    floor: f64,
+    /// The lower bound of the measure. Smaller values are raised to this bound, so that differences
+    /// between tiny values do not give large ratios.
+    floor_seconds: f64,
 }
 
 /// Each histogram is queried in both its native and its classic form, since a backend may store
@@ -29,7 +32,7 @@ const MEASURES: [Measure; 3] = [
         query: "max by (instance, node, follower) (raft_follower_lag_seconds)",
         peer_labels: &["follower"],
         groups_by_reporter: true,
-        floor: 0.001,
+        floor_seconds: 0.001,
     },
     Measure {
         name: "peer_latency",
@@ -37,7 +40,7 @@ const MEASURES: [Measure; 3] = [
                 histogram_quantile(0.5, sum by (instance, node, peer, le) (rate(hotstuff_peer_latency_seconds_bucket[1m])))",
         peer_labels: &["peer"],
         groups_by_reporter: true,
-        floor: 0.000_1,
+        floor_seconds: 0.000_1,
     },
     Measure {
         name: "log_append",
@@ -45,16 +48,18 @@ const MEASURES: [Measure; 3] = [
                 histogram_quantile(0.5, sum by (instance, node, le) (rate(raft_log_append_duration_seconds_bucket[1m])))",
         peer_labels: &["node", "instance"],
         groups_by_reporter: false,
-        floor: 0.000_01,
+        floor_seconds: 0.000_01,
     },
 ];
 
 /// The slowness of one peer by one measure.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Slowness {
+    /// The scrape target that reported the measurement.
     pub instance: String,
     pub peer: String,
     pub measure: &'static str,
+    /// The peer's value divided by the median of the other peers in its group.
     pub ratio: f64,
 }
 
@@ -89,7 +94,7 @@ pub fn rank(
                 let Some(median) = median(others.map(|(_, (_, _, value))| *value).collect()) else {
                     continue;
                 };
-                let ratio = value.max(measure.floor) / median.max(measure.floor);
+                let ratio = value.max(measure.floor_seconds) / median.max(measure.floor_seconds);
                 let (instance, peer) = (instance.clone(), peer.clone());
                 ranks.push(Slowness { instance, peer, measure: measure.name, ratio });
             }
@@ -122,6 +127,7 @@ mod tests {
             ("raft_log_append_duration_seconds_bucket", "node", "log_append"),
         ] {
             let mut source = Memory(Vec::new());
+            // All values of a peer are in one bucket, whose bound is four times as high for peer 2.
             for (peer, bound) in [("1", "0.25"), ("2", "1"), ("3", "0.25")] {
                 for le in [bound, "+Inf"] {
                     let labels = [("__name__", name), (label, peer), ("le", le)];

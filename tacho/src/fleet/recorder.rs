@@ -1,5 +1,7 @@
-//! The fleet's self-monitoring: the state of its targets, and the metrics that the fleet records as
-//! the control plane of event stores (their health, and the requests to the dashboard endpoints).
+//! The metrics that `tacho fleet` records itself, such as the state of its scrape targets.
+//!
+//! For targets that are event stores, the fleet also acts as their *control plane*: it records
+//! their health, and the requests to the dashboard endpoints that summarize them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +18,7 @@ use super::peers::Slowness;
 use super::targets::TargetConfigs;
 use super::type_check::{DeclaredTypes, TypeCheckedSource};
 
-/// The fleet's metric handles. The series of a target or peer exist for as long as its handles do.
+/// The fleet's metric handles. Dropping the handles of a target or peer ends its series.
 #[derive(Debug)]
 pub struct FleetRecorder {
     registry: Registry,
@@ -99,8 +101,8 @@ impl FleetRecorder {
                     series: fleet.target_series.member([&target.name]),
                 });
             handles.up.set(f64::from(target.up));
-            // A single failed scrape makes the source stale, but must not raise the staleness alert
-            // until several intervals have passed.
+            // `target.stale` is set after a single failed scrape, which is too early for the
+            // staleness alert. Set the gauge only once several intervals have passed without data.
             let interval = targets.get(&target.name).and_then(|config| config.interval);
             let is_overdue = match target.age.zip(interval) {
                 Some((age, interval)) => age > interval.0.saturating_mul(SOURCE_STALE_INTERVALS),
@@ -114,6 +116,7 @@ impl FleetRecorder {
 
     /// Finds the event stores among the targets, and records their health.
     pub fn record_nodes(&mut self, snapshot: &Snapshot, status: &[SourceStatus]) -> Vec<Node> {
+        // The number of stored events, by instance.
         let mut events: BTreeMap<String, f64> = BTreeMap::new();
         for series in
             snapshot.series().filter(|series| series.definition.name == self.stored_events_metric)
@@ -126,8 +129,9 @@ impl FleetRecorder {
         let control_plane = &self.control_plane;
         let mut nodes = Vec::new();
         for target in status {
-            let stored = events.get(&*target.name);
-            if stored.is_none() && !self.nodes.contains_key(&target.name) {
+            let stored_events = events.get(&*target.name);
+            // A known event store stays listed while it is down and has no series.
+            if stored_events.is_none() && !self.nodes.contains_key(&target.name) {
                 continue;
             }
             let handles = self
@@ -135,15 +139,15 @@ impl FleetRecorder {
                 .entry(target.name.clone())
                 .or_insert_with(|| control_plane.core_node(&target.name));
             handles.health_status.set(f64::from(target.up));
-            if let Some(stored) = stored {
-                handles.events.set(*stored);
+            if let Some(stored_events) = stored_events {
+                handles.events.set(*stored_events);
             }
             nodes.push(Node { name: target.name.clone(), healthy: target.up });
         }
         nodes
     }
 
-    /// Records the peers' ranks, and ends the series of peers that no longer have data.
+    /// Records each peer's slowness, and ends the series of peers that no longer have data.
     pub fn record_peers(&mut self, ranks: &[Slowness]) {
         let mut previous = std::mem::take(&mut self.peers);
         for rank in ranks {

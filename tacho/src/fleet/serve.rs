@@ -11,7 +11,8 @@ use tachometer::serve::{EndpointAnswer, EndpointError, EndpointRequest};
 use super::Shared;
 use super::dashboard::Dashboard;
 
-/// Adds the dashboard endpoints, whose requests are recorded in the control plane's metrics.
+/// Adds the endpoints under `/api/v1/dashboard`. Their requests are counted and timed in the
+/// metrics of `control_plane`.
 pub(super) fn add_endpoints(
     builder: ListenerBuilder,
     dashboard: Dashboard,

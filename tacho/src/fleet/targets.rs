@@ -1,5 +1,5 @@
-//! Collects scrape targets from the command line and the configuration, and keeps the running
-//! sources in sync with them.
+//! Collects scrape targets from the command line and the configuration, and keeps one running
+//! [`Source`] for each target.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -28,6 +28,7 @@ impl FromStr for Target {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
+        // An `=` after a `/`, `:` or `?` belongs to the URL, as in `http://a:1/x?b=c`.
         let named = text.split_once('=').filter(|(name, _)| !name.contains(['/', ':', '?']));
         let (name, address) = named.map_or((None, text), |(name, address)| (Some(name), address));
         let url = access::with_scheme(address)?;
@@ -43,6 +44,7 @@ impl FromStr for Target {
         if name.is_empty() {
             return Err("write it as http://HOST:PORT, HOST:PORT or NAME=URL".to_owned());
         }
+        // Create a source only to validate the name and URL.
         PageSource::new(name.clone(), url.clone()).map_err(|error| error.to_string())?;
         Ok(Self { name, url })
     }
@@ -81,9 +83,10 @@ pub fn merge(
     Ok(wanted)
 }
 
-/// Updates `sources` to poll the `wanted` targets, without restarting unchanged ones, and records
-/// the active targets in `active`. A target that cannot be added is skipped, and the first such
-/// error is returned.
+/// Updates `sources` to poll the `wanted` targets, without restarting unchanged ones. `active`
+/// holds the targets that are being polled, and is updated to match.
+///
+/// A target that cannot be added is skipped, and the first such error is returned.
 pub fn sync_sources(
     sources: &Sources,
     active: &mut TargetConfigs,

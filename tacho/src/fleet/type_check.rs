@@ -1,4 +1,5 @@
-//! Checks the metric types that a target reports against those that the bundles declare.
+//! Checks the metric types that a scrape target reports against the types in the catalogue, which
+//! declares tachometer's ready-made bundles of metrics.
 //!
 //! An engine keeps the first definition of each name. If a target that reports the wrong type for a
 //! catalogue metric were scraped first, the engine would reject that metric from all correct
@@ -18,7 +19,8 @@ use tachometer_engine::diagnostics::{Condition, Level};
 pub struct DeclaredTypes(Arc<HashMap<String, Kind>>);
 
 impl DeclaredTypes {
-    /// Collects the types of the metrics that `bundles` record.
+    /// Collects the types of the metrics that `bundles` record. Series that a recording rule
+    /// derives from an expression are skipped.
     pub fn of<'a>(bundles: impl IntoIterator<Item = &'a Bundle>) -> Self {
         let series = bundles.into_iter().flat_map(|bundle| bundle.series());
         let recorded = series.filter(|series| series.expression().is_none());
@@ -28,8 +30,8 @@ impl DeclaredTypes {
     }
 
     /// Returns the `reported` type, except that an untyped metric that is declared as a counter
-    /// becomes a counter. OpenMetrics can mark a metric as a counter only if its name ends in
-    /// `_total`.
+    /// becomes a counter. Targets report some counters as untyped, because OpenMetrics can mark a
+    /// metric as a counter only if its name ends in `_total`.
     fn infer_kind(&self, name: &str, reported: SampleKind) -> SampleKind {
         match (reported, self.0.get(name)) {
             (SampleKind::Unknown, Some(Kind::Counter)) => SampleKind::Counter,
@@ -59,7 +61,7 @@ pub struct TypeCheckedSource {
     pub declared_types: DeclaredTypes,
     /// Counts the series that were dropped for a conflicting type.
     pub contradicting: Counter,
-    /// Raised while any series conflicts.
+    /// Logs the problem and shows it in the health report while any series conflicts.
     pub condition: Condition,
 }
 
@@ -81,12 +83,12 @@ impl Source for TypeCheckedSource {
         let mut first_conflict = None;
         samples.families.retain_mut(|family| {
             family.kind = self.declared_types.infer_kind(&family.name, family.kind);
-            let allowed = self.declared_types.allows(&family.name, family.kind);
-            if !allowed {
+            let is_allowed = self.declared_types.allows(&family.name, family.kind);
+            if !is_allowed {
                 self.contradicting.add(family.series.len() as u64);
                 first_conflict.get_or_insert_with(|| family.name.clone());
             }
-            allowed
+            is_allowed
         });
         match first_conflict {
             None => self.condition.clear(),

@@ -1,5 +1,8 @@
-//! The fleet's watcher thread. It reloads the configuration, records the state of targets and
-//! peers, and declares bundles.
+//! The watcher thread of `tacho fleet`.
+//!
+//! In each *tick*, the thread reloads the configuration, and records the state of scrape targets
+//! and peers. When the series of a *bundle* (a ready-made set of metrics) appear, the thread also
+//! enables that bundle's panels and rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -27,7 +30,7 @@ use super::{Shared, WatchContext, bundle_rules, dashboard, peers, targets};
 
 use crate::terminal;
 
-/// The interval between checks.
+/// The interval between ticks.
 const TICK: Duration = Duration::from_secs(1);
 /// For this long after a target goes up or down, every tick takes a snapshot, so that alerts fire
 /// on time instead of at the next poll.
@@ -82,16 +85,17 @@ struct Watcher {
     inactive_bundles: Vec<Bundle>,
     /// The scrape interval that the rules are adapted to.
     rules_interval: Duration,
+    /// Reports the series that are left out of successful scrapes.
     left_out: LeftOut,
     /// Whether each polled target is up.
     up: BTreeMap<String, bool>,
-    /// When `up` last changed.
-    changed_at: Option<Instant>,
+    up_changed_at: Option<Instant>,
     /// The generation (sequence number) of the last snapshot that was searched for bundles.
     generation: u64,
+    /// When the peers were last ranked by their slowness.
     ranked_at: Option<Instant>,
     /// The last problem printed for each target.
-    reported: BTreeMap<String, String>,
+    reported_problems: BTreeMap<String, String>,
     /// The query API's default settings.
     settings: Settings,
 }
@@ -106,10 +110,10 @@ impl Watcher {
             rules_interval: Duration::ZERO,
             left_out: LeftOut::default(),
             up: BTreeMap::new(),
-            changed_at: None,
+            up_changed_at: None,
             generation: 0,
             ranked_at: None,
-            reported: BTreeMap::new(),
+            reported_problems: BTreeMap::new(),
             settings: Settings::default(),
         }
     }
@@ -128,7 +132,7 @@ impl Watcher {
         let up: BTreeMap<_, _> = polled.map(|target| (target.name.clone(), target.up)).collect();
         if up != self.up {
             self.up = up;
-            self.changed_at = Some(Instant::now());
+            self.up_changed_at = Some(Instant::now());
         }
         let nodes = self.context.recorder.record_nodes(snapshot, &status);
         *self.shared.nodes.lock() = nodes;
@@ -145,11 +149,12 @@ impl Watcher {
         }
     }
 
-    /// Whether rules should be evaluated before the next poll: a target has just changed state, or
-    /// one is down and an alert is due to fire.
+    /// Returns whether to take a snapshot now, which evaluates the rules before the next poll. That
+    /// is needed if a target has just gone up or down, or if a target is down and an alert is due
+    /// to fire.
     fn needs_snapshot(&self) -> bool {
         let is_due = |rules: &Rules| has_due_alert(rules, dashboard::now_ms());
-        self.changed_at.is_some_and(|at| at.elapsed() < EAGER_SNAPSHOT_WINDOW)
+        self.up_changed_at.is_some_and(|at| at.elapsed() < EAGER_SNAPSHOT_WINDOW)
             || (self.up.values().any(|up| !up)
                 && self.context.monitor.rules().is_some_and(|rules| rules.read(is_due)))
     }
@@ -158,13 +163,13 @@ impl Watcher {
     fn report_problems(&mut self, status: &[SourceStatus]) {
         let mut problems = BTreeMap::new();
         for target in status {
-            if self.reported.get(&target.name) != target.problem.as_ref() {
+            if self.reported_problems.get(&target.name) != target.problem.as_ref() {
                 let message = target.problem.as_deref().unwrap_or("recovered");
                 terminal::note_line(format_args!("target {}: {message}", target.name));
             }
             problems.extend(target.problem.clone().map(|problem| (target.name.clone(), problem)));
         }
-        self.reported = problems;
+        self.reported_problems = problems;
     }
 
     /// Applies the configuration's targets if the file has changed.
@@ -235,14 +240,14 @@ impl Watcher {
     fn update_rules(&mut self, snapshot: &Snapshot) {
         let WatchContext { monitor, uses_built_in_rules, active, .. } = &self.context;
         let Some(manager) = monitor.rules().filter(|_| *uses_built_in_rules) else { return };
-        let before = (self.inactive_bundles.len(), self.rules_interval);
+        let previous_state = (self.inactive_bundles.len(), self.rules_interval);
         if !self.inactive_bundles.is_empty() {
             let names = snapshot.series().map(|series| series.definition.name.as_str()).collect();
             self.inactive_bundles.retain(|bundle| !is_recorded(bundle, &names));
         }
         let intervals = active.values().filter_map(|target| Some(target.interval?.0));
         self.rules_interval = intervals.fold(monitor.engine().interval(), Duration::max);
-        if (self.inactive_bundles.len(), self.rules_interval) == before {
+        if (self.inactive_bundles.len(), self.rules_interval) == previous_state {
             return;
         }
         let is_active = |bundle: &Bundle| {
@@ -265,8 +270,9 @@ pub(super) fn read_config_text(file: &Path) -> Option<Vec<u8>> {
         return None;
     }
     match read_file(file, MAX_CONFIG_BYTES) {
-        // A single NUL byte differs from every valid configuration. The first tick then sees a
-        // change and `Config::load_all` reports the size error, while later ticks see no change.
+        // Represent an oversized file by a NUL byte, which differs from every valid configuration.
+        // The error is then reported exactly once: one tick sees a change and calls
+        // `Config::load_all`, which fails, and later ticks see no change.
         Err(error) if error.kind() == ErrorKind::FileTooLarge => Some(vec![0]),
         result => result.ok(),
     }
@@ -286,6 +292,7 @@ fn has_due_alert(rules: &Rules, now_ms: i64) -> bool {
 
 /// Whether some of a bundle's series are among `names`.
 fn is_recorded(bundle: &Bundle, names: &BTreeSet<&str>) -> bool {
+    // Skip the series that recording rules derive from an expression.
     let recorded = bundle.series().iter().filter(|series| series.expression().is_none());
     // In the text format, a histogram's buckets are separate series.
     recorded
@@ -300,12 +307,13 @@ mod tests {
     use tachometer::{History, Registry};
 
     #[test]
-    fn any_alert_is_due_after_its_for_duration() {
+    fn a_pending_alert_is_due_after_its_for_duration() {
         let text = "groups: [{name: g, rules: [{alert: Down, expr: 'absent(up)', for: 20s}]}]";
         let file = RuleFile::parse("own.yml", text).unwrap();
         let mut rules = Rules::new([file], RuleSettings::default());
         let engine = test_support::manual_engine(&Registry::new());
         let history = History::builder().start(&engine).unwrap();
+        // The alert becomes pending at 1 s, so it is due at 21 s.
         rules.evaluate(1_000, &history);
         assert!(!has_due_alert(&rules, 20_999));
         assert!(has_due_alert(&rules, 21_000));

@@ -1,6 +1,8 @@
-//! Chooses the dashboard panels for a history directory. Catalogue bundles keep their declared
-//! panels. The application's declarations are unavailable, so its panels are derived from metric
-//! names and types.
+//! Chooses the dashboard panels for a history directory.
+//!
+//! Panels come from *bundles*, which are declared sets of metrics. The catalogue's ready-made
+//! bundles keep their declared panels. The application's own declarations are unavailable, so its
+//! panels are derived from metric names and types.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,8 +16,8 @@ use super::ms;
 /// The number of panels shown for each group of application metrics. The rest are collapsed.
 const HEADLINES: usize = 6;
 
-/// Returns the catalogue bundles that have data. Any other bundle would show empty panels, and its
-/// rules would report missing metrics.
+/// Returns the catalogue bundles that have data between the Unix times `from` and `to`. Any other
+/// bundle would show empty panels, and its rules would report missing metrics.
 pub(super) fn from_catalogue(
     source: &dyn Source,
     (from, to): (Duration, Duration),
@@ -43,6 +45,7 @@ pub(super) fn from_metadata(source: &dyn Source, catalogue_bundles: &[Bundle]) -
         let Some(word) = word.filter(|word| is_plain && !is_known && *word != "tachometer") else {
             continue;
         };
+        // Series such as `ALERTS_FOR_STATE` hold the state of alerts, not application metrics.
         if !name.starts_with("ALERTS") {
             groups.entry(format!("{word}_")).or_default().push(metric);
         }
@@ -50,9 +53,11 @@ pub(super) fn from_metadata(source: &dyn Source, catalogue_bundles: &[Bundle]) -
     groups.into_iter().map(|(prefix, metrics)| bundle(&prefix, &metrics)).collect()
 }
 
+/// Builds a bundle with one panel for each of `metrics`, whose names start with `prefix`.
 fn bundle(prefix: &str, metrics: &[Metadata]) -> Bundle {
     let series = metrics.iter().enumerate().map(|(nth, metric)| {
-        // Declarations need static strings. This leaks a few per metric, once.
+        // Declarations need static strings, so leak each metric's name and help text. Bundles are
+        // built only once.
         let leak_text = |text: &str| -> &'static str { text.to_owned().leak() };
         let name = metric.metric.strip_prefix(prefix).unwrap_or(&metric.metric);
         let kind = match metric.kind {
@@ -69,10 +74,13 @@ fn bundle(prefix: &str, metrics: &[Metadata]) -> Bundle {
             _ => Unit::None,
         };
         let help = leak_text(&metric.help);
+        // The series declares no labels. Its help text doubles as the question that its panel
+        // answers.
         let series =
             Series::recorded(leak_text(name), help).of(kind, |_| Vec::new()).unit(unit).asks(help);
         if nth < HEADLINES && kind != Kind::Info { series.headline() } else { series }
     });
     let series = series.collect();
+    // The bundle has no title, help text or related bundles, and its prefix is not replaced.
     Bundle::new(("Recorded", "", ""), (prefix, prefix, &[]), series)
 }
