@@ -1,7 +1,7 @@
-//! Metrics for replicated deployments: replicas, requests, errors and latency. The names are those
-//! that fog-compute uses.
+//! Metrics for replicated deployments: replicas, requests, errors and latency. The metric names
+//! match those of the fog-compute project.
 //!
-//! Recording rules derive the rates from the counters:
+//! The application only counts requests and errors. Recording rules derive their rates.
 //!
 //! ```
 //! use tachometer::Registry;
@@ -48,6 +48,7 @@ bundle! {
             => asks("What is the request rate?"), titled("Request rate"), headline(), shown_in(PanelUnit::PerSecond);
         /// Fraction of the requests in the last minute that failed.
         "error_rate" =
+            // `or 0 * …` gives a deployment that has no error series a ratio of 0.
             "(rate(deployment_errors_total[1m]) or 0 * rate(deployment_requests_total[1m])) \
              / (rate(deployment_requests_total[1m]) > 0)",
             keys(["deployment_id"])
@@ -76,8 +77,8 @@ pub struct DeploymentHandles {
 }
 
 impl DeploymentMetrics {
-    /// Returns the handles for a deployment. Its series exist for as long as the handles do, so
-    /// keep them while the deployment exists.
+    /// Returns the handles for a deployment. The deployment's series exist for as long as the
+    /// handles do, so keep the handles while the deployment exists.
     #[inline]
     pub fn deployment(&self, deployment: &str) -> DeploymentHandles {
         DeploymentHandles {

@@ -1,4 +1,5 @@
-//! Metrics for an event store and its control plane. The names are those that AllSource uses.
+//! Metrics for an event store and its control plane. The metric names match those of the AllSource
+//! event store, in which a *core node* stores events, and a *projection* builds a view from them.
 //!
 //! ```
 //! use tachometer::Registry;
@@ -18,8 +19,8 @@
 //! The default prefix is `allsource_`. Use [`EventStoreMetrics::register_as`] for another prefix or
 //! none. Durations are recorded in nanoseconds and exported in seconds.
 //!
-//! Some counters keep their original names, which do not end in `_total`. OpenMetrics requires that
-//! suffix, so it exports them with the type `unknown`.
+//! Some of AllSource's counter names do not end in `_total`. OpenMetrics requires that suffix for a
+//! counter, so in that format these metrics have the type `unknown`.
 //!
 //! Set the `endpoint` label to a route template such as `/api/v1/events/{id}`, never to a raw path.
 
@@ -49,6 +50,8 @@ const fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
+// After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
+// takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// Metrics of an event store.
     pub struct EventStoreMetrics("allsource_", "Event store") {
@@ -374,7 +377,7 @@ impl EventStoreMetrics {
         }
     }
 
-    /// Counts the schema validation of one event of `subject`.
+    /// Counts the validation of one event against the schema that is registered under `subject`.
     #[inline]
     pub fn validated(&self, subject: &str, result: Validation) {
         self.schema_validations.at([subject, Validation::VALUES[result.index()]]).inc();
@@ -382,8 +385,8 @@ impl EventStoreMetrics {
 }
 
 impl ControlPlaneMetrics {
-    /// Returns the handles for a core node. Its series exist for as long as the handles do, so keep
-    /// them while the node belongs to the store.
+    /// Returns the handles for a core node. The node's series exist for as long as the handles do,
+    /// so keep the handles while the node belongs to the store.
     #[inline]
     pub fn core_node(&self, node: &str) -> CoreNodeMetrics {
         CoreNodeMetrics {

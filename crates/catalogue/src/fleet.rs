@@ -1,5 +1,5 @@
-//! Metrics that `tacho fleet` records about the targets that it scrapes, and about their consensus
-//! peers.
+//! Metrics that `tacho fleet` records about the processes that it scrapes (its *targets*), and
+//! about the other members of each target's consensus group (the target's *peers*).
 //!
 //! ```
 //! use tachometer::Registry;
@@ -30,6 +30,8 @@ labels! {
 /// The display names of the values of `fleet_target_up`.
 const UP_STATES: &[(f64, &str)] = &[(0.0, "down"), (1.0, "up")];
 
+// After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
+// takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// The status of a fleet's scrape targets.
     pub struct FleetMetrics("fleet_", "Fleet") {

@@ -1,4 +1,5 @@
-//! Metrics for a mixnet node. The names are those that Betanet uses.
+//! Metrics for a node of a mixnet, a network that relays and reorders packets to hide their
+//! senders. The metric names match those of the Betanet project.
 //!
 //! ```
 //! use tachometer::Registry;

@@ -1,5 +1,5 @@
-//! CPU, memory, disk and network metrics for machines, with one series per node. The names are
-//! those that fog-compute uses.
+//! CPU, memory, disk and network metrics for machines, with one series per node. The metric names
+//! match those of the fog-compute project.
 //!
 //! ```
 //! use tachometer::Registry;
@@ -72,6 +72,7 @@ pub struct NodeHandles {
     pub memory: Gauge,
     /// The fraction of disk space in use.
     pub disk: Gauge,
+    /// The byte counters, indexed by [`Flow`].
     network: [Counter; 2],
 }
 
@@ -84,8 +85,8 @@ impl NodeHandles {
 }
 
 impl NodeMetrics {
-    /// Returns the handles for a node. Its series exist for as long as the handles do, so keep them
-    /// while the node exists.
+    /// Returns the handles for a node. The node's series exist for as long as the handles do, so
+    /// keep the handles while the node exists.
     #[inline]
     pub fn node(&self, node: &str) -> NodeHandles {
         let network = |flow: Flow| self.network_io.member([node, Flow::VALUES[flow.index()]]);

@@ -1,8 +1,8 @@
-//! CPU, memory, file and I/O metrics for a process. The names are those that the Prometheus client
-//! libraries use.
+//! CPU, memory, file and I/O metrics for a process. The metric names match those of the Prometheus
+//! client libraries.
 //!
-//! `facade::process` (feature `process`) records the metrics that `/proc` provides. An
-//! application with another data source can register the bundle itself.
+//! `tachometer::facade::process` (feature `process`) reads these metrics from `/proc`. An
+//! application with another data source can register [`ProcessMetrics`] and record them itself.
 
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit};
@@ -18,6 +18,8 @@ labels! {
     }
 }
 
+// After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
+// takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// Resource usage of a process.
     pub struct ProcessMetrics("process_", "Process") {

@@ -1,5 +1,5 @@
-//! Totals for a fog-compute system: nodes, deployments and uptime. The names are those that
-//! fog-compute uses.
+//! Totals for a distributed system: nodes, deployments and uptime. The metric names match those of
+//! the fog-compute project.
 //!
 //! ```
 //! use tachometer::Registry;

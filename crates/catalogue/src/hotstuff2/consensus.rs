@@ -6,6 +6,8 @@ use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 
+// After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
+// takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// Consensus metrics of a HotStuff-2 replica: blocks, views, votes and violations.
     pub struct ConsensusMetrics("hotstuff_", "HotStuff-2 consensus") {
@@ -43,8 +45,8 @@ bundle! {
         /// Height of the last committed block.
         pub committed_height: Gauge = "committed_height"
             => asks("Is the chain growing on this replica?"), titled("Committed height"),
-               // If the last sample is older than ten seconds, the other rules are evaluating stale
-               // data.
+               // The height stands in for all HotStuff metrics: if its last sample is stale, the
+               // other rules are evaluating stale data too.
                alert(Alert::when_beyond("HotStuffDataStale", "time() - timestamp(hotstuff_committed_height)", Bound::Above(10.0))
                    .severity(Severity::Critical)
                    .component("metrics")
@@ -136,7 +138,8 @@ bundle! {
             => asks("Which validators are misbehaving?"), titled("Byzantine behaviours per second"),
                alert(Alert::when_beyond(
                        "HotStuffByzantineBehavior",
-                       // Dividing by the window's 300 seconds gives events per second.
+                       // `new_events` counts over 5 minutes, so dividing by 300 gives events per
+                       // second.
                        format!("sum without (kind) ({}) / 300", new_events("hotstuff_byzantine_behaviors_total")),
                        Bound::Above(0.0),
                    )

@@ -1,4 +1,7 @@
-//! Labels with a fixed set of values.
+//! The labels of the HotStuff-2 bundles that have a fixed set of values.
+//!
+//! In HotStuff-2, a *view* is one leader's turn, and a *certificate* is a quorum of votes. A
+//! replica *locks* a certificate, after which it must not vote for a conflicting block.
 
 use tachometer_engine::labels;
 
@@ -17,7 +20,7 @@ labels! {
 
     /// The phase that a vote belongs to.
     pub enum VotePhase("phase") {
-        /// A block in the pipeline, where one vote counts for all phases.
+        /// A vote in the pipelined protocol, where one vote counts for all phases.
         Generic = "generic",
         /// A vote to certify a block.
         Prepare = "prepare",
@@ -65,7 +68,7 @@ labels! {
         Nudge = "nudge",
         /// A vote.
         Vote = "vote",
-        /// The highest certificate, for the next leader.
+        /// The sender's highest certificate, sent to the next leader.
         NewView = "new_view",
         /// A vote to leave a view.
         Timeout = "timeout",

@@ -75,7 +75,7 @@ impl HotStuffMetrics {
         Self::register_as(registry, Self::PREFIX, |metric| metric)
     }
 
-    /// Registers every metric under `prefix`, after passing it through `adjust`.
+    /// Registers every metric under `prefix`. `adjust` can change each metric's settings first.
     ///
     /// # Errors
     /// Returns the errors of [`register`](HotStuffMetrics::register), or an error if the prefix
@@ -126,8 +126,8 @@ impl HotStuffMetrics {
     /// Returns the handles for a peer.
     ///
     /// The peer's series exist for as long as the handles do, so store the handles with the peer's
-    /// state. The series are removed within two snapshots after the last handle is dropped, and
-    /// push targets are notified. New handles then start from zero.
+    /// state. After the last handle is dropped, the series are removed within two metrics
+    /// snapshots, and push targets are told of the removal. New handles then start from zero.
     #[inline]
     pub fn peer(&self, peer: &str) -> PeerMetrics {
         let network = &self.network;
@@ -143,9 +143,8 @@ impl HotStuffMetrics {
         }
     }
 
-    /// Removes all series of `peer`, including those that were updated through their family,
-    /// without a stored handle. A series that still has a handle is removed when the handle is
-    /// dropped.
+    /// Removes all series of `peer`, including series that were updated directly through a field of
+    /// [`NetworkMetrics`]. A series that still has a handle is removed when the handle is dropped.
     #[inline]
     pub fn forget_peer(&self, peer: &str) {
         self.network.forget("peer", peer);
@@ -161,8 +160,8 @@ impl HotStuffMetrics {
     /// [`peer`](HotStuffMetrics::peer).
     #[inline]
     pub fn validator(&self, validator: &str) -> ValidatorMetrics {
-        let (votes, behaviors) =
-            (&self.consensus.votes_received, &self.consensus.byzantine_behaviors);
+        let votes = &self.consensus.votes_received;
+        let behaviors = &self.consensus.byzantine_behaviors;
         ValidatorMetrics {
             votes: VotePhase::VALUES.iter().map(|phase| votes.member([phase, validator])).collect(),
             behaviors: ByzantineBehavior::VALUES
@@ -175,10 +174,12 @@ impl HotStuffMetrics {
 
 /// The handles for one peer. Created by [`HotStuffMetrics::peer`].
 ///
-/// Store them with the code that communicates with the peer.
+/// Store the handles with the code that communicates with the peer.
 #[derive(Clone, Debug)]
 pub struct PeerMetrics {
+    /// Indexed by [`Message`].
     messages_sent: Box<[Counter]>,
+    /// Indexed by [`Message`].
     messages_received: Box<[Counter]>,
     /// Bytes sent to the peer.
     pub bytes_sent: Counter,
@@ -206,7 +207,9 @@ impl PeerMetrics {
 /// The handles for one validator. Created by [`HotStuffMetrics::validator`].
 #[derive(Clone, Debug)]
 pub struct ValidatorMetrics {
+    /// Indexed by [`VotePhase`].
     votes: Box<[Counter]>,
+    /// Indexed by [`ByzantineBehavior`].
     behaviors: Box<[Counter]>,
 }
 

@@ -6,13 +6,14 @@ use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 
-/// Returns PromQL that selects silent peers.
+/// Returns PromQL that selects silent peers. A peer is silent in either of two cases:
 ///
-/// If samples are a second or two apart, a peer is selected after 4 s of silence, provided that it
-/// has sent messages before and the median peer sent more than ten in that time. These conditions
-/// prevent false alerts at startup, after this machine was paused, and when traffic is low. A peer
-/// is also selected after 30 s of silence, unless this replica sent nothing either, which means
-/// that the replica itself has stopped.
+/// - It sent nothing for 4 s, although it has sent messages before and the median peer sent more
+///   than ten messages in those 4 s. The two extra conditions prevent false alerts at startup,
+///   after this machine was paused, and when traffic is low. Such a short window works only if
+///   samples are at most a second or two apart.
+/// - It sent nothing for 30 s, while this replica was sending. If this replica sent nothing either,
+///   then the replica itself has stopped.
 fn silent_peers() -> String {
     let received = |window: &str| {
         format!("sum without (kind) (increase(hotstuff_messages_received_total[{window}]))")
@@ -26,6 +27,8 @@ fn silent_peers() -> String {
     )
 }
 
+// After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
+// takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// Network metrics of a HotStuff-2 replica.
     pub struct NetworkMetrics("hotstuff_", "HotStuff-2 network") {

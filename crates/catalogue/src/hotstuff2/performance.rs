@@ -7,6 +7,8 @@ use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit};
 use tachometer_engine::{Counter, Histogram, Unit, bundle};
 
+// `beside` lists the other bundles whose metrics the expressions below use. If the bundles are
+// given another prefix, the names of those metrics in the expressions get that prefix too.
 bundle! {
     /// Latency and throughput of a HotStuff-2 replica. For the CPU, memory, disk and network usage
     /// of its process, see the `process_*` series that `facade::process` records.

@@ -5,6 +5,8 @@ use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit};
 use tachometer_engine::{Counter, EnumFamily, Gauge, Histogram, Unit, bundle};
 
+// After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
+// takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// State machine metrics of a HotStuff-2 replica.
     pub struct StateMetrics("hotstuff_", "HotStuff-2 state") {

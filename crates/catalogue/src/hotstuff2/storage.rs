@@ -6,6 +6,8 @@ use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Gauge, Histogram, Unit, bundle};
 
+// After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
+// takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// Storage metrics of a HotStuff-2 replica.
     pub struct StorageMetrics("hotstuff_", "HotStuff-2 storage") {

@@ -19,7 +19,7 @@ labels! {
         Error = "error",
     }
 
-    /// A stage of a write on the leader.
+    /// A stage of a write on the leader. Each stage begins where the previous one ends.
     #[non_exhaustive]
     pub enum WriteStage("stage") {
         /// From the proposal until the node begins to append the entry.

@@ -28,8 +28,8 @@
 //! progress, and an alert for a stuck node.
 //!
 //! With thousands of groups, [`Worst::new("group", 10)`](tachometer_engine::Worst) exports only ten
-//! groups, and one remainder that combines the others. It selects the groups with an alert first,
-//! and then those with the slowest commits.
+//! groups, and combines all other groups into one *remainder*. `Worst` first selects the groups
+//! that have an alert, and then the groups with the slowest commits.
 //!
 //! Latencies are recorded in nanoseconds and exported in seconds.
 //!
@@ -55,6 +55,12 @@ use tachometer_engine::Combine::{Min, Omit, Sum};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Buckets, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 
+// After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts:
+//
+// - `plots` takes a PromQL query and a legend, which may be empty.
+// - `combined` sets how the remainder of `Worst` combines a gauge, and `ranks` marks the metric by
+//   which `Worst` selects groups.
+// - An alert's `hold` is how long its condition must be true before the alert fires.
 bundle! {
     /// Metrics of one replica of a Raft group.
     pub struct RaftMetrics("raft_", "Raft") {
@@ -79,7 +85,8 @@ bundle! {
         /// node learns the index again.
         pub commit_index: Gauge = "commit_index"
             => asks("What is each node's commit index?"), titled("Commit index"), combined(Sum),
-               // If this sample is stale, the other rules are evaluating stale data too.
+               // The commit index stands in for the whole bundle: if its last sample is stale, the
+               // other rules are evaluating stale data too.
                alert(Alert::when_beyond("RaftDataStale", "time() - timestamp(raft_commit_index)", Bound::Above(10.0))
                    .severity(Severity::Critical)
                    .component("metrics")
@@ -173,9 +180,9 @@ bundle! {
         pub follower_last_heartbeat: Family<Gauge, 1> =
             "follower_last_heartbeat_timestamp_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("How long has a follower been silent?"), titled("Time since the last response"),
-               // The silence is measured at the time of the sample, so that a long sampling
-               // interval does not look like silence. The `offset` clause excludes a leader that
-               // has just been elected.
+               // The time since the response is measured up to the sample's timestamp, not up to
+               // now, so that a long sampling interval does not look like a silent follower. The
+               // `offset` clause excludes a leader that was elected in the last 8 s.
                alert(Alert::when_beyond(
                        "RaftFollowerSilent",
                        "timestamp(raft_follower_last_heartbeat_timestamp_seconds) \
@@ -191,8 +198,8 @@ bundle! {
                             the network path to it.")),
                // In an idle group, no other alert shows that a leader has lost its quorum. This
                // alert is timed to fire before `RaftFollowerSilent` does, and to resolve after
-               // `RaftRpcErrors` does. Otherwise, those alerts would fire alone and blame the
-               // followers.
+               // `RaftRpcErrors` does. Otherwise, those two alerts would fire without this one, and
+               // wrongly point to the followers.
                alert(Alert::when(
                        "RaftLeaderIsolated",
                        "min without (follower) (timestamp(raft_follower_last_heartbeat_timestamp_seconds) \
@@ -298,9 +305,12 @@ bundle! {
             => asks("How many RPCs do nodes send, and do they fail?"), titled("RPC error ratio"),
                shown_in(PanelUnit::Ratio),
                // The one-minute ratio stays high after a peer has recovered or was removed, so the
-               // alert has two more conditions. The series must still exist. And if the last 4 s
-               // have enough samples, their error ratio must exceed half the threshold, so that an
-               // occasional lost message after an outage does not fire the alert again.
+               // alert has two more conditions:
+               //
+               // 1. The peer's error series must still exist.
+               // 2. The error ratio of the last 4 s must exceed half the threshold, so that an
+               //    occasional lost message after an outage does not fire the alert again. This
+               //    condition is skipped if those 4 s have too few samples to compute a ratio.
                alert(Alert::when(
                        "RaftRpcErrors",
                        "raft:rpc_errors:ratio1m > 0.05 and ignoring (rpc, result) raft_rpc_requests_total{result=\"error\"} unless \

@@ -4,12 +4,15 @@ use super::WriteStage;
 use tachometer_engine::declare::{Alert, Severity};
 use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 
-/// The description of `RaftCommitLatencyHigh`. The template compares each stage's time per write in
-/// the last minute with its average since the replica started, and names the stage that grew most
-/// if any stage has more than doubled. Otherwise, for example if writes were slow from the start,
-/// it names the longest stage.
+/// The description of the alert `RaftCommitLatencyHigh`, as a Prometheus template.
 ///
-/// The stage is not a label of the alert, because a change of label would restart its `for` timer.
+/// The template compares each stage's time per write in the last minute with that stage's average
+/// since the replica started. If any stage has more than doubled, the description names the stage
+/// that grew most. Otherwise, for example if writes were slow from the start, it names the longest
+/// stage. `$of` holds the alert's labels as matchers, so that the queries select the same replica.
+///
+/// The stage is not a label of the alert, because a change of label would restart the time for
+/// which the alert's condition must hold before it fires.
 pub(super) const SLOW_COMMITS_DESCRIPTION: &str = concat!(
     "The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.",
     r#"{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}"#,

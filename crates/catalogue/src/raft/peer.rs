@@ -5,7 +5,7 @@ use tachometer_engine::{Counter, Gauge};
 
 /// The handles for one peer. Created by [`RaftMetrics::peer`].
 ///
-/// Store them with the code that communicates with the peer.
+/// Store the handles with the code that communicates with the peer.
 #[derive(Clone, Debug)]
 pub struct PeerMetrics {
     /// Append-entries requests sent to the peer.
@@ -25,6 +25,7 @@ pub struct PeerMetrics {
     pub matched_index: Gauge,
     /// Entries known to have been replicated to the peer.
     pub entries_replicated: Counter,
+    /// The counters of each type of RPC, indexed by [`Rpc`].
     requests: [RequestCounters; 3],
 }
 
@@ -43,7 +44,8 @@ impl RequestCounters {
     /// Counts a failed RPC and its reason.
     #[inline]
     pub fn failed(&self, error: RpcError) {
-        // Update both counters together, so that a complete snapshot has both or neither.
+        // Update both counters together, so that a complete metrics snapshot includes both
+        // increments or neither.
         let group = tachometer_engine::group();
         group.add(&self.error, 1);
         group.add(&self.errors_by_reason[error as usize], 1);
@@ -62,8 +64,8 @@ impl RaftMetrics {
     /// Returns the handles for a peer.
     ///
     /// The peer's series exist for as long as the handles do, so store the handles with the peer's
-    /// state. The series are removed within two snapshots after the last handle is dropped, and
-    /// push targets are notified. New handles then start from zero.
+    /// state. After the last handle is dropped, the series are removed within two metrics
+    /// snapshots, and push targets are told of the removal. New handles then start from zero.
     #[inline]
     pub fn peer(&self, peer: &str) -> PeerMetrics {
         use std::array::from_fn;

@@ -1,4 +1,5 @@
-//! A bundle that may be unregistered can omit its alert for absent data.
+//! `Bundle::where_present` removes the alert for absent data, for systems that may not export the
+//! bundle's metrics.
 
 use tachometer_catalogue::raft::RaftMetrics;
 use tachometer_engine::declare::Bundle;
@@ -9,7 +10,8 @@ fn an_optional_bundle_has_no_absence_alert() {
     own_process(|| {
         let names = |bundle: &Bundle| bundle.alerts().map(|alert| alert.name).collect::<Vec<_>>();
         let raft = RaftMetrics::declaration();
-        let (all, remaining) = (names(&raft), names(&raft.clone().where_present()));
+        let all = names(&raft);
+        let remaining = names(&raft.clone().where_present());
         assert!(all.contains(&"RaftDataAbsent") && !remaining.contains(&"RaftDataAbsent"));
         assert_eq!(remaining.len() + 1, all.len());
     });

@@ -14,19 +14,22 @@ use test_support::manual_engine;
 /// The artefacts of a bundle.
 #[derive(Clone)]
 pub struct Artefacts {
-    /// The names of the handles, without prefix.
+    /// The metric name of each handle in the bundle's struct, without the prefix.
     pub handles: Vec<String>,
     /// The `/metrics` response after every series has been updated.
     pub page: String,
-    /// The Grafana dashboards, as JSON.
+    /// The Grafana dashboards, as one JSON object per line.
     pub dashboards: String,
     /// The built-in dashboard's panel definitions, as JSON.
     pub builtin_dashboard: String,
+    /// The rule files, as YAML.
     pub rules: String,
+    /// The bundle's documentation, as Markdown.
     pub documentation: String,
 }
 
 impl Artefacts {
+    /// Generates the dashboards and rules of `bundle`. The caller provides the other artefacts.
     pub fn new(bundle: &Bundle, handles: &[&str], page: &str, documentation: &str) -> Artefacts {
         let bundles = [bundle.clone()];
         let dashboards: Vec<_> = generate::grafana(&bundles)
@@ -56,6 +59,7 @@ impl Artefacts {
         let names: Vec<_> = recorded.iter().map(|series| series.name().to_owned()).collect();
         require(names == self.handles, format!("handles: {:?}, declared: {names:?}", self.handles));
 
+        // The scrape response has each recorded series, with its declared help, type and labels.
         for series in &recorded {
             let name = series.full_name();
             let kind = match series.kind() {
@@ -67,7 +71,7 @@ impl Artefacts {
                 [format!("# HELP {name} {}", series.help()), format!("# TYPE {name} {kind}")]
             {
                 require(
-                    self.page.lines().any(|other| other == line),
+                    self.page.lines().any(|actual| actual == line),
                     format!("/metrics lacks {line:?}"),
                 );
             }
@@ -112,6 +116,7 @@ impl Artefacts {
             );
         }
 
+        // The dashboards, rules and documentation have each declared panel, series and alert.
         let file = RuleFile::parse("rules.yml", &self.rules).unwrap();
         let rules: Vec<_> = file.groups().iter().flat_map(|group| group.rules()).collect();
         let grafana = grafana_panels(&self.dashboards);
@@ -175,7 +180,8 @@ impl Artefacts {
                 format!("the documentation lacks {}", alert.name),
             );
         }
-        let (alerts, derived) = (bundle.alerts().count(), bundle.series().len() - recorded.len());
+        let alerts = bundle.alerts().count();
+        let derived = bundle.series().len() - recorded.len();
         require(
             rules.len() == alerts + derived,
             format!("{} rules, not {alerts} + {derived}", rules.len()),
@@ -184,7 +190,8 @@ impl Artefacts {
     }
 }
 
-/// Returns the listener's description of a bundle for the built-in dashboard.
+/// Starts an HTTP listener for `bundle`, and fetches the JSON from which the built-in dashboard
+/// draws the bundle's panels.
 fn fetch_builtin_dashboard(bundle: &Bundle) -> String {
     let engine = manual_engine(&Registry::new());
     let history = History::builder().start(&engine).unwrap();
@@ -265,15 +272,15 @@ fn builtin_mismatches(panel: &Panel, served: Option<&Value>) -> Vec<String> {
     let expressions: Vec<_> =
         panel.targets.iter().map(|target| json!(target.expression("$window"))).collect();
     let bounds: Vec<_> = panel.thresholds.iter().map(|item| json!(item.bound.value())).collect();
-    let column = |list: &str, key: &str| -> Vec<Value> {
+    let field_of_each = |list: &str, key: &str| -> Vec<Value> {
         served[list].as_array().into_iter().flatten().map(|item| item[key].clone()).collect()
     };
     let pairs = [
         (served["title"].clone(), json!(panel.title)),
         (served["question"].clone(), json!(panel.question)),
         (served["unit"].clone(), json!(unit)),
-        (json!(column("targets", "expression")), json!(expressions)),
-        (json!(column("thresholds", "value")), json!(bounds)),
+        (json!(field_of_each("targets", "expression")), json!(expressions)),
+        (json!(field_of_each("thresholds", "value")), json!(bounds)),
     ];
     let differences = pairs.into_iter().filter(|(served, declared)| served != declared);
     differences

@@ -1,4 +1,5 @@
-//! An application's custom bundle gets the same artefacts as the built-in ones.
+//! An application's custom bundle gets the same five artefacts as a built-in bundle: handles,
+//! exported series, dashboards, rules and documentation.
 
 use crate::artefacts::Artefacts;
 use crate::drive;
@@ -44,9 +45,11 @@ tachometer::bundle! {
     }
 }
 
+/// Records a value through each handle of `MillMetrics`, and returns the bundle's artefacts.
 fn artefacts() -> Artefacts {
     let registry = Registry::new();
-    let (recording, declared) = (&mut Recording::default(), MillMetrics::declaration());
+    let recording = &mut Recording::default();
+    let declared = MillMetrics::declaration();
     drive!(recording, &registry, MillMetrics { sacks, grinding, water });
     let page = page_of(&manual_engine(&registry));
     assert_eq!(*registry.bundles()[0], declared, "the registry must list the bundle");
@@ -61,11 +64,12 @@ fn a_custom_bundle_gets_all_artefacts() {
     let titles: Vec<_> = dashboards.iter().map(|dashboard| dashboard.title()).collect();
     assert_eq!(titles, ["Mill", "Fleet"], "the bundle gets its own dashboard");
     let kinds: Vec<_> = dashboards[0].panels().map(|panel| panel.kind).collect();
+    // The panels are for three metrics, one derived series, and the alert that is plotted apart.
     let lines = PanelKind::Lines;
     assert_eq!(kinds, [lines, PanelKind::Heatmap, lines, lines, lines]);
 }
 
-/// Shows that the check can fail, by corrupting each of the five artefacts.
+/// Shows that `Artefacts::mismatches` finds differences, by corrupting each of the five artefacts.
 #[test]
 fn a_change_to_any_artefact_is_detected() {
     let (declared, original) = (MillMetrics::declaration(), artefacts());
@@ -100,7 +104,8 @@ fn a_change_to_any_artefact_is_detected() {
         |copy| copy.dashboards = copy.dashboards.replace("\"Water\"", "\"Wine\""),
         "no panel \"Water\"",
     );
-    // This panel's unit and expression differ from those of its series.
+    // The next four changes hit the panel "Since the last reading". That panel belongs to an alert,
+    // so its unit and expression differ from those of the alert's series.
     assert_detected(
         |copy| copy.dashboards = copy.dashboards.replace("\"unit\":\"s\"", "\"unit\":\"short\""),
         "\"Since the last reading\" is in \"short\", not s",

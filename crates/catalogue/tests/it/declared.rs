@@ -6,6 +6,8 @@ use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::declare::Bundle;
 use tachometer::rules::RuleFile;
 
+/// Asserts that the file at `path`, relative to the repository's root, contains `generated`. If
+/// `TACHOMETER_BLESS` is set, the file is rewritten first.
 fn assert_current(path: &str, generated: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path);
     if std::env::var_os("TACHOMETER_BLESS").is_some() {
@@ -26,7 +28,8 @@ fn the_raft_rule_file_matches_the_bundle() {
                 # process with `tachometer::rules`, or in a Prometheus that scrapes the nodes. `RaftDataStale` needs a scrape interval\n\
                 # below 10 s, and `RaftCommitsStalled` one below 15 s. The thresholds suit a cluster at one site whose elections take\n\
                 # less than a second; adapt them to yours.\n";
-    // Applications rely on this file having the same alerts as in the first release.
+    // Applications rely on `raft.yml` having the same alerts as in the first release, so leave out
+    // the alerts that were added to the bundle later.
     let rules: Vec<String> = file.to_yaml().split("\n  - ").map(str::to_owned).collect();
     let added_alerts = ["alert: RaftFollowerSilent", "alert: RaftLeaderIsolated"];
     let is_added = |rule: &&String| added_alerts.iter().any(|alert| rule.starts_with(alert));
@@ -107,6 +110,7 @@ fn self_monitoring_documentation_is_current() {
     ];
     for bundle in all.iter().flatten() {
         let markdown = bundle.to_markdown();
+        // Skip the bundle's title and introduction, which precede its first section.
         page += &markdown[markdown.find("\n## ").unwrap()..];
     }
     assert_current("docs/catalogue/tachometer.md", &page);

@@ -1,4 +1,7 @@
 //! Records a distinct value through every handle of every bundle.
+//!
+//! To *drive* a handle is to record a value through it, and to add the samples that a scrape should
+//! then contain to a [`Recording`].
 
 use std::collections::BTreeMap;
 use tachometer::catalogue::deployment::DeploymentMetrics;
@@ -23,9 +26,11 @@ pub type Key = (String, BTreeMap<String, String>);
 /// The bundles that were recorded, and the samples that a scrape should therefore contain.
 #[derive(Debug, Default)]
 pub struct Recording {
+    /// The last result of `next_value`.
     last_value: u64,
     /// The declared series name, key and value of each expected sample.
     pub samples: Vec<(String, Key, f64)>,
+    /// The declarations of the bundles that were driven.
     pub declared: Vec<Bundle>,
 }
 
@@ -36,6 +41,7 @@ impl Recording {
         self.last_value
     }
 
+    /// Adds an expected sample, whose name is the name of `series` followed by `suffix`.
     fn expect(&mut self, series: &Series, suffix: &str, labels: &[(String, String)], value: f64) {
         let name = series.full_name().to_owned();
         let key = (format!("{name}{suffix}"), labels.iter().cloned().collect());
@@ -64,6 +70,7 @@ pub trait DriveOne {
     fn drive_one(&self, series: &Series, labels: &[(String, String)], recording: &mut Recording);
 }
 
+/// Converts a recorded value to the unit of a scrape, such as nanoseconds to seconds.
 fn to_exported_unit(series: &Series, value: u64) -> f64 {
     value as f64 / series.recorded_unit().divisor() as f64
 }
@@ -79,6 +86,7 @@ impl DriveOne for Counter {
 impl DriveOne for UpDownCounter {
     fn drive_one(&self, series: &Series, labels: &[(String, String)], recording: &mut Recording) {
         let value = recording.next_value();
+        // Move in both directions, for a net change of `value`.
         self.add(value as i64 + 1);
         self.dec();
         recording.expect(series, "", labels, value as f64);
@@ -96,6 +104,7 @@ impl DriveOne for Gauge {
 impl DriveOne for Histogram {
     fn drive_one(&self, series: &Series, labels: &[(String, String)], recording: &mut Recording) {
         let value = recording.next_value();
+        // The distinct value is the count: record 1,000 that many times.
         self.record_n(1_000, value);
         recording.expect(series, "_count", labels, value as f64);
         recording.expect(series, "_sum", labels, to_exported_unit(series, 1_000 * value));
@@ -122,8 +131,9 @@ impl<M: Metric + DriveOne, L: EnumLabels> Drive for EnumFamily<M, L> {
 }
 
 impl<M: Metric + DriveOne, const N: usize> Drive for Family<M, N> {
-    /// Records two members, to show that labels distinguish series. If the inventory lists fixed
-    /// values for the last label, each of them is recorded.
+    /// Records with all labels set to `one`, and then to `two`, to show that labels distinguish
+    /// series. If `inventory.txt` lists fixed values for the last label, that label takes each of
+    /// those values instead.
     fn drive(&self, series: &Series, recording: &mut Recording) {
         let labels: Vec<&str> = series.labels().iter().map(|label| label.name.as_str()).collect();
         for member in ["one", "two"] {
@@ -136,13 +146,15 @@ impl<M: Metric + DriveOne, const N: usize> Drive for Family<M, N> {
                 if fixed_values.is_empty() { vec![member.to_owned()] } else { fixed_values };
             for value in last_label_values {
                 let values: [&str; N] =
-                    std::array::from_fn(|at| if at == N - 1 { value.as_str() } else { member });
+                    std::array::from_fn(|i| if i == N - 1 { value.as_str() } else { member });
                 let pairs: Vec<_> = labels
                     .iter()
                     .zip(values)
                     .map(|(label, value)| ((*label).to_owned(), value.to_owned()))
                     .collect();
                 let key: Key = (series.full_name().to_owned(), pairs.iter().cloned().collect());
+                // If the only label has fixed values, `one` and `two` lead to the same series.
+                // Record each such series only once.
                 if N > 1 || !recording.samples.iter().any(|(_, other, _)| *other == key) {
                     self.handle(values).drive_one(series, &pairs, recording);
                 }

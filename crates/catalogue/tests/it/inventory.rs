@@ -1,4 +1,10 @@
 //! Parses `inventory.txt`, which lists the metrics that the bundles must provide, one per line.
+//!
+//! A line has a system, an area, a type, a name and any labels. A label may list its values:
+//!
+//! ```text
+//! raft elections C raft_elections_total result=won|lost
+//! ```
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -26,9 +32,11 @@ impl Line {
     }
 }
 
+/// Parses every line of the inventory that is not a comment.
 pub fn lines() -> Vec<Line> {
     let lines = include_str!("inventory.txt").lines().filter(|line| !line.starts_with('#'));
     let parsed = lines.map(|text| {
+        // Skip the system and the area.
         let mut parts = text.split(' ').skip(2);
         let (kind, name) = (parts.next().unwrap(), parts.next().unwrap());
         let parse_label = |part: &'static str| match part.split_once('=') {

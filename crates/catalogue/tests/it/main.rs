@@ -1,6 +1,6 @@
-//! Records every metric that `inventory.txt` lists, and finds it in the scrape response. Also
-//! checks what is generated from each bundle (its artefacts, such as dashboards and rules) against
-//! the bundle's declaration.
+//! Records every metric that `inventory.txt` lists, and finds it in the scrape response (the
+//! *page*). Also checks what is generated from each bundle (its *artefacts*, such as dashboards and
+//! rules) against the bundle's declaration.
 
 mod absent;
 mod artefacts;
@@ -75,7 +75,7 @@ fn every_inventory_metric_is_recorded_and_exported() {
         for (label, values) in &line.labels {
             let was_recorded = |value: &&str| {
                 recorded.iter().any(|(_, (_, labels), _)| {
-                    labels.get(*label).is_some_and(|other| other == value)
+                    labels.get(*label).is_some_and(|actual| actual == value)
                 })
             };
             let missing: Vec<_> = values.iter().filter(|value| !was_recorded(value)).collect();
@@ -87,15 +87,17 @@ fn every_inventory_metric_is_recorded_and_exported() {
     assert!(problems.is_empty(), "inventory lines that are not covered: {problems:#?}");
 }
 
-/// Returns the expected value of each derived series, given one second's increments. NaN stands for
-/// any positive value.
+/// Returns the expected value of each derived series, if `recording` is repeated every second.
+///
+/// NaN stands for any positive value. Every histogram records only the value 1,000 ns, so each
+/// quantile is 1e-6 s. A series with labels is checked for the label value `one`.
 fn expected_derived_values(recording: &Recording) -> BTreeMap<&'static str, f64> {
     let total = |name: &str| recording.sum_of(name, &[]);
     let total_with =
         |name: &str, label: &str, value: &str| recording.sum_of(name, &[(label, value)]);
     let failures = total("hotstuff_connection_failures_total");
-    let (sent, lost) =
-        (total("hotstuff_messages_sent_total"), total("hotstuff_messages_lost_total"));
+    let sent = total("hotstuff_messages_sent_total");
+    let lost = total("hotstuff_messages_lost_total");
     let committed = total("hotstuff_blocks_committed_total");
     let failed_views = total_with("hotstuff_view_changes_total", "reason", "timeout")
         + total_with("hotstuff_view_changes_total", "reason", "byzantine");
@@ -151,7 +153,7 @@ fn derived_series_have_the_expected_values() {
     let history = History::builder().start(&engine).unwrap();
     let file = RuleFile::of_bundles("all.yml", &catalogue::declarations()).unwrap();
     let mut rules = Rules::new([file], RuleSettings::default());
-    // Record the same increments every second.
+    // Record the same increments every second, for longer than the rules' one-minute windows.
     let mut recording = Recording::default();
     for _ in 0..70 {
         recording = Recording::default();
@@ -159,10 +161,10 @@ fn derived_series_have_the_expected_values() {
         clock.advance(Duration::from_secs(1));
         engine.refresh();
     }
-    let now = start.as_millis() as i64 + 70_000;
+    let now_ms = start.as_millis() as i64 + 70_000;
     // Evaluate twice, because a bundle's rules may precede the rules that they depend on.
-    for at in [now - 1, now] {
-        let evaluation = rules.evaluate(at, &history);
+    for time_ms in [now_ms - 1, now_ms] {
+        let evaluation = rules.evaluate(time_ms, &history);
         assert_eq!(evaluation.failures, 0, "{:?}", rules.status().collect::<Vec<_>>());
     }
     let source = rules.source(&history);
@@ -176,9 +178,9 @@ fn derived_series_have_the_expected_values() {
         let matchers: Vec<_> =
             series.labels().iter().map(|label| format!("{}=\"one\"", label.name)).collect();
         let query = Query::parse(&format!("{name}{{{}}}", matchers.join(",")));
-        let answer = query.unwrap().instant(&source, now, &Settings::default()).unwrap();
+        let answer = query.unwrap().instant(&source, now_ms, &Settings::default()).unwrap();
         let Answer::Vector(found) = &answer else { panic!("{name}: {answer:?}") };
-        let value = found.first().and_then(|one| one.value.as_float());
+        let value = found.first().and_then(|sample| sample.value.as_float());
         let value = value.unwrap_or_else(|| panic!("{name} is missing"));
         let expected =
             *expected.get(name).unwrap_or_else(|| panic!("{name} has no expected value"));
@@ -189,7 +191,7 @@ fn derived_series_have_the_expected_values() {
     assert_eq!(checked, expected.len());
 }
 
-/// Returns the names of a bundle's handles.
+/// Returns the metric names, without their prefix, of the bundle struct named `bundle`.
 fn handle_names(bundle: &str) -> Option<&'static [&'static str]> {
     use tachometer::catalogue::{
         deployment, event_store, fleet, hotstuff2, mixnet, node, process, raft, system,

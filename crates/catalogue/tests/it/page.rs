@@ -1,4 +1,4 @@
-//! Parses the Prometheus text format.
+//! Parses a scrape response (a *page*) in the Prometheus text format.
 
 use crate::drive::Key;
 use std::collections::BTreeMap;

@@ -1,5 +1,5 @@
 //! Checks by dimensional analysis that every panel's query has the panel's unit. Also checks that
-//! restarts and events that never happened do not produce misleading values.
+//! no query plots a misleading value when a gauge resets or a timestamp is still unset.
 
 use std::collections::BTreeMap;
 use tachometer::declare::{Bundle, Panel, PanelUnit, Series};
@@ -35,7 +35,8 @@ const IMPLICIT_UNITS: [(&str, Dimension); 9] = [
     ("up", COUNT),
 ];
 
-/// Expression suffixes that divide by a constant in seconds, each with an explanation.
+/// The endings of queries that divide by a number of seconds, each with the meaning of that number.
+/// Any other number in a query has no unit.
 const CONSTANTS_WITH_UNITS: [(&str, &str); 1] = [("/ 300", "five minutes, in seconds")];
 
 /// The gauges whose slope may be plotted, because they fall only when the quantity really shrinks.
@@ -45,7 +46,7 @@ const SLOPE_GAUGES: [&str; 2] = ["allsource_storage_size_bytes", "hotstuff_stora
 /// Timestamps that are valid from the first sample. All others are 0 until their event happens.
 const ALWAYS_SET_TIMESTAMPS: [&str; 1] = ["process_start_time_seconds"];
 
-/// All declared series, by name.
+/// Checks the units of queries. It holds all declared series, by name.
 pub struct Units<'a>(BTreeMap<String, &'a Series>);
 
 impl<'a> Units<'a> {
@@ -56,9 +57,9 @@ impl<'a> Units<'a> {
 
     /// Describes each problem with the panel.
     pub fn problems(&self, panel: &Panel) -> Vec<String> {
-        let check = |text: String| {
+        let check_query = |text: String| {
             let query = Query::parse(&text).map_err(|error| format!("{text}: {error}"))?;
-            self.check(query.root()).map_err(|reason| format!("{text}: {reason}"))?;
+            self.check_usage(query.root()).map_err(|reason| format!("{text}: {reason}"))?;
             let dimension =
                 self.dimension(query.root()).map_err(|reason| format!("{text}: {reason}"))?;
             let mut dimension = dimension.unwrap_or(RATIO);
@@ -72,7 +73,7 @@ impl<'a> Units<'a> {
             }
         };
         let queries = panel.targets.iter().map(|target| target.expression("1m"));
-        let wrong = queries.filter_map(|text| check(text).err());
+        let wrong = queries.filter_map(|text| check_query(text).err());
         wrong.map(|reason| format!("{}: {reason}", panel.title)).collect()
     }
 
@@ -89,6 +90,7 @@ impl<'a> Units<'a> {
 
     fn metric_dimension(&self, selector: &Selector) -> Result<Option<Dimension>, String> {
         let name = name_of(selector);
+        // Prometheus generates `ALERTS`, which is 1 for each active alert.
         if name == "ALERTS" {
             return Ok(Some(COUNT));
         }
@@ -128,6 +130,7 @@ impl<'a> Units<'a> {
             Node::Binary(binary) => {
                 let (left, right) = (self.dimension(&binary.lhs)?, self.dimension(&binary.rhs)?);
                 let (l, r) = (left.unwrap_or_default(), right.unwrap_or_default());
+                // Multiplication adds the exponents (`sign` is 1), and division subtracts them.
                 let combine = |sign| Dimension {
                     count: l.count + sign * r.count,
                     bytes: l.bytes + sign * r.bytes,
@@ -151,6 +154,7 @@ impl<'a> Units<'a> {
         }
     }
 
+    /// Returns the dimension of a call of the PromQL function `name`.
     fn call_dimension(&self, name: &str, arguments: &[Node]) -> Result<Option<Dimension>, String> {
         let argument = |nth: usize| self.dimension(&arguments[nth]);
         let per_second = |dimension: Option<Dimension>| {
@@ -173,29 +177,30 @@ impl<'a> Units<'a> {
 
     /// Checks that rates apply to counters, slopes apply to gauges that allow them, and unset
     /// timestamps are filtered out.
-    fn check(&self, expression: &Node) -> Result<(), String> {
+    fn check_usage(&self, expression: &Node) -> Result<(), String> {
         match expression {
-            Node::Paren(inner) | Node::Negate(inner) => self.check(inner),
-            Node::Subquery(inner) => self.check(&inner.inner),
-            Node::Aggregate(inner) => self.check(&inner.inner),
+            Node::Paren(inner) | Node::Negate(inner) => self.check_usage(inner),
+            Node::Subquery(inner) => self.check_usage(&inner.inner),
+            Node::Aggregate(inner) => self.check_usage(&inner.inner),
             Node::Binary(binary) => {
                 if binary.op == Op::Sub && is_call_of("time", &binary.lhs) {
                     self.check_time(&binary.rhs)?;
                 }
-                self.check(&binary.lhs)?;
-                self.check(&binary.rhs)
+                self.check_usage(&binary.lhs)?;
+                self.check_usage(&binary.rhs)
             }
             Node::Call(name, _, arguments) => {
                 if let Some(Node::Matrix(selector, _)) = arguments.first() {
-                    self.check_window(name, selector)?;
+                    self.check_range_function(name, selector)?;
                 }
-                arguments.iter().try_for_each(|argument| self.check(argument))
+                arguments.iter().try_for_each(|argument| self.check_usage(argument))
             }
             _ => Ok(()),
         }
     }
 
-    fn check_window(&self, function: &str, selector: &Selector) -> Result<(), String> {
+    /// Checks that `function`, such as `rate`, suits the metric that `selector` names.
+    fn check_range_function(&self, function: &str, selector: &Selector) -> Result<(), String> {
         let name = name_of(selector);
         let kind = self.series(name).map(|(series, _)| series.kind());
         let is_cumulative = matches!(kind, Some(Kind::Counter | Kind::Histogram));
@@ -214,6 +219,7 @@ impl<'a> Units<'a> {
     fn check_time(&self, since: &Node) -> Result<(), String> {
         match since.bare() {
             call if is_call_of("timestamp", call) => Ok(()),
+            // A comparison such as `timestamp > 0` filters out unset timestamps.
             Node::Binary(binary) if binary.op == Op::Greater => Ok(()),
             Node::Selector(selector) if ALWAYS_SET_TIMESTAMPS.contains(&name_of(selector)) => {
                 Ok(())
@@ -223,6 +229,7 @@ impl<'a> Units<'a> {
     }
 }
 
+/// Returns the metric name of a selector, or an empty string if it has none.
 fn name_of(selector: &Selector) -> &str {
     selector.matchers.first().filter(|_| selector.is_named).map_or("", |name| name.value())
 }
@@ -234,7 +241,7 @@ fn is_call_of(function: &str, expression: &Node) -> bool {
 fn unit_matches(unit: PanelUnit, dimension: Dimension) -> bool {
     let Dimension { count, bytes, seconds } = dimension;
     match unit {
-        // This includes seconds per second, such as CPU cores in use.
+        // A plain number may also be seconds per second, such as CPU cores in use.
         PanelUnit::Number => (bytes, seconds) == (0, 0),
         PanelUnit::PerSecond => (bytes, seconds) == (0, -1),
         PanelUnit::Seconds => (bytes, seconds) == (0, 1),
@@ -245,7 +252,7 @@ fn unit_matches(unit: PanelUnit, dimension: Dimension) -> bool {
     }
 }
 
-/// Also covers the Grafana dashboards, which have additional panels.
+/// Covers the panels of each series, and the additional panels of the Grafana dashboards.
 #[test]
 fn every_panel_query_has_the_unit_of_its_panel() {
     let bundles = tachometer::catalogue::declarations();
@@ -256,7 +263,8 @@ fn every_panel_query_has_the_unit_of_its_panel() {
     let wrong: Vec<_> =
         series_panels.chain(grafana_panels).flat_map(|panel| units.problems(&panel)).collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
-    // Every exemption must refer to an existing series.
+    // The lists of special cases must name only declared series, apart from the two series that
+    // Prometheus generates.
     for name in SLOPE_GAUGES.iter().chain(&ALWAYS_SET_TIMESTAMPS) {
         assert!(units.series(name).is_some(), "{name} is no longer declared");
     }
@@ -267,7 +275,7 @@ fn every_panel_query_has_the_unit_of_its_panel() {
     }
 }
 
-/// Shows that the check can fail.
+/// Shows that `Units::problems` reports each kind of mistake.
 #[test]
 fn a_query_with_the_wrong_unit_is_detected() {
     use tachometer::declare::PanelKind;
