@@ -22,6 +22,7 @@ use tachometer_engine::HistogramSnapshot;
 pub struct Workload {
     /// The values in their original order.
     values: Vec<u64>,
+    /// The same values in ascending order, for looking up quantiles.
     sorted: Vec<u64>,
     sum: u128,
 }
@@ -95,13 +96,14 @@ impl Workload {
 /// How close a histogram is to a [`Workload`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Accuracy {
-    /// The exact and the measured number of values.
+    /// The number of values, as `(exact, measured)`.
     pub counts: (u64, u64),
-    /// The exact and the measured sum.
+    /// The sum of the values, as `(exact, measured)`.
     pub sums: (u128, u128),
     /// The quantile with the largest error.
     pub worst: Option<QuantileError>,
-    /// The measured quantiles that are outside the bucket of the exact value. This should be empty.
+    /// The measured quantiles that are outside the bucket of the exact value. The list is empty if
+    /// the histogram is within its precision.
     pub outside: Vec<QuantileError>,
 }
 

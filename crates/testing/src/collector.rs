@@ -17,8 +17,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// A collector sees only what was recorded through its own registry, so tests can run in parallel.
 ///
 /// `static` handles register in [`Registry::global`], which all tests in the process share. Use
-/// [`Collector::global`] for those. Code is easier to test if it takes a registry, or a struct of
-/// handles created from one.
+/// [`Collector::global`] for such handles. Code is easier to test if it takes a registry, or a
+/// struct of handles created from a registry.
 ///
 /// The clock moves only when you call [`Collector::advance`], so rates are exact. See [`Recorded`]
 /// for the available assertions.
@@ -39,14 +39,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 pub struct Collector {
     engine: Arc<Engine>,
     clock: ManualClock,
-    /// The snapshot that the last call of `cut` took.
-    last: Mutex<Arc<Snapshot>>,
+    /// The snapshot of the last call to [`Collector::cut`], or the one taken at creation.
+    last_cut: Mutex<Arc<Snapshot>>,
 }
 
 /// Starts an engine with a manual clock.
 fn manual_engine(registry: &Registry) -> (Arc<Engine>, ManualClock) {
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
-    // A test should not see an incomplete snapshot because the machine stalled.
+    // A snapshot waits up to the cut timeout for updates in progress. Use a long timeout, so that a
+    // stalled machine does not give the test an incomplete snapshot.
     let builder = Engine::builder().registry(registry).cut_timeout(TEST_CUT_TIMEOUT);
     let engine = builder.manual(&clock).start();
     let engine = engine.unwrap_or_else(|error| panic!("cannot create a collector: {error}"));
@@ -94,8 +95,8 @@ impl Collector {
     }
 
     fn with_engine(engine: Arc<Engine>, clock: ManualClock) -> Collector {
-        let last = Mutex::new(engine.refresh());
-        Collector { engine, clock, last }
+        let last_cut = Mutex::new(engine.refresh());
+        Collector { engine, clock, last_cut }
     }
 
     /// Returns the registry to pass to the code under test.
@@ -124,14 +125,14 @@ impl Collector {
     /// The result includes every update that happened before this call.
     pub fn cut(&self) -> Recorded {
         // Lock before taking the snapshot, so that concurrent cuts stay in order.
-        let mut last = self.last.lock();
+        let mut last_cut = self.last_cut.lock();
         let now = self.engine.refresh();
-        let earlier = std::mem::replace(&mut *last, now.clone());
+        let earlier = std::mem::replace(&mut *last_cut, now.clone());
         Recorded::between(earlier, now)
     }
 
-    /// Returns everything recorded since the collector was created. This does not affect the next
-    /// `cut`.
+    /// Returns everything recorded in the collector's registry so far. This does not affect the
+    /// next `cut`.
     pub fn total(&self) -> Recorded {
         Recorded::of(self.engine.refresh())
     }
@@ -140,7 +141,8 @@ impl Collector {
     /// that value.
     ///
     /// Use this to wait for updates from other threads. It takes a snapshot every millisecond.
-    /// `limit` is real time, and the collector's clock does not advance.
+    /// `limit` is real time, and the collector's clock does not advance. `what` describes the
+    /// condition in the failure message.
     ///
     /// ```
     /// use std::time::Duration;
@@ -185,7 +187,8 @@ impl Collector {
     ///
     /// Each iteration calls `drive` with the elapsed time, takes a snapshot, checks the condition
     /// and advances the clock by `step`. A `step` of zero is treated as one nanosecond. `limit` is
-    /// measured on the collector's clock, so this does not sleep and is deterministic.
+    /// measured on the collector's clock, so the wait does not sleep and is deterministic. `what`
+    /// describes the condition in the failure message.
     ///
     /// # Panics
     /// Panics if the condition is not met within `limit`. The message shows the values seen while

@@ -45,17 +45,19 @@ impl fmt::Display for Increase {
     }
 }
 
-/// Formats a histogram's sum in the unit of its recorded values.
+/// Formats a histogram's sum in the unit of its recorded values. A float histogram keeps its exact
+/// sum in its explicit buckets.
 pub(super) fn sum_text(histogram: &HistogramSnapshot) -> String {
     histogram.explicit().map_or(histogram.sum().to_string(), |buckets| buckets.sum().to_string())
 }
 
 impl SeriesChange {
+    /// Compares `series` with the same series in the snapshot `earlier`.
     pub(super) fn new(earlier: &Snapshot, series: &SeriesView<'_>) -> SeriesChange {
-        Self::described(series, describe_change(earlier.same(series), series.value))
+        Self::with_change(series, describe_change(earlier.same(series), series.value))
     }
 
-    fn described(series: &SeriesView<'_>, change: Option<String>) -> SeriesChange {
+    fn with_change(series: &SeriesView<'_>, change: Option<String>) -> SeriesChange {
         let name = series.definition.name.clone();
         SeriesChange { name, labels: series.labels.to_vec(), change }
     }
@@ -70,7 +72,7 @@ fn describe_change(before: Option<Value<'_>>, now: Value<'_>) -> Option<String> 
         (count > 0).then(|| format!("recorded {count} values with a sum of {}", sum_text(values)))
     };
     match (before, now) {
-        // A counter that decreased was reset, and counts like a new one.
+        // A counter that decreased was reset, so its whole value is its increase.
         (Some(Counter(from)), Counter(to)) if to >= from => increased(Increase::Integer(to - from)),
         (_, Counter(to)) => increased(Increase::Integer(to)),
         (Some(FloatCounter(from)), FloatCounter(to)) if to.to_bits() == from.to_bits() => None,
@@ -99,7 +101,7 @@ impl fmt::Display for SeriesChange {
     }
 }
 
-/// Returns all series that changed: first those in `later`, then the removed ones.
+/// Returns all series that changed: first the series in `later`, then the removed series.
 pub(super) fn changed_series(earlier: &Snapshot, later: &Snapshot) -> Vec<SeriesChange> {
     let present = later.series().map(|series| SeriesChange::new(earlier, &series));
     let removed = earlier.series().filter(|series| {
@@ -107,7 +109,7 @@ pub(super) fn changed_series(earlier: &Snapshot, later: &Snapshot) -> Vec<Series
         !family.any(|other| other.labels == series.labels)
     });
     let removed =
-        removed.map(|series| SeriesChange::described(&series, Some("was removed".to_owned())));
+        removed.map(|series| SeriesChange::with_change(&series, Some("was removed".to_owned())));
     present.filter(|series| series.change.is_some()).chain(removed).collect()
 }
 
@@ -118,7 +120,8 @@ pub(super) fn series_text(name: &str, labels: &[(&str, &str)]) -> String {
     if labels.is_empty() { name.to_owned() } else { format!("{name}{{{}}}", labels.join(",")) }
 }
 
-/// Formats up to [`MAX_TEST_LINES`] items as indented lines, and counts the rest.
+/// Formats up to [`MAX_TEST_LINES`] items as indented lines. A last line gives the number of
+/// omitted items.
 pub(super) fn format_list(lines: impl Iterator<Item = String>) -> String {
     let mut lines = lines.fuse();
     let mut text: String =

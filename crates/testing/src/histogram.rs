@@ -13,11 +13,12 @@ use tachometer_engine::columns::{HistogramExt as _, bucket_bounds, shape_of};
 /// Values are in the recorded unit, such as nanoseconds, bytes or items. Each assertion returns
 /// `self`, so that assertions can be chained.
 ///
-/// A float histogram keeps only bucket counts for some values, such as negative ones. If it has
-/// recorded such a value, assertions on extremes and quantiles fail. Check
+/// For some values, such as negative ones, a float histogram keeps only the count of their bucket.
+/// If it has recorded such a value, assertions on the minimum, maximum and quantiles fail. Check
 /// [`HistogramSnapshot::explicit`] instead.
 #[derive(Clone, Debug)]
 pub struct RecordedHistogram {
+    /// The name and labels of the series, for failure messages.
     series: String,
     histogram: HistogramSnapshot,
 }
@@ -115,6 +116,8 @@ impl RecordedHistogram {
         self
     }
 
+    /// Panics unless all values are in the fine-grained (HDR) buckets from which quantiles are
+    /// computed. Only a float histogram can have values outside those buckets.
     #[track_caller]
     fn require_hdr_buckets(&self) {
         if let Some(buckets) = self.histogram.explicit().filter(|_| !self.histogram.has_detail()) {
@@ -172,12 +175,13 @@ impl RecordedHistogram {
     }
 }
 
-/// Returns the bounds of the histogram's bucket that contains `value`.
+/// Returns the smallest and the largest value of the histogram's bucket that contains `value`.
 pub(super) fn bucket_of(histogram: &HistogramSnapshot, value: u64) -> (u64, u64) {
     let shape = shape_of(histogram.precision());
-    // An octave is a range of buckets that are `1 << octave` wide. Every octave except octave 0
-    // starts at `first` times that width, because smaller values are in earlier octaves.
+    // Buckets are grouped in octaves, and each bucket of an octave is `1 << octave` wide. So
+    // `value >> octave` is the value's position in bucket widths, counted from zero. Subtracting
+    // the position of the octave's first bucket gives the bucket's index within the octave.
     let octave = shape.octave(value);
-    let first = if octave == 0 { 0 } else { 1 << shape.half_bits() };
-    bucket_bounds(shape, octave as usize, (value >> octave) as usize - first)
+    let first_position = if octave == 0 { 0 } else { 1 << shape.half_bits() };
+    bucket_bounds(shape, octave as usize, (value >> octave) as usize - first_position)
 }

@@ -7,8 +7,8 @@
 //!   from tests that run in parallel.
 //! - [`Recorded`] has assertions on what was recorded between two snapshots. Failure messages show
 //!   the difference and the existing series.
-//! - [`wait_until`] and [`Collector::wait_until`] wait for a condition, and show the values they
-//!   saw if they time out.
+//! - [`wait_until`] and [`Collector::wait_until`] wait for a condition, and list the observed
+//!   values if they time out.
 //! - [`OpenLoop`], [`ClosedLoop`] and [`Network`] generate load and network conditions from a seed,
 //!   using [`Random`].
 //! - [`Workload`] holds values with exactly known quantiles, for checking a histogram.
@@ -58,6 +58,7 @@ pub use random::Random;
 pub use recorded::{Labels, Recorded};
 pub use waiting::{Waited, try_wait_until, wait_until};
 
+/// Returns an [`InvalidSetting`](tachometer_engine::Error::InvalidSetting) error.
 fn invalid<T>(setting: &'static str, reason: String) -> Result<T, tachometer_engine::Error> {
     Err(tachometer_engine::Error::InvalidSetting { setting, reason })
 }

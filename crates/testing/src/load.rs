@@ -33,8 +33,9 @@ enum Distribution {
     Known(Arc<[u64]>),
 }
 
+/// Returns `value` if it is a positive, normal number, which excludes NaN and infinity. `what`
+/// names the value in the error.
 fn checked_positive(what: &str, value: f64) -> Result<f64, Error> {
-    // A test for `value <= 0.0` would accept NaN.
     if value.is_normal() && value > 0.0 {
         return Ok(value);
     }
@@ -95,8 +96,8 @@ impl Values {
 
     /// Draws the next value using `random`. Values that do not fit in 64 bits saturate.
     ///
-    /// A distribution created with `known` returns the value at the zero-based position `number`
-    /// instead.
+    /// `number` is the zero-based number of the draw. Only a distribution created with
+    /// [`Values::known`] uses it, to select the value at that position.
     pub fn draw(&self, random: &mut Random, number: u64) -> u64 {
         match &self.0 {
             Distribution::Fixed(value) => *value,
@@ -124,7 +125,7 @@ enum Pattern {
     Ramp { from: f64, to: f64, over_ns: f64 },
 }
 
-const SECOND_NS: f64 = 1e9;
+const NS_PER_SECOND: f64 = 1e9;
 
 fn checked_rate(per_second: f64) -> Result<f64, Error> {
     if (MIN_LOAD_RATE..=MAX_LOAD_RATE).contains(&per_second) {
@@ -153,7 +154,7 @@ impl Arrivals {
     /// # Errors
     /// Returns an error if the rate is not between [`MIN_LOAD_RATE`] and [`MAX_LOAD_RATE`].
     pub fn constant(per_second: f64) -> Result<Arrivals, Error> {
-        Ok(Arrivals(Pattern::Constant { gap_ns: SECOND_NS / checked_rate(per_second)? }))
+        Ok(Arrivals(Pattern::Constant { gap_ns: NS_PER_SECOND / checked_rate(per_second)? }))
     }
 
     /// Creates Poisson arrivals, which model requests from many independent users.
@@ -161,7 +162,7 @@ impl Arrivals {
     /// # Errors
     /// See [`Arrivals::constant`].
     pub fn poisson(per_second: f64) -> Result<Arrivals, Error> {
-        Ok(Arrivals(Pattern::Poisson { gap_ns: SECOND_NS / checked_rate(per_second)? }))
+        Ok(Arrivals(Pattern::Poisson { gap_ns: NS_PER_SECOND / checked_rate(per_second)? }))
     }
 
     /// Creates bursts of `size` operations, with one burst at the end of each interval `every`.
@@ -184,9 +185,10 @@ impl Arrivals {
     /// if both rates are zero, or if `over` is zero.
     pub fn ramp(from: f64, to: f64, over: Duration) -> Result<Arrivals, Error> {
         let rate = |rate: f64| if rate == 0.0 { Ok(0.0) } else { checked_rate(rate) };
-        let (from, to, over_ns) = (rate(from)?, rate(to)?, checked_span("the ramp", over)? as f64);
+        let (from, to) = (rate(from)?, rate(to)?);
+        let over_ns = checked_span("the ramp", over)? as f64;
         if from == 0.0 && to == 0.0 {
-            // This always fails, with the same error as any other rate that is out of range.
+            // Zero is out of range, so this returns the usual error for an invalid rate.
             checked_rate(0.0)?;
         }
         Ok(Arrivals(Pattern::Ramp { from, to, over_ns }))
@@ -201,19 +203,20 @@ impl Arrivals {
             Pattern::Poisson { gap_ns } => last_ns + gap_ns * random.exponential(),
             Pattern::Bursts { size, every_ns } => (number / size + 1) as f64 * every_ns as f64,
             Pattern::Ramp { from, to, over_ns } => {
-                let seconds = over_ns / SECOND_NS;
+                let seconds = over_ns / NS_PER_SECOND;
                 let ramp_operations = (from + to) / 2.0 * seconds;
                 if nth > ramp_operations {
                     if to == 0.0 {
                         return None;
                     }
-                    over_ns + (nth - ramp_operations) / to * SECOND_NS
+                    over_ns + (nth - ramp_operations) / to * NS_PER_SECOND
                 } else {
-                    // After t seconds, `from * t + slope * t² / 2` operations have arrived. This
-                    // form of the solution for t avoids subtracting nearly equal numbers.
+                    // After t seconds, `from * t + slope * t² / 2` operations have arrived. Solve
+                    // for the t at which that count is `nth`. This form of the quadratic formula
+                    // avoids subtracting nearly equal numbers.
                     let slope = (to - from) / seconds;
                     let root = (from * from + 2.0 * slope * nth).max(0.0).sqrt();
-                    2.0 * nth / (from + root) * SECOND_NS
+                    2.0 * nth / (from + root) * NS_PER_SECOND
                 }
             }
         })
@@ -253,6 +256,7 @@ pub struct OpenLoop {
     values: Values,
     arrival_random: Random,
     value_random: Random,
+    /// The sequence number of the next operation to be drawn.
     number: u64,
     /// The arrival time of the most recently drawn operation.
     last_ns: f64,
@@ -307,7 +311,7 @@ impl Iterator for OpenLoop {
 }
 
 /// A load generator in which each client waits for a response, pauses, and then sends its next
-/// request, as benchmarks and batch jobs do.
+/// request, as benchmarks and batch jobs do. The pause is called the *think time*.
 ///
 /// ```
 /// use tachometer::testing::{ClosedLoop, Values};
@@ -341,6 +345,7 @@ pub struct LoopClient {
     load: ClosedLoop,
     think_random: Random,
     value_random: Random,
+    /// The sequence number of the next step.
     number: u64,
 }
 

@@ -35,6 +35,7 @@ impl ProcessMemory {
             let rest = status.lines().find_map(|line| line.strip_prefix(name))?;
             rest.split_whitespace().next()?.parse().ok()
         };
+        // The file gives sizes in KiB.
         Some(ProcessMemory {
             resident_bytes: number("VmRSS:")?.checked_mul(1024)?,
             virtual_bytes: number("VmSize:")?.checked_mul(1024)?,

@@ -88,7 +88,7 @@ pub enum Fate {
 pub struct NetworkBuilder {
     conditions: Conditions,
     /// The settings of random partitions, if any were requested.
-    random: Option<RandomPartitions>,
+    random_partitions: Option<RandomPartitions>,
 }
 
 /// The arguments of [`NetworkBuilder::random_partitions`].
@@ -113,7 +113,7 @@ impl Network {
             reordering: 0.0,
             partitions: Vec::new(),
         };
-        NetworkBuilder { conditions, random: None }
+        NetworkBuilder { conditions, random_partitions: None }
     }
 
     /// Creates a link from one node to another.
@@ -131,14 +131,14 @@ impl Network {
                 format!("cannot link {from} to {to}: the nodes are 0 to {}", nodes - 1),
             );
         }
-        let number = (from * nodes + to) as u64;
-        let random = Random::stream(self.0.seed, "link", number);
+        let link_number = (from * nodes + to) as u64;
+        let random = Random::stream(self.0.seed, "link", link_number);
         Ok(Link {
             network: self.clone(),
             from,
             to,
             random,
-            number: 0,
+            sent_count: 0,
             last_arrival: Duration::ZERO,
         })
     }
@@ -157,7 +157,7 @@ impl Network {
 /// A one-way link between two nodes.
 ///
 /// The outcome of the n-th message is determined by the seed, the two nodes and n. The send time
-/// matters only for partitions and arrival order. Other links do not affect it.
+/// matters only for partitions and arrival order. Other links do not affect the outcome.
 #[derive(Clone, Debug)]
 pub struct Link {
     network: Network,
@@ -165,7 +165,7 @@ pub struct Link {
     to: usize,
     random: Random,
     /// The number of messages sent so far.
-    number: u64,
+    sent_count: u64,
     /// The arrival time of the latest message that was not reordered.
     last_arrival: Duration,
 }
@@ -179,24 +179,24 @@ impl Link {
     pub fn send(&mut self, at: Duration) -> Fate {
         let Conditions { latency_ns, jitter_ns, loss, duplication, reordering, .. } =
             &*self.network.0;
-        // Always draw every value, in this order, so that changing one setting does not change the
-        // draws for the other settings.
+        // Each message gets its own generator, and always draws every value below in the same
+        // order. Changing one setting therefore does not change the draws for the other settings.
         let mut random = Random::new(self.random.next_u64());
         let draw_delay = |random: &mut Random| {
-            let ns = latency_ns.draw(random, self.number);
-            Duration::from_nanos(ns.saturating_add(jitter_ns.draw(random, self.number)))
+            let ns = latency_ns.draw(random, self.sent_count);
+            Duration::from_nanos(ns.saturating_add(jitter_ns.draw(random, self.sent_count)))
         };
         let (lost, duplicated) = (random.chance(*loss), random.chance(*duplication));
         let reordered = random.chance(*reordering);
         let (delay, extra_delay) = (draw_delay(&mut random), draw_delay(&mut random));
-        self.number += 1;
+        self.sent_count += 1;
         if self.network.is_partitioned(self.from, self.to, at) {
             return Fate::Partitioned;
         }
         if lost {
             return Fate::Lost;
         }
-        // A reordered message takes longer, and the following ones do not wait for it.
+        // A reordered message takes longer, and later messages do not wait for it.
         let arrival = if reordered {
             at.saturating_add(delay).saturating_add(delay).saturating_add(extra_delay)
         } else {
@@ -236,7 +236,7 @@ impl NetworkBuilder {
     /// Each partition has the duration `lasts`, and the mean gap between them is `every`. They do
     /// not overlap each other.
     pub fn random_partitions(mut self, every: Duration, lasts: Duration, until: Duration) -> Self {
-        self.random = Some(RandomPartitions { every, lasts, until });
+        self.random_partitions = Some(RandomPartitions { every, lasts, until });
         self
     }
 
@@ -251,7 +251,7 @@ impl NetworkBuilder {
     /// - random partitions are requested with fewer than two nodes or a mean gap of zero;
     /// - there are more than [`MAX_NETWORK_PARTITIONS`] partitions.
     pub fn build(self) -> Result<Network, Error> {
-        let NetworkBuilder { mut conditions, random } = self;
+        let NetworkBuilder { mut conditions, random_partitions } = self;
         if !(1..=MAX_NETWORK_NODES).contains(&conditions.nodes) {
             let reason = format!("{} is not between 1 and {MAX_NETWORK_NODES}", conditions.nodes);
             return invalid("nodes", reason);
@@ -261,8 +261,8 @@ impl NetworkBuilder {
         if let Some((setting, share)) = shares.into_iter().find(|s| !(0.0..=1.0).contains(&s.1)) {
             return invalid(setting, format!("{share} is not between 0 and 1"));
         }
-        if let Some(random) = random {
-            add_random_partitions(&mut conditions, random)?;
+        if let Some(settings) = random_partitions {
+            add_random_partitions(&mut conditions, settings)?;
         }
         for partition in &mut conditions.partitions {
             partition.side.sort_unstable();
@@ -310,12 +310,13 @@ fn add_random_partitions(
         if start >= until {
             return Ok(());
         }
-        // Choose a random subset that contains some, but not all, of the nodes.
+        // Choose a random subset that contains some, but not all, of the nodes: shuffle the first
+        // `size` positions (Fisher-Yates), and keep only those.
         let size = 1 + random.below(conditions.nodes as u64 - 1) as usize;
         let mut side: Vec<usize> = (0..conditions.nodes).collect();
-        for at in 0..size {
-            let other = at + random.below((conditions.nodes - at) as u64) as usize;
-            side.swap(at, other);
+        for index in 0..size {
+            let chosen = index + random.below((conditions.nodes - index) as u64) as usize;
+            side.swap(index, chosen);
         }
         side.truncate(size);
         check_partition_count(conditions.partitions.len() + 1)?;

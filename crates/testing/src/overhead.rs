@@ -3,8 +3,9 @@
 use std::fmt;
 use std::time::{Duration, Instant};
 
-/// Measures the cost of instrumentation by timing `with` and `without`, each `pairs` times and at
-/// least once.
+/// Measures the cost of instrumentation by timing the same work `with` and `without` it.
+///
+/// The two functions are timed in `pairs` pairs of runs, or in one pair if `pairs` is zero.
 ///
 /// The function that runs first alternates from one pair to the next, so that a drift in the
 /// machine's speed affects both equally. The median ratio is robust against an outlying pair. Both
@@ -38,7 +39,7 @@ pub fn overhead(pairs: u32, mut with: impl FnMut(), mut without: impl FnMut()) -
 /// The timings of paired runs with and without instrumentation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Overhead {
-    /// The times with and without instrumentation. There is at least one pair.
+    /// The times of each pair as `(with, without)`. There is at least one pair.
     pairs: Vec<(Duration, Duration)>,
 }
 
@@ -49,9 +50,9 @@ impl Overhead {
     /// time or instruction counts.
     pub fn measure(pairs: u32, mut time: impl FnMut(bool) -> Duration) -> Overhead {
         let pair = |number: u32| {
-            let with_first = number.is_multiple_of(2);
-            let (first, second) = (time(with_first), time(!with_first));
-            if with_first { (first, second) } else { (second, first) }
+            let instrumented_first = number.is_multiple_of(2);
+            let (first, second) = (time(instrumented_first), time(!instrumented_first));
+            if instrumented_first { (first, second) } else { (second, first) }
         };
         Overhead { pairs: (0..pairs.max(1)).map(pair).collect() }
     }

@@ -3,8 +3,8 @@
 //!
 //! The generator is xoshiro256++ (Blackman and Vigna, 2019), seeded through SplitMix64 as its
 //! authors recommend. Distributions need logarithms and exponentials, and the system's math library
-//! may differ in the last digit between machines. So this module computes them using only addition,
-//! multiplication, division and square roots, which IEEE 754 defines exactly.
+//! may differ in the last digit between machines. So this module computes both functions itself,
+//! using only addition, multiplication, division and square roots, which IEEE 754 defines exactly.
 
 /// A random number generator. The same seed gives the same numbers on every machine and in every
 /// version.
@@ -32,7 +32,7 @@ impl Random {
     /// Creates an independent generator identified by `seed`, `purpose` and `number`.
     ///
     /// Give each client, link or thread its own stream, so that its numbers do not depend on how
-    /// many numbers the others draw.
+    /// many numbers are drawn from other streams.
     ///
     /// ```
     /// use tachometer::testing::Random;
@@ -41,12 +41,12 @@ impl Random {
     /// assert_ne!(first, Random::stream(42, "faults", 0).next_u64());
     /// ```
     pub fn stream(seed: u64, purpose: &str, number: u64) -> Random {
-        // FNV-1a. Changing the hash would change every stream.
+        // Hash `purpose` with 64-bit FNV-1a. Changing the hash would change every stream.
         let fold = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01B3);
         let purpose_hash = purpose.bytes().fold(0xCBF2_9CE4_8422_2325, fold);
-        let mixed = [seed, purpose_hash, number].into_iter().fold(0, |mut all: u64, part| {
-            all ^= part;
-            split_mix(&mut all)
+        let mixed = [seed, purpose_hash, number].into_iter().fold(0, |mut state: u64, part| {
+            state ^= part;
+            split_mix(&mut state)
         });
         Random::new(mixed)
     }
@@ -61,7 +61,8 @@ impl Random {
 
     /// Returns a uniformly distributed integer in `0..below`, or 0 if `below` is 0.
     pub fn below(&mut self, below: u64) -> u64 {
-        // Lemire's method (2019) rejects the draws that would bias the result.
+        // Lemire's method (2019): the result is the high half of a draw times `below`. To avoid
+        // bias, a draw is rejected if the low half is less than 2⁶⁴ mod `below`.
         let threshold = below.wrapping_neg() % below.max(1);
         loop {
             let wide = u128::from(self.next_u64()) * u128::from(below);
@@ -84,7 +85,7 @@ impl Random {
 
     /// Returns a sample from the exponential distribution with mean 1.
     pub fn exponential(&mut self) -> f64 {
-        // 1 - unit is never zero.
+        // `unit` can return zero, which has no logarithm, but `1 - unit` is always positive.
         -ln(1.0 - self.unit())
     }
 
@@ -121,8 +122,8 @@ pub(super) fn ln(x: f64) -> f64 {
         mantissa /= 2.0;
         exponent += 1;
     }
-    // ln(mantissa) = 2 artanh(s) = 2 (s + s³/3 + s⁵/5 + …), with |s| below 0.172: the first omitted
-    // term is below 2⁻⁶⁰.
+    // ln(mantissa) = 2 artanh(s) = 2 (s + s³/3 + s⁵/5 + …), where |s| is below 0.172. The terms
+    // up to s²⁵ are summed, and the first omitted term is below 2⁻⁶⁰.
     let s = (mantissa - 1.0) / (mantissa + 1.0);
     let square = s * s;
     let series = (0..=12).rev().fold(0.0, |sum, k| sum * square + 1.0 / f64::from(2 * k + 1));
@@ -131,15 +132,17 @@ pub(super) fn ln(x: f64) -> f64 {
 
 /// Returns e to the power of `x`, clamped to the range of normal numbers.
 pub(super) fn exp(x: f64) -> f64 {
-    // Write `x` as `power * ln 2 + rest`, so that the result is `2^power * e^rest`.
+    // Between these limits, e^x is a normal `f64`.
     let x = x.clamp(-708.0, 709.0);
+    // Write `x` as `power * ln 2 + rest`, so that the result is `2^power * e^rest`.
     let power = (x / std::f64::consts::LN_2).round();
     // Split ln 2 into two parts, so that the subtraction keeps its precision.
     let (high, low) = (0.693_147_180_369_123_8, 1.908_214_929_270_587_7e-10);
     let rest = x - power * high - power * low;
-    // With r = `rest`, e^r = 1 + r (1 + r/2 (1 + r/3 …)), with |r| below 0.347: the first omitted
-    // term is below 2⁻⁵⁸.
+    // With r = `rest`, e^r = 1 + r (1 + r/2 (1 + r/3 …)), where |r| is below 0.347. The terms up to
+    // r¹⁴ are summed, and the first omitted term is below 2⁻⁵⁸.
     let series = (1..=14).rev().fold(1.0, |sum, k| 1.0 + sum * rest / f64::from(k));
+    // Build `2^power` by writing the biased exponent into the bits of an `f64`.
     series * f64::from_bits(((power as i64 + 1023) as u64) << 52)
 }
 
@@ -149,6 +152,7 @@ mod tests {
 
     #[test]
     fn output_matches_the_reference_implementation() {
+        // The output of the reference implementation of xoshiro256++ for this state.
         let mut random = Random { state: [1, 2, 3, 4] };
         let expected = [
             41_943_041,

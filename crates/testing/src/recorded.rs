@@ -66,7 +66,8 @@ impl Recorded {
     pub fn assert_counter(&self, name: &str, labels: Labels<'_>, expected: u64) {
         let increase = or_panic(self.increase(name, labels));
         if !increase.equals(expected) {
-            let (selector, family) = (series_text(name, labels), self.describe_family(name));
+            let selector = series_text(name, labels);
+            let family = self.describe_family(name);
             panic!("{selector} increased by {increase}, not by {expected}{family}");
         }
     }
@@ -74,7 +75,7 @@ impl Recorded {
     /// Asserts the value of an up-down counter.
     ///
     /// # Panics
-    /// Panics if it has a different value or does not exist.
+    /// Panics if the counter has a different value or does not exist.
     #[track_caller]
     pub fn assert_up_down_counter(&self, name: &str, labels: Labels<'_>, expected: i64) {
         let actual = self.later.up_down_counter_with(name, labels);
@@ -88,7 +89,7 @@ impl Recorded {
     /// Asserts the value of a gauge, info metric or state.
     ///
     /// # Panics
-    /// Panics if it has a different value or does not exist.
+    /// Panics if the metric has a different value or does not exist.
     #[track_caller]
     pub fn assert_gauge(&self, name: &str, labels: Labels<'_>, expected: f64) {
         let found = self.later.select(name, labels).filter_map(|series| match series.value {
@@ -110,7 +111,8 @@ impl Recorded {
         actual: &dyn Display,
         expected: &dyn Display,
     ) {
-        let (selector, family) = (series_text(name, labels), self.describe_family(name));
+        let selector = series_text(name, labels);
+        let family = self.describe_family(name);
         panic!("{selector} is {actual}, not {expected}{family}");
     }
 
@@ -147,7 +149,8 @@ impl Recorded {
         per_second: impl RangeBounds<f64> + Debug,
     ) {
         let increase = or_panic(self.increase(name, labels));
-        let (selector, span) = (series_text(name, labels), self.since().span());
+        let selector = series_text(name, labels);
+        let span = self.since().span();
         if span.is_zero() {
             panic!(
                 "no time passed between the snapshots, so {selector}, which increased by {increase}, has \
@@ -164,7 +167,7 @@ impl Recorded {
     }
 
     /// Asserts that the increase of the counter `part`, divided by the increase of `whole`, is in a
-    /// range.
+    /// range. Each counter is given as a metric name and labels.
     ///
     /// ```
     /// use tachometer::testing::Collector;
@@ -243,6 +246,8 @@ impl Recorded {
         }
     }
 
+    /// Returns the increase of an integer or float counter, or a message if there is no such
+    /// counter.
     fn increase(&self, name: &str, labels: Labels<'_>) -> Result<Increase, String> {
         let found = match self.later.select(name, &[]).next().map(|series| series.definition.kind) {
             Some(Kind::FloatCounter) => {
@@ -260,14 +265,16 @@ impl Recorded {
         format!(":{}", format_list(self.later.select(name, &[]).map(describe)))
     }
 
+    /// Returns the message for a failed lookup of a series of `kind`: either the metric has another
+    /// kind, or no series matches.
     fn lookup_error(&self, name: &str, labels: Labels<'_>, kind: Kind) -> String {
         let selector = series_text(name, labels);
         match self.later.select(name, &[]).next().map(|series| series.definition.kind) {
-            Some(other) if !has_same_assertions(other, kind) => {
+            Some(actual) if !has_same_assertions(actual, kind) => {
                 format!(
                     "{selector} was requested as type {}, but it is of type {}",
                     kind.name(),
-                    other.name()
+                    actual.name()
                 )
             }
             _ => self.no_such_series(name, labels),
@@ -279,7 +286,7 @@ impl Recorded {
     }
 }
 
-/// Whether the same assertions apply to both kinds.
+/// Whether the same assertions apply to both kinds, as they do to integer and float counters.
 fn has_same_assertions(left: Kind, right: Kind) -> bool {
     left == right
         || [is_counter, is_gauge, is_histogram].iter().any(|test| test(left) && test(right))

@@ -81,13 +81,14 @@ pub struct Waited {
     pub limit: Duration,
     /// The number of snapshots that were checked.
     pub snapshots: u64,
-    /// Each change of the value, with the time at which it was seen. At most [`MAX_WAITED_VALUES`]
-    /// are kept: the earliest and the latest ones.
+    /// Each new value in its `Debug` format, with the time since the wait began. At most
+    /// [`MAX_WAITED_VALUES`] values are kept: the earliest and the latest ones.
     pub values: Vec<(Duration, String)>,
     /// The number of values omitted from the middle of `values`.
     pub left_out: u64,
 }
 
+// `Debug` prints the same text as `Display`, so that `unwrap` gives a readable message.
 tachometer_engine::debug! { Waited as text }
 
 impl std::error::Error for Waited {}
@@ -103,7 +104,7 @@ impl fmt::Display for Waited {
             return write!(f, "\n  none: no snapshot was taken");
         }
         for (index, (at, value)) in self.values.iter().enumerate() {
-            if self.left_out > 0 && index == KEPT_FIRST {
+            if self.left_out > 0 && index == EARLIEST_VALUES_KEPT {
                 write!(f, "\n  … {} other values …", self.left_out)?;
             }
             write!(f, "\n  {:>9.3} s  {value}", at.as_secs_f64())?;
@@ -113,7 +114,7 @@ impl fmt::Display for Waited {
 }
 
 /// How many of the earliest values are always kept.
-const KEPT_FIRST: usize = MAX_WAITED_VALUES / 2;
+const EARLIEST_VALUES_KEPT: usize = MAX_WAITED_VALUES / 2;
 
 impl Waited {
     pub(super) fn new(what: &str, limit: Duration) -> Waited {
@@ -128,7 +129,7 @@ impl Waited {
             return;
         }
         if self.values.len() == MAX_WAITED_VALUES {
-            self.values.remove(KEPT_FIRST);
+            self.values.remove(EARLIEST_VALUES_KEPT);
             self.left_out += 1;
         }
         self.values.push((at, text));

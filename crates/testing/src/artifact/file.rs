@@ -1,4 +1,4 @@
-//! Replaces the artifact's file atomically.
+//! Atomically replaces the file of an artifact (the JSON report of a test run).
 
 use super::state::HEADER;
 use crate::invalid;
@@ -39,8 +39,10 @@ pub(super) fn check_replaceable(path: &Path) -> Result<(), Error> {
         Err(error) => return Err(io_error("read", path, &error)),
         Ok(metadata) if !metadata.is_file() => "is not a regular file",
         Ok(_) => {
-            // Read enough for the header in UTF-16 with a byte order mark.
-            let (mut head, length) = (Vec::new(), 2 + 2 * HEADER.len() as u64);
+            // Read enough for the header even if the file was converted to UTF-16: a two-byte byte
+            // order mark, and two bytes per character. `utf8` converts such text back.
+            let length = 2 + 2 * HEADER.len() as u64;
+            let mut head = Vec::new();
             let read = File::open(path).and_then(|file| file.take(length).read_to_end(&mut head));
             read.map_err(|error| io_error("read", path, &error))?;
             let head = utf8(&head);
@@ -56,9 +58,9 @@ pub(super) fn check_replaceable(path: &Path) -> Result<(), Error> {
 
 /// Replaces the file at `path` with one that contains `bytes`.
 ///
-/// Readers see either the old file or the new one. This also holds after a power loss if the file
-/// system writes data before a rename, as most do. The file is not synced, because that would
-/// disturb the run's measurements.
+/// Readers see either the old file or the new one. The file is not synced, because syncing would
+/// disturb the run's measurements. One of the two files still survives a power loss if the file
+/// system writes a file's data before renaming it, as most do.
 pub(super) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut file = StagedFile::create(path, ".new")?;
     file.write_all(bytes)?;

@@ -1,9 +1,10 @@
 //! Reports a test run in a JSON file that stays valid even if the process is killed. Requires the
 //! `testing` and `json` features.
 //!
-//! An [`Artifact`] collects the facts, events, memory readings and metrics of a run in progress.
-//! Each write goes to a new file that then replaces the previous one, so a complete file remains
-//! after a panic, a failed limit check or SIGKILL. [`Run`] reads the file back.
+//! An [`Artifact`] collects the events, memory readings, metrics and *facts* (named settings and
+//! measurements) of a run in progress. Each write goes to a new file that then replaces the
+//! previous one, so a complete file remains even after a panic or SIGKILL. [`Run`] reads the file
+//! back.
 //!
 //! ```
 //! use tachometer::testing::{Collector, artifact::{Artifact, Run, Status}};
@@ -29,7 +30,7 @@
 //!
 //! | Field | Value |
 //! |---|---|
-//! | `format`, `version` | `"tachometer-artifact"` and 1, or 2 if the metrics need version 2 of their format |
+//! | `format`, `version` | `"tachometer-artifact"` and the version: 2 if `metrics` needs version 2 of the JSON metrics format, otherwise 1 |
 //! | `name`, `run_id` | The name and unique ID of the run |
 //! | `seed` | The seed, or `null` |
 //! | `status` | `"running"`, `"passed"`, `"failed"` or `"stopped"` |

@@ -1,7 +1,8 @@
-//! Writes panic messages to the artifacts before a panic can end the process.
+//! Writes panic messages to the artifacts (the report files of test runs) before a panic can end
+//! the process.
 //!
 //! The first artifact installs a process-wide panic hook, which also calls the previous hook. The
-//! hook acquires locks with a timeout, because the panicking thread may hold them.
+//! hook acquires locks with a timeout, because the panicking thread may already hold those locks.
 
 use super::run::LiveRun;
 use std::panic::{self, PanicHookInfo};
@@ -12,6 +13,7 @@ use tachometer_support::sync::{Mutex, MutexGuard};
 /// How long the hook waits for a lock, which another thread may hold while it writes a file.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The runs that are told about panics.
 static RUNS: Mutex<Vec<Weak<LiveRun>>> = Mutex::new(Vec::new());
 static HOOK: Once = Once::new();
 
@@ -29,11 +31,12 @@ pub(super) fn register(run: &Arc<LiveRun>) {
     runs.push(Arc::downgrade(run));
 }
 
+/// Passes a panic's message, thread and location to every registered run.
 fn report(info: &PanicHookInfo<'_>) {
     let payload = info.payload();
-    let text = payload.downcast_ref::<&str>().copied();
-    let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
-    let message = text.unwrap_or("a panic without a message");
+    let message = payload.downcast_ref::<&str>().copied();
+    let message = message.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
+    let message = message.unwrap_or("a panic without a message");
     let thread = std::thread::current();
     let location = info.location().map_or(String::new(), |at| format!(", at {at}"));
     let text =

@@ -1,4 +1,5 @@
-//! Parses artifact files. No input causes a panic, and errors include the position in the file.
+//! Parses artifact files, the JSON reports of test runs. No input causes a panic, and errors
+//! include the position in the file.
 
 use super::file::io_error;
 use super::state::{FORMAT, Fact, Status};
@@ -14,6 +15,7 @@ use tachometer_export::json::{LATEST_VERSION, read_snapshot};
 use tachometer_export::limits::MAX_JSON_BYTES;
 use tachometer_support::input::{read_at_most, text::utf8};
 
+/// What error messages call the file.
 const FILE_KIND: &str = "run artifact";
 
 /// The report of a run, read from an artifact file.
@@ -60,7 +62,7 @@ pub struct Run {
 pub struct Reading {
     /// The time since the run started.
     pub at: Duration,
-    /// The reading.
+    /// The memory usage and thread count.
     pub memory: ProcessMemory,
 }
 
@@ -103,9 +105,10 @@ impl Run {
     /// is accepted.
     ///
     /// # Errors
-    /// Returns `Unreadable`, with a line and column or the path to the value, if the input is not
-    /// JSON, is not an artifact, or has a newer version. Also returns an error if the input is
-    /// longer than [`MAX_JSON_BYTES`] or its metrics are too large for [`JsonSnapshot::parse`].
+    /// Returns [`Error::Unreadable`] if the input is not JSON, is not an artifact, or has a newer
+    /// version. The error gives a line and column, or the JSON path of the bad value. Also returns
+    /// an error if the input is longer than [`MAX_JSON_BYTES`] or its metrics are too large for
+    /// [`JsonSnapshot::parse`].
     pub fn parse(bytes: &[u8]) -> Result<Run, Error> {
         if utf8(bytes).iter().all(u8::is_ascii_whitespace) {
             let reason = "it is empty".to_owned();
@@ -156,10 +159,11 @@ fn parse_status(node: &Node<'_>) -> Result<Status, Error> {
 }
 
 fn parse_fact(node: &Node<'_>) -> Result<Fact, Error> {
-    let text = node.text().map(|text| Fact::Text(text.to_owned()));
-    let flag = text.or_else(|_| node.boolean().map(Fact::Flag));
-    let number = flag.or_else(|_| node.float().map(Fact::Number));
-    number.map_err(|_| node.expected("a string, a number, true or false"))
+    node.text()
+        .map(|text| Fact::Text(text.to_owned()))
+        .or_else(|_| node.boolean().map(Fact::Flag))
+        .or_else(|_| node.float().map(Fact::Number))
+        .map_err(|_| node.expected("a string, a number, true or false"))
 }
 
 fn parse_reading(node: &Node<'_>) -> Result<Reading, Error> {

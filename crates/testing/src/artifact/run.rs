@@ -1,4 +1,4 @@
-//! The artifact of a run in progress.
+//! The artifact (the JSON report file) of a test run in progress.
 //!
 //! Adding data updates the contents and wakes a writer thread, so the disk never delays a thread
 //! whose latency is measured. The writer limits how often it writes, but always writes the latest
@@ -42,7 +42,7 @@ use tachometer_support::worker::{Mailbox, Worker};
 pub struct Artifact {
     shared: Arc<LiveRun>,
     writer: Worker,
-    /// Dropped to stop the writer.
+    /// Dropping this sender stops the writer. It is `None` once the writer has been stopped.
     stop: Option<Sender<()>>,
 }
 
@@ -55,7 +55,8 @@ pub struct ArtifactBuilder {
     seed: Option<u64>,
     facts: Vec<(String, Fact)>,
     clock: Option<Arc<dyn Clock>>,
-    whole_process: bool,
+    /// See [`ArtifactBuilder::watch_process`].
+    watches_process: bool,
 }
 
 /// The state that an artifact shares with its writer thread and the panic hook.
@@ -64,11 +65,11 @@ pub(super) struct LiveRun {
     path: PathBuf,
     clock: Arc<dyn Clock>,
     /// The ID of the process that created the artifact.
-    process: u32,
+    process_id: u32,
     /// The thread whose panic fails the run.
     owner: ThreadId,
     /// Whether panics of other threads are reported too.
-    whole_process: bool,
+    watches_process: bool,
     state: Mutex<Contents>,
     /// Wakes the writer thread. The channel holds a message while there are unwritten changes.
     changed: Sender<()>,
@@ -105,10 +106,10 @@ impl ArtifactBuilder {
 
     /// Counts panics on all threads of the process and records them as events.
     ///
-    /// Use this only if the process performs a single run. In a test binary, it would also report
-    /// the panics of other tests.
+    /// Use this only if the process performs a single run. In a test binary, the artifact would
+    /// also report the panics of other tests.
     pub fn watch_process(mut self) -> Self {
-        self.whole_process = true;
+        self.watches_process = true;
         self
     }
 
@@ -128,16 +129,17 @@ impl ArtifactBuilder {
         for (name, fact) in self.facts {
             state.set_fact(name, fact);
         }
-        // A run belongs to no engine, so failures are only logged.
+        // A run belongs to no engine. With the default `EngineHandle`, failed writes are only
+        // logged.
         let write_status =
             WriteStatus::new("the artifact", &path, &EngineHandle::default(), Part::Engine);
         let (changed, changes) = bounded(1);
         let shared = Arc::new(LiveRun {
             path,
             clock,
-            process: std::process::id(),
+            process_id: std::process::id(),
             owner: std::thread::current().id(),
-            whole_process: self.whole_process,
+            watches_process: self.watches_process,
             state: Mutex::new(state),
             changed,
             write_lock: Mutex::default(),
@@ -149,7 +151,8 @@ impl ArtifactBuilder {
             result => result?,
         }
         panics::register(&shared);
-        let (writer_shared, (stop, stopped)) = (shared.clone(), bounded(0));
+        let writer_shared = shared.clone();
+        let (stop, stopped) = bounded(0);
         let run = move |_: &Mailbox| writer_shared.run_writer(&changes, &stopped);
         let attempt = "start the artifact writer thread";
         let writer = Worker::spawn("tachometer-artifact", attempt, Mailbox::default(), run)
@@ -174,7 +177,7 @@ impl Artifact {
             seed: None,
             facts: Vec::new(),
             clock: None,
-            whole_process: false,
+            watches_process: false,
         }
     }
 
@@ -190,12 +193,12 @@ impl Artifact {
 
     /// Adds an event at the current time.
     pub fn event(&self, name: impl Into<String>, text: impl Into<String>) {
-        self.shared.update(|state, at| state.add_event(at, name.into(), text.into()));
+        self.shared.update(|state, elapsed| state.add_event(elapsed, name.into(), text.into()));
     }
 
     /// Adds a memory reading at the current time.
     pub fn memory(&self, memory: ProcessMemory) {
-        self.shared.update(|state, at| state.add_reading(at, memory));
+        self.shared.update(|state, elapsed| state.add_reading(elapsed, memory));
     }
 
     /// Sets the run's metrics, replacing the previous snapshot.
@@ -228,7 +231,8 @@ impl Artifact {
         self.shared.write()
     }
 
-    /// Ends the run as passed, unless the thread that created the artifact has panicked.
+    /// Ends the run as passed. If the thread that created the artifact has panicked, the run has
+    /// already failed, and keeps that status.
     ///
     /// # Errors
     /// Returns an error if the write fails. The previous file is left intact, with its old status.
@@ -252,6 +256,7 @@ impl Artifact {
         self.end(Status::Stopped, None)
     }
 
+    /// Stops the writer and writes the final status. An earlier failure is never overwritten.
     fn end(mut self, status: Status, error: Option<String>) -> Result<(), Error> {
         self.stop_writer();
         self.shared.update(|state, _| match error {
@@ -262,6 +267,8 @@ impl Artifact {
         self.shared.write()
     }
 
+    /// Stops the writer thread and waits for it. Does nothing in a forked child, which does not
+    /// inherit that thread.
     fn stop_writer(&mut self) {
         if !self.writer.is_forked() {
             self.stop = None;
@@ -272,13 +279,13 @@ impl Artifact {
 
 impl Drop for Artifact {
     fn drop(&mut self) {
-        // `end` has already stopped the writer and written the final status.
+        // Without a sender, `end` has already stopped the writer and written the final status.
         if self.stop.is_none() {
             return;
         }
         if self.shared.is_in_forked_child() {
-            // Dropping the sender would lock the channel, which the writer may have held at the
-            // time of the fork.
+            // Leak the sender. Dropping it would take the channel's lock, which never gets
+            // released in the child if the writer held it at the time of the fork.
             std::mem::forget(self.stop.take());
             return;
         }
@@ -301,7 +308,7 @@ impl Drop for Artifact {
 
 impl LiveRun {
     fn is_in_forked_child(&self) -> bool {
-        std::process::id() != self.process
+        std::process::id() != self.process_id
     }
 
     /// Updates the contents and wakes the writer. `apply` receives the time since the run started.
@@ -323,9 +330,10 @@ impl LiveRun {
     /// The writer thread's loop, which writes changes at most once per `ARTIFACT_PERIOD`.
     fn run_writer(&self, changes: &Receiver<()>, stop: &Receiver<()>) {
         let mut next_write = Instant::now();
-        let has_changed = || select! { recv(changes) -> _ => true, recv(stop) -> _ => false };
-        while has_changed() && stop.recv_deadline(next_write).is_err_and(|error| error.is_timeout())
-        {
+        // Both closures block, and return `false` if the writer must stop.
+        let wait_for_change = || select! { recv(changes) -> _ => true, recv(stop) -> _ => false };
+        let wait_until = |time: Instant| stop.recv_deadline(time).is_err_and(|e| e.is_timeout());
+        while wait_for_change() && wait_until(next_write) {
             // This write includes the changes made while waiting, so discard their request.
             let _ = changes.try_recv();
             if self.write().is_err() {
@@ -341,6 +349,8 @@ impl LiveRun {
         self.write_file(&json, write_lock)
     }
 
+    /// Replaces the file with `json`, and records the outcome. The guard shows that the caller
+    /// holds `write_lock`.
     fn write_file(&self, json: &[u8], _write_lock: MutexGuard<'_, ()>) -> Result<(), Error> {
         let result = file::replace(&self.path, json);
         let result =
@@ -356,7 +366,7 @@ impl LiveRun {
     /// Records a panic, on the panicking thread. That thread may hold one of this artifact's locks,
     /// so the locks are acquired with a timeout.
     pub(super) fn record_panic(&self, thread: ThreadId, text: &str) {
-        if self.is_in_forked_child() || (thread != self.owner && !self.whole_process) {
+        if self.is_in_forked_child() || (thread != self.owner && !self.watches_process) {
             return;
         }
         let write_lock = panics::lock_with_timeout(&self.write_lock);

@@ -1,4 +1,4 @@
-//! The contents of an artifact, and their rendering as JSON.
+//! The contents of an artifact (the report of a test run), and their rendering as JSON.
 
 use super::read::Event;
 use crate::ProcessMemory;
@@ -19,6 +19,7 @@ use tachometer_support::limits::{
 
 /// The first bytes of every artifact file.
 pub(super) const HEADER: &[u8] = br#"{"format":"tachometer-artifact","version":"#;
+/// The value of the file's `format` field.
 pub(super) const FORMAT: &str = "tachometer-artifact";
 
 /// The status of a run.
@@ -77,6 +78,7 @@ impl fmt::Display for Fact {
     }
 }
 
+/// Implements `From<$type>` for [`Fact`], with the given variant.
 macro_rules! facts {
     ($($type:ty => $fact:ident,)*) => { $(
         impl From<$type> for Fact {
@@ -108,10 +110,12 @@ pub(super) struct Contents {
     pub(super) failed_writes: u64,
     facts: BTreeMap<String, Fact>,
     dropped_facts: u64,
+    /// The memory readings, each with the time since the run started.
     memory: Vec<(Duration, ProcessMemory)>,
-    /// The earliest events. Once there are `MAX_ARTIFACT_EVENTS` events, these and `last_events`
-    /// are kept, and the events in between are dropped.
+    /// The earliest events, up to half of `MAX_ARTIFACT_EVENTS`. They are never dropped.
     first_events: Vec<Event>,
+    /// The events after `first_events`. Once the limit is reached, each new event replaces the
+    /// oldest one in this queue.
     last_events: VecDeque<Event>,
     dropped_events: u64,
     pub(super) metrics: Option<Arc<Snapshot>>,
@@ -175,7 +179,7 @@ impl Contents {
 
     pub(super) fn add_reading(&mut self, at: Duration, memory: ProcessMemory) {
         if self.memory.len() == MAX_ARTIFACT_READINGS {
-            // Halve the resolution, so that the readings still cover the whole run.
+            // Drop every second reading, so that the remaining ones still cover the whole run.
             let mut number = 0;
             self.memory.retain(|_| {
                 number += 1;
@@ -187,7 +191,7 @@ impl Contents {
 
     pub(super) fn fail(&mut self, error: String) {
         self.status = Status::Failed;
-        // The first error is usually the cause of later ones.
+        // Keep the first error, which is usually the cause of later ones.
         self.error.get_or_insert(truncate_text(error));
     }
 
@@ -297,21 +301,23 @@ mod tests {
     #[test]
     fn limits_are_enforced_and_drops_are_counted() {
         let mut state = state();
-        for at in 0..MAX_ARTIFACT_EVENTS as u64 + 7 {
-            state.add_event(Duration::from_secs(at), "e".into(), String::new());
+        for second in 0..MAX_ARTIFACT_EVENTS as u64 + 7 {
+            state.add_event(Duration::from_secs(second), "e".into(), String::new());
         }
-        for at in 0..MAX_ARTIFACT_FACTS + 3 {
-            state.set_fact(at.to_string(), Fact::Flag(true));
-            state.set_fact(at.to_string(), Fact::Number(f64::NAN));
+        // Each of the three excess facts is set twice, which counts as six dropped facts.
+        for number in 0..MAX_ARTIFACT_FACTS + 3 {
+            state.set_fact(number.to_string(), Fact::Flag(true));
+            state.set_fact(number.to_string(), Fact::Number(f64::NAN));
         }
-        for at in 0..=MAX_ARTIFACT_READINGS as u64 {
-            let memory = ProcessMemory { threads: at, ..ProcessMemory::default() };
-            state.add_reading(Duration::from_secs(at), memory);
+        // The thread count identifies each reading.
+        for second in 0..=MAX_ARTIFACT_READINGS as u64 {
+            let memory = ProcessMemory { threads: second, ..ProcessMemory::default() };
+            state.add_reading(Duration::from_secs(second), memory);
         }
         let run = round_trip(&mut state);
         assert_eq!((run.events.len(), run.dropped_events), (MAX_ARTIFACT_EVENTS, 7));
         let half = MAX_ARTIFACT_EVENTS / 2;
-        let seconds = |at: usize| run.events[at].at.as_secs() as usize;
+        let seconds = |index: usize| run.events[index].at.as_secs() as usize;
         assert_eq!((seconds(0), seconds(half - 1), seconds(half)), (0, half - 1, half + 7));
         assert_eq!((run.facts.len(), run.dropped_facts), (MAX_ARTIFACT_FACTS, 6));
         assert_eq!(run.facts["0"], Fact::Text("NaN".into()));
@@ -326,10 +332,10 @@ mod tests {
     fn oversized_metrics_are_omitted_and_flagged() {
         let mut state = state();
         state.metrics = Some(Arc::new(Snapshot::none(Moment::default())));
-        let whole = state.render(Moment::default());
-        let run = Run::parse(&whole).unwrap();
+        let full = state.render(Moment::default());
+        let run = Run::parse(&full).unwrap();
         assert!(run.metrics.is_some() && !run.metrics_left_out);
-        let run = Run::parse(&state.render_within(Moment::default(), whole.len() - 1)).unwrap();
+        let run = Run::parse(&state.render_within(Moment::default(), full.len() - 1)).unwrap();
         assert!(run.metrics.is_none() && run.metrics_left_out);
     }
 

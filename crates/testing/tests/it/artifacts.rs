@@ -1,4 +1,5 @@
-//! Artifacts round-trip their contents, record how a run ended, and report write errors.
+//! An artifact (the JSON report of a test run) can be read back unchanged, records how the run
+//! ended, and reports write errors.
 
 use crate::TempDir;
 use std::path::Path;
@@ -18,8 +19,9 @@ fn seconds(number: u64) -> Duration {
 }
 
 #[test]
-fn artifact_round_trips() {
-    let (dir, test, clock) = (TempDir::new(), Collector::new(), ManualClock::at(START));
+fn everything_added_to_an_artifact_is_read_back() {
+    let (dir, test) = (TempDir::new(), Collector::new());
+    let clock = ManualClock::at(START);
     let size = test.registry().histogram("size", "Sizes.").unwrap();
     for value in 0..10_000 {
         size.record(value * value);
@@ -108,6 +110,7 @@ fn panics_are_written_before_unwinding() {
     own_process(|| {
         let dir = TempDir::new();
         let file = dir.file();
+        // Runs `body` and then passes the run. Returns whether `body` panicked, and the report.
         let run = |builder: tachometer::testing::artifact::ArtifactBuilder, body: fn(&Artifact)| {
             let artifact = builder.create(&file).unwrap();
             let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(move || {
@@ -188,6 +191,7 @@ fn create_fails_for_an_unusable_path() {
 fn failed_write_is_reported_and_keeps_the_previous_file() {
     own_process(|| {
         let dir = TempDir::new();
+        // `limit_files` sets the process's maximum file size, in bytes.
         limit_files(100);
         let error = Artifact::builder("run").create(dir.file()).unwrap_err().to_string();
         assert!(
@@ -247,7 +251,7 @@ fn concurrent_runs_never_corrupt_a_shared_file() {
             let file = dir.file();
             scope.spawn(move || {
                 for round in 0..40 {
-                    // Only one run can write at a time. The others get an error.
+                    // Only one run can write at a time. The other runs get an error.
                     let Ok(artifact) = Artifact::builder(number.to_string()).create(&file) else {
                         continue;
                     };
@@ -276,6 +280,7 @@ fn only_float_metrics_need_version_2() {
         std::fs::read_to_string(dir.file()).unwrap()
     };
     test.registry().counter("b_total", "").unwrap();
+    // The version appears twice: once for the artifact, and once for the metrics inside it.
     assert_eq!(write().matches("\"version\":1,").count(), 2);
     test.registry().metric("a_total", "").float_counter().unwrap().add(0.5);
     assert_eq!(write().matches("\"version\":2,").count(), 2);

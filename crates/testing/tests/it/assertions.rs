@@ -1,4 +1,7 @@
 //! Assertions pass when they should, and otherwise show the difference in their message.
+//!
+//! `Collector::cut` returns what was recorded since the previous call, so a call whose result is
+//! unused discards the earlier updates.
 
 use crate::panic_message;
 use std::time::Duration;
@@ -17,19 +20,19 @@ fn cluster() -> Collector {
 
 #[test]
 fn cut_contains_only_its_own_updates_since_the_previous_cut() {
-    let (test, other) = (cluster(), cluster());
+    let (test, unrelated) = (cluster(), cluster());
     let recorded = test.cut();
     recorded.assert_counter("commits_total", &[], 12);
     recorded.assert_counter("commits_total", &[("node", "n2")], 9);
     recorded.assert_only_changed(&[("commits_total", &[])]);
-    let again = test.registry().metric("commits_total", "Commits.").label("node", "n2");
-    again.counter().unwrap().add(5);
+    let n2_commits = test.registry().metric("commits_total", "Commits.").label("node", "n2");
+    n2_commits.counter().unwrap().add(5);
     let recorded = test.cut();
     recorded.assert_counter("commits_total", &[], 5);
     recorded.assert_only_changed(&[("commits_total", &[("node", "n2")])]);
     test.cut().assert_only_changed(&[]);
     test.total().assert_counter("commits_total", &[], 17);
-    other.total().assert_counter("commits_total", &[], 12);
+    unrelated.total().assert_counter("commits_total", &[], 12);
 }
 
 #[test]
@@ -86,6 +89,7 @@ fn missing_series_suggests_the_closest_name() {
         many.registry().counter(&format!("a{number}_total"), "Many.").unwrap();
     }
     let message = panic_message(|| many.cut().assert_counter("a_total", &[], 1));
+    // The message has a heading, the first 24 series, and a line that counts the other 76.
     assert_eq!(message.lines().count(), 1 + tachometer::limits::MAX_TEST_LINES + 1);
     assert!(message.ends_with("\n  and 76 more"), "{message}");
 }
@@ -201,8 +205,8 @@ fn a_known_workload_is_measured_within_the_precision_of_each_histogram() {
             for value in known.values() {
                 histogram.record(value);
             }
-            let found = test.cut();
-            let found = found.assert_histogram(&name, &[("number", &number.to_string())]);
+            let recorded = test.cut();
+            let found = recorded.assert_histogram(&name, &[("number", &number.to_string())]);
             let accuracy = known.accuracy(found.snapshot());
             // The relative width of a bucket at each precision, rounded up.
             let bound = [0.0626, 0.0079, 0.001][usize::from(precision.figures()) - 1];

@@ -1,4 +1,5 @@
-//! Parsing a damaged or unrelated file returns an error with a position, and never panics.
+//! Parsing a damaged artifact (the JSON report of a test run) or an unrelated file returns an error
+//! with a position, and never panics.
 
 use crate::TempDir;
 use tachometer::Error;
@@ -27,7 +28,7 @@ fn valid_artifact() -> Vec<u8> {
 fn truncated_file_gives_an_error_with_a_position() {
     let valid = valid_artifact();
     Run::parse(&valid).unwrap();
-    // The last byte is a newline, which is optional.
+    // Stop before the last byte: it is an optional newline, so the file is valid without it.
     for end in 0..valid.len() - 1 {
         let error = Run::parse(&valid[..end]).unwrap_err();
         let Error::Unreadable { what, at, .. } = &error else { panic!("{error:?}") };
@@ -43,8 +44,8 @@ fn corrupted_bytes_never_cause_a_panic() {
     for _ in 0..4_000 {
         let mut bytes = valid.clone();
         for _ in 0..=random.below(2) {
-            let at = random.below(bytes.len() as u64) as usize;
-            bytes[at] = random.next() as u8;
+            let index = random.below(bytes.len() as u64) as usize;
+            bytes[index] = random.next() as u8;
         }
         if let Err(error) = Run::parse(&bytes) {
             assert!(error.to_string().starts_with("cannot read this run artifact at "), "{error}");

@@ -1,4 +1,5 @@
-//! Repeatedly kills a process while it writes its artifact. The file must always exist and parse.
+//! Repeatedly kills a process while it writes its artifact (the JSON report of a test run). The
+//! file must always exist and parse.
 
 use crate::TempDir;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -12,6 +13,7 @@ use test_support::random::Random;
 
 /// The environment variable that passes the artifact's path to the child process.
 const PATH_VARIABLE: &str = "TACHOMETER_TEST_ARTIFACT";
+/// How many child processes are started and killed.
 const ROUNDS: u64 = 24;
 
 /// Updates the artifact forever, and prints the number of each step once it is written.
@@ -23,6 +25,7 @@ fn write_forever(file: &Path) {
     let sizes: Vec<_> = (0..200).map(|at| metric(at).histogram().unwrap()).collect();
     let mut output = std::io::stdout().lock();
     let artifact = Artifact::builder("to be killed").seed(3).create(file).unwrap();
+    // The leading newline ends any line that the test harness has begun.
     writeln!(output, "\nwritten 0").unwrap();
     for step in 1u64.. {
         steps.inc();
@@ -40,6 +43,7 @@ fn write_forever(file: &Path) {
 
 #[test]
 fn artifact_parses_after_a_kill_at_any_moment() {
+    // The child process runs this same test, with the variable set.
     if let Some(file) = std::env::var_os(PATH_VARIABLE) {
         return write_forever(Path::new(&file));
     }
@@ -57,18 +61,22 @@ fn artifact_parses_after_a_kill_at_any_moment() {
         let mut written =
             lines.filter_map(|line| line.ok()?.strip_prefix("written ")?.parse().ok());
         let min_step = random.below(6);
-        let mut last: u64 =
+        let mut last_written: u64 =
             written.by_ref().find(|step| *step >= min_step).expect("the child reports progress");
         // Kill the child at a random point in its next steps.
         std::thread::sleep(Duration::from_micros(random.below(8_000)));
         child.kill().unwrap();
         child.wait().unwrap();
-        last = written.last().unwrap_or(0).max(last);
+        last_written = written.last().unwrap_or(0).max(last_written);
 
         let run = Run::read(&file).unwrap_or_else(|error| panic!("round {round}: {error}"));
         assert_eq!((run.status, run.error, run.seed), (Status::Running, None, Some(3)));
         let steps = run.events.len() as u64;
-        assert!(steps >= last, "round {round}: {last} steps were written, {steps} were read");
+        assert!(
+            steps >= last_written,
+            "round {round}: {last_written} steps were written, {steps} were read"
+        );
+        // The last step's event may have been written before its memory reading was added.
         assert!(run.memory.len() as u64 + 1 >= steps);
         if let Some(metrics) = run.metrics {
             let family = |name: &str| metrics.families.iter().find(|f| f.name == name).unwrap();
@@ -79,7 +87,8 @@ fn artifact_parses_after_a_kill_at_any_moment() {
                 let JsonValue::Histogram(size) = &series.value else { panic!("{series:?}") };
                 assert_eq!(size.count(), counted);
             }
-            // The writer thread may have written the file between an event and its metrics.
+            // The writer thread may have written the file after a step added its event, but before
+            // the step added its metrics.
             assert!(counted == steps || counted + 1 == steps, "{counted} of {steps}");
         }
         let names = dir.names();

@@ -40,20 +40,21 @@ proptest! {
         let load = || OpenLoop::new(seed, arrivals(kind, 100.0), values(value_kind));
         let all: Vec<Operation> = load().take(400).collect();
         let mut polled = load();
-        let (mut now, mut parts) = (Duration::ZERO, Vec::new());
+        let (mut now, mut polled_ops) = (Duration::ZERO, Vec::new());
         for step in steps {
             now += Duration::from_millis(step);
             let due: Vec<Operation> = polled.due(now).take(400).collect();
             prop_assert!(due.iter().all(|op| op.at <= now));
-            parts.extend(due);
+            polled_ops.extend(due);
         }
-        let common_len = parts.len().min(all.len());
-        prop_assert_eq!(&parts[..common_len], &all[..common_len]);
+        let common_len = polled_ops.len().min(all.len());
+        prop_assert_eq!(&polled_ops[..common_len], &all[..common_len]);
         prop_assert!(all.windows(2).all(|pair| pair[0].at <= pair[1].at), "arrivals are in time order");
         prop_assert!(all.iter().zip(0..).all(|(op, number)| op.number == number));
-        let other = OpenLoop::new(seed, arrivals((kind + 1) % 4, 50.0), values(value_kind));
+        let other_arrivals =
+            OpenLoop::new(seed, arrivals((kind + 1) % 4, 50.0), values(value_kind));
         let values_of = |load: OpenLoop| load.take(50).map(|op| op.value).collect::<Vec<_>>();
-        prop_assert_eq!(values_of(other), values_of(load()), "values do not depend on arrivals");
+        prop_assert_eq!(values_of(other_arrivals), values_of(load()), "values do not depend on arrivals");
     }
 
     #[test]
@@ -61,8 +62,9 @@ proptest! {
         let load = ClosedLoop::new(seed, values(0), values(1));
         let alone: Vec<_> = load.client(number).take(20).collect();
         let (mut first, mut second) = (load.client(number), load.client(number + 1));
-        let mixed: Vec<_> = (0..20).map(|_| (second.next(), first.next().unwrap()).1).collect();
-        prop_assert_eq!(alone, mixed);
+        let interleaved: Vec<_> =
+            (0..20).map(|_| (second.next(), first.next().unwrap()).1).collect();
+        prop_assert_eq!(alone, interleaved);
     }
 
     #[test]
@@ -95,11 +97,13 @@ fn arrivals_match_their_rates() {
     let load = |arrivals| OpenLoop::new(5, arrivals, Values::fixed(1));
     // An arrival exactly on a boundary counts towards the next second.
     assert_eq!(counts(load(Arrivals::constant(1_000.0).unwrap()), 3), [999, 1_000, 1_000]);
+    // Three bursts fall in each of the first three seconds, and four in the fourth.
     let bursts = load(Arrivals::bursts(50, Duration::from_millis(300)).unwrap());
     assert_eq!(counts(bursts, 4), [150, 150, 150, 200]);
+    // The rate rises by 100 each second, so the mean rate of second n is 50 + 100 n.
     let ramp: Vec<u64> = counts(load(Arrivals::ramp(0.0, 1_000.0, secs(10)).unwrap()), 13);
-    for (at, count) in ramp[..10].iter().enumerate() {
-        assert!(count.abs_diff(50 + 100 * at as u64) <= 1, "second {at}: {ramp:?}");
+    for (second, count) in ramp[..10].iter().enumerate() {
+        assert!(count.abs_diff(50 + 100 * second as u64) <= 1, "second {second}: {ramp:?}");
     }
     assert!(ramp[10..].iter().all(|count| count.abs_diff(1_000) <= 1), "{ramp:?}");
     let down = counts(load(Arrivals::ramp(1_000.0, 0.0, secs(10)).unwrap()), 20);
@@ -110,7 +114,7 @@ fn arrivals_match_their_rates() {
         "only the last arrival, exactly at the end of the ramp, remains"
     );
     // For Poisson arrivals, the mean and the variance both equal the rate. Over 200 seconds the
-    // mean has a standard error of 0.7, and five times that is allowed.
+    // mean has a standard error of 0.7, and the test allows five standard errors.
     let poisson = counts(load(Arrivals::poisson(100.0).unwrap()), 200);
     let mean = poisson.iter().sum::<u64>() as f64 / 200.0;
     let variance = poisson.iter().map(|n| (*n as f64 - mean).powi(2)).sum::<f64>() / 200.0;

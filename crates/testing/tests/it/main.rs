@@ -30,6 +30,7 @@ impl TempDir {
         TempDir(path)
     }
 
+    /// Returns the path in this directory at which tests write a run's report.
     fn file(&self) -> PathBuf {
         self.0.join("run.json")
     }

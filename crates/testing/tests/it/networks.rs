@@ -28,12 +28,13 @@ proptest! {
         seed: u64, loss in 0.0..1.0f64, duplicated in 0.0..1.0f64, reordered in 0.0..1.0f64,
     ) {
         let network = || builder(seed).loss(loss).duplication(duplicated).reordering(reordered).build().unwrap();
-        let (first_network, other) = (network(), network());
-        prop_assert_eq!(fates(&first_network, 0, 1, 100), fates(&other, 0, 1, 100));
+        let (first_network, second_network) = (network(), network());
+        prop_assert_eq!(fates(&first_network, 0, 1, 100), fates(&second_network, 0, 1, 100));
         // Interleaving two links does not change the outcomes of either.
-        let (mut forward, mut back) = (first_network.link(0, 1).unwrap(), first_network.link(1, 0).unwrap());
+        let mut forward = first_network.link(0, 1).unwrap();
+        let mut back = first_network.link(1, 0).unwrap();
         let mixed: Vec<Fate> = (0..100).map(|at| (back.send(ms(at)), forward.send(ms(at))).1).collect();
-        prop_assert_eq!(mixed, fates(&other, 0, 1, 100));
+        prop_assert_eq!(mixed, fates(&second_network, 0, 1, 100));
     }
 
     #[test]
@@ -65,6 +66,7 @@ proptest! {
         let builder = Network::builder(seed, nodes);
         let network = builder.random_partitions(ms(900), ms(300), ms(60_000)).build().unwrap();
         let all = network.partitions();
+        // A gap and a partition take 1.2 s on average, so about 50 partitions fit in 60 s.
         prop_assert!((15..100).contains(&all.len()), "{}", all.len());
         for partition in all {
             let Partition { start, lasts, side } = partition;
@@ -83,12 +85,13 @@ fn loss_and_duplication_match_their_settings() {
     let lost = all.iter().filter(|fate| **fate == Fate::Lost).count();
     let duplicated =
         all.iter().filter(|fate| matches!(fate, Fate::Delivered { again: Some(_), .. }));
-    // The expected counts are 1,000 and 1,900, with standard deviations of 31 and 41. Five times
-    // that is allowed.
+    // 5% of the messages (1,000) should be lost, and 10% of the rest (1,900) duplicated. The
+    // standard deviations are 31 and 41, and the test allows five standard deviations.
     assert!(lost.abs_diff(1_000) < 155 && duplicated.count().abs_diff(1_900) < 205, "{lost}");
-    for (at, fate) in all.iter().enumerate() {
+    for (sent_ms, fate) in all.iter().enumerate() {
         if let Fate::Delivered { at: first, again } = fate {
-            assert!(*first > ms(at as u64) && again.is_none_or(|again| again > *first), "{fate:?}");
+            let sent = ms(sent_ms as u64);
+            assert!(*first > sent && again.is_none_or(|again| again > *first), "{fate:?}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Measuring overhead from pairs of runs.
+//! The overhead of instrumentation is computed from pairs of runs with and without it.
 
 use std::time::Duration;
 use tachometer::testing::{self, Overhead};
@@ -6,6 +6,8 @@ use tachometer::testing::{self, Overhead};
 #[test]
 fn pairs_alternate_and_the_median_ignores_an_outlier() {
     let mut order = Vec::new();
+    // In milliseconds, in the order of the runs. The second pair runs without instrumentation
+    // first, so the ratios are 110/100, 105/100 and 900/100.
     let mut times = [110, 100, 100, 105, 900, 100].into_iter();
     let overhead = Overhead::measure(3, |instrumented| {
         order.push(instrumented);

@@ -12,7 +12,7 @@ fn total(snapshot: &Snapshot) -> u64 {
 }
 
 #[test]
-fn wait_until_follows_a_running_engine() {
+fn wait_until_checks_the_snapshots_of_a_running_engine() {
     let registry = Registry::new();
     let done = registry.counter("done_total", "Done.").unwrap();
     let builder = Engine::builder().registry(&registry).interval(Duration::from_millis(5));
@@ -59,12 +59,15 @@ fn advance_until_moves_the_clock_until_the_condition_holds() {
     let second = Duration::from_secs(1);
     let hour = Duration::from_secs(3_600);
     let drive = |_| done.inc();
+    // `drive` runs at 0 s and after each of the 3,600 steps.
     test.advance_until(second, hour, "an hour has passed", drive, total, |done| *done == 3_601);
     let message = panic_message(|| {
         test.advance_until(second, 100 * second, "the counter is zero", drive, total, |done| {
             *done == 0
         });
     });
+    // The second wait saw the 101 values from 3,602 to 3,702, and lists only the first and the
+    // last few.
     let lines: Vec<&str> = message.lines().collect();
     assert_eq!(
         lines[0],
