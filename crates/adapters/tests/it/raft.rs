@@ -1,4 +1,6 @@
-//! The adapter for tikv's `raft` around three real nodes, with the alerts of the Raft bundle.
+//! Runs real nodes of tikv's `raft` through their adapter, and checks the Raft metrics and alerts.
+//!
+//! `Probe::follow` wraps a node in the adapter, which then records the node's metrics.
 
 #[path = "../../../../examples/raft/cluster.rs"]
 mod cluster;
@@ -15,6 +17,8 @@ use test_support::{manual_engine, manual_engine_with_clock};
 
 type Labels<'a> = &'a [(&'a str, &'a str)];
 
+/// A Raft group of three nodes, and the engine that collects their metrics. The methods that read a
+/// metric take the node's ID, and the metric's name without `raft_` (or a counter's `_total`).
 struct Group {
     cluster: Cluster,
     engine: Engine,
@@ -22,11 +26,12 @@ struct Group {
 }
 
 impl Group {
-    /// Starts a group in which node 1 leads, and its first entry and ten proposals are committed.
+    /// Starts a group that node 1 leads. It has committed 11 entries: the empty entry that every
+    /// new leader appends, and ten proposals.
     fn new() -> Group {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
-        let (cluster, engine) =
-            (Cluster::of_three(&registry).unwrap(), manual_engine_with_clock(&registry, &clock));
+        let cluster = Cluster::of_three(&registry).unwrap();
+        let engine = manual_engine_with_clock(&registry, &clock);
         let mut group = Group { cluster, engine, clock };
         group.run(ELECTION_TICKS + 1);
         group.propose(1, 10);
@@ -45,6 +50,7 @@ impl Group {
         self.cluster.nodes.get_mut(&id).unwrap()
     }
 
+    /// Makes node `id` propose `entries` entries with 88 bytes of data each.
     fn propose(&mut self, id: u64, entries: usize) {
         for _ in 0..entries {
             self.node(id).propose(Vec::new(), vec![0; 88]).unwrap();
@@ -96,13 +102,15 @@ fn a_healthy_cluster_records_the_expected_series() {
         }
         assert_eq!(group.gauge(id, "current_leader", &[]), 1.0);
         assert_eq!(group.gauge(id, "cluster_size", &[]), 3.0);
+        // `raft` adds 12 bytes to the size of each entry: 11 * 12 + 10 * 88.
         assert_eq!(group.gauge(id, "log_bytes", &[]), 1_012.0);
         assert_eq!(group.gauge(id, "node_state", &[("node", "1")]), NodeState::Leader.value());
         assert_eq!(group.gauge(id, "node_state", &[("node", "3")]), NodeState::Follower.value());
         assert_eq!(group.counter(id, "entries_committed", &[]), 11);
         assert_eq!(group.counter(id, "leader_changes", &[]), 1);
         assert_eq!(group.counter(id, "rpc_errors", &[]), 0);
-        // The leader appends the proposals together, and sends each in a message of its own.
+        // The leader appends twice: its empty entry, and then all proposals together. It sends each
+        // entry in a separate message, so a follower appends 11 times.
         let appends = if id == "1" { 2 } else { 11 };
         assert_eq!(group.histogram_count(id, "log_append_duration_seconds"), appends);
         assert_eq!(group.histogram_count(id, "apply_duration_seconds"), 11);
@@ -148,6 +156,7 @@ fn a_failed_leader_is_replaced_and_alerts_fire_and_resolve() {
     assert_eq!(group.gauge("1", "running", &[]), 0.0);
     assert_eq!(group.gauge("1", "node_state", &[("node", "1")]), NodeState::None.value());
     assert_eq!(group.gauge("2", "node_state", &[("node", "1")]), NodeState::None.value());
+    // Node 1 lacks only the new leader's empty entry.
     assert_eq!(group.gauge("2", "follower_lag_entries", &[("follower", "1")]), 1.0);
     assert_eq!(group.counter("2", "elections", &[("result", "won")]), 1);
     for id in ["2", "3"] {
@@ -168,6 +177,7 @@ fn a_failed_leader_is_replaced_and_alerts_fire_and_resolve() {
     let firing = group.firing_after(25, &rules);
     let is_resolved = |name| !firing.iter().any(|alert| alert.starts_with(name));
     assert!(is_resolved("RaftNoLeader") && is_resolved("RaftRpcErrors"), "{firing:?}");
+    // Each of the two later leaders added an empty entry to the first 11 entries.
     for id in ["1", "2", "3"] {
         assert_eq!(group.counter(id, "entries_committed", &[]), 13, "each entry once on {id}");
     }
@@ -180,6 +190,8 @@ fn proposals_of_an_isolated_leader_fail() {
     // The adapter keeps only the total size of the entries appended within one millisecond. Start a
     // new millisecond, so that `log_bytes` stays exact when the next entries are replaced.
     std::thread::sleep(Duration::from_millis(2));
+    // A proposal times out after five election timeouts, so these four fail in the tick after
+    // this run. The next three are still waiting then.
     group.propose(1, 4);
     group.run(5 * ELECTION_TICKS);
     assert_eq!(group.proposals("1"), [10, 0]);
@@ -187,6 +199,7 @@ fn proposals_of_an_isolated_leader_fail() {
     group.run(1);
     assert_eq!(group.proposals("1"), [10, 4], "timed out");
     assert_eq!(group.gauge("1", "max_follower_lag_entries", &[]), 7.0);
+    // The leader sent a heartbeat in each of 51 ticks, and all but the last ten or so timed out.
     assert!(group.counter("1", "rpc_errors", &[("peer", "2"), ("error", "timeout")]) >= 40);
 
     assert_eq!(group.cluster.leader().unwrap().raft.id, 2);
@@ -205,6 +218,8 @@ fn snapshots_and_membership_changes_are_counted() {
     group.cluster.isolated.insert(3);
     group.propose(1, 9);
     group.run(2);
+    // The log now ends at index 20. Purge the entries before that index, and report a snapshot of
+    // 64 bytes, which node 3 then needs to catch up.
     group.node(1).store().wl().compact(20).unwrap();
     group.node(1).snapshot_created(SnapshotTrigger::Size, 20, 64, Duration::from_millis(1));
     group.cluster.isolated.clear();
@@ -225,6 +240,7 @@ fn snapshots_and_membership_changes_are_counted() {
     group.run(2);
     assert_eq!(group.counter("1", "config_changes", &[("change", "remove_node")]), 1);
     assert_eq!(group.gauge("1", "cluster_size", &[]), 2.0);
+    // The series of a removed member disappear only after a few metrics snapshots.
     for _ in 0..4 {
         group.engine.refresh();
     }
@@ -248,6 +264,7 @@ fn a_sole_voter_wins_its_election_and_a_dropped_node_fails_its_proposals() {
     assert_eq!(now.counter_with("raft_elections_total", &[("result", "won")]), Ok(1));
     assert_eq!(now.counter_with("raft_proposals_total", &[("result", "error")]), Ok(1));
     probe.unregister();
+    // Unregistered series disappear only after a few metrics snapshots.
     for _ in 0..3 {
         engine.refresh();
     }
@@ -261,8 +278,8 @@ fn sole_voter(storage: &raft::storage::MemStorage) -> raft::RawNode<raft::storag
 
 #[test]
 fn work_that_bypasses_the_wrapper_does_not_look_stalled() {
-    let (registry, storage) =
-        (Registry::new(), raft::storage::MemStorage::new_with_conf_state(([1], [])));
+    let registry = Registry::new();
+    let storage = raft::storage::MemStorage::new_with_conf_state(([1], []));
     let mut node = Probe::register(&registry).unwrap().follow(sole_voter(&storage));
     let engine = manual_engine(&registry);
     let in_progress = || {
@@ -275,6 +292,7 @@ fn work_that_bypasses_the_wrapper_does_not_look_stalled() {
     let ready = node.ready();
     assert_eq!(in_progress(), [1.0; 2]);
     storage.wl().append(ready.entries()).unwrap();
+    // Call `RawNode` directly, so that the adapter does not see the `Ready` end.
     let _ = raft::RawNode::advance(&mut node, ready);
     node.tick();
     assert_eq!(in_progress(), [0.0; 2]);
@@ -284,7 +302,9 @@ fn work_that_bypasses_the_wrapper_does_not_look_stalled() {
 fn a_new_process_that_finds_the_same_leader_counts_no_change() {
     let mut group = Group::new();
     let registry = Registry::new();
-    let (probe, storage) = (Probe::register(&registry).unwrap(), group.node(3).store().clone());
+    // Restart node 3 with its old storage but a new registry, as a new process would.
+    let probe = Probe::register(&registry).unwrap();
+    let storage = group.node(3).store().clone();
     let logger = slog::Logger::root(slog::Discard, slog::o!());
     *group.node(3) =
         probe.follow(raft::RawNode::new(&raft::Config::new(3), storage, &logger).unwrap());
@@ -351,11 +371,14 @@ impl<F: Fn()> raft::Storage for NotifyingStorage<F> {
 #[test]
 fn a_read_of_the_storage_is_shown_in_progress() {
     let registry = Registry::new();
-    let (engine, during_reads) = (manual_engine(&registry), std::cell::RefCell::new(Vec::new()));
+    let engine = manual_engine(&registry);
+    // The number of `ready` operations in progress during each read of the storage.
+    let during_reads = std::cell::RefCell::new(Vec::new());
     let in_progress = || {
         let now = engine.refresh();
         now.gauge_with("raft_operations_in_progress", &[("operation", "ready")]).unwrap()
     };
+    // Node 1 is the only voter, and node 2 is a learner.
     let log = raft::storage::MemStorage::new_with_conf_state(([1], [2]));
     let storage = NotifyingStorage(log.clone(), || during_reads.borrow_mut().push(in_progress()));
     let logger = slog::Logger::root(slog::Discard, slog::o!());

@@ -10,7 +10,7 @@ use test_support::{manual_engine_with_clock, own_process};
 
 const MS: Duration = Duration::from_millis(1);
 
-/// A sole voter whose loop takes a given time for each step.
+/// The only voter of a group. Each stage of its `Ready` loop takes a given time on a manual clock.
 struct Leader {
     node: ProbedNode<MemStorage>,
     clock: ManualClock,
@@ -28,11 +28,13 @@ impl Leader {
         leader
     }
 
+    /// Proposes an entry and applies it. `millis` is passed to [`Leader::handle_ready`].
     fn write(&mut self, millis: [u32; 3]) {
         self.node.propose(Vec::new(), vec![1]).unwrap();
         self.handle_ready(millis);
     }
 
+    /// Runs the `Ready` loop once, and spends the given milliseconds in each of three stages.
     fn handle_ready(&mut self, [waiting, log_write, apply]: [u32; 3]) {
         self.clock.advance(waiting * MS);
         let ready = self.node.ready();
@@ -45,7 +47,7 @@ impl Leader {
 }
 
 #[test]
-fn a_write_has_the_time_of_each_step_of_the_loop() {
+fn a_write_records_the_time_of_each_stage_of_the_ready_loop() {
     own_process(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
         let engine = manual_engine_with_clock(&registry, &clock);
@@ -54,6 +56,7 @@ fn a_write_has_the_time_of_each_step_of_the_loop() {
             engine.refresh()
         });
         let [write] = snapshot.slowest() else { panic!("{:?}", snapshot.slowest()) };
+        // A write's ID is its log index. Index 1 is the leader's initial empty entry.
         assert_eq!((write.metric(), write.id()), ("raft_write_duration_seconds", 2));
         assert_eq!(write.start(), Duration::from_secs(1_000));
         let stages = Vec::from_iter(write.stages().map(|(name, took)| (name, took.as_millis())));
@@ -78,7 +81,8 @@ fn the_latency_alert_names_the_stage_that_grew_most_in_its_group() {
         let rules = RuleManager::builder().file(file).start(&engine, &history).unwrap();
         clock.drive_timers(|| {
             let mut groups = ["a", "b", "c"].map(|group| Leader::start(&registry, group, &clock));
-            // In group a, the longest stage is not the one that grows. Group c was always slow.
+            // The milliseconds of `[waiting, log_write, apply]` for groups a, b and c. In group a,
+            // the longest stage is not the one that grows. Group c is slow from the start.
             let healthy = [[1, 1, 400], [1, 1, 1], [1, 300, 1]];
             let slow = [[1, 300, 400], [300, 1, 1], [1, 300, 1]];
             for (rounds, times) in [(200, healthy), (30, slow)] {
@@ -96,12 +100,13 @@ fn the_latency_alert_names_the_stage_that_grew_most_in_its_group() {
                 .map(|(.., alert)| alert.annotations.get("description").unwrap().to_owned())
                 .collect()
         });
-        let named = descriptions.iter().map(|text| text.split_once("ms.").expect(text).1);
+        // The sentence about the stage follows the latency, which ends in "ms.".
+        let stage_sentences = descriptions.iter().map(|text| text.split_once("ms.").expect(text).1);
         let expected = [
             " The stage that grew most is log_write.",
             " The stage that grew most is waiting.",
             " The longest stage is log_write.",
         ];
-        assert_eq!(Vec::from_iter(named), expected);
+        assert_eq!(Vec::from_iter(stage_sentences), expected);
     });
 }

@@ -13,10 +13,12 @@ use tachometer::{Engine, ManualClock, Registry, Snapshot, Unit, facade};
 use test_support::manual_engine;
 use tracing_subscriber::layer::SubscriberExt as _;
 
+/// Returns a meter of a new provider that allows `limit` series per instrument.
 fn meter(registry: &Registry, limit: usize) -> Meter {
     MeterProvider::new(registry).unwrap().limit(limit).meter("shop")
 }
 
+/// Returns how often the adapters refused something, for example because of a limit.
 fn refused(snapshot: &Snapshot) -> u64 {
     snapshot.counter("tachometer_facade_refused_total").unwrap()
 }
@@ -30,6 +32,7 @@ fn instruments_built_at_the_call_site_count_distinct_series() {
             let meter = if is_new_provider { meter(&registry, 2) } else { provider.meter("shop") };
             let result = KeyValue::new("result", if call <= 30 { "ok" } else { "error" });
             let mut attributes = [result, KeyValue::new("shop", 1), KeyValue::new("user", "")];
+            // The order of the attributes must not matter.
             attributes.rotate_left(call % 3);
             let attributes = &attributes[..];
             meter.u64_counter("orders").build().add(1, attributes);
@@ -43,7 +46,9 @@ fn instruments_built_at_the_call_site_count_distinct_series() {
             meter.u64_histogram("items").build().record(3, attributes);
             meter.f64_histogram("price").build().record(0.5, attributes);
         }
-        let (now, error) = (manual_engine(&registry).refresh(), [("result", "error")]);
+        let now = manual_engine(&registry).refresh();
+        // The last 20 of the 50 calls have this label.
+        let error = [("result", "error")];
         assert_eq!(refused(&now), 0);
         assert_eq!(now.counter_with("orders", &[("result", "ok")]), Ok(30));
         assert_eq!(
@@ -63,6 +68,7 @@ fn instruments_built_at_the_call_site_count_distinct_series() {
 #[test]
 fn the_limit_holds_across_providers_and_spares_existing_series() {
     let registry = Registry::new();
+    // Users 0 and 1 fill the limit, so users 2 and 3 go to the overflow series.
     for user in [0, 1, 2, 3, 0, 1] {
         meter(&registry, 2).u64_counter("orders").build().add(1, &[KeyValue::new("user", user)]);
     }
@@ -87,8 +93,10 @@ fn an_instrument_that_is_built_again_keeps_its_description_and_its_own_scale() {
 #[test]
 fn a_histogram_of_floats_keeps_its_unit_whatever_it_records() {
     let registry = Registry::new();
-    let (engine, recorder) = (manual_engine(&registry), Recorder::new(&registry).unwrap());
-    let (price, mut sum) = (meter(&registry, 1).f64_histogram("price").build(), 0.0);
+    let engine = manual_engine(&registry);
+    let recorder = Recorder::new(&registry).unwrap();
+    let price = meter(&registry, 1).f64_histogram("price").build();
+    let mut sum = 0.0;
     for value in [7.0, 200.5, 300.5] {
         price.record(value, &[]);
         with_local_recorder(&recorder, || metrics::histogram!("cost").record(value));
@@ -104,11 +112,13 @@ fn a_histogram_of_floats_keeps_its_unit_whatever_it_records() {
 #[test]
 fn observables_built_at_the_call_site_show_the_newest_value_in_bounded_memory() {
     let registry = Registry::new();
-    let (engine, alive) = (manual_engine(&registry), Arc::new(()));
+    let engine = manual_engine(&registry);
+    // Each callback holds a clone of `token`, so its reference count reveals leaked callbacks.
+    let token = Arc::new(());
     let build = |meter: &Meter, pool: &'static str, value: u64| {
-        let alive = alive.clone();
+        let token = token.clone();
         let polls = meter.u64_observable_counter("polls").with_callback(move |observer| {
-            let _alive = &alive;
+            let _token = &token;
             observer.observe(value, &[KeyValue::new("pool", pool), KeyValue::new("user", "")]);
         });
         polls.build();
@@ -123,29 +133,32 @@ fn observables_built_at_the_call_site_show_the_newest_value_in_bounded_memory() 
         let now = engine.refresh();
         let polls = |pool| now.counter_with("polls", &[("pool", pool)]).unwrap();
         assert_eq!((polls("first"), polls("again"), refused(&now)), (7, round * 10_000 + 2_000, 0));
-        // Each callback holds a clone of `alive`, and an instrument retains 64 callbacks.
-        assert_eq!(Arc::strong_count(&alive) - 1, 64);
+        // A snapshot drops superseded callbacks, until the instrument has only 64.
+        assert_eq!(Arc::strong_count(&token) - 1, 64);
     }
     // Without snapshots, callbacks accumulate up to their limit.
     for call in 0..20_000 {
         build(&first_meter, "again", 100_000 + call);
     }
-    assert_eq!(Arc::strong_count(&alive) - 1, 16_384);
+    assert_eq!(Arc::strong_count(&token) - 1, 16_384);
     let now = engine.refresh();
+    // Of the 64 old and 20,000 new callbacks, those beyond the limit count as refused.
     assert_eq!((now.counter("polls"), refused(&now)), (Ok(7 + 119_999), 20_064 - 16_384));
 }
 
 #[test]
 fn a_callback_may_panic_or_build_instruments_without_affecting_the_others() {
     let registry = Registry::new();
-    let (meter, again) = (meter(&registry, 5), meter(&registry, 5));
+    let (meter, inner_meter) = (meter(&registry, 5), meter(&registry, 5));
     meter.f64_observable_gauge("load").with_callback(|_| panic!("on purpose")).build();
     let load = meter.i64_observable_gauge("load").with_callback(move |observer| {
         observer.observe(3, &[]);
-        again.f64_observable_gauge("load").with_callback(|inner| inner.observe(4.5, &[])).build();
+        let inner_load = inner_meter.f64_observable_gauge("load");
+        inner_load.with_callback(|inner| inner.observe(4.5, &[])).build();
     });
     load.build();
     let engine = manual_engine(&registry);
+    // The callback that the first snapshot creates runs in the second snapshot, and is the newest.
     assert_eq!([(); 2].map(|()| engine.refresh().gauge("load").unwrap()), [3.0, 4.5]);
 }
 
@@ -156,6 +169,8 @@ fn all_spellings_of_a_series_share_its_limit_its_total_and_its_expiry() {
     let recorder = Recorder::new(&registry).unwrap().limit(1).idle_timeout(Duration::from_secs(1));
     for shard in ["1", "2"] {
         with_local_recorder(&recorder, || {
+            // One series spelled in three ways: `db.shard` becomes `db_shard`, the order of labels
+            // does not matter, and an empty label is dropped.
             counter!("rows_total", "db.shard" => shard, "table" => "a").absolute(10);
             counter!("rows_total", "table" => "a", "db_shard" => shard).absolute(11);
             counter!("rows_total", "db.shard" => shard, "table" => "a", "user" => "").absolute(12);
@@ -196,6 +211,8 @@ fn recorders_and_layers_created_repeatedly_share_one_limit() {
 fn a_process_that_is_registered_again_is_counted_once() {
     let root = std::env::temp_dir().join(format!("tachometer-repeated-{}", std::process::id()));
     let directories = ["42", "elsewhere"].map(|name| root.join(name));
+    // A line of `/proc/PID/stat` with 700 minor page faults. Both directories get the same PID and
+    // start time, so they describe the same process.
     let stat = "42 (a b) S 1 1 1 0 -1 0 700 0 9 0 5 5 0 0 20 0 3 0 1000 4096 1";
     for directory in &directories {
         std::fs::create_dir_all(directory).unwrap();

@@ -18,24 +18,25 @@ fn tasks_and_workers_are_counted() {
     let engine = manual_engine(&registry);
     assert_eq!(engine.refresh().gauge("tokio_workers").unwrap(), 2.0);
     let tasks: Vec<_> = (0..7).map(|_| runtime.spawn(std::future::pending::<()>())).collect();
-    let busy = runtime.spawn(async {
+    let busy_task = runtime.spawn(async {
         let began = Instant::now();
         while began.elapsed() < Duration::from_millis(50) {
             std::hint::spin_loop();
         }
     });
-    runtime.block_on(busy).unwrap();
+    runtime.block_on(busy_task).unwrap();
     // A worker reports its busy time when it next parks.
-    let busy = |now: &Snapshot| {
+    let busy_time = |now: &Snapshot| {
         Duration::from_nanos(now.counter("tokio_worker_busy_seconds_total").unwrap())
     };
     let now = wait_for("seven waiting tasks and the busy time", || {
         let now = engine.refresh();
         let tasks =
             ["tokio_alive_tasks", "tokio_global_queue_depth"].map(|name| now.gauge(name).unwrap());
-        (tasks == [7.0, 0.0] && busy(&now) >= Duration::from_millis(50)).then_some(now)
+        (tasks == [7.0, 0.0] && busy_time(&now) >= Duration::from_millis(50)).then_some(now)
     });
-    assert!(busy(&now) <= 2 * created.elapsed(), "more than two workers can do: {:?}", busy(&now));
+    let busy = busy_time(&now);
+    assert!(busy <= 2 * created.elapsed(), "too much busy time for two workers: {busy:?}");
     assert!(now.counter("tokio_worker_parks_total").unwrap() > 0);
     tasks.iter().for_each(tokio::task::JoinHandle::abort);
     runtime.block_on(async {

@@ -1,5 +1,5 @@
-//! The HTTP layer around services that respond, fail, panic and are cancelled, and around a real
-//! axum router.
+//! Tests `HttpLayer` with services that respond, fail, panic or are cancelled, and with a real axum
+//! router.
 
 use http::{Request, Response};
 use std::convert::Infallible;
@@ -24,6 +24,7 @@ fn request(method: &str, path: &str) -> Request<()> {
     Request::builder().method(method).uri(path).body(()).unwrap()
 }
 
+/// A request extension that holds the route template, such as `/users/{id}`.
 #[derive(Clone)]
 struct Template(String);
 
@@ -65,7 +66,7 @@ async fn requests_without_a_response_are_counted_and_leave_none_in_flight() {
     }));
     let hung: Vec<_> =
         (0..3).map(|_| tokio::spawn(service.clone().oneshot(request("GET", "/hang")))).collect();
-    // The runtime has one thread, so each task is polled once before this one continues.
+    // The runtime has one thread, so each spawned task is polled once before the test continues.
     tokio::task::yield_now().await;
     assert_eq!(in_flight(&engine.refresh()), 3);
     for task in hung {
@@ -89,7 +90,7 @@ async fn durations_have_exemplars_of_the_request_trace() {
     const SAMPLED: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
     let respond = service_fn(|_: Request<()>| async { Ok::<_, Infallible>(Response::new(())) });
     let exemplar = "{trace_id=\"4bf92f3577b34da6a3ce929d0e0e4736\",span_id=\"00f067aa0ba902b7\"} ";
-    for (headers, expected) in [
+    for (headers, has_exemplar) in [
         (&[SAMPLED][..], true),
         (&[SAMPLED, SAMPLED], false),
         (&["00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-00"], false),
@@ -108,7 +109,7 @@ async fn durations_have_exemplars_of_the_request_trace() {
             OpenMetricsEncoder::new().encode(&engine.refresh(), &mut page);
             String::from_utf8(page).unwrap()
         };
-        assert_eq!(page(&engine).contains(exemplar), expected, "{headers:?}");
+        assert_eq!(page(&engine).contains(exemplar), has_exemplar, "{headers:?}");
         let now = engine.refresh();
         assert_eq!(now.histogram("http_request_duration_seconds").unwrap().count(), 1);
         // Exemplars are off by default.
@@ -129,7 +130,7 @@ async fn durations_have_exemplars_of_the_request_trace() {
 }
 
 #[tokio::test]
-async fn a_real_router_gives_its_templates() {
+async fn the_route_label_is_the_template_of_an_axum_router() {
     use axum::{Router, body::Body, extract::Path, routing::get};
     let (engine, layer) = set_up();
     let api = Router::new()
@@ -160,7 +161,8 @@ async fn a_real_router_gives_its_templates() {
     assert_eq!(in_flight(&now), 0);
 }
 
-/// The layer records a bundle's series by method, template and status, whatever their label names.
+/// The layer can record into the HTTP metrics of a ready-made bundle, even though that bundle calls
+/// the route label `endpoint`.
 #[tokio::test]
 async fn the_layer_records_into_a_bundle() {
     use tachometer::catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics};

@@ -1,4 +1,4 @@
-//! The parsing of trace headers.
+//! Tests the parsing of W3C `traceparent` headers, whose format is `version-trace-span-flags`.
 
 use tachometer::facade::TraceContext;
 
@@ -11,8 +11,10 @@ fn headers_are_parsed_strictly() {
     let context = parse(&format!("00-{TRACE}-{SPAN}-01")).unwrap();
     assert_eq!(context.trace_id, 0x4bf92f3577b34da6a3ce929d0e0e4736_u128.to_be_bytes());
     assert!(context.sampled);
+    // Only the lowest bit of the flags means "sampled".
     let unsampled = parse(&format!("00-{TRACE}-{SPAN}-fe")).unwrap();
     assert!(!unsampled.sampled);
+    // A version other than 00 may have more fields, which are ignored.
     let later_version = parse(&format!("cc-{TRACE}-{SPAN}-01-what-will-be"));
     assert_eq!(later_version, Some(context));
     assert_eq!(parse(&format!("cc-{TRACE}-{SPAN}-01")), Some(context));

@@ -11,6 +11,7 @@ use tracing_subscriber::registry::LookupSpan as _;
 
 const DURATION: &str = "tracing_span_duration_seconds";
 
+/// Runs `work` with a subscriber whose layer records into `registry`.
 fn with_layer(builder: Builder, registry: &Registry, work: impl FnOnce()) {
     let layer = builder.build(registry).unwrap();
     tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), work);
@@ -29,16 +30,16 @@ fn spans_are_timed_by_name_and_chosen_fields() {
     });
     let engine = manual_engine(&registry);
     let now = engine.refresh();
-    let a =
+    let table_a =
         now.histogram_with(DURATION, &[("span", "query"), ("table", "a"), ("rows", "3")]).unwrap();
-    assert_eq!(a.count(), 3);
-    assert!(a.min().unwrap() >= 2_000_000, "at least the sleep: {:?}", a.min());
+    assert_eq!(table_a.count(), 3);
+    assert!(table_a.min().unwrap() >= 2_000_000, "at least the sleep: {:?}", table_a.min());
     assert_eq!(now.histogram_with(DURATION, &[("span", "query")]).unwrap().count(), 6);
     assert_eq!(now.histogram_with(DURATION, &[("span", "commit")]).unwrap().count(), 1);
     let samples = parse(&page_of(&engine));
-    let labelled =
+    let has_label =
         |key: &str| samples.keys().any(|(_, labels)| labels.iter().any(|(k, _)| k == key));
-    assert!(labelled("table") && !labelled("user"), "only chosen fields are labels");
+    assert!(has_label("table") && !has_label("user"), "only chosen fields are labels");
 }
 
 #[test]
@@ -91,6 +92,7 @@ fn a_flood_of_values_ends_in_the_overflow_series() {
     });
     let engine = manual_engine(&registry);
     let now = engine.refresh();
+    // Five users get their own series, and the other 45 share the overflow series.
     assert_eq!(now.select(DURATION, &[]).count(), 6);
     assert_eq!(now.histogram_with(DURATION, &[("overflow", "true")]).unwrap().count(), 45);
     let refused = [("facade", "tracing"), ("reason", "limit")];
@@ -132,6 +134,7 @@ fn exemplars_of(registry: &Registry, span: &str) -> Vec<String> {
     lines.filter_map(|line| Some(line.split_once(" # ")?.1.split_once('}')?.0.to_owned())).collect()
 }
 
+/// Returns what [`exemplars_of`] returns for a single exemplar with these IDs.
 fn exemplar(trace: &str, span: &str) -> Vec<String> {
     vec![format!("{{trace_id=\"{trace}\",span_id=\"{span}\"")]
 }
@@ -139,16 +142,16 @@ fn exemplar(trace: &str, span: &str) -> Vec<String> {
 #[test]
 fn exemplars_come_from_span_fields() {
     let registry = Registry::new();
-    let other = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
+    let other_trace = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
     with_layer(MetricsLayer::builder().exemplars(true).field("table"), &registry, || {
         let request =
             tracing::info_span!("request", trace_id = %TRACE, span_id = tracing::field::Empty);
         request.in_scope(|| {
-            // The nearest span with both fields wins, even if they are recorded later and in upper
-            // case.
+            // The exemplar comes from the nearest enclosing span that has both IDs, even if an ID
+            // is recorded late and in upper case.
             let query = tracing::info_span!("query", table = "a", trace_id = "no trace");
             query.in_scope(|| request.record("span_id", SPAN.to_uppercase()));
-            tracing::info_span!("own", trace_id = other, span_id = SPAN).in_scope(|| {});
+            tracing::info_span!("own", trace_id = other_trace, span_id = SPAN).in_scope(|| {});
         });
         for wrong in ["", "1", &"0".repeat(32), &TRACE[..31], &format!("+{}", &TRACE[1..])] {
             tracing::info_span!("wrong", trace_id = wrong, span_id = SPAN).in_scope(|| {});
@@ -158,9 +161,9 @@ fn exemplars_come_from_span_fields() {
     });
     assert_eq!(exemplars_of(&registry, "request"), exemplar(TRACE, SPAN));
     assert_eq!(exemplars_of(&registry, "query"), exemplar(TRACE, SPAN));
-    assert_eq!(exemplars_of(&registry, "own"), exemplar(other, SPAN));
-    for without in ["wrong", "half", "none"] {
-        assert!(exemplars_of(&registry, without).is_empty(), "{without}");
+    assert_eq!(exemplars_of(&registry, "own"), exemplar(other_trace, SPAN));
+    for span in ["wrong", "half", "none"] {
+        assert!(exemplars_of(&registry, span).is_empty(), "{span}");
     }
     let now = manual_engine(&registry).refresh();
     assert_eq!(
@@ -180,6 +183,7 @@ fn exemplars_come_from_span_fields() {
 /// span closes.
 struct Telemetry;
 
+/// The data that [`Telemetry`] attaches to a span.
 struct Data(TraceContext);
 
 impl<S> tracing_subscriber::Layer<S> for Telemetry
@@ -239,8 +243,8 @@ fn exemplars_come_from_another_layer() {
     }
 }
 
-/// With the real OpenTelemetry layer, before or after ours, the exemplars have the IDs that it
-/// exports.
+/// The exemplars have the IDs that the real OpenTelemetry layer exports, whether that layer comes
+/// before or after `MetricsLayer`.
 #[test]
 fn exemplars_match_the_traces_that_opentelemetry_exports() {
     use opentelemetry::trace::{TraceContextExt as _, TracerProvider as _};

@@ -5,6 +5,7 @@ use std::time::Duration;
 use tachometer::{Clock as _, ManualClock};
 use test_support::random::Random;
 
+/// The ID of a node.
 pub type Id = u64;
 
 pub const SECOND: Duration = Duration::from_secs(1);
@@ -17,14 +18,15 @@ pub const fn ms(milliseconds: u64) -> Duration {
 #[derive(Clone, Copy, Debug)]
 pub struct Setup {
     pub seed: u64,
+    /// The number of voters at the start.
     pub voters: u64,
     pub load: Load,
     /// Whether nodes take snapshots and purge their logs.
     pub compacts: bool,
     /// Whether a node continues while its log is written.
     pub writes_in_background: bool,
-    /// Whether a leader without a quorum steps down. Only tikv's `raft` supports this. openraft
-    /// 0.10 uses pre-votes instead.
+    /// In tikv's `raft`, whether a leader without a quorum steps down. In openraft 0.10, whether
+    /// pre-votes are enabled. openraft 0.9 ignores this setting.
     pub checks_quorum: bool,
 }
 
@@ -41,18 +43,19 @@ pub enum Load {
 }
 
 impl Load {
-    /// The offsets into each second at which clients act, in milliseconds. The last is shortly
-    /// before a snapshot.
+    /// The offsets into each second at which clients act, in milliseconds. The last offset is
+    /// shortly before the metrics snapshot that ends each second.
     pub const TIMES: [u64; 4] = [247, 497, 747, 997];
 
     /// Returns the number of writes and of reads at one of the [`Load::TIMES`].
-    pub fn at(self, time: u64) -> (u64, u64) {
-        let light = u64::from(time % 500 == 497);
+    pub fn at(self, offset_ms: u64) -> (u64, u64) {
+        // One write at 497 ms and one at 997 ms.
+        let light_writes = u64::from(offset_ms % 500 == 497);
         match self {
             Load::None => (0, 0),
-            Load::Light => (light, 0),
+            Load::Light => (light_writes, 0),
             Load::Heavy => (15, 0),
-            Load::Reads => (light, 10),
+            Load::Reads => (light_writes, 10),
         }
     }
 }
@@ -70,16 +73,20 @@ pub enum NodeFault {
     SlowLink,
     /// Each write takes 260 ms.
     SlowDisk,
+    /// Writes do not finish until the fault ends.
     HungDisk,
+    /// The state machine does not finish a batch until the fault ends.
     HungApply,
 }
 
+/// The clock, load and faults that all nodes of a run share.
 pub struct Environment {
     pub clock: ManualClock,
     pub random: Random,
     pub load: Load,
     pub faults: BTreeMap<Id, NodeFault>,
-    /// The last time at which a request could go unanswered.
+    /// The time of the last *disturbance*: an event, such as a lost message or a stopped node, that
+    /// may leave a request without a response.
     disturbed_at: Option<Duration>,
 }
 
@@ -100,17 +107,18 @@ impl Environment {
         self.faults.get(&id) == Some(&fault)
     }
 
-    /// Notes that a request could go unanswered now.
+    /// Records a disturbance at the current time.
     pub fn disturb(&mut self) {
         self.disturbed_at = Some(self.now());
     }
 
-    /// Returns `true` if no request could be lost during the last `span`.
+    /// Returns `true` if there was no disturbance during the last `span`.
     pub fn is_undisturbed_for(&self, span: Duration) -> bool {
         self.disturbed_at.is_none_or(|at| self.now() - at > span)
     }
 
-    /// Returns how long a message takes, or `None` if it is lost.
+    /// Draws the delay of a message. If the message is lost, this records a disturbance and returns
+    /// `None`.
     pub fn transit(&mut self, from: Id, to: Id) -> Option<Duration> {
         let is_lost = match self.faults.get(&from) {
             Some(NodeFault::Lossy(per_thousand)) => self.random.below(1_000) < *per_thousand,
@@ -124,7 +132,7 @@ impl Environment {
         Some(Self::MIN_DELAY + self.random_duration_below(ms(2)) + extra)
     }
 
-    /// Returns how long a write takes, unless the disk hangs.
+    /// Draws the duration of a write. The caller handles [`NodeFault::HungDisk`].
     pub fn write_time(&mut self, id: Id) -> Duration {
         if self.has(id, NodeFault::SlowDisk) {
             ms(260)
@@ -133,7 +141,7 @@ impl Environment {
         }
     }
 
-    /// Returns how long it takes to apply a batch, unless the state machine hangs.
+    /// Draws the time to apply a batch. The caller handles [`NodeFault::HungApply`].
     pub fn apply_time(&mut self) -> Duration {
         Duration::from_micros(100) + self.random_duration_below(ms(1))
     }

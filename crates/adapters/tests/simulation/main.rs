@@ -3,7 +3,8 @@
 //!
 //! Real nodes of tikv's `raft` and of openraft 0.9 and 0.10 run on one thread, over a simulated
 //! network and simulated disks, on a manual clock. An engine, a history and the rules of the Raft
-//! bundles observe them once per simulated second. Each run checks that:
+//! bundles observe the nodes once per simulated second. A run is a list of *episodes*, each a
+//! period of normal operation or of one fault. Each run checks that:
 //!
 //! 1. every series has its documented value ([`truth`]);
 //! 2. no alert fires while the cluster is healthy ([`scenario`]);
@@ -11,8 +12,8 @@
 //!    ([`scenario`]).
 //!
 //! `SIMULATION_SEEDS=0..1000` selects the random runs, and `SIMULATION_HOURS=24` lengthens the
-//! longest run. This is a binary of its own because a manual clock changes the clock of all timers
-//! in the process.
+//! longest run. The simulation is a separate test binary, because giving one thread's timers a
+//! manual clock also disturbs the timers that are running on all other threads.
 
 mod environment;
 mod monitor;
@@ -28,12 +29,13 @@ use std::ops::Range;
 use std::sync::Mutex;
 use std::thread;
 
-/// Runs one simulation, and fails with all of its findings.
+/// Runs one simulation, and panics with a list of all the problems that it found, if any.
 fn check<C: Cluster>(setup: Setup, episodes: &[Episode]) {
     let findings = simulate::<C>(setup, episodes);
     assert!(findings.is_empty(), "{setup:?}\n{episodes:?}\n{findings}");
 }
 
+/// Returns the seeds of the random runs: `SIMULATION_SEEDS`, or two seeds by default.
 fn seeds() -> Range<u64> {
     let Ok(text) = std::env::var("SIMULATION_SEEDS") else { return 0..2 };
     let range = text.split_once("..").and_then(|(a, b)| Some(a.parse().ok()?..b.parse().ok()?));
@@ -49,6 +51,7 @@ fn long_run() -> Vec<Episode> {
     [Unobserved(3_600), SlowFollower].repeat(hours.parse().expect("SIMULATION_HOURS is a number"))
 }
 
+/// Runs a random scenario for each seed, on all CPU cores, and panics if any of them fails.
 fn random_runs<C: Cluster>() {
     let fails = |seed: &u64| {
         let (setup, episodes) = scenario::random(*seed);
@@ -69,7 +72,8 @@ fn random_runs<C: Cluster>() {
     assert_eq!(failed, [0; 0], "these seeds failed");
 }
 
-/// Declares each test for each library.
+/// Declares a module for each Raft library. It has one test for each `name: setup, episodes;` line,
+/// and a test of the random runs.
 macro_rules! for_each_library {
     ($($name:ident: $setup:expr, $episodes:expr;)*) => {
         for_each_library!(@for raft, tikv::Nodes, $($name: $setup, $episodes;)*);
@@ -106,7 +110,7 @@ for_each_library! {
     lag_does_not_grow_with_the_log: Setup { compacts: false, ..DEFAULT_SETUP }, long_run();
     a_dead_follower_is_not_in_sync: DEFAULT_SETUP, [FollowerDown];
     a_member_that_never_responds_is_silent: DEFAULT_SETUP, [MemberNeverStarts];
-    learners_and_joint_changes: DEFAULT_SETUP, [ReplaceMember];
+    replacing_a_member_fires_no_alert: DEFAULT_SETUP, [ReplaceMember];
     an_idle_group_is_healthy: DEFAULT_SETUP, [Idle, Steady];
     a_restart_changes_no_count: DEFAULT_SETUP, [RestartFollower, Steady, RestartLeader];
     a_requested_snapshot_is_no_error: DEFAULT_SETUP, [RequestSnapshot];
@@ -120,7 +124,8 @@ for_each_library! {
     a_deposed_leader_times_its_last_commits: Setup { seed: 12, voters: 5, checks_quorum: false, ..DEFAULT_SETUP }, [RequestSnapshot, ReplaceMember, HungDisk];
 }
 
-/// openraft 0.9 is not tested, because without pre-votes such a follower disrupts the leader.
+/// openraft 0.9 is not tested. It has no pre-votes, so a follower that receives nothing keeps
+/// starting elections, which depose the leader.
 #[test]
 fn a_follower_that_only_sends_is_silent() {
     let setup = Setup { load: Load::None, ..DEFAULT_SETUP };

@@ -1,4 +1,5 @@
-//! The engine, the history and the shipped rules that observe a simulated cluster.
+//! Monitors a simulated cluster as an application would: with an engine, a history and the alert
+//! rules of the Raft bundles.
 
 use crate::environment::Id;
 use crate::truth::{Tally, series_of};
@@ -16,6 +17,7 @@ pub struct Monitor {
     rules: Rules,
 }
 
+/// Returns the declarations of the Raft bundles.
 pub fn bundles() -> Vec<Bundle> {
     catalogue::declarations().into_iter().filter(|bundle| bundle.prefix() == "raft_").collect()
 }
@@ -44,7 +46,8 @@ impl Monitor {
         alerts.map(|(_, name, alert)| (name, &alert.labels)).collect()
     }
 
-    /// Returns the nodes that the dashboard names as causes.
+    /// Returns the nodes that the dashboard would name as the causes of the firing alerts, such as
+    /// `replica 2`.
     pub fn culprits(&self) -> Vec<String> {
         let firing = self.alerts(AlertState::Firing).into_iter();
         let firing: Vec<_> = firing.map(|(_, labels)| (labels, AlertState::Firing)).collect();

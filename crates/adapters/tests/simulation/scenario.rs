@@ -10,23 +10,25 @@ use tachometer::rules::AlertState::{Firing, Pending};
 use tachometer::{Clock as _, ManualClock, Registry};
 use test_support::random::Random;
 
+/// The time at which a run starts, since the Unix epoch.
 const EPOCH: Duration = Duration::from_secs(1_700_000_000);
 
-/// The seconds after the end of a fault within which its alerts resolve. The longest window of a
-/// rule is one minute, apart from that of `RaftLeaderFlapping`.
-const RESOLVED_WITHIN_SECONDS: u64 = 75;
+/// How long [`Run::wait_until`] waits. This is enough for the alerts of a fault to resolve, because
+/// no rule looks back more than a minute, apart from `RaftLeaderFlapping`.
+const WAIT_LIMIT_SECONDS: u64 = 75;
 
-/// The nodes of one library.
+/// A simulated cluster whose nodes use one Raft library.
 pub trait Cluster {
     /// Starts the voters from 1 to `setup.voters`.
     fn new(setup: Setup, registry: &Registry, environment: Environment) -> Self;
+    /// Calls `change` with the cluster's environment, and returns its result.
     fn environment<T>(&mut self, change: impl FnOnce(&mut Environment) -> T) -> T;
-    /// Advances the clock by a second.
+    /// Runs the nodes and their clients for one simulated second.
     fn run_second(&mut self);
-    /// Compares the series of the node `check.id` with the truth.
+    /// Compares the series of the node `check.id` with what really happened to that node.
     fn check(&self, check: &mut Check<'_>);
-    /// Returns the running leader with the highest term, that term, and the membership that it has
-    /// applied.
+    /// Returns the running leader with the highest term, that term, and the membership that the
+    /// leader has applied.
     fn leader(&self) -> Option<(Id, u64, Membership)>;
     /// Starts a new node, or restarts an existing node whether it is running or not.
     fn start(&mut self, id: Id);
@@ -45,13 +47,14 @@ pub trait Cluster {
 pub enum Episode {
     // Healthy: no alert may fire.
     Steady,
-    /// Runs for this many seconds without taking snapshots, which is much faster to simulate.
+    /// Runs for this many seconds without metrics snapshots, which is much faster to simulate.
     Unobserved(u64),
     SlowFollower,
     OccasionalLoss,
     ShortOutage,
     /// The disks of all nodes hang for a second, which delays a few writes.
     DiskPause,
+    /// There is no load, and the nodes' timers stop, so no heartbeats are sent.
     Idle,
     RestartFollower,
     RestartLeader,
@@ -70,6 +73,7 @@ pub enum Episode {
     SlowDisks,
     HungDisk,
     HungApply,
+    /// Leadership changes five times in half a minute.
     Flapping,
 }
 
@@ -79,6 +83,7 @@ pub fn random(seed: u64) -> (Setup, Vec<Episode>) {
     fn pick<T: Copy>(random: &mut Random, choices: &[T]) -> T {
         choices[random.below(choices.len() as u64) as usize]
     }
+    // Invert the seed, so that these draws differ from those of the run's `Environment`.
     let random = &mut Random::new(!seed);
     let setup = Setup {
         seed,
@@ -113,13 +118,13 @@ pub fn random(seed: u64) -> (Setup, Vec<Episode>) {
         HeavyLoss,
         Flapping,
     ];
-    // The first three of each list need no second voter.
+    // Only the first three episodes of each list work with a single voter.
     let (healthy, faults) =
         if setup.voters == 1 { (&healthy[..3], &faults[..3]) } else { (&healthy[..], &faults[..]) };
     (setup, [healthy, healthy, faults, healthy].map(|choices| pick(random, choices)).into())
 }
 
-/// Runs `episodes` one after another, and returns the findings.
+/// Runs `episodes` one after another, and returns the problems that were found.
 pub fn simulate<C: Cluster>(setup: Setup, episodes: &[Episode]) -> Findings {
     let (registry, clock) = (Registry::new(), ManualClock::at(EPOCH));
     clock.drive_timers(|| {
@@ -135,11 +140,14 @@ pub fn simulate<C: Cluster>(setup: Setup, episodes: &[Episode]) -> Findings {
             compared: BTreeSet::new(),
             findings: Findings::default(),
         };
+        // Let the cluster elect its first leader.
         run.run_seconds(4);
         for episode in episodes {
             run.play(*episode);
             run.cluster.environment(|environment| environment.load = setup.load);
         }
+        // Report any metric that no check looked at. Skip this for a single voter, which has no
+        // series about peers.
         for bundle in bundles().iter().filter(|_| setup.voters > 1) {
             let recorded = bundle.series().iter().filter(|series| series.expression().is_none());
             for series in recorded.filter(|series| !run.compared.contains(series.name())) {
@@ -150,18 +158,22 @@ pub fn simulate<C: Cluster>(setup: Setup, episodes: &[Episode]) -> Findings {
     })
 }
 
-/// An alert that must fire: one of `names`, with `labels`, within `seconds` of the start of a
-/// fault.
+/// An alert that must fire during a fault.
 struct Expected<'a> {
+    /// The alert may have any of these names.
     names: &'a [&'a str],
+    /// The alert must have all of these labels.
     labels: Vec<(&'a str, String)>,
+    /// The deadline, counted from the start of the fault.
     seconds: u64,
 }
 
+/// Expects one of the alerts `names`, with `label` set to the node `id`, within `seconds`.
 fn expect<'a>(names: &'a [&'a str], label: &'a str, id: Id, seconds: u64) -> Expected<'a> {
     Expected { names, labels: vec![(label, id.to_string())], seconds }
 }
 
+/// A simulation in progress.
 struct Run<C> {
     cluster: C,
     monitor: Monitor,
@@ -169,22 +181,27 @@ struct Run<C> {
     episode: Episode,
     /// Whether a fault is in progress or its alerts have not resolved, so that alerts may fire.
     is_faulty: bool,
+    /// The ID of the next node that joins.
     next_id: Id,
     /// The terms that had a leader, and when each was first seen.
     terms: VecDeque<(u64, Duration)>,
+    /// Each node's series in the previous metrics snapshot.
     previous: BTreeMap<Id, Tally>,
+    /// The names of the metrics that have been checked at least once.
     compared: BTreeSet<&'static str>,
     findings: Findings,
 }
 
 impl<C: Cluster> Run<C> {
+    /// Runs one episode, and then lets the cluster recover.
     fn play(&mut self, episode: Episode) {
         use Episode::*;
         self.episode = episode;
         self.wait_until("a leader", |run| run.cluster.leader().is_some());
         let Some((leader, _, members)) = self.cluster.leader() else { return };
         let followers: Vec<Id> = members.keys().copied().filter(|id| *id != leader).collect();
-        // One random number picks a follower, and its bit 20 picks the leader or that follower.
+        // One random number makes two choices. Its remainder picks `follower`, and its bit 20 makes
+        // `any_node` either the leader or that follower.
         let draw = self.cluster.environment(|environment| environment.random.next() >> 8) as usize;
         let follower = followers.get(draw % followers.len().max(1)).copied().unwrap_or(leader);
         let any_node = if draw & 1 << 20 == 0 { leader } else { follower };
@@ -223,6 +240,7 @@ impl<C: Cluster> Run<C> {
             ReplaceMember => {
                 let (mut members, new) = (members, self.new_id());
                 self.cluster.start(new);
+                // Add a learner, swap its role with that of a voter, and remove the former voter.
                 self.reconfigure(&mut members, &[(new, Some(false))]);
                 self.run_seconds(6);
                 self.reconfigure(&mut members, &[(new, Some(true)), (follower, Some(false))]);
@@ -257,8 +275,9 @@ impl<C: Cluster> Run<C> {
             }
             LeaderIsolated => {
                 self.inject(leader, NodeFault::Isolated);
-                let own = expect(&["RaftLeaderIsolated", "RaftNoLeader"], "replica", leader, 10);
-                self.await_alerts(Some(leader), vec![own, silent(leader, 15)]);
+                let on_leader =
+                    expect(&["RaftLeaderIsolated", "RaftNoLeader"], "replica", leader, 10);
+                self.await_alerts(Some(leader), vec![on_leader, silent(leader, 15)]);
             }
             QuorumLost => {
                 self.set_load(Load::Light);
@@ -275,6 +294,7 @@ impl<C: Cluster> Run<C> {
                 }
             }
             MemberNeverStarts => {
+                // Add a node that is not running, first as a learner and then as a voter.
                 let (mut members, new) = (members, self.new_id());
                 self.is_faulty = true;
                 self.reconfigure(&mut members, &[(new, Some(false))]);
@@ -294,7 +314,7 @@ impl<C: Cluster> Run<C> {
                 for id in members.keys() {
                     self.inject(*id, NodeFault::SlowDisk);
                 }
-                // Slow disks can also cause a leader change.
+                // Slow disks can also cause a leader change, so the alert may fire on any node.
                 let names = &["RaftCommitLatencyHigh"];
                 self.await_alerts(None, vec![Expected { names, labels: Vec::new(), seconds: 50 }]);
             }
@@ -333,14 +353,15 @@ impl<C: Cluster> Run<C> {
         self.run_seconds(seconds);
     }
 
-    /// Gives members new roles in one change: voter, learner or none.
+    /// Gives members new roles in one change, and waits until the leader has applied it. A role is
+    /// `Some(true)` for a voter, `Some(false)` for a learner, or `None` to remove the member.
     fn reconfigure(&mut self, members: &mut Membership, roles: &[(Id, Option<bool>)]) {
         for (id, role) in roles {
             members.remove(id);
             members.extend(role.map(|votes| (*id, votes)));
         }
         self.wait_until("a membership change", |run| {
-            let is_done = run.cluster.leader().is_some_and(|(.., now)| now == *members);
+            let is_done = run.cluster.leader().is_some_and(|(.., applied)| applied == *members);
             if !is_done {
                 run.cluster.propose_membership(members);
             }
@@ -348,6 +369,7 @@ impl<C: Cluster> Run<C> {
         });
     }
 
+    /// Transfers leadership five times, and expects `RaftLeaderFlapping`.
     fn flap(&mut self) {
         self.is_faulty = true;
         for _ in 0..5 {
@@ -391,16 +413,17 @@ impl<C: Cluster> Run<C> {
             });
         }
         self.cluster.environment(Environment::disturb);
-        let named = self.monitor.culprits();
-        if culprit.is_some_and(|id| named != [format!("replica {id}")]) {
+        let culprits = self.monitor.culprits();
+        if culprit.is_some_and(|id| culprits != [format!("replica {id}")]) {
             let firing = self.monitor.alerts(Firing);
             self.findings.add("wrong culprit", || {
-                format!("{episode:?} of {culprit:?} names {named:?}: {firing:?}")
+                format!("{episode:?} of {culprit:?} names {culprits:?}: {firing:?}")
             });
         }
     }
 
     /// Ends all faults, and waits until the cluster is stable and no alert is active.
+    /// `RaftLeaderFlapping` may remain, because it takes five minutes to resolve.
     fn recover(&mut self) {
         self.cluster.environment(|environment| environment.faults.clear());
         self.run_seconds(5);
@@ -411,8 +434,9 @@ impl<C: Cluster> Run<C> {
         self.is_faulty = false;
     }
 
+    /// Runs until `is_done` returns `true`. A timeout is reported as a problem.
     fn wait_until(&mut self, what: &str, mut is_done: impl FnMut(&mut Self) -> bool) {
-        for _ in 0..RESOLVED_WITHIN_SECONDS {
+        for _ in 0..WAIT_LIMIT_SECONDS {
             if is_done(self) {
                 return;
             }
@@ -422,6 +446,7 @@ impl<C: Cluster> Run<C> {
         self.findings.add(&format!("timed out waiting for {what}"), example);
     }
 
+    /// Runs the cluster, and checks every node's series and the alerts after each second.
     fn run_seconds(&mut self, seconds: u64) {
         for _ in 0..seconds {
             self.cluster.run_second();
@@ -444,6 +469,7 @@ impl<C: Cluster> Run<C> {
         }
     }
 
+    /// Reports each alert that fires without a reason.
     fn check_for_false_alerts(&mut self, now: Duration) {
         if let Some((_, term, _)) = self.cluster.leader()
             && self.terms.back().is_none_or(|(last, _)| *last < term)
@@ -454,6 +480,7 @@ impl<C: Cluster> Run<C> {
             |seconds| self.terms.iter().filter(|(_, at)| (now - *at).as_secs() <= seconds).count();
         for (name, labels) in self.monitor.alerts(Firing) {
             let is_justified = match name {
+                // The rule needs more than three changes in five minutes. Allow 30 s of slack.
                 "RaftLeaderFlapping" => changes_within(330) > 3,
                 _ => self.is_faulty,
             };

@@ -9,11 +9,13 @@ use std::time::Duration;
 use tachometer::catalogue::raft::NodeState;
 use tachometer::{Snapshot, Unit, Value};
 
-/// Calls `action` with the key of a series: its name without `raft_`, a space, and the values of
-/// its labels other than `replica`, ordered by label name and joined by commas. The count, sum and
+/// Calls `action` with the key of a series, such as `rpc_requests_total 2,ok,vote`.
+///
+/// `name` is the metric name without `raft_`. Throughout this module, `labels` holds the values of
+/// the labels other than `replica`, ordered by label name and joined by commas. The count, sum and
 /// maximum of a histogram have `count`, `sum` and `max` as their last label value.
 ///
-/// A run looks up hundreds of thousands of keys, so they share a buffer.
+/// A run looks up hundreds of thousands of keys, so all keys are built in one reused buffer.
 fn with_key<T>(name: &str, labels: impl Display, action: impl FnOnce(&str) -> T) -> T {
     thread_local!(static KEY: RefCell<String> = const { RefCell::new(String::new()) });
     KEY.with_borrow_mut(|key| {
@@ -24,7 +26,7 @@ fn with_key<T>(name: &str, labels: impl Display, action: impl FnOnce(&str) -> T)
     })
 }
 
-/// The problems of a run: the first example of each kind, and how often it occurred.
+/// The problems of a run. Maps each kind of problem to its first example and its count.
 #[derive(Default)]
 pub struct Findings(BTreeMap<String, (String, u64)>);
 
@@ -44,7 +46,8 @@ impl fmt::Display for Findings {
     }
 }
 
-/// The events of one node, as the simulation counts them.
+/// The values of one node's series, by key (see [`with_key`]). A tally holds either the events that
+/// the simulation counted, or the series that the adapter exported.
 #[derive(Default)]
 pub struct Tally(HashMap<String, f64, FixedState>);
 
@@ -67,12 +70,14 @@ impl Tally {
         self.update(name, "max", |max| max.max(value));
     }
 
+    /// Returns the value of a series, or 0 if it does not exist.
     pub fn get(&self, name: &str, labels: impl Display) -> f64 {
         with_key(name, labels, |key| self.0.get(key).copied().unwrap_or(0.0))
     }
 
-    /// Counts the differences between two memberships.
-    pub fn reconfigured(&mut self, before: &Membership, after: &Membership) {
+    /// Counts each addition or promotion as `add_node`, and each removal or demotion as
+    /// `remove_node`.
+    pub fn count_membership_changes(&mut self, before: &Membership, after: &Membership) {
         for id in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
             match (before.get(id), after.get(id)) {
                 (None, _) | (Some(false), Some(true)) => {
@@ -99,9 +104,9 @@ pub fn series_of(snapshot: &Snapshot) -> BTreeMap<Id, Tally> {
         let Some(id) = series.label("replica") else { continue };
         let exported = replicas.entry(id.parse().unwrap()).or_insert_with(empty);
         let name = series.definition.name.strip_prefix("raft_").unwrap();
-        let others = series.labels.iter().filter(|(label, _)| label != "replica");
+        let other_labels = series.labels.iter().filter(|(label, _)| label != "replica");
         labels.clear();
-        for (_, value) in others {
+        for (_, value) in other_labels {
             labels.extend([value.as_str(), ","]);
         }
         match series.value {
@@ -125,12 +130,14 @@ pub fn series_of(snapshot: &Snapshot) -> BTreeMap<Id, Tally> {
     replicas
 }
 
-/// The checks of one node in one snapshot.
+/// Compares one node's series in one snapshot with expected values. Mismatches go to `findings`.
 pub struct Check<'a> {
     pub id: Id,
+    /// The time since the start of the run.
     pub now: Duration,
-    /// The time of the start of the run since the Unix epoch.
+    /// The start time of the run, since the Unix epoch.
     pub epoch: Duration,
+    /// The series that the adapter exported in this snapshot.
     pub exported: &'a Tally,
     /// The series of the previous snapshot.
     pub previous: &'a Tally,
@@ -156,6 +163,7 @@ impl Check<'_> {
         self.within(name, labels, value as f64, value as f64);
     }
 
+    /// Checks that the series of each entry in `labels` has the same value as in `tally`.
     pub fn matches_tally(&mut self, tally: &Tally, name: &'static str, labels: &[&str]) {
         for labels in labels {
             let expected = tally.get(name, labels);
@@ -163,12 +171,13 @@ impl Check<'_> {
         }
     }
 
+    /// Checks that a series has the same value as in the previous snapshot.
     pub fn unchanged(&mut self, name: &'static str, labels: &str) {
         let before = self.previous.get(name, labels);
         self.within(name, labels, before, before);
     }
 
-    /// Checks the counters that all libraries let the simulation count exactly.
+    /// Checks the metrics whose events the simulation can count exactly with every Raft library.
     pub fn events(&mut self, tally: &Tally) {
         self.matches_tally(tally, "leader_changes_total", &[""]);
         self.matches_tally(tally, "elections_total", &["won", "lost"]);
@@ -190,19 +199,23 @@ impl Check<'_> {
         );
     }
 
-    /// Checks that the stages of writes add up, and that `log_write` and `apply` total at least
-    /// their minimum time for nearly all writes.
+    /// Checks that the stages of writes add up to the total write duration, and that the
+    /// `log_write` and `apply` stages are not implausibly short.
     ///
-    /// `unflushed` writes did not wait for the node's log, so they have no `log_write` stage.
+    /// `unflushed` is the number of writes that did not wait for the node's log, and so have no
+    /// `log_write` stage.
     pub fn write_stages(&mut self, unflushed: u64) {
         let (name, exported) = ("write_stage_seconds_total", self.exported);
         let [count, sum] =
             ["count", "sum"].map(|part| exported.get("write_duration_seconds", part));
-        let others =
+        let other_stages_ns =
             ["waiting", "log_write", "replication", "apply"].map(|part| exported.get(name, part));
-        let rest = sum * 1e9 - others.iter().sum::<f64>();
-        self.within(name, "response", rest - 1e3, rest + 1e3);
+        // The stages are in nanoseconds, but `sum` is in seconds. Allow 1 µs for rounding.
+        let response_ns = sum * 1e9 - other_stages_ns.iter().sum::<f64>();
+        self.within(name, "response", response_ns - 1e3, response_ns + 1e3);
         let flushed = count - unflushed as f64;
+        // A simulated log write takes at least 1 ms, and applying a batch at least 0.1 ms. As a
+        // margin, a tenth of the writes plus another ten may fall short of these minimums.
         for (stage, shortest_ns, count) in [("log_write", 1e6, flushed), ("apply", 1e5, count)] {
             self.within(name, stage, shortest_ns * (0.9 * count - 10.0), sum * 1e9 + 1e3);
         }
@@ -216,6 +229,7 @@ impl Check<'_> {
         self.matches_tally(tally, "append_entries_received_total", &[&peer]);
     }
 
+    /// Checks the three gauges that show the role of `member`.
     pub fn role(&mut self, member: Id, state: NodeState) {
         self.within("node_state", member, state.value(), state.value());
         self.equals("leader_partitions", member, (state == NodeState::Leader).into());
@@ -229,8 +243,11 @@ impl Check<'_> {
         self.within("operations_oldest_age_seconds", operation, age, age);
     }
 
-    /// Checks the progress of a follower that has confirmed the entries up to `matched`. The first
-    /// entry that it is missing was appended at `missing_since`, and may have been purged.
+    /// Checks the progress of a follower that has confirmed the entries up to the index `matched`,
+    /// while the leader's log ends at `last`.
+    ///
+    /// `missing_since` is when the first entry that the follower lacks was appended. If that entry
+    /// `is_purged` from the leader's log, only an upper bound of the lag in seconds is checked.
     pub fn progress(
         &mut self,
         follower: Id,
@@ -241,28 +258,32 @@ impl Check<'_> {
         self.equals("follower_matched_index", follower, matched);
         self.equals("follower_lag_entries", follower, last - matched);
         let age = missing_since.map_or(0.0, |at| (self.now - at).as_secs_f64());
-        // The adapter's age may be up to an eighth, plus a millisecond, too low.
+        // The adapter stores append times approximately, so its age may be too low by up to an
+        // eighth plus a millisecond.
         let low = if is_purged { 0.0 } else { age * 7.0 / 8.0 - 0.001 };
         self.within("follower_lag_seconds", follower, low, age);
-        let before = self.previous.get("follower_matched_index", follower);
-        if before > 0.0
+        // Within one term, the count of replicated entries grows as much as the match index.
+        let previous_matched = self.previous.get("follower_matched_index", follower);
+        if previous_matched > 0.0
             && self.previous.get("current_term", "") == self.exported.get("current_term", "")
         {
             let counted = self.previous.get("follower_entries_replicated_total", follower);
             self.equals(
                 "follower_entries_replicated_total",
                 follower,
-                counted as u64 + matched.saturating_sub(before as u64),
+                counted as u64 + matched.saturating_sub(previous_matched as u64),
             );
         }
     }
 
+    /// Checks that the exported time of a follower's last response is in `earliest..=latest`, which
+    /// are times since the start of the run.
     pub fn last_response(&mut self, follower: Id, earliest: Duration, latest: Duration) {
         let [low, high] = [earliest, latest].map(|time| (self.epoch + time).as_secs_f64());
         self.within("follower_last_heartbeat_timestamp_seconds", follower, low, high);
     }
 
-    /// Checks the gauges that only a leader sets.
+    /// Checks that the gauges that only a leader sets are 0.
     pub fn leader_gauges_are_reset(&mut self, members: &Membership) {
         for name in ["isr_size", "max_follower_lag_entries", "last_quorum_acked_index"] {
             self.equals(name, "", 0);
@@ -275,7 +296,7 @@ impl Check<'_> {
     }
 }
 
-/// Returns the highest index that a majority of `voters` has, or `u64::MAX` if there are none.
+/// Returns the highest index that a majority of `voters` has, or `u64::MAX` if `voters` is empty.
 pub fn held_by_majority(voters: &[Id], matched: impl Fn(Id) -> u64) -> u64 {
     let is_held =
         |index: &u64| 2 * voters.iter().filter(|id| matched(**id) >= *index).count() > voters.len();

@@ -1,5 +1,5 @@
-//! A cluster of openraft nodes on the simulated runtime. Only the two [`Version`]s and the runtime
-//! use types of openraft.
+//! A cluster of openraft nodes on the simulated runtime. This code is generic over the openraft
+//! [`Version`]. Only the modules `v0_9`, `v0_10` and `runtime` use openraft's own types.
 
 #![allow(clippy::result_large_err, reason = "the errors are openraft's own")]
 
@@ -27,20 +27,24 @@ use tachometer::Registry;
 const HEARTBEAT_MS: u64 = 400;
 const ELECTION_TIMEOUT_MS: Range<u64> = 800..1_200;
 const SNAPSHOT_TIMEOUT_MS: u64 = 5_000;
-/// The number of entries after which a node takes a snapshot, and the number that it then keeps.
+/// The number of entries after which a node takes a snapshot.
 const SNAPSHOT_EVERY: u64 = 300;
+/// How many of a snapshot's entries remain in the log after a purge.
 const KEPT_ENTRIES: u64 = 100;
 
 /// A version of openraft with its adapter.
 pub trait Version: Copy + Send + Sync + 'static {
     const CAN_TRANSFER_LEADERSHIP: bool;
+    /// The adapter's object that records one node's metrics. It survives restarts of the node.
     type Probe: Clone + Send;
+    /// A running Raft node, wrapped by the adapter.
     type Running: Clone + Send + Sync;
     type Entry: Clone + Send;
     type LogId: Copy + Send;
     type Vote: Copy + Send;
     type Membership: Clone + Default + Send;
 
+    /// Registers the metrics of node `id` in `scope`.
     fn register(scope: &Registry, id: Id) -> Self::Probe;
     fn unregister(probe: &Self::Probe);
     fn start(handle: Handle<Self>, setup: Setup) -> impl Future<Output = Self::Running> + Send;
@@ -51,6 +55,7 @@ pub trait Version: Copy + Send + Sync + 'static {
     fn status(node: &Self::Running) -> Status;
     fn index(id: Self::LogId) -> u64;
     fn log_id(entry: &Self::Entry) -> Self::LogId;
+    /// Converts openraft's membership to the simulation's.
     fn members(membership: &Self::Membership) -> Membership;
 }
 
@@ -61,9 +66,10 @@ pub enum Command {
     Read,
     AddLearners(BTreeMap<Id, ()>),
     RemoveLearners(BTreeSet<Id>),
-    /// The new voters, and whether the old ones remain as learners.
+    /// Replaces the voters. If the flag is `true`, the former voters remain as learners.
     ReplaceVoters(BTreeSet<Id>, bool),
-    /// Makes the given node the leader, by a transfer or by its own campaign.
+    /// Tries to make the given node the leader. In openraft 0.10, the current leader executes this
+    /// as a transfer. In 0.9, the given node executes it by starting an election.
     Lead(Id),
     TakeSnapshot,
     EnableHeartbeats(bool),
@@ -72,8 +78,10 @@ pub enum Command {
 
 struct Node<V: Version> {
     probe: V::Probe,
+    /// `None` while the node is stopped.
     running: Option<V::Running>,
     disk: Disk<V>,
+    /// What really happened to the node, for comparison with its metrics.
     truth: NodeTruth,
 }
 
@@ -95,6 +103,7 @@ impl<V: Version> Handle<V> {
         self.world.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
+    /// Locks the world, and calls `action` with this handle's node.
     fn with<T>(&self, action: impl FnOnce(&mut Node<V>) -> T) -> T {
         action(self.world().nodes.get_mut(&self.id).unwrap())
     }
@@ -135,6 +144,8 @@ impl<V: Version> Handle<V> {
                 if written == Ok(true) {
                     let took = (runtime::now() - began).as_secs_f64();
                     node.truth.tally.observe("write_duration_seconds", took);
+                    // If an earlier log write is still in progress, this write succeeded without
+                    // being durable on this node.
                     let mut operations = node.truth.operations.iter();
                     if operations.any(|(name, since)| *name == "log_write" && *since <= began) {
                         node.truth.unflushed_writes += 1;
@@ -148,7 +159,7 @@ impl<V: Version> Handle<V> {
 pub struct Nodes<V: Version> {
     setup: Setup,
     registry: Registry,
-    /// A handle to the world that belongs to no node.
+    /// A handle that belongs to no node (its ID is 0), for access to the world.
     world_handle: Handle<V>,
 }
 
@@ -192,10 +203,8 @@ impl<V: Version> Cluster for Nodes<V> {
         for time in Load::TIMES {
             runtime::run_until(start + ms(time));
             let Some((leader, ..)) = self.leader() else { continue };
-            let (leader, (writes, reads)) = (
-                self.world_handle.for_node(leader),
-                self.environment(|environment| environment.load.at(time)),
-            );
+            let leader = self.world_handle.for_node(leader);
+            let (writes, reads) = self.environment(|environment| environment.load.at(time));
             for _ in 0..writes {
                 leader.write();
             }
@@ -232,6 +241,7 @@ impl<V: Version> Cluster for Nodes<V> {
             let running = V::start(handle.clone(), setup).await;
             handle.with(|node| node.running = Some(running));
         }));
+        // Run the startup task, without advancing the clock.
         runtime::run_until(runtime::now());
     }
 
@@ -241,6 +251,7 @@ impl<V: Version> Cluster for Nodes<V> {
             node.truth.stopped();
             node.running.take()
         });
+        // Drop the node here, after the world has been unlocked.
         drop(running);
     }
 
@@ -257,6 +268,8 @@ impl<V: Version> Cluster for Nodes<V> {
         };
         let added = ids(wanted, &|id, _| !members.contains_key(id));
         let removed_learners = ids(&members, &|id, votes| !votes && !wanted.contains_key(id));
+        // One command makes one kind of change. The caller repeats this call until the membership
+        // is as wanted.
         let keeps_old_voters = members.len() == wanted.len();
         self.world_handle.for_node(leader).execute(if !added.is_empty() {
             Command::AddLearners(added.into_iter().map(|id| (id, ())).collect())
@@ -285,7 +298,7 @@ impl<V: Version> Cluster for Nodes<V> {
         for id in self.ids() {
             self.world_handle.for_node(id).spawn(|node| async move {
                 V::execute(node.clone(), Command::EnableHeartbeats(!is_idle)).await;
-                // Followers must hear from the leader again before they may suspect it.
+                // Followers must hear from the leader again before they may start elections.
                 sleep(if is_idle { ms(0) } else { SECOND }).await;
                 V::execute(node, Command::EnableElections(!is_idle)).await;
             });

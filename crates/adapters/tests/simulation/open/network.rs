@@ -5,6 +5,7 @@ use super::{Handle, Version};
 use crate::environment::{Id, SECOND};
 use std::time::Duration;
 
+/// A connection from the node of `handle` to the node `target`.
 #[derive(Clone)]
 pub struct Link<V: Version> {
     pub handle: Handle<V>,
@@ -18,7 +19,7 @@ pub enum Failure {
     Timeout,
 }
 
-/// How a call ends if it takes too long.
+/// The timeout of a call, and which side enforces it.
 #[derive(Clone, Copy)]
 pub enum Deadline {
     /// openraft drops the call.
@@ -27,7 +28,7 @@ pub enum Deadline {
     Transport(Duration),
 }
 
-/// A call that has no result yet. openraft drops it when it times out.
+/// A call that has no result yet. Dropping it after its timeout records that the call timed out.
 struct Call<'a, V: Version> {
     link: &'a Link<V>,
     rpc: &'static str,
@@ -36,6 +37,7 @@ struct Call<'a, V: Version> {
 }
 
 impl<V: Version> Call<'_, V> {
+    /// Records the call's result in the caller's expected metrics.
     fn end(&self, error: Option<&str>) {
         let Call { link, rpc, began, .. } = *self;
         link.handle.with(|node| node.truth.call_ended(link.target, rpc, began, error));
@@ -51,6 +53,7 @@ impl<V: Version> Drop for Call<'_, V> {
 }
 
 impl<V: Version> Link<V> {
+    /// Waits while a message travels. If the message is lost, this never returns.
     async fn transmit(&self, from: Id, to: Id) {
         let transit = self.handle.world().environment.transit(from, to);
         match transit {
@@ -59,7 +62,8 @@ impl<V: Version> Link<V> {
         }
     }
 
-    /// Runs `serve` on the target, and returns `None` if the target is down or crashes meanwhile.
+    /// Sends a request, runs `serve` on the target, and returns the response. Returns `None` if the
+    /// target is down or crashes meanwhile.
     pub async fn exchange<T: Send + 'static, F: Future<Output = Option<T>> + Send + 'static>(
         &self,
         serve: impl FnOnce(V::Running) -> F + Send,
@@ -73,7 +77,8 @@ impl<V: Version> Link<V> {
         response
     }
 
-    /// Like [`Link::exchange`], and records the call.
+    /// Like [`Link::exchange`], but with a deadline. Also records the call in the caller's expected
+    /// metrics.
     pub async fn call<T: Send + 'static, F: Future<Output = Option<T>> + Send + 'static>(
         &self,
         rpc: &'static str,
@@ -90,15 +95,16 @@ impl<V: Version> Link<V> {
             }
         };
         call.end(response.is_none().then_some("connection_refused"));
+        // The result is recorded, so the destructor must not also record a timeout.
         std::mem::forget(call);
         response.ok_or(Failure::Refused)
     }
 
-    /// Sends `entries` entries. `serve` returns the response, and the reason if the request was
-    /// rejected.
+    /// Makes an append-entries call with `entry_count` entries. `serve` returns the response, and
+    /// the reason if the target rejected the request.
     pub async fn append<T, F>(
         &self,
-        entries: usize,
+        entry_count: usize,
         deadline: Deadline,
         serve: impl FnOnce(V::Running) -> F + Send + 'static,
     ) -> Result<T, Failure>
@@ -106,7 +112,7 @@ impl<V: Version> Link<V> {
         T: Send + 'static,
         F: Future<Output = Option<(T, Option<&'static str>)>> + Send + 'static,
     {
-        let bytes = (entries * size_of::<V::Entry>()) as u64;
+        let bytes = (entry_count * size_of::<V::Entry>()) as u64;
         self.handle.with(|node| {
             node.truth.tally.add("append_entries_sent_total", self.target, 1);
             node.truth.tally.add("append_entries_sent_bytes_total", self.target, bytes);

@@ -1,4 +1,4 @@
-//! What really happened to one node, and the values that its series must therefore have.
+//! What really happened to one openraft node, and the values that its series must therefore have.
 
 use super::runtime::now;
 use super::storage::Disk;
@@ -22,14 +22,18 @@ pub struct Status {
     pub snapshot_index: u64,
     pub purged_index: u64,
     pub members: Membership,
+    /// The sets of voters: one, or two during a membership change.
     pub configs: Vec<BTreeSet<Id>>,
+    /// On a leader, the last index that each member has confirmed.
     pub replication: Option<BTreeMap<Id, Option<u64>>>,
 }
 
+/// A vote that a node has saved.
 #[derive(Clone, Copy, PartialEq)]
 pub struct Vote {
     pub term: u64,
     pub candidate: Id,
+    /// Whether a quorum has granted the vote, which makes `candidate` the leader.
     pub is_committed: bool,
 }
 
@@ -41,50 +45,63 @@ const SILENCE_LIMIT: Duration = ms(5 * HEARTBEAT_MS);
 struct Contact {
     /// The start and the end of the last call that the follower answered.
     answered: Option<(Duration, Duration)>,
-    /// The first and the last failure since then.
+    /// The times of the first and the last failed call since that answer.
     failed: Option<(Duration, Duration)>,
 }
 
+/// The simulation's own record of one node. The simulated network and disk call its methods as
+/// events happen, and [`NodeTruth::check`] compares the record with the adapter's metrics.
 #[derive(Default)]
 pub struct NodeTruth {
+    /// The expected values of counters and histograms.
     pub tally: Tally,
     /// The operations in progress, and when each began.
     pub operations: Vec<(&'static str, Duration)>,
+    /// The number of client writes in progress.
     pub open_writes: u64,
     /// The writes that succeeded before they were durable on this node, because its followers
     /// formed a quorum.
     pub unflushed_writes: u64,
+    /// Whether the next snapshot was requested explicitly, rather than caused by the log's size.
     pub is_snapshot_requested: bool,
-    /// The highest commit index ever, and the commit index since the last start.
-    committed: (u64, u64),
+    /// The highest commit index that the node has ever saved.
+    highest_committed: u64,
+    /// The last commit index that the node saved since it last started, or 0.
+    current_committed: u64,
+    /// The last committed vote, which identifies the last known leader and its term.
     leader: Option<Vote>,
     /// The term and the start of the current campaign.
     campaign: Option<(u64, Duration)>,
+    /// The votes that the node received in its last campaign, including its own.
     votes: u64,
     /// When the node last asked for a pre-vote, unless it has heard from a leader or voted since.
     pub pre_voted_at: Option<Duration>,
     /// When the node became the leader or resumed leading.
-    leadership: Option<Duration>,
+    leading_since: Option<Duration>,
     contacts: BTreeMap<Id, Contact>,
 }
 
 impl NodeTruth {
     pub fn leads(&self) -> bool {
-        self.leadership.is_some()
+        self.leading_since.is_some()
     }
 
+    /// Records that the node stopped, which fails its writes in progress.
     pub fn stopped(&mut self) {
         self.tally.add("proposals_total", "error", std::mem::take(&mut self.open_writes));
-        (self.campaign, self.pre_voted_at, self.committed.1) = (None, None, 0);
+        (self.campaign, self.pre_voted_at) = (None, None);
+        self.current_committed = 0;
         self.operations.clear();
         self.contacts.clear();
     }
 
+    /// Records that this node, whose ID is `id`, saved `vote`. Any vote ends the current campaign,
+    /// and an uncommitted vote for the node itself starts a new campaign.
     pub fn voted(&mut self, id: Id, vote: Vote) {
         let (is_own, term) = (vote.candidate == id, vote.term);
         self.pre_voted_at = None;
-        if let Some((campaign, began)) = self.campaign.take() {
-            let is_won = is_own && vote.is_committed && campaign == term;
+        if let Some((campaign_term, began)) = self.campaign.take() {
+            let is_won = is_own && vote.is_committed && campaign_term == term;
             self.tally.add("elections_total", if is_won { "won" } else { "lost" }, 1);
             self.tally.observe("election_duration_seconds", (now() - began).as_secs_f64());
         }
@@ -94,23 +111,28 @@ impl NodeTruth {
         if vote.is_committed && self.leader.replace(vote) != Some(vote) {
             self.tally.add("leader_changes_total", "", 1);
         }
-        self.leadership = (is_own && vote.is_committed).then(now);
+        self.leading_since = (is_own && vote.is_committed).then(now);
         self.contacts.clear();
     }
 
+    /// Records that a peer granted this node a vote in `term`.
     pub fn vote_granted(&mut self, term: u64) {
-        self.votes += u64::from(self.campaign.is_some_and(|(campaign, _)| campaign == term));
+        let is_current = self.campaign.is_some_and(|(campaign_term, _)| campaign_term == term);
+        self.votes += u64::from(is_current);
     }
 
+    /// Records that the entries up to `index` are committed. A leader also records their latency.
     pub fn committed<V: Version>(&mut self, index: u64, disk: &Disk<V>) {
-        if self.leads() && index > self.committed.0 {
-            for (_, (_, appended)) in disk.log.range(self.committed.0 + 1..=index) {
+        if self.leads() && index > self.highest_committed {
+            for (_, (_, appended)) in disk.log.range(self.highest_committed + 1..=index) {
                 self.tally.observe("commit_latency_seconds", (now() - *appended).as_secs_f64());
             }
         }
-        self.committed = (self.committed.0.max(index), index);
+        self.highest_committed = self.highest_committed.max(index);
+        self.current_committed = index;
     }
 
+    /// Records the result of a call to `peer`.
     pub fn call_ended(&mut self, peer: Id, rpc: &str, began: Duration, error: Option<&str>) {
         let contact = self.contacts.entry(peer).or_default();
         if let Some(error) = error {
@@ -124,6 +146,7 @@ impl NodeTruth {
         }
     }
 
+    /// Checks all series of the node. `status` is `None` if the node is stopped.
     pub fn check<V: Version>(
         &self,
         status: Option<Status>,
@@ -137,13 +160,16 @@ impl NodeTruth {
         let Some(mut status) = status else {
             return check.leader_gauges_are_reset(&disk.members);
         };
+        // openraft reports a pre-voting node as a follower, but the adapter exports it as a
+        // candidate without a leader, for up to three election timeouts.
         let is_pre_voting =
             self.pre_voted_at.is_some_and(|at| check.now - at < ms(3 * ELECTION_TIMEOUT_MS.end));
         if is_pre_voting && !status.is_leader && status.members.get(&status.id) == Some(&true) {
             (status.is_candidate, status.leader) = (true, None);
         }
         let (status, members) = (&status, &status.members);
-        // The series of a member that joined later start when this node first learns of it.
+        // Check traffic only between the initial voters. For a member that joined later, the
+        // adapter starts to count only when this node learns of that member.
         for peer in members
             .keys()
             .filter(|peer| **peer != status.id && status.id.max(**peer) <= setup.voters)
@@ -172,7 +198,8 @@ impl NodeTruth {
         check.equals("last_applied", "", status.last_applied);
         check.equals("snapshot_index", "", status.snapshot_index);
         check.equals("purged_index", "", status.purged_index);
-        let [highest, current] = [self.committed.0, self.committed.1]
+        // After a restart, the adapter may report any commit index between these two.
+        let [highest, current] = [self.highest_committed, self.current_committed]
             .map(|index| index.max(status.committed).max(status.last_applied) as f64);
         check.within("commit_index", "", current, highest);
         check.within("entries_committed_total", "", current, highest);
@@ -206,33 +233,36 @@ impl NodeTruth {
             check.operations(operation, &began.collect::<Vec<_>>());
         }
         let name = "commit_latency_seconds";
+        // The adapter times only some commits, and its count may lag behind. The 1% added to a
+        // maximum allows for the width of a histogram bucket.
         check.within(name, "count", 0.9 * tally.get(name, "count") - 2.0, tally.get(name, "count"));
         check.within(name, "max", 0.0, 1.01 * tally.get(name, "max"));
-        // These are sampled, so the count is an estimate. The limits are far beyond its standard
-        // deviation.
-        for (name, labels, truth) in [
+        // The adapter may sample these histograms, so each count is an estimate. The limits are far
+        // beyond the standard deviation of that estimate.
+        for (name, labels, tally_name) in [
             ("log_append_duration_seconds", "", "log_append_duration_seconds"),
             ("apply_duration_seconds", "", "apply_duration_seconds"),
             ("rpc_duration_seconds", "append_entries,", "append_entries"),
         ] {
-            let count = tally.get(truth, "count");
+            let count = tally.get(tally_name, "count");
             check.within(
                 name,
                 format!("{labels}count"),
                 0.5 * count - 1_000.0,
                 1.5 * count + 1_000.0,
             );
-            check.within(name, format!("{labels}max"), 0.0, 1.01 * tally.get(truth, "max"));
+            check.within(name, format!("{labels}max"), 0.0, 1.01 * tally.get(tally_name, "max"));
         }
         check.equals("rpc_duration_seconds", "vote,count", tally.get("vote", "count") as u64);
     }
 
-    /// Whether a follower responds to this leader, or `None` while it is on the verge of counting
-    /// as down.
+    /// Returns whether the adapter must consider a follower responsive. Returns `None` if the
+    /// follower's silence is so close to [`SILENCE_LIMIT`] that either answer is acceptable.
     fn responds(&self, id: Id, now: Duration) -> Option<bool> {
         match self.contacts.get(&id).copied().unwrap_or_default() {
             Contact { answered: None, .. } => Some(false),
             Contact { failed: None, .. } => Some(true),
+            // The adapter merges responses that are less than 10 ms apart.
             Contact { answered: Some((began, _)), .. } if now - began + ms(10) < SILENCE_LIMIT => {
                 Some(true)
             }
@@ -245,8 +275,8 @@ impl NodeTruth {
 
     fn check_roles(&self, status: &Status, members: &Membership, check: &mut Check<'_>) {
         for (&id, &votes) in members {
-            let is_led_peer = id != status.id && status.is_leader;
-            let responds = if is_led_peer {
+            let is_own_follower = id != status.id && status.is_leader;
+            let responds = if is_own_follower {
                 self.responds(id, check.now).filter(|_| self.leads())
             } else {
                 Some(true)
@@ -279,6 +309,8 @@ impl NodeTruth {
         let acked =
             configs.map(|ids| held_by_majority(&Vec::from_iter(ids.iter().copied()), replicated));
         check.equals("last_quorum_acked_index", "", acked.fold(last, u64::min));
+        // Counts the voters that are in sync: they respond, and lack at most 1,000 entries.
+        // `if_unknown` is assumed for a follower whose responsiveness is uncertain.
         let in_sync = |if_unknown: bool| {
             let keeps_up =
                 |id: Id| matched(id).is_some_and(|index| last.saturating_sub(index) <= 1_000);
@@ -290,7 +322,8 @@ impl NodeTruth {
         };
         let (min_in_sync, max_in_sync) = (in_sync(false), in_sync(true));
         check.within("isr_size", "", min_in_sync, max_in_sync);
-        let (mut largest_lag, began) = (0.0, self.leadership.unwrap());
+        let mut largest_lag = 0.0;
+        let leading_since = self.leading_since.unwrap();
         for &id in members.keys().filter(|id| **id != status.id) {
             let contact = self.contacts.get(&id).copied().unwrap_or_default();
             match matched(id) {
@@ -302,15 +335,22 @@ impl NodeTruth {
                     Some((_, appended)) => {
                         check.progress(id, (matched, last), Some(*appended), false)
                     }
+                    // The first missing entry was purged, so it may be as old as the run.
                     None => check.progress(id, (matched, last), Some(Duration::ZERO), true),
                 },
                 None if contact.answered.is_none() => {
-                    check.within("follower_lag_seconds", id, 0.0, (check.now - began).as_secs_f64())
+                    let max_lag = (check.now - leading_since).as_secs_f64();
+                    check.within("follower_lag_seconds", id, 0.0, max_lag)
                 }
                 None => {}
             }
             largest_lag = check.exported.get("follower_lag_entries", id).max(largest_lag);
-            let earliest = contact.answered.map_or(began, |(call, _)| call.saturating_sub(ms(10)));
+            // Bound the exported time of the last response. It may be up to 10 ms early, because
+            // the adapter merges close responses. It may also be late: once a second passes without
+            // a response or a failure, the adapter assumes that the leader is idle, and advances
+            // that time with the clock.
+            let earliest =
+                contact.answered.map_or(leading_since, |(call, _)| call.saturating_sub(ms(10)));
             let latest = match (contact.failed, contact.answered) {
                 (Some((first, last)), _) => first + (check.now - last).saturating_sub(SECOND),
                 (None, Some((_, answered))) => answered.max(check.now.saturating_sub(SECOND)),

@@ -1,7 +1,7 @@
 //! A single-threaded runtime for openraft, with a manual clock and seeded random numbers.
 //!
-//! Each task belongs to a node, and so do the tasks that it spawns. A crash drops all tasks of the
-//! node.
+//! Each task belongs to a node, its *owner*, and a spawned task has the same owner as its parent.
+//! When a node crashes, all of its tasks are dropped.
 
 use crate::environment::Id;
 use foldhash::fast::FixedState;
@@ -18,6 +18,7 @@ use tachometer::{Clock as _, ManualClock};
 use tokio::sync::oneshot;
 
 type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+/// The IDs of the tasks that are ready to be polled.
 type Queue = Arc<Mutex<VecDeque<u64>>>;
 
 struct Task {
@@ -31,9 +32,11 @@ struct Executor {
     random: StdRng,
     tasks: HashMap<u64, Task, FixedState>,
     woken: Queue,
+    /// The wakers of sleeping tasks, by the deadline and sequence number of their [`Sleep`].
     timers: BTreeMap<(Duration, u64), Waker>,
     /// The owner of the running task.
     owner: Id,
+    /// The last number that was given to a task (as its ID) or to a timer.
     sequence: u64,
 }
 
@@ -56,16 +59,20 @@ impl Wake for TaskWaker {
     }
 }
 
+/// Installs a new executor on the calling thread.
 pub fn start(clock: &ManualClock, seed: u64) {
     let (clock, random) = (clock.clone(), StdRng::seed_from_u64(seed));
     let (tasks, woken, timers) = Default::default();
     EXECUTOR.set(Some(Executor { clock, random, tasks, woken, timers, owner: 0, sequence: 0 }));
 }
 
+/// Returns the time since the start of the run.
 pub fn now() -> Duration {
     with_executor(|executor| executor.clock.elapsed())
 }
 
+/// Spawns a task that belongs to the node `owner`. The receiver gets the task's output, or an error
+/// if the node crashes first.
 pub fn spawn_on<T: Send + 'static>(
     owner: Id,
     task: impl Future<Output = T> + Send + 'static,
@@ -81,6 +88,7 @@ pub fn spawn_on<T: Send + 'static>(
     receiver
 }
 
+/// Drops all tasks of `node`.
 pub fn crash(node: Id) {
     let tasks: BTreeMap<_, _> =
         with_executor(|executor| executor.tasks.extract_if(|_, task| task.owner == node).collect());
@@ -103,6 +111,7 @@ pub fn run_until(end: Duration) {
             }
             continue;
         }
+        // No task is ready. Advance the clock to the next timer, but no further than `end`.
         let timer = with_executor(|executor| {
             let timer = executor.timers.first_entry().filter(|timer| timer.key().0 <= end);
             let until = timer.as_ref().map_or(end, |timer| timer.key().0);
@@ -140,7 +149,8 @@ impl Future for Sleep {
     }
 }
 
-/// openraft subtracts from the current time, so instants do not start at zero.
+/// The [`Instant`] at which a run starts. It is not zero, because openraft subtracts durations from
+/// the current instant, which must not underflow.
 const ORIGIN: Duration = Duration::from_secs(1 << 20);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -188,6 +198,7 @@ impl SubAssign<Duration> for Instant {
     }
 }
 
+/// A future that fails if the timer expires before the inner future completes.
 pub struct Timeout<F>(Pin<Box<F>>, Sleep);
 
 impl<F: Future> Future for Timeout<F> {
@@ -209,6 +220,7 @@ fn next_seed() -> u64 {
     with_executor(|executor| executor.random.next_u64())
 }
 
+/// The type through which openraft uses this runtime.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Simulated;
 
@@ -278,7 +290,7 @@ implement_runtime!(openraft {
     }
 });
 
-// The channels of tokio work without its runtime.
+// Reuse tokio's channels and mutex, which work without a tokio runtime.
 implement_runtime!(openraft_0_10 {
     type ThreadLocalRng = rand_0_10::rngs::StdRng;
     type Mpsc = <openraft_0_10::TokioRuntime as openraft_0_10::AsyncRuntime>::Mpsc;

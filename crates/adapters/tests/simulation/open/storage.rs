@@ -1,4 +1,7 @@
-//! A log and a state machine that take time, and outlive a restart.
+//! The log and the state machine of a simulated openraft node. Their operations take simulated
+//! time, and their data survives a restart of the node.
+//!
+//! Each operation is also recorded in `node.truth`, which holds the node's expected metrics.
 
 use super::node_truth::Vote;
 use super::runtime::{now, sleep, spawn_on};
@@ -12,12 +15,14 @@ use tachometer::facade::openraft::AppendTimer;
 
 pub const SNAPSHOT_BYTES: usize = 64;
 
-/// The last applied entry and the membership, which is also all that a snapshot contains.
+/// The state of the state machine: the ID of the last applied entry, and the membership. A snapshot
+/// contains nothing else.
 pub type State<V> = (Option<<V as Version>::LogId>, <V as Version>::Membership);
 
 pub struct Disk<V: Version> {
-    /// The entries, and when the append of each began.
+    /// The entries by index, each with the time at which its append began.
     pub log: BTreeMap<u64, (V::Entry, Duration)>,
+    /// The last entry that was purged.
     purged: Option<V::LogId>,
     pub vote: Option<V::Vote>,
     pub state: State<V>,
@@ -92,6 +97,8 @@ impl<V: Version> Log<V> {
         })
     }
 
+    /// Saves a vote. `stored` is the vote in openraft's type, and `vote` is the same vote in the
+    /// simulation's type.
     pub async fn write_vote(&mut self, stored: V::Vote, vote: Vote) {
         self.handle.perform("log_write", NodeFault::HungDisk).await;
         self.handle.with(|node| {
@@ -100,21 +107,28 @@ impl<V: Version> Log<V> {
         });
     }
 
+    /// Records that the entries up to `last` are committed. The index is not stored on the disk.
     pub fn commit(&self, last: Option<V::LogId>) {
         self.handle.with(|node| node.truth.committed(last.map_or(0, V::index), &node.disk));
     }
 
-    pub async fn write(&mut self, entries: Vec<V::Entry>, durable: impl FnOnce() + Send + 'static) {
+    /// Appends `entries`, and calls `on_durable` once they are durable. If there is a `timer`, the
+    /// write finishes in the background.
+    pub async fn write(
+        &mut self,
+        entries: Vec<V::Entry>,
+        on_durable: impl FnOnce() + Send + 'static,
+    ) {
         let (handle, began) = (self.handle.clone(), now());
         match self.timer.as_mut().map(AppendTimer::start) {
             Some(appending) => drop(spawn_on(handle.id, async move {
                 handle.write_log().await;
                 appending.durable();
-                durable();
+                on_durable();
             })),
             None => {
                 handle.write_log().await;
-                durable();
+                on_durable();
             }
         }
         let entries =
@@ -135,26 +149,28 @@ impl<V: Version> Log<V> {
     }
 }
 
+/// The state machine of a node.
 pub struct Machine<V: Version>(pub Handle<V>);
 
 impl<V: Version> Machine<V> {
     fn apply_membership(&self, membership: V::Membership) {
         self.0.with(|node| {
             let members = V::members(&membership);
-            node.truth.tally.reconfigured(&node.disk.members, &members);
+            node.truth.tally.count_membership_changes(&node.disk.members, &members);
             (node.disk.state.1, node.disk.members) = (membership, members);
         });
     }
 
-    /// Waits for the state machine, and then applies the entries from `batch`. Returns their
-    /// number.
+    /// Waits for the simulated apply time, and then applies the entries from `batch`. Returns the
+    /// number of entries.
     pub async fn apply_batch(
         &self,
         batch: impl Future<Output = Vec<(V::LogId, Effect<V>)>>,
     ) -> usize {
         let leads = self.0.with(|node| node.truth.leads());
         let seconds = self.0.perform("apply", NodeFault::HungApply).await;
-        let (batch, mut commands) = (batch.await, 0);
+        let batch = batch.await;
+        let mut commands = 0;
         let entries = batch.len();
         for (id, effect) in batch {
             self.0.with(|node| node.disk.state.0 = Some(id));
@@ -173,6 +189,7 @@ impl<V: Version> Machine<V> {
         entries
     }
 
+    /// Returns a builder for a snapshot of the current state.
     pub fn builder(&self) -> Builder<V> {
         self.0.with(|node| {
             let is_requested = std::mem::take(&mut node.truth.is_snapshot_requested);
@@ -181,6 +198,7 @@ impl<V: Version> Machine<V> {
         })
     }
 
+    /// Installs a snapshot that was received from the leader.
     pub async fn install(&self, state: State<V>) {
         let seconds = self.0.perform("snapshot_install", NodeFault::HungDisk).await;
         self.apply_membership(state.1.clone());
@@ -192,13 +210,16 @@ impl<V: Version> Machine<V> {
     }
 }
 
+/// Builds a snapshot of `state`.
 pub struct Builder<V: Version> {
     handle: Handle<V>,
     state: State<V>,
+    /// The expected `trigger` label: `manual` or `size`.
     trigger: &'static str,
 }
 
 impl<V: Version> Builder<V> {
+    /// Takes 7 ms to build the snapshot, and stores it if it is the node's newest.
     pub async fn build(&mut self) -> State<V> {
         sleep(ms(7)).await;
         let last = |state: &State<V>| state.0.map(V::index);

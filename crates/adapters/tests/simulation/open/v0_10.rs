@@ -74,20 +74,26 @@ impl Version for V0_10 {
                 SnapshotPolicy::Never
             },
             max_in_snapshot_log_to_keep: KEPT_ENTRIES,
+            // Pre-votes stand in for the quorum check of tikv's `raft`.
             enable_pre_vote: Some(setup.checks_quorum),
             ..Config::default()
         };
+        // The probe is the adapter: it wraps the log, network, state machine and node to record
+        // their metrics.
         let probe = handle.with(|node| node.probe.clone());
         let timer = setup.writes_in_background.then(|| probe.append_timer());
         let log = probe.log(Log { handle: handle.clone(), timer });
         let log = if setup.writes_in_background { log.times_itself() } else { log };
+        // This link only serves as the factory. `new_client` sets the real target.
         let network = probe.network(Link { handle: handle.clone(), target: 0 });
-        let (config, machine) = (Arc::new(config.validate().unwrap()), Machine(handle.clone()));
+        let config = Arc::new(config.validate().unwrap());
+        let machine = Machine(handle.clone());
         let raft = Raft::new(handle.id, config, network, log, probe.state_machine(machine)).await;
         probe.follow(raft.unwrap())
     }
 
     async fn execute(node: Self::Running, command: Command) -> bool {
+        // Membership changes share the call after the `match`. All other commands return early.
         let (change, keeps_old_voters) = match command {
             Command::Initialize(voters) => return node.initialize(voters).await.is_ok(),
             Command::Write => return node.client_write(0).await.is_ok(),
@@ -164,6 +170,7 @@ impl RaftNetworkFactory<Types> for Link<V0_10> {
 }
 
 impl Link<V0_10> {
+    /// Converts a simulated failure to openraft's error.
     fn error(&self, action: RPCTypes, timeout: Duration, failure: Failure) -> RPCError<Types> {
         match failure {
             Failure::Refused => {
@@ -180,13 +187,15 @@ impl Link<V0_10> {
 impl RaftNetworkV2<Types> for Link<V0_10> {
     type SnapshotData = Vec<u8>;
 
-    /// Followers with an even ID receive each request as a stream.
+    /// To cover both of openraft's ways to receive entries, followers with an even ID get each
+    /// request through `stream_append`, and the other followers through `append_entries`.
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Reply<AppendEntriesResponse<Types>> {
-        let (entries, limit) = (request.entries.len(), option.soft_ttl());
+        let entry_count = request.entries.len();
+        let limit = option.soft_ttl();
         let is_streamed = self.target.is_multiple_of(2);
         let serve = move |node: Running| async move {
             let result = if is_streamed {
@@ -201,7 +210,7 @@ impl RaftNetworkV2<Types> for Link<V0_10> {
             });
             Some((result.into(), rejection))
         };
-        let response = self.append(entries, Deadline::Transport(limit), serve).await;
+        let response = self.append(entry_count, Deadline::Transport(limit), serve).await;
         response.map_err(|failure| self.error(RPCTypes::AppendEntries, limit, failure))
     }
 
@@ -210,7 +219,8 @@ impl RaftNetworkV2<Types> for Link<V0_10> {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Reply<VoteResponse<Types>> {
-        let (term, limit) = (request.vote.leader_id.term, option.soft_ttl());
+        let term = request.vote.leader_id.term;
+        let limit = option.soft_ttl();
         let serve = |node: Running| async move { node.vote(request).await.ok() };
         let response = self.call("vote", Deadline::Transport(limit), serve).await;
         let response = response.map_err(|failure| self.error(RPCTypes::Vote, limit, failure))?;
@@ -317,6 +327,7 @@ impl RaftLogStorage<Types> for Log<V0_10> {
     }
 }
 
+/// Returns a snapshot whose metadata holds the state. Its data is only padding.
 fn snapshot_of((last_log_id, last_membership): State<V0_10>) -> SnapshotOf<Types, Vec<u8>> {
     Snapshot {
         meta: SnapshotMeta { last_log_id, last_membership },

@@ -73,17 +73,22 @@ impl Version for V0_9 {
             max_in_snapshot_log_to_keep: KEPT_ENTRIES,
             ..Config::default()
         };
+        // The probe is the adapter: it wraps the log, network, state machine and node to record
+        // their metrics.
         let probe = handle.with(|node| node.probe.clone());
         let timer = setup.writes_in_background.then(|| probe.append_timer());
         let log = probe.log(Log { handle: handle.clone(), timer });
         let log = if setup.writes_in_background { log.times_itself() } else { log };
+        // This link only serves as the factory. `new_client` sets the real target.
         let network = probe.network(Link { handle: handle.clone(), target: 0 });
-        let (config, machine) = (Arc::new(config.validate().unwrap()), Machine(handle.clone()));
+        let config = Arc::new(config.validate().unwrap());
+        let machine = Machine(handle.clone());
         let raft = Raft::new(handle.id, config, network, log, probe.state_machine(machine)).await;
         probe.follow(raft.unwrap())
     }
 
     async fn execute(node: Self::Running, command: Command) -> bool {
+        // Membership changes share the call after the `match`. All other commands return early.
         let (change, keeps_old_voters) = match command {
             Command::Initialize(voters) => return node.initialize(voters).await.is_ok(),
             Command::Write => return node.client_write(()).await.is_ok(),
@@ -126,6 +131,7 @@ impl Version for V0_9 {
             term: metrics.current_term,
             leader: metrics.current_leader,
             last_log_index: metrics.last_log_index.unwrap_or(0),
+            // The metrics of openraft 0.9 have no commit index.
             committed: 0,
             last_applied: metrics.last_applied.map_or(0, Self::index),
             snapshot_index: metrics.snapshot.map_or(0, Self::index),
@@ -159,6 +165,7 @@ impl RaftNetworkFactory<Types> for Link<V0_9> {
     }
 }
 
+/// Returns the error for a refused connection.
 fn refused(_: Failure) -> Unreachable {
     Unreachable::new(&io::Error::from(io::ErrorKind::ConnectionRefused))
 }
@@ -169,7 +176,8 @@ impl RaftNetwork<Types> for Link<V0_9> {
         request: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Id>, CallError> {
-        let (entries, deadline) = (request.entries.len(), Deadline::Caller(option.hard_ttl()));
+        let entry_count = request.entries.len();
+        let deadline = Deadline::Caller(option.hard_ttl());
         let serve = |node: Running| async move {
             let response = node.append_entries(request).await.ok()?;
             let rejection = match response {
@@ -179,7 +187,7 @@ impl RaftNetwork<Types> for Link<V0_9> {
             };
             Some((response, rejection))
         };
-        Ok(self.append(entries, deadline, serve).await.map_err(refused)?)
+        Ok(self.append(entry_count, deadline, serve).await.map_err(refused)?)
     }
 
     async fn vote(
@@ -187,7 +195,8 @@ impl RaftNetwork<Types> for Link<V0_9> {
         request: VoteRequest<Id>,
         option: RPCOption,
     ) -> Result<VoteResponse<Id>, CallError> {
-        let (term, deadline) = (request.vote.leader_id().term, Deadline::Caller(option.hard_ttl()));
+        let term = request.vote.leader_id().term;
+        let deadline = Deadline::Caller(option.hard_ttl());
         let serve = |node: Running| async move { node.vote(request).await.ok() };
         let response = self.call("vote", deadline, serve).await.map_err(refused)?;
         if response.vote_granted {
@@ -214,8 +223,9 @@ impl RaftNetwork<Types> for Link<V0_9> {
         let serve = move |node: Running| async move {
             node.install_full_snapshot(vote, snapshot).await.ok()
         };
-        let (action, id, target, timeout) =
-            (RPCTypes::InstallSnapshot, self.handle.id, self.target, option.hard_ttl());
+        let action = RPCTypes::InstallSnapshot;
+        let (id, target) = (self.handle.id, self.target);
+        let timeout = option.hard_ttl();
         self.snapshot(timeout, serve).await.map_err(|failure| match failure {
             Failure::Refused => refused(failure).into(),
             Failure::Timeout => Timeout { action, id, target, timeout }.into(),
@@ -280,6 +290,7 @@ impl RaftLogStorage<Types> for Log<V0_9> {
     }
 }
 
+/// Returns a snapshot whose metadata holds the state. Its data is only padding.
 fn snapshot_of((last_log_id, last_membership): State<V0_9>) -> Snapshot<Types> {
     let meta =
         SnapshotMeta { last_log_id, last_membership, snapshot_id: format!("{last_log_id:?}") };
@@ -305,6 +316,7 @@ impl RaftStateMachine<Types> for Machine<V0_9> {
                 (log_id, Effect::Membership(StoredMembership::new(Some(log_id), members)))
             }
         };
+        // openraft expects one response for each applied entry.
         Ok(vec![
             ();
             self.apply_batch(async move { entries.into_iter().map(effect).collect() }).await

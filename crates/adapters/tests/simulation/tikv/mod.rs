@@ -20,6 +20,7 @@ use tachometer::facade::raft::Probe;
 
 const TICK: Duration = ms(100);
 const ELECTION_TICKS: u64 = 10;
+/// How long a snapshot takes to reach a follower.
 const SNAPSHOT_TRANSFER: Duration = ms(3_000);
 
 pub struct Nodes {
@@ -29,13 +30,17 @@ pub struct Nodes {
     nodes: BTreeMap<Id, Node>,
     /// The messages in transit, by time of arrival and order of sending.
     network: BTreeMap<(Duration, u64), Message>,
+    /// The number of messages sent so far, which orders the messages that arrive at the same time.
     sent: u64,
-    /// The time of the last arrival on each link, which delivers in order.
-    links: BTreeMap<(Id, Id), Duration>,
+    /// The last arrival time for each sender and receiver. A later message never arrives earlier,
+    /// unless it overtakes a snapshot.
+    last_arrivals: BTreeMap<(Id, Id), Duration>,
+    /// Whether ticks are suspended.
     is_idle: bool,
 }
 
 impl Nodes {
+    /// Adds a stopped node, and registers its metrics.
     fn add(&mut self, id: Id, disk: Disk) {
         let probe = Probe::register(&self.registry.scope([("replica", id.to_string())]).unwrap());
         self.nodes.insert(id, Node::new(id, self.setup, probe.unwrap(), disk));
@@ -63,9 +68,10 @@ impl Nodes {
             for message in outbox {
                 self.send(message);
             }
+            // Jump to the next event: a node's work, a message's arrival, or `end`.
             let work = self.nodes.values().filter_map(|node| node.next_work(&self.environment));
-            let next =
-                work.chain(self.network.keys().next().map(|key| key.0)).fold(end, Duration::min);
+            let next_arrival = self.network.keys().next().map(|key| key.0);
+            let next = work.chain(next_arrival).fold(end, Duration::min);
             self.environment.clock.advance(next.saturating_sub(now));
             if next == end {
                 return;
@@ -73,6 +79,8 @@ impl Nodes {
         }
     }
 
+    /// Schedules the arrival of a message, unless it is lost. Only the loss of a snapshot is
+    /// reported to the sender.
     fn send(&mut self, message: Message) {
         let (from, to, now) = (message.from, message.to, self.environment.now());
         let is_snapshot = message.get_msg_type() == MessageType::MsgSnapshot;
@@ -83,7 +91,7 @@ impl Nodes {
             None => return,
             Some(_) if is_snapshot => now + SNAPSHOT_TRANSFER,
             Some(delay) => {
-                let last = self.links.entry((from, to)).or_default();
+                let last = self.last_arrivals.entry((from, to)).or_default();
                 *last = (now + delay).max(*last);
                 *last
             }
@@ -92,6 +100,7 @@ impl Nodes {
         self.network.insert((arrival, self.sent), message);
     }
 
+    /// Puts a message in its receiver's inbox, or tells the sender that the receiver is down.
     fn deliver(&mut self, message: Message) {
         let (from, to) = (message.from, message.to);
         let is_up = self.nodes.get(&to).is_some_and(|node| node.raw().is_some());
@@ -115,10 +124,16 @@ impl Nodes {
 
 impl Cluster for Nodes {
     fn new(setup: Setup, registry: &Registry, environment: Environment) -> Nodes {
-        let (nodes, network, links) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let registry = registry.clone();
-        let mut cluster =
-            Nodes { setup, registry, environment, nodes, network, sent: 0, links, is_idle: false };
+        let mut cluster = Nodes {
+            setup,
+            registry: registry.clone(),
+            environment,
+            nodes: BTreeMap::new(),
+            network: BTreeMap::new(),
+            sent: 0,
+            last_arrivals: BTreeMap::new(),
+            is_idle: false,
+        };
         for id in 1..=setup.voters {
             cluster.add(id, Disk::founding(ConfState::from((1..=setup.voters, []))));
             cluster.start(id);
@@ -130,12 +145,13 @@ impl Cluster for Nodes {
         change(&mut self.environment)
     }
 
-    /// Ends with a tick whose `Ready` is not handled yet, so that the gauges are those of this
-    /// instant.
+    /// The second ends with a tick, because the adapter updates most gauges on ticks. The nodes
+    /// handle that tick's `Ready` only in the next second, so the gauges are current when checked.
     fn run_second(&mut self) {
         let start = self.environment.now();
-        for tick in 1..=SECOND.div_duration_f64(TICK).round() as u32 {
-            let tick = TICK * tick;
+        for number in 1..=SECOND.div_duration_f64(TICK).round() as u32 {
+            // The offset of this tick into the second. The clients' requests before it run first.
+            let tick = TICK * number;
             for time in
                 Load::TIMES.into_iter().filter(|time| (tick - TICK..tick).contains(&ms(*time)))
             {

@@ -1,4 +1,5 @@
-//! The `Ready` loop of one node, with a disk and a state machine that take time.
+//! The `Ready` loop of one simulated node of tikv's `raft`. Writing to its disk and applying
+//! entries take simulated time.
 
 use super::ELECTION_TICKS;
 use super::record::NodeTruth;
@@ -16,6 +17,7 @@ use tachometer::facade::raft::{Probe, ProbedNode};
 
 pub const PAYLOAD_BYTES: usize = 100;
 
+/// An event or request that a node handles.
 #[derive(Clone)]
 pub enum Input {
     Tick,
@@ -23,19 +25,26 @@ pub enum Input {
     Write,
     Read,
     Reconfigure(ConfChangeV2),
+    /// Transfers leadership to the given node.
     Transfer(Id),
     RequestSnapshot,
+    /// Reports that a message could not be delivered to the given node.
     Unreachable(Id),
+    /// Reports the result of sending a snapshot to the given node.
     SnapshotSent(Id, SnapshotStatus),
 }
 
 /// A `Ready` that is being written to the disk.
 struct Write {
+    /// The `Ready`'s sequence number.
     number: u64,
     began: Duration,
+    /// When the write ends, unless the disk hangs.
     due: Duration,
     has_entries: bool,
+    /// The last index of the snapshot that is being installed, if any.
     snapshot: Option<u64>,
+    /// The messages that may be sent only after the write.
     messages: Vec<Message>,
     /// The `Ready` itself, if the loop waits for the write.
     awaited: Option<Ready>,
@@ -44,6 +53,7 @@ struct Write {
 /// Committed entries that are being applied.
 struct Batch {
     began: Duration,
+    /// When the batch ends, unless the state machine hangs.
     due: Duration,
     entries: Vec<Entry>,
 }
@@ -51,34 +61,39 @@ struct Batch {
 pub struct Node {
     id: Id,
     setup: Setup,
+    /// The adapter's object that records this node's metrics. It survives restarts.
     pub probe: Probe,
     store: Store,
+    /// The Raft node, wrapped by the adapter. It is `None` while the node is stopped.
     raw: Option<ProbedNode<Store>>,
     pub inbox: VecDeque<Input>,
     writes: VecDeque<Write>,
     batches: VecDeque<Batch>,
+    /// The number of reads so far, which gives each read a unique context.
     reads: u64,
-    record: NodeTruth,
+    /// What really happened to the node, for comparison with its metrics.
+    truth: NodeTruth,
 }
 
 impl Node {
     pub fn new(id: Id, setup: Setup, probe: Probe, disk: Disk) -> Node {
-        let (record, store) = (NodeTruth::new(&disk), Store(Rc::new(RefCell::new(disk))));
+        let truth = NodeTruth::new(&disk);
+        let store = Store(Rc::new(RefCell::new(disk)));
         let (inbox, writes, batches) = (VecDeque::new(), VecDeque::new(), VecDeque::new());
-        Node { id, setup, probe, store, raw: None, inbox, writes, batches, reads: 0, record }
+        Node { id, setup, probe, store, raw: None, inbox, writes, batches, reads: 0, truth }
     }
 
     pub fn raw(&self) -> Option<&ProbedNode<Store>> {
         self.raw.as_ref()
     }
 
-    /// Starts or restarts the node. If the node is running, its successor is created before it is
-    /// dropped, as in `node = probe.follow(new)`.
+    /// Starts or restarts the node. On a restart, the new Raft node is created before the old one
+    /// is dropped, as happens in an application that writes `node = probe.follow(new)`.
     pub fn start(&mut self, environment: &mut Environment) {
         let _predecessor = self.raw.take();
         self.stop(environment);
-        // Give each node a fixed timeout, because the seed does not control the random timeouts of
-        // `raft`.
+        // Give each node its own fixed election timeout, because the seed does not control the
+        // random timeouts of `raft`.
         let timeout = (ELECTION_TICKS + (self.id + self.setup.seed) % 10) as usize;
         let config = Config {
             election_tick: ELECTION_TICKS as usize,
@@ -93,7 +108,7 @@ impl Node {
         };
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let raw = self.probe.follow(RawNode::new(&config, self.store.clone(), &logger).unwrap());
-        self.record.started(&raw.raft);
+        self.truth.started(&raw.raft);
         self.raw = Some(raw);
     }
 
@@ -103,14 +118,16 @@ impl Node {
         self.inbox.clear();
         self.writes.clear();
         self.batches.clear();
-        self.record.stopped();
+        self.truth.stopped();
     }
 
+    /// Whether the loop is waiting for a write, and so handles nothing else.
     fn is_blocked(&self) -> bool {
         self.writes.front().is_some_and(|write| write.awaited.is_some())
     }
 
-    /// A blocked loop gets one late tick, as from a timer that skips the ticks that it has missed.
+    /// Ticks the node. If the loop is blocked, at most one tick is queued for later, like a timer
+    /// that skips missed ticks.
     pub fn tick(&mut self, environment: &mut Environment) {
         if self.raw.is_some() && !self.is_blocked() {
             self.handle(Input::Tick, environment);
@@ -119,16 +136,19 @@ impl Node {
         }
     }
 
+    /// Returns when the oldest write ends, or `None` if there is none or the disk hangs.
     fn write_due(&self, environment: &Environment) -> Option<Duration> {
         let write = self.writes.front().filter(|_| !environment.has(self.id, NodeFault::HungDisk));
         write.map(|write| write.due)
     }
 
+    /// Returns when the oldest batch ends, or `None` if there is none or it cannot proceed.
     fn batch_due(&self, environment: &Environment) -> Option<Duration> {
         let is_stuck = self.is_blocked() || environment.has(self.id, NodeFault::HungApply);
         self.batches.front().filter(|_| !is_stuck).map(|batch| batch.due)
     }
 
+    /// Returns the next time at which [`Node::work`] has something to do.
     pub fn next_work(&self, environment: &Environment) -> Option<Duration> {
         self.raw.as_ref()?;
         let input = (!self.inbox.is_empty() && !self.is_blocked()).then(|| environment.now());
@@ -138,7 +158,7 @@ impl Node {
             .min()
     }
 
-    /// Does everything that is due.
+    /// Finishes the writes and batches that are due, then handles the inbox and each `Ready`.
     pub fn work(&mut self, environment: &mut Environment, outbox: &mut Vec<Message>) {
         if self.raw.is_none() {
             return self.inbox.clear();
@@ -162,23 +182,25 @@ impl Node {
     }
 
     fn handle(&mut self, input: Input, environment: &mut Environment) {
-        let (raw, record, now) = (self.raw.as_mut().unwrap(), &mut self.record, environment.now());
+        let raw = self.raw.as_mut().unwrap();
+        let truth = &mut self.truth;
+        let now = environment.now();
         match input {
             Input::Tick => {
                 raw.tick();
-                record.ticked(now);
+                truth.ticked(now);
             }
             Input::Message(message) => {
-                record.receiving(&raw.raft, &message, now);
+                truth.receiving(&raw.raft, &message, now);
                 let _ = raw.step(*message);
             }
             Input::Write => {
                 let is_accepted = raw.propose(Vec::new(), vec![0; PAYLOAD_BYTES]).is_ok();
-                record.proposed(&raw.raft, is_accepted, now);
+                truth.proposed(&raw.raft, is_accepted, now);
             }
             Input::Reconfigure(change) => {
                 let is_accepted = raw.propose_conf_change(Vec::new(), change).is_ok();
-                record.proposed(&raw.raft, is_accepted, now);
+                truth.proposed(&raw.raft, is_accepted, now);
             }
             Input::Read => {
                 self.reads += 1;
@@ -191,27 +213,27 @@ impl Node {
                 raw.report_snapshot(id, status);
                 let outcome =
                     if status == SnapshotStatus::Finish { "send,ok" } else { "send,error" };
-                record.tally.add("snapshot_transfers_total", outcome, 1);
+                truth.tally.add("snapshot_transfers_total", outcome, 1);
             }
         }
-        record.observe(&raw.raft, environment);
+        truth.record_state(&raw.raft, environment);
     }
 
     fn handle_ready(&mut self, environment: &mut Environment, outbox: &mut Vec<Message>) {
         let (raw, now) = (self.raw.as_mut().unwrap(), environment.now());
         let mut ready = raw.ready();
-        self.record.ready(&raw.raft, &ready, now);
+        self.truth.record_ready(&raw.raft, &ready, now);
         outbox.extend(ready.take_messages());
         let snapshot =
             (!ready.snapshot().is_empty()).then(|| ready.snapshot().get_metadata().index);
         if snapshot.is_some() {
-            // The snapshot includes the entries that are waiting to be applied.
+            // The snapshot includes the entries that are waiting to be applied, so discard them.
             for batch in &mut self.batches {
                 batch.entries.clear();
             }
         }
-        let (committed, messages) =
-            (ready.take_committed_entries(), ready.take_persisted_messages());
+        let committed = ready.take_committed_entries();
+        let messages = ready.take_persisted_messages();
         let needs_disk = ready.must_sync();
         let due = if needs_disk { now + environment.write_time(self.id) } else { now };
         let (number, has_entries) = (ready.number(), !ready.entries().is_empty());
@@ -240,7 +262,8 @@ impl Node {
     fn finish_write(&mut self, environment: &mut Environment, outbox: &mut Vec<Message>) {
         let (raw, now) = (self.raw.as_mut().unwrap(), environment.now());
         let write = self.writes.pop_front().unwrap();
-        let (tally, took) = (&mut self.record.tally, (now - write.began).as_secs_f64());
+        let tally = &mut self.truth.tally;
+        let took = (now - write.began).as_secs_f64();
         if write.snapshot.is_some() {
             tally.observe("snapshot_apply_duration_seconds", took);
             tally.add("snapshot_transfers_total", "receive,ok", 1);
@@ -252,7 +275,7 @@ impl Node {
         if let Some(ready) = write.awaited {
             self.store.0.borrow_mut().write(&ready);
             let mut light = raw.advance_append(ready);
-            self.record.record_output(&raw.raft, light.messages(), light.committed_entries());
+            self.truth.record_output(&raw.raft, light.messages(), light.committed_entries());
             outbox.extend(light.take_messages());
             committed = light.take_committed_entries();
         } else {
@@ -261,12 +284,12 @@ impl Node {
         if let Some(index) = write.snapshot {
             raw.advance_apply_to(index);
             for batch in self.batches.drain(..) {
-                self.record
+                self.truth
                     .tally
                     .observe("apply_duration_seconds", (now - batch.began).as_secs_f64());
             }
         }
-        self.record.observe(&raw.raft, environment);
+        self.truth.record_state(&raw.raft, environment);
         self.begin_batch(committed, environment);
     }
 
@@ -279,33 +302,39 @@ impl Node {
 
     fn finish_batch(&mut self, environment: &mut Environment) {
         let Some(last) = self.batches[0].entries.last().map(|entry| entry.index) else {
-            // A snapshot has replaced this batch, which ends when that snapshot is installed.
+            // A snapshot has replaced this batch's entries. Keep the batch waiting: `finish_write`
+            // ends it once the snapshot is installed.
             self.batches[0].due = Duration::MAX;
             return;
         };
-        let (raw, batch) = (self.raw.as_mut().unwrap(), self.batches.pop_front().unwrap());
+        let raw = self.raw.as_mut().unwrap();
+        let batch = self.batches.pop_front().unwrap();
         for entry in &batch.entries {
             if entry.get_entry_type() == EntryType::EntryConfChangeV2 {
                 let change: ConfChangeV2 =
                     protobuf::Message::parse_from_bytes(&entry.data).unwrap();
                 let members = raw.apply_conf_change(&change).unwrap();
                 self.store.0.borrow_mut().members = members;
-                self.record.reconfigured(&raw.raft, environment.now());
+                self.truth.reconfigured(&raw.raft, environment.now());
             }
         }
         self.store.0.borrow_mut().applied = last;
         raw.advance_apply_to(last);
         let took = environment.now() - batch.began;
-        self.record.tally.observe("apply_duration_seconds", took.as_secs_f64());
-        self.record.observe(&raw.raft, environment);
+        self.truth.tally.observe("apply_duration_seconds", took.as_secs_f64());
+        self.truth.record_state(&raw.raft, environment);
+        // Once the log has 400 applied entries, report a snapshot (8 bytes per entry, built in
+        // 7 ms) and purge all but the last 100 of those entries.
         if self.setup.compacts && last >= self.store.first_index().unwrap() + 400 {
             raw.snapshot_created(SnapshotTrigger::Size, last, 8 * last, ms(7));
             self.store.0.borrow_mut().purge(last - 100);
-            self.record.compacted(last, 8 * last, ms(7));
+            self.truth.compacted(last, 8 * last, ms(7));
         }
     }
 
+    /// Compares the node's series with what really happened.
     pub fn check(&self, environment: &Environment, check: &mut Check<'_>) {
+        // Returns the start times of the selected writes in progress.
         let writes = |select: fn(&Write) -> bool| -> Vec<_> {
             self.writes.iter().filter(|write| select(write)).map(|write| write.began).collect()
         };
@@ -320,6 +349,6 @@ impl Node {
         check.operations("snapshot_install", &writes(|write| write.snapshot.is_some()));
         let batches = self.batches.iter().map(|batch| batch.began);
         check.operations("apply", &batches.collect::<Vec<_>>());
-        self.record.check(self.raw().map(|raw| &raw.raft), self.setup, environment, check);
+        self.truth.check(self.raw().map(|raw| &raw.raft), self.setup, environment, check);
     }
 }

@@ -1,4 +1,4 @@
-//! The log and the applied state of a node, which outlive a restart.
+//! The log and the applied state of a simulated node of tikv's `raft`. Both survive a restart.
 
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{Error, GetEntriesContext, RaftState, Ready, Result, Storage, StorageError};
@@ -6,6 +6,7 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 
+/// A shared handle to a [`Disk`], through which `raft` reads the log.
 #[derive(Clone, Default)]
 pub struct Store(pub Rc<RefCell<Disk>>);
 
@@ -14,29 +15,37 @@ pub struct Disk {
     pub hard_state: HardState,
     /// The membership as of `applied`.
     pub members: ConfState,
+    /// The index of the last applied entry.
     pub applied: u64,
-    /// The index and the term of the entry before `entries`.
-    purged: (u64, u64),
+    /// The index of the entry that precedes `entries`.
+    purged_index: u64,
+    /// The term of the entry at `purged_index`.
+    purged_term: u64,
     entries: VecDeque<Entry>,
 }
 
 impl Disk {
-    /// A founding member starts from a snapshot, so that later members also learn the membership
-    /// from a snapshot.
+    /// Returns the disk of one of the group's initial members.
+    ///
+    /// The log starts as if a snapshot had replaced entry 1. A member that joins later therefore
+    /// has to receive a snapshot, from which it learns the initial membership.
     pub fn founding(members: ConfState) -> Disk {
         let hard_state = HardState { term: 1, commit: 1, ..HardState::default() };
-        Disk { hard_state, members, applied: 1, purged: (1, 1), entries: VecDeque::new() }
+        let entries = VecDeque::new();
+        Disk { hard_state, members, applied: 1, purged_index: 1, purged_term: 1, entries }
     }
 
+    /// Stores the snapshot, entries and hard state of `ready`.
     pub fn write(&mut self, ready: &Ready) {
         if !ready.snapshot().is_empty() {
             let meta = ready.snapshot().get_metadata();
-            (self.purged, self.applied) = ((meta.index, meta.term), meta.index);
+            (self.purged_index, self.purged_term) = (meta.index, meta.term);
+            self.applied = meta.index;
             self.members = meta.get_conf_state().clone();
             self.entries.clear();
         }
         if let Some(first) = ready.entries().first() {
-            self.entries.truncate((first.index - self.purged.0 - 1) as usize);
+            self.entries.truncate((first.index - self.purged_index - 1) as usize);
             self.entries.extend(ready.entries().iter().cloned());
         }
         if let Some(state) = ready.hs() {
@@ -44,9 +53,10 @@ impl Disk {
         }
     }
 
+    /// Removes the entries up to and including the index `upto`.
     pub fn purge(&mut self, upto: u64) {
-        let last = self.entries.drain(..(upto - self.purged.0) as usize).next_back().unwrap();
-        self.purged = (last.index, last.term);
+        let last = self.entries.drain(..(upto - self.purged_index) as usize).next_back().unwrap();
+        (self.purged_index, self.purged_term) = (last.index, last.term);
     }
 }
 
@@ -66,7 +76,7 @@ impl Storage for Store {
     ) -> Result<Vec<Entry>> {
         let disk = self.0.borrow();
         let start =
-            low.checked_sub(disk.purged.0 + 1).ok_or(Error::Store(StorageError::Compacted))?;
+            low.checked_sub(disk.purged_index + 1).ok_or(Error::Store(StorageError::Compacted))?;
         let range = disk.entries.range(start as usize..(start + high - low) as usize);
         let mut entries = range.cloned().collect();
         raft::util::limit_size(&mut entries, max_size.into());
@@ -75,9 +85,9 @@ impl Storage for Store {
 
     fn term(&self, index: u64) -> Result<u64> {
         let disk = self.0.borrow();
-        match index.checked_sub(disk.purged.0) {
+        match index.checked_sub(disk.purged_index) {
             None => Err(Error::Store(StorageError::Compacted)),
-            Some(0) => Ok(disk.purged.1),
+            Some(0) => Ok(disk.purged_term),
             Some(nth) => Ok(disk
                 .entries
                 .get(nth as usize - 1)
@@ -87,12 +97,12 @@ impl Storage for Store {
     }
 
     fn first_index(&self) -> Result<u64> {
-        Ok(self.0.borrow().purged.0 + 1)
+        Ok(self.0.borrow().purged_index + 1)
     }
 
     fn last_index(&self) -> Result<u64> {
         let disk = self.0.borrow();
-        Ok(disk.purged.0 + disk.entries.len() as u64)
+        Ok(disk.purged_index + disk.entries.len() as u64)
     }
 
     fn snapshot(&self, request_index: u64, _: u64) -> Result<Snapshot> {
