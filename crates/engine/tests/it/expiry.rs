@@ -1,6 +1,9 @@
 //! Series expiry. Idle series are removed and restart from zero, while series that are updated or
-//! have a handle remain. A reused slot shows nothing of its previous series, and no update is lost,
-//! even from threads that recorded in the old slots.
+//! have a handle remain.
+//!
+//! A series' *slot* is its position in each thread's storage, and is reused after the series
+//! expires. A reused slot shows nothing of its previous series. No update is lost, even from a
+//! thread that recorded in the slot before it was reused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -14,10 +17,12 @@ use test_support::own_process;
 use test_support::random::Random;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
+/// How long a series of [`Fixture::family`] must go without updates before it expires.
 const IDLE: Duration = Duration::from_secs(60);
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Returns the values of a family, by key.
+/// Returns the values of the family `name`, by the label `key`. The value of a histogram is its
+/// count. The overflow series, whose label is `overflow="true"`, appears under the key "true".
 fn values_of(now: &Snapshot, name: &str) -> BTreeMap<String, u64> {
     now.select(name, &[])
         .map(|series| {
@@ -59,7 +64,8 @@ impl Fixture {
         self.engine.refresh()
     }
 
-    /// Takes enough snapshots for idle series to be detected, retired and removed.
+    /// Advances the clock and takes snapshots until idle series are gone. Returns the last
+    /// snapshot.
     fn expire_idle(&self) -> std::sync::Arc<Snapshot> {
         self.snapshot_after(SECOND);
         self.snapshot_after(IDLE);
@@ -100,7 +106,8 @@ fn an_update_during_expiry_keeps_the_series() {
     family.at(["a"]).inc();
     fixture.snapshot_after(SECOND);
     for expected in 2..12 {
-        // This snapshot starts expiring the series, which is updated before the next one checks it.
+        // This snapshot finds the series idle. The series is then updated, before the next snapshot
+        // can remove it.
         fixture.snapshot_after(IDLE);
         family.at(["a"]).inc();
         let now = fixture.snapshot_after(SECOND);
@@ -138,7 +145,7 @@ fn a_member_series_is_removed_with_its_last_handle() {
     for _ in 0..5 {
         drop(fixture.snapshot_after(SECOND));
     }
-    // A forgotten series remains usable while it has a handle.
+    // After `forget`, a series remains usable for as long as it has a handle.
     family.forget("key", "second");
     drop(first);
     for _ in 0..4 {
@@ -193,8 +200,8 @@ fn every_kind_of_series_starts_from_zero_in_a_reused_slot() {
     let gauges: Family<Gauge, 1> = fixture.family("level", 4);
     let histograms: Family<Histogram, 1> = fixture.family("values", 4);
     for round in 0..12 {
-        for at in 0..4 {
-            let (key, value) = (format!("{round}-{at}"), 1_000 * (round + 1) + at);
+        for index in 0..4 {
+            let (key, value) = (format!("{round}-{index}"), 1_000 * (round + 1) + index);
             counters.at([&key]).add(value);
             up_down.at([&key]).add(value as i64);
             gauges.handle([&key]).add(value as f64);
@@ -202,22 +209,23 @@ fn every_kind_of_series_starts_from_zero_in_a_reused_slot() {
         }
         let now = fixture.snapshot_after(SECOND);
         for name in ["count_total", "balance", "level", "values"] {
-            let expected = |at| (format!("{round}-{at}"), 1_000 * (round + 1) + at);
+            let expected = |index| (format!("{round}-{index}"), 1_000 * (round + 1) + index);
             assert_eq!(values_of(&now, name), (0..4).map(expected).collect(), "{name}");
         }
-        for at in 0..4 {
-            let (key, value) = (format!("{round}-{at}"), 1_000 * (round + 1) + at);
+        for index in 0..4 {
+            let (key, value) = (format!("{round}-{index}"), 1_000 * (round + 1) + index);
             let values = now.histogram_with("values", &[("key", &key)]).unwrap();
             assert_eq!(values.sum(), u128::from(value * value));
             assert_eq!((values.min(), values.max()), (Some(value), Some(value)));
         }
         // An up-down counter expires only at zero.
-        for at in 0..4 {
-            let value = 1_000 * (round + 1) + at;
-            up_down.at([&format!("{round}-{at}")]).add(-(value as i64));
+        for index in 0..4 {
+            let value = 1_000 * (round + 1) + index;
+            up_down.at([&format!("{round}-{index}")]).add(-(value as i64));
         }
         assert!(fixture.expire_idle().is_empty());
-        // Take a few more cuts, so that old counts are also in shards that are skipped as idle.
+        // Take a varying number of extra snapshots. In some rounds, the thread is then idle for so
+        // long that snapshots skip its storage, and old counts must not reappear from there.
         for _ in 0..round % 9 {
             drop(fixture.snapshot_after(SECOND));
         }
@@ -236,7 +244,7 @@ fn a_series_recreated_between_two_snapshots_is_new() {
     record_both(200, 10);
     fixture.snapshot_after(SECOND);
     fixture.snapshot_after(IDLE);
-    // This snapshot still has the series, and removes it.
+    // This is the last snapshot that has the series.
     let before = fixture.snapshot_after(SECOND);
     assert_eq!(before.histogram("values").unwrap().count(), 10);
     record_both(50, 12);
@@ -244,7 +252,8 @@ fn a_series_recreated_between_two_snapshots_is_new() {
     let values = now.histogram("values").unwrap();
     assert_eq!((values.count(), values.sum()), (12, 600));
     assert_eq!((values.min(), values.max()), (Some(50), Some(50)));
-    // The new values exceed the old ones, so only the identity reveals the reset.
+    // The count rose from 10 to 12, so the counts do not reveal the reset. `since` must detect that
+    // the series is a new one, and report 12 instead of 2.
     let since = now.since(&before);
     assert_eq!(since.counter("count_total").unwrap(), 12);
     let values = since.histogram("values").unwrap();
@@ -260,17 +269,18 @@ fn a_family_limited_to_100_series_counts_10_000_label_sets_exactly() {
     let mut expired = BTreeMap::new();
     let mut live = BTreeMap::new();
     for round in 0..100u64 {
-        for at in 0..100 {
-            let key = format!("{}", 100 * round + at);
-            counters.at([&key]).add(1 + at);
-            histograms.at([&key]).record(1 + at);
+        for index in 0..100 {
+            let key = format!("{}", 100 * round + index);
+            counters.at([&key]).add(1 + index);
+            histograms.at([&key]).record(1 + index);
             histograms.at([&key]).record(1_000_000);
-            live.insert(key, 1 + at);
+            live.insert(key, 1 + index);
         }
         let now = fixture.snapshot_after(SECOND);
         assert_eq!(values_of(&now, "count_total"), live, "round {round}");
         assert!(values_of(&now, "values").values().all(|count| *count == 2));
         let values = now.histogram("values").unwrap();
+        // 5,050 is the sum of 1 to 100.
         assert_eq!(values.sum(), 100 * 1_000_000 + 5_050);
         // The family is still full, so a new label goes to the overflow series and is not lost.
         counters.at([&format!("late-{round}")]).add(7);
@@ -281,6 +291,7 @@ fn a_family_limited_to_100_series_counts_10_000_label_sets_exactly() {
         assert_eq!(values_of(&fixture.expire_idle(), "values").len(), 0);
         live.insert("true".to_owned(), 7 * (round + 1));
     }
+    // The extra key is that of the overflow series, which never expires.
     assert_eq!(expired.len(), 10_000 + 1);
     assert_eq!(fixture.expire_idle().counter("count_total").unwrap(), 700);
 }
@@ -304,13 +315,13 @@ fn a_thread_does_not_write_to_its_old_slot_after_it_is_reused() {
         acknowledged.recv().unwrap();
     };
     for round in 0..20 {
-        for at in 0..8 {
-            record(&format!("{round}-{at}"), 10);
+        for index in 0..8 {
+            record(&format!("{round}-{index}"), 10);
         }
         fixture.expire_idle();
         // Other series reuse the slots in which the thread has recorded.
-        for at in 0..7 {
-            family.at([&format!("next-{round}-{at}")]).add(1);
+        for index in 0..7 {
+            family.at([&format!("next-{round}-{index}")]).add(1);
         }
         record(&format!("{round}-3"), 5);
         let now = fixture.snapshot_after(SECOND);
@@ -329,8 +340,10 @@ struct Churn {
     counters: Family<Counter, 1>,
     histograms: Family<Histogram, 1>,
     /// The first of the keys that are in use now.
-    first: AtomicU64,
+    first_key: AtomicU64,
+    /// The number of calls to `record`.
     records: AtomicU64,
+    /// The sum of all recorded values.
     sum: AtomicU64,
 }
 
@@ -338,7 +351,7 @@ impl Churn {
     fn record(&self, random: &mut Random) {
         // Usually a current key, and occasionally an old one.
         let keys_back = if random.below(8) == 0 { random.below(200) } else { 0 };
-        let first = self.first.load(Ordering::Relaxed).saturating_sub(keys_back);
+        let first = self.first_key.load(Ordering::Relaxed).saturating_sub(keys_back);
         let key = format!("{}", first + random.below(12));
         let value = random.magnitude(30);
         // Occasionally record through a handle.
@@ -355,20 +368,21 @@ impl Churn {
 /// The sum of the deltas between snapshots, which includes each removed series exactly once.
 #[derive(Default)]
 struct Sums {
-    counted: u64,
-    values: u64,
-    sum: u128,
+    counter_total: u64,
+    histogram_count: u64,
+    histogram_sum: u128,
+    /// Every key that has appeared in a snapshot.
     keys: BTreeSet<String>,
 }
 
 impl Sums {
-    fn add(&mut self, before: &Snapshot, now: &Snapshot) {
+    fn add(&mut self, previous: &Snapshot, now: &Snapshot) {
         assert!(now.is_complete());
-        let since = now.since(before);
-        self.counted += since.counter("count_total").unwrap_or(0);
+        let since = now.since(previous);
+        self.counter_total += since.counter("count_total").unwrap_or(0);
         if let Ok(values) = since.histogram("values") {
-            self.values += values.count();
-            self.sum += values.sum();
+            self.histogram_count += values.count();
+            self.histogram_sum += values.sum();
         }
         self.keys.extend(values_of(now, "values").into_keys());
     }
@@ -382,13 +396,13 @@ fn no_update_is_lost_under_series_churn() {
         let churn = Churn {
             counters: metric("count_total").family(["key"]).unwrap(),
             histograms: metric("values").family(["key"]).unwrap(),
-            first: AtomicU64::new(0),
+            first_key: AtomicU64::new(0),
             records: AtomicU64::new(0),
             sum: AtomicU64::new(0),
         };
         let done = AtomicBool::new(false);
         let mut sums = Sums::default();
-        let mut before = fixture.engine.snapshot();
+        let mut previous = fixture.engine.snapshot();
         std::thread::scope(|scope| {
             let _done = SetOnDrop(&done);
             for seed in 0..3 {
@@ -400,8 +414,8 @@ fn no_update_is_lost_under_series_churn() {
                         for _ in 0..random.below(200) {
                             std::hint::spin_loop();
                         }
-                        // With fewer CPUs than threads, each cut would otherwise wait for whole
-                        // time slices.
+                        // With fewer CPUs than threads, a thread may be preempted inside an update,
+                        // and a snapshot then waits for whole time slices. Yield to avoid that.
                         if random.below(16) == 0 {
                             std::thread::yield_now();
                         }
@@ -413,18 +427,18 @@ fn no_update_is_lost_under_series_churn() {
                 while churn.records.load(Ordering::Relaxed) < target {
                     std::thread::yield_now();
                 }
-                churn.first.store(generation, Ordering::Relaxed);
+                churn.first_key.store(generation, Ordering::Relaxed);
                 let now = fixture.snapshot_after(SECOND);
-                sums.add(&before, &now);
-                before = now;
+                sums.add(&previous, &now);
+                previous = now;
                 if generation >= 80 && sums.keys.len() > 60 {
                     break;
                 }
             }
         });
-        sums.add(&before, &fixture.engine.refresh());
-        assert_eq!(sums.values, churn.records.into_inner());
+        sums.add(&previous, &fixture.engine.refresh());
+        assert_eq!(sums.histogram_count, churn.records.into_inner());
         let sum = churn.sum.into_inner();
-        assert_eq!((sums.counted, sums.sum), (sum, u128::from(sum)));
+        assert_eq!((sums.counter_total, sums.histogram_sum), (sum, u128::from(sum)));
     });
 }

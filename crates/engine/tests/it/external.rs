@@ -1,5 +1,6 @@
-//! External series are replaced as a whole, never change their kind, and are evicted by the
-//! application's own series.
+//! External series, whose values were counted elsewhere, such as in a scraped process. Each update
+//! replaces all series of its source. A series never changes its kind, and is evicted if it
+//! conflicts with one of the application's own series.
 
 use tachometer_engine::columns::{SeriesLayout, SnapshotExt as _};
 use tachometer_engine::external::{
@@ -38,6 +39,7 @@ fn set(table: &mut Table, series: &[(&str, Kind, &str, f64)]) -> Vec<Cause> {
     refusals.into_iter().map(|refusal| refusal.cause).collect()
 }
 
+/// Returns a family with the given series, each a `peer` label and a value.
 fn family(
     name: &str,
     series: impl IntoIterator<Item = (&'static str, CollectedValue)>,
@@ -46,16 +48,17 @@ fn family(
     CollectedFamily { name: name.to_owned(), help: "Help.".to_owned(), series }
 }
 
-/// A histogram with one bound, and `count` values of -1.
+/// Returns a histogram with one bound, and `count` values of -1.
 fn histogram(bound: f64, count: u64) -> CollectedValue {
     CollectedValue::Histogram { buckets: vec![(bound, count)], sum: -(count as f64), count }
 }
 
+/// Returns a summary named `wait` that has one series.
 fn summary(sum: f64, count: u64) -> [CollectedFamily; 1] {
     [family("wait", [("a", CollectedValue::Summary { quantiles: vec![(0.5, 1.0)], sum, count })])]
 }
 
-/// The kind and the layout of the first series of `name`.
+/// Returns the kind of the metric `name`, and the description of its first series.
 fn layout_of(snapshot: &Snapshot, name: &str) -> (Kind, SeriesLayout) {
     let mut all = snapshot.columns().layout.series();
     let (definition, series) = all.find(|(definition, _)| definition.name == name).unwrap();
@@ -91,14 +94,15 @@ fn the_applications_metrics_evict_external_series() {
     ];
     let series = series.map(|(name, label)| (name, Kind::Counter, label, 5.0));
     assert_eq!(set(&mut table, &series), []);
-    // Another definition of the name.
+    // Each registration below evicts an external series. This one has the same name, but another
+    // definition.
     registry.gauge("a_total", "Mine.").unwrap().set(1.0);
-    // The same series.
+    // The same name and labels. The external series of peer `y` stays.
     registry.metric("b_total", "From elsewhere.").label("peer", "x").counter().unwrap().add(1);
-    // A histogram's suffix, and a gauge with a callback.
+    // A histogram that exports `c_count`, and a callback gauge that takes the name `d`.
     registry.histogram("c", "Mine.").unwrap();
     registry.metric("d", "Mine.").label("peer", "x").gauge_from(|| 3.0).unwrap();
-    // A member of a family.
+    // The same name and labels, through a family.
     let family = registry.metric("e_total", "From elsewhere.");
     let family = family.family::<Counter, 1>(["peer"]).unwrap();
     family.at(["x"]).add(2);
@@ -122,6 +126,7 @@ fn each_refusal_has_its_cause() {
         ("a b", Kind::Gauge, "x", 5.0),
     ];
     let mut table = Table::new(&registry, Origin::Scraped);
+    // The first series is accepted. These are the causes for the other four, in order.
     let expected = [Cause::Duplicate, Cause::Conflict, Cause::Conflict, Cause::Invalid];
     assert_eq!(set(&mut table, &series), expected);
     assert_eq!(engine.refresh().counter("a_total"), Ok(6));
@@ -132,6 +137,7 @@ fn a_float_counter_that_joins_an_integer_counter_is_truncated() {
     let (registry, engine) = registry_and_engine();
     registry.counter("a_total", "Mine.").unwrap().add(1);
     let (mut table, mut last) = (Table::new(&registry, Origin::Scraped), engine.refresh());
+    // NaN leaves the counter unchanged, and a decrease counts as a reset.
     for (value, truncated, increase) in
         [(0.5, 0, 0), (3.5, 3, 3), (f64::NAN, 3, 0), (4.0, 4, 1), (2.0, 2, 2)]
     {
@@ -146,20 +152,21 @@ fn a_float_counter_that_joins_an_integer_counter_is_truncated() {
 #[test]
 fn an_external_histogram_is_converted_to_the_buckets_of_the_application() {
     let collected = |rounds: u64| {
-        // Each round has 0.25, 0.75 and 3.
+        // Each round adds the values 0.25, 0.75 and 3.
         let (buckets, sum) = (vec![(0.5, rounds), (1.0, 2 * rounds)], 4.0 * rounds as f64);
         [family(
             "wait_seconds",
             [("a", CollectedValue::Histogram { buckets, sum, count: 3 * rounds })],
         )]
     };
+    // `is_first` is whether the application registers its histogram before the external one exists.
     for (is_float, is_first) in [(false, false), (false, true), (true, false), (true, true)] {
         let (registry, engine) = registry_and_engine();
         let mut external = Collected::new(&registry);
         if !is_first {
             assert!(external.update(&collected(1)).is_empty());
         }
-        let mut last = engine.refresh();
+        let mut previous = engine.refresh();
         let metric_builder = registry.metric("wait_seconds", "Mine.");
         if is_float {
             metric_builder.float_histogram(&[0.1, 0.5, 2.0]).unwrap();
@@ -173,11 +180,11 @@ fn an_external_histogram_is_converted_to_the_buckets_of_the_application() {
             assert_eq!((all.count(), all.sum_exported()), (3 * rounds, 4.0 * rounds as f64));
             let counts = all.explicit().map(|explicit| explicit.cumulative().to_vec());
             assert_eq!(counts, is_float.then(|| vec![0, rounds, 2 * rounds]));
-            let added = now.since(&last).histogram("wait_seconds").unwrap();
+            let added = now.since(&previous).histogram("wait_seconds").unwrap();
             let new_rounds = if is_first && rounds == 2 { 2 } else { 1 };
             assert_eq!(added.count(), 3 * new_rounds);
             assert!(rounds == 2 || added.sum_exported() == 4.0, "{}", added.sum_exported());
-            last = now;
+            previous = now;
         }
     }
 }
@@ -198,6 +205,8 @@ fn merging_histograms_with_different_bounds_keeps_only_known_counts() {
     precise.record(2.0);
     precise.record(20.0);
     let now = engine.refresh();
+    // Merging `a` with `other` keeps only the bounds at which both have a known count. The
+    // application's histogram `d` also has HDR buckets, which give its count at any bound.
     for (other, bounds, cumulative, count, sum) in [
         ("b", &[1.0, 100.0][..], &[1, 5][..], 6, 5_085.5),
         ("c", &[], &[], 6, 5_016.0),
@@ -218,7 +227,7 @@ fn merging_histograms_with_different_bounds_keeps_only_known_counts() {
 }
 
 #[test]
-fn sums_skip_the_counts_of_distributions_and_count_a_resumed_series_once() {
+fn label_sums_skip_histogram_and_summary_counts_and_count_a_resumed_series_once() {
     use tachometer_engine::columns::{LabelSums, SumOver};
     let (registry, engine) = registry_and_engine();
     let mut sum_over = SumOver::new();
@@ -232,6 +241,8 @@ fn sums_skip_the_counts_of_distributions_and_count_a_resumed_series_once() {
     let publisher = Publisher::new(&registry);
     for total in [10.0, 12.0] {
         let [wait] = summary(9.0, 2);
+        // These series have different bounds, so they are split into `_bucket`, `_sum` and `_count`
+        // series.
         let split = family("size", [("a", histogram(1.0, 2)), ("b", histogram(5.0, 3))]);
         publisher.publish(&[
             wait,
@@ -246,11 +257,13 @@ fn sums_skip_the_counts_of_distributions_and_count_a_resumed_series_once() {
             (now.counter("own_count"), now.float_counter("their_count")),
             (Ok(4), Ok(total))
         );
+        // The series disappear for one snapshot, and resume in the next round.
         publisher.interrupt();
         engine.refresh();
     }
 }
 
+/// A series gets a new *identity* when it is reset, which is how readers detect the reset.
 #[test]
 fn a_counter_keeps_its_identity_until_it_decreases() {
     let (registry, engine) = registry_and_engine();
@@ -270,7 +283,7 @@ fn a_counter_keeps_its_identity_until_it_decreases() {
 }
 
 #[test]
-fn a_histogram_keeps_its_buckets_and_has_no_detail() {
+fn a_histogram_keeps_its_buckets_and_has_no_maximum() {
     let (registry, engine) = registry_and_engine();
     let mut collected = Collected::new(&registry);
     let identities = [(-0.5, 2), (-0.5, 3), (-0.5, 1), (0.5, 1)].map(|(bound, count)| {
@@ -282,11 +295,12 @@ fn a_histogram_keeps_its_buckets_and_has_no_detail() {
         assert_eq!((explicit.sum(), found.max()), (-(count as f64), None));
         layout_of(&now, "score").1.identity()
     });
+    // A lower count and a changed bound each reset the series, which gives it a new identity.
     assert_eq!([1, 2, 3].map(|at| identities[at] == identities[at - 1]), [true, false, false]);
 }
 
 #[test]
-fn histograms_with_different_bounds_keep_their_own() {
+fn series_of_one_histogram_keep_their_different_bounds() {
     for is_one_table in [true, false] {
         let (registry, engine) = registry_and_engine();
         let (mut first, mut second) = (Collected::new(&registry), Collected::new(&registry));
@@ -340,7 +354,7 @@ fn the_sum_of_a_summary_starts_and_resumes_with_its_count() {
 }
 
 #[test]
-fn only_duplicates_of_process_metrics_do_not_degrade_monitoring() {
+fn a_conflict_degrades_monitoring_unless_it_is_with_a_process_metric() {
     for (name, help, is_degraded) in
         [("process_open_fds", "Files.", false), ("jobs", "As in \"process_jobs\".", true)]
     {

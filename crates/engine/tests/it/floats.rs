@@ -10,6 +10,7 @@ use tachometer::{
 use tachometer_engine::columns::SnapshotExt as _;
 use test_support::{manual_engine, manual_engine_with_clock};
 
+/// Takes a snapshot, and asserts that its text format contains each of `lines`.
 #[track_caller]
 fn assert_exports(engine: &Engine, lines: &[&str]) {
     let mut body = Vec::new();
@@ -67,6 +68,8 @@ fn rejected_float_labels_go_to_the_overflow_series() {
     let registry = Registry::new();
     let spent =
         registry.metric("spent", "Spent.").limit(1).float_counter_family(&["shop"]).unwrap();
+    // Three updates overflow: one has too many label values, one has a value that is too long, and
+    // `b` exceeds the limit of one series.
     spent.at(&["a", "b"]).add(0.5);
     spent.at(&["x".repeat(5_000)]).add(1.0);
     spent.at(&["a"]).add(2.0);
@@ -132,7 +135,8 @@ fn float_metrics_and_summaries_show_their_final_values_once() {
     assert_totals(0.75, 2);
     assert!(engine.refresh().is_empty());
 
-    // Series that end between two snapshots are summed, and their successor appears afterwards.
+    // Two series with the same labels end between two snapshots, so the next snapshot has their
+    // sum. A third series with those labels appears one snapshot later.
     for value in [2.0, 0.5] {
         record(value);
         scope.unregister();
@@ -174,7 +178,7 @@ fn a_removed_float_series_shows_its_final_value_once() {
     };
     let remove = || assert!(spent.remove(&["x"]) && scores.remove(&["x"]));
 
-    // Without an engine, nothing is kept.
+    // Without an engine, the final value of a removed series is discarded.
     record(0.5);
     remove();
     let engine = manual_engine(&registry);
@@ -192,8 +196,9 @@ fn a_removed_float_series_shows_its_final_value_once() {
     assert_totals(0.75, 2);
     assert!(engine.refresh().is_empty());
 
-    // Series that are removed between two snapshots are summed. Their successor is a new series,
-    // although its values are higher.
+    // Two series with the same labels are removed between two snapshots, so the next snapshot has
+    // their sum. The third series must count as a new one, although its higher values could be a
+    // continuation of that sum.
     for value in [0.25, 0.5] {
         record(value);
         remove();
@@ -282,20 +287,23 @@ fn a_float_histogram_has_precise_quantiles_for_the_values_that_it_can_hold() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let wait = registry.metric("wait", "Waits.").float_histogram(&[0.25, 0.5]).unwrap();
+    // Precise quantiles come from HDR buckets, which count billionths and cannot hold a negative
+    // value.
     wait.record(-1.0);
-    let coarse = engine.refresh();
+    let after_negative = engine.refresh();
     wait.record_n(0.26, 95);
     for _ in 0..5 {
         wait.record(0.49);
     }
     let now = engine.refresh();
 
-    let added = now.since(&coarse).histogram("wait").unwrap();
+    let added = now.since(&after_negative).histogram("wait").unwrap();
     assert_eq!(added.explicit().unwrap().cumulative(), [0, 100]);
     assert_eq!((added.min(), added.max()), (Some(260_000_000), Some(490_000_000)));
     assert_eq!(added.quantile(0.99), Some(490_000_000));
     assert!(added.quantile(0.5).unwrap().abs_diff(260_000_000) <= 2_600_000);
 
+    // The total includes the negative value, so only the declared bounds are available.
     let all = now.histogram("wait").unwrap();
     assert_eq!((all.count(), all.min(), all.max()), (101, None, None));
     assert_eq!(all.quantile(0.5), Some(500_000_000));
@@ -357,7 +365,7 @@ fn float_metrics_can_be_fields_of_a_bundle() {
 }
 
 #[test]
-fn float_metrics_are_in_the_same_cut_as_integer_metrics() {
+fn snapshots_keep_the_order_of_float_and_integer_updates() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let metric = |name| registry.metric(name, "Help.");
@@ -383,6 +391,8 @@ fn float_metrics_are_in_the_same_cut_as_integer_metrics() {
     for now in snapshots {
         let (sizes, count) = (now.histogram("size").unwrap(), |name| now.counter(name).unwrap());
         let spent = (now.float_counter("spent").unwrap() * 2.0) as u64;
+        // The number of updates of each metric, in the reverse of the order in which the thread
+        // updates them. A snapshot can fall inside at most one round of updates.
         let steps = [count("last"), sizes.count(), spent, count("first")];
         assert!(steps.is_sorted() && steps[3] - steps[0] <= 1, "{steps:?}");
         assert_eq!(sizes.sum_exported(), sizes.count() as f64 / 4.0);

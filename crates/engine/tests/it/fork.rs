@@ -43,7 +43,9 @@ impl Metrics {
         }
     }
 
-    /// Updates each metric `times` times, with values starting at `value`.
+    /// Records `times` rounds of updates, with histogram values starting at `value`, and sets the
+    /// gauge to `times`. Each round updates `counter` and `histogram` twice: directly, and in a
+    /// group.
     fn record(&self, times: u64, value: u64) {
         for number in 0..times {
             self.counter.inc();
@@ -58,7 +60,7 @@ impl Metrics {
         self.gauge.set(times as f64);
     }
 
-    /// Asserts that a snapshot has exactly the updates of one call to `record`.
+    /// Asserts that a snapshot has exactly the updates of one call to `record(times, value)`.
     fn check(&self, now: &Snapshot, times: u64, value: u64) {
         assert!(now.is_complete());
         assert_eq!(now.counter("count_total").unwrap(), 2 * times);
@@ -90,13 +92,14 @@ fn a_child_starts_from_zero_and_does_not_affect_its_parent() {
             metrics.check(&child_engine.refresh(), 0, 0);
             metrics.record(7, 100);
             metrics.check(&child_engine.refresh(), 7, 100);
-            // New threads, shards and series also work.
+            // The child can also record on new threads and in new series.
             std::thread::scope(|scope| {
                 scope.spawn(|| metrics.record(5, 100)).join().unwrap();
             });
             let fresh = metrics.registry.counter("fresh_total", "Of the child.").unwrap();
             fresh.add(9);
             let last = child_engine.stop();
+            // Two increments in each of 7 + 5 rounds.
             assert_eq!(last.counter("count_total").unwrap(), 24);
             assert_eq!(last.counter("fresh_total").unwrap(), 9);
         });
@@ -197,7 +200,7 @@ fn a_group_can_be_open_across_a_fork() {
 }
 
 #[test]
-fn forking_is_safe_during_updates_and_cuts() {
+fn forking_is_safe_during_updates_and_snapshots() {
     own_process(|| {
         const FORKS: u64 = 200;
         let metrics = Metrics::new();
@@ -214,8 +217,8 @@ fn forking_is_safe_during_updates_and_cuts() {
                     }
                 });
             }
-            // Register, look up labels and take snapshots, so that every setup lock is in use
-            // during some fork.
+            // Register, look up labels and take snapshots, so that each lock that these operations
+            // take is held during some fork.
             scope.spawn(|| {
                 let churn = metrics.registry.metric("churn_total", "Churned.").family(["key"]);
                 let churn: Family<Counter, 1> = churn.unwrap();
@@ -247,12 +250,13 @@ fn forking_is_safe_during_updates_and_cuts() {
     });
 }
 
-/// Each snapshot starts by reading the registry's collectors, and a fork may happen during that.
+/// Each snapshot starts by reading the registry's list of collectors, which are the callbacks given
+/// to `before_snapshots`. A fork may happen while the list is being read.
 #[test]
 fn forking_is_safe_while_collectors_are_read() {
     own_process(|| {
         let metrics = Metrics::new();
-        // Add so many collectors that reading them takes most of the time.
+        // Add so many collectors that reading the list takes most of each snapshot's time.
         for _ in 0..50_000 {
             metrics.registry.before_snapshots(|| ());
         }
@@ -278,7 +282,8 @@ fn forking_is_safe_while_collectors_are_read() {
     });
 }
 
-/// Without a shard, closing a group decrements a counter that the fork has reset to zero.
+/// A thread without a shard (storage of its own) counts its open group in a shared counter. The
+/// fork resets that counter to zero, so closing the group in the child must not make it underflow.
 #[test]
 fn a_group_without_a_shard_can_be_open_across_a_fork() {
     own_process(|| {
@@ -306,18 +311,20 @@ fn a_group_without_a_shard_can_be_open_across_a_fork() {
 fn a_child_does_not_inherit_request_memory() {
     own_process(|| {
         Budget::new().memory(1 << 20).apply().unwrap();
+        // Part 2 is the pool for requests, and its field 1 is the number of bytes in use.
         let bytes = || Memory::now().parts[2].1;
+        // A `Room` is a reservation in that pool. Priority 4 lets it use the whole pool.
         let mut parent_reservation = Room::default();
         parent_reservation.hold(1 << 20, 4).unwrap();
         assert_eq!(Room::default().hold(1, 4), Err(1 << 20), "the pool is exhausted");
         let mut parent_reservation = Some(parent_reservation);
         let end = in_child(|| {
             assert_eq!(bytes(), 0);
-            let mut child_room = Room::default();
-            child_room.hold(512 << 10, 4).unwrap();
+            let mut child_reservation = Room::default();
+            child_reservation.hold(512 << 10, 4).unwrap();
             drop(parent_reservation.take());
             assert_eq!(bytes(), 512 << 10, "the parent's reservation must not be released here");
-            drop(child_room);
+            drop(child_reservation);
             assert_eq!(bytes(), 0);
         });
         assert_eq!(end, End::Returned);
@@ -327,7 +334,7 @@ fn a_child_does_not_inherit_request_memory() {
     });
 }
 
-/// Other threads lock the memory and CPU accounts continuously.
+/// Other threads continuously read the memory and CPU usage, which takes the budget's locks.
 #[test]
 fn forking_is_safe_while_the_budget_is_locked() {
     own_process(|| {
@@ -357,6 +364,7 @@ fn forking_is_safe_while_the_budget_is_locked() {
     });
 }
 
+/// Runs in a forked child, and asserts that it can record, register and run an engine of its own.
 fn check_child_of_busy_parent(metrics: &Metrics, parent_engine: &Engine) {
     metrics.record(3, 50);
     let fresh = metrics.registry.counter("fresh_total", "Of the child.").unwrap();
@@ -382,12 +390,12 @@ fn forking_is_safe_during_stop_and_wait_for() {
     own_process(|| {
         let metrics = Metrics::new();
         let (callback_entered, in_callback) = mpsc::channel();
-        let (resume, hold) = mpsc::channel::<()>();
-        let hold = Mutex::new(hold);
+        let (resume, resumed) = mpsc::channel::<()>();
+        let resumed = Mutex::new(resumed);
         let slow = metrics.registry.metric("slow", "Read in a generation that takes its time.");
         slow.gauge_from(move || {
             let _ = callback_entered.send(());
-            let _ = hold.lock().unwrap().recv();
+            let _ = resumed.lock().unwrap().recv();
             1.0
         })
         .unwrap();
@@ -422,6 +430,7 @@ fn forking_is_safe_during_stop_and_wait_for() {
     });
 }
 
+/// Standalone metrics exist outside any registry.
 #[test]
 fn a_child_keeps_standalone_gauges_and_counts_floats_from_zero() {
     use tachometer_engine::standalone::{Handle, Metric, Totals, Type};

@@ -1,6 +1,12 @@
-//! Exhausting shard memory loses nothing and weakens no guarantee. Histogram updates that do not
-//! fit in their thread's arena, and updates from threads without a shard, go to shared cells. That
-//! is slower and is counted, but values stay exact, cuts causal and groups atomic.
+//! Running out of per-thread storage loses no update and weakens no guarantee.
+//!
+//! Each thread records in its own *shard*, whose memory is its *arena*. Histogram updates that do
+//! not fit in the arena, and all updates from threads without a shard, go to storage that all
+//! threads share. Such updates are slower, and are counted in `tachometer_overflow_records_total`.
+//!
+//! Values must stay exact, and groups of updates must stay atomic. Each *cut*, the step that reads
+//! all shards for a snapshot, must stay causal: if it includes an update, it also includes every
+//! update that happened before.
 //!
 //! The limits are process-wide, so each test runs in its own process.
 
@@ -12,6 +18,7 @@ use tachometer::{
 use test_support::own_process;
 use test_support::{causality, conservation, manual_engine_with_own_metrics, stress_time};
 
+/// Starts an engine that takes a snapshot every millisecond.
 fn fast_engine(registry: &Registry) -> Engine {
     Engine::builder().registry(registry).interval(Duration::from_millis(1)).start().unwrap()
 }
@@ -23,6 +30,8 @@ fn assert_cuts_are_causal() {
     causality::groups(&fast_engine(&groups), &groups, 3, stress_time() / 3);
 }
 
+/// The number of short-lived threads that `conservation::run` starts. Its last two arguments are
+/// how many of them run at a time, and how many updates each makes.
 const THREAD_LIFETIMES: usize = if cfg!(debug_assertions) { 400 } else { 1_200 };
 
 #[test]
@@ -69,7 +78,8 @@ fn histograms_are_exact_without_arena_space() {
             assert_eq!((values.min(), values.max()), (Some(1), Some((1 << 43) + 3 * 99)));
             causality::check_histogram(&values);
         }
-        // The engine adds two histogram updates per snapshot. Counters need no arena space.
+        // Every histogram update overflowed, as did the engine's own two per snapshot. Counters
+        // need no arena space, so their updates did not.
         let overflow = || engine.refresh().counter("tachometer_overflow_records_total").unwrap();
         let before = overflow();
         assert!((records..=records + 6).contains(&before), "{before} of {records}");
@@ -90,6 +100,7 @@ fn a_family_that_found_no_slot_grows_again_when_slots_are_free() {
         let sizes: Family<Histogram, 1> =
             registry.metric("size", "Sizes.").family(["peer"]).unwrap();
         let register = |index: &usize| other.histogram(&format!("other_{index}"), "Other.").is_ok();
+        // Use up all histogram slots, of which each series needs one.
         assert!((0..).take_while(register).count() > 0);
         sizes.at(["a"]).record(1);
         drop(other);
@@ -120,7 +131,7 @@ fn histograms_are_exact_when_the_arena_fills_up() {
         let engine = manual_engine_with_own_metrics(&registry);
         let values = registry.metric("values", "Values.").precision(Precision::Three);
         let values = values.histogram().unwrap();
-        // The values fill the journal and the thread's buckets, and then go to the shared buckets.
+        // The values first fill the thread's arena, and then go to the shared storage.
         let all = (0..200_000).map(|index: u64| (1 << (index % 44)) + index);
         for value in all.clone() {
             values.record(value);
@@ -185,7 +196,8 @@ fn an_open_group_without_a_shard_makes_cuts_incomplete() {
     own_process(|| {
         ProcessSettings::new().max_shards(0).apply().unwrap();
         let registry = Registry::new();
-        // Use the default cut timeout, because an engine without one would wait forever.
+        // Keep the short default cut timeout, because each cut below waits that long for the open
+        // group.
         let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(Duration::ZERO));
         let engine = engine.start().unwrap();
         let counter = registry.counter("count_total", "Counted.").unwrap();
@@ -246,7 +258,7 @@ fn exhausted_address_space_rejects_metrics_without_panicking() {
 fn limit_address_space(extra_bytes: u64) {
     let limit = test_support::process::virtual_bytes() + extra_bytes;
     let limits = libc::rlimit { rlim_cur: limit as libc::rlim_t, rlim_max: limit as libc::rlim_t };
-    // SAFETY: a valid structure.
+    // SAFETY: `limits` is a valid `rlimit`, and `setrlimit` only reads it.
     let status = unsafe { libc::setrlimit(libc::RLIMIT_AS, &limits) };
     assert_eq!(status, 0, "{}", std::io::Error::last_os_error());
 }

@@ -59,6 +59,7 @@ impl Component {
     }
 }
 
+/// Asserts that the snapshot has the updates of `times` calls to `Component::record`.
 fn check(now: &Snapshot, times: u64) {
     assert_eq!(now.counter("static_count_total").unwrap(), times);
     assert_eq!(now.up_down_counter("static_balance").unwrap(), -(times as i64));
@@ -72,15 +73,15 @@ fn check(now: &Snapshot, times: u64) {
 }
 
 #[test]
-fn every_handle_of_a_series_reaches_it() {
+fn every_handle_of_a_series_updates_the_same_series() {
     own_process(|| {
         let registry = Registry::global();
         let engine = manual_engine(registry);
-        // In a field, registered before the static's first use.
+        // Record through fields, which are registered before the statics are first used.
         let component = Component::new(registry);
         component.record();
         check(&engine.refresh(), 1);
-        // In statics.
+        // Record through the statics.
         COUNT.inc();
         BALANCE.dec();
         LEVEL.add(0.25);
@@ -88,7 +89,7 @@ fn every_handle_of_a_series_reaches_it() {
         COLORS.at(Color::Blue).inc();
         PEERS.at(["a"]).inc();
         check(&engine.refresh(), 2);
-        // In clones of statics and of fields, sent to other threads.
+        // Record on other threads, through clones of the statics and of the fields.
         let from_static = Component {
             count: COUNT_AGAIN.clone(),
             balance: BALANCE.clone(),
@@ -109,7 +110,8 @@ fn every_handle_of_a_series_reaches_it() {
             std::thread::spawn(move || copy.record()).join().unwrap();
         }
         check(&engine.refresh(), 4);
-        // Handles of single series of families, and registering again.
+        // Register everything again, and record through handles to single series of the families.
+        // Together, the updates below equal three calls to `Component::record`.
         let registered =
             [COUNT.register(), BALANCE.register(), LEVEL.register(), VALUES.register()];
         registered
@@ -134,7 +136,7 @@ fn leaked(text: String) -> &'static str {
     Box::leak(text.into_boxed_str())
 }
 
-/// A set of static handles that have not been used yet.
+/// Handles that, like statics, register on first use, and that have not been used yet.
 struct UnusedHandles {
     count: Counter,
     values: Histogram,
@@ -160,7 +162,7 @@ impl UnusedHandles {
 fn concurrent_first_uses_of_a_static_lose_nothing() {
     test_support::own_process(|| {
         const THREADS: usize = 8;
-        // Fewer than the maximum number of individually listed rejections.
+        // Each round has one rejected handle. Stay below `MAX_REJECTED`, so that all are listed.
         const ROUNDS: usize = 40;
         let start = Barrier::new(THREADS);
         let all: Vec<_> = (0..ROUNDS).map(UnusedHandles::new).collect();
@@ -215,6 +217,7 @@ fn gauges_add_up_over_threads() {
             });
         }
     });
+    // Three threads added 5,000 each, and one subtracted 5,000.
     assert_eq!(level.value(), 10_000.5);
     assert_eq!(engine.refresh().gauge("level").unwrap(), 10_000.5);
 }
@@ -238,11 +241,11 @@ fn timers_record_the_duration_that_they_return() {
     let now = engine.refresh().histogram("wait_seconds").unwrap();
     assert_eq!((now.count(), now.sum()), (50, sum.as_nanos()));
     assert_eq!(now.max(), Some(longest.as_nanos() as u64));
-    // Other ways to time: dropping, around a function that returns or panics, and with a stamp that
-    // is read on another thread.
+    // Record four more durations: by dropping a timer, by timing a closure, by unwinding past a
+    // timer, and by reading a stamp on another thread.
     drop(waits.start());
     assert_eq!(waits.time(|| 7), 7);
-    let panicking = std::thread::scope(|scope| {
+    let has_panicked = std::thread::scope(|scope| {
         scope
             .spawn(|| {
                 let _timer = waits.start();
@@ -251,7 +254,7 @@ fn timers_record_the_duration_that_they_return() {
             .join()
             .is_err()
     });
-    assert!(panicking);
+    assert!(has_panicked);
     let stamp = Stamp::from_bits(Stamp::now().to_bits());
     std::thread::scope(|scope| {
         scope.spawn(|| waits.record(stamp.elapsed_ns()));
@@ -271,7 +274,8 @@ fn check_estimate(estimate: u64, calls: u64, deviation: f64, what: &str) {
 
 #[test]
 fn sampled_timers_count_without_bias() {
-    // If another test had sampled in the same slot, the first sample would get that test's weight.
+    // The sampling state is stored with the histogram, in storage that later histograms reuse. In a
+    // shared process, the first sample could therefore get another test's weight.
     own_process(check_sampled_counts);
 }
 
@@ -288,7 +292,8 @@ fn check_sampled_counts() {
             for _ in 0..THREADS {
                 scope.spawn(|| {
                     let one_in = NonZeroU32::new(one_in).unwrap();
-                    // Acquire a shard first, because a thread without one times every call.
+                    // A thread times every call until it has storage of its own. Its first update
+                    // acquires that storage.
                     warm_up.inc();
                     for _ in 0..CALLS {
                         histogram.start_sampled(one_in).stop();
@@ -298,8 +303,9 @@ fn check_sampled_counts() {
         });
         let count = engine.refresh().histogram(&name).unwrap().count();
         assert!(count.is_multiple_of(one_in.into()), "each sample stands for {one_in}");
-        // Gaps are uniform from 1 to 2N - 1, with variance N(N - 1) / 3, and the renewal theorem
-        // gives the deviation. Each thread's first and last gap may be truncated.
+        // With N = `one_in`, the gaps between samples are uniform from 1 to 2N - 1, with variance
+        // N(N - 1) / 3. By the renewal theorem, the count then has variance calls × (N - 1) / 3.
+        // This is approximate, because each thread's first and last gap may be truncated.
         let (n, calls) = (f64::from(one_in), (THREADS * CALLS) as f64);
         let deviation = (calls * (n - 1.0) / 3.0).sqrt();
         check_estimate(count, THREADS * CALLS, deviation, &name);
@@ -308,8 +314,8 @@ fn check_sampled_counts() {
 
 #[test]
 fn sampled_timers_that_are_rarely_started_count_without_bias() {
-    // Each timer rarely gets more than one sample, so the result depends on how the first gap is
-    // drawn.
+    // Each timer rarely gets more than one sample, so the result depends on how the number of calls
+    // before the first sample is drawn.
     const TIMERS: u64 = 3_000;
     const CALLS: u64 = 30;
     let registry = Registry::new();
@@ -344,6 +350,7 @@ fn sampled_timers_of_different_rates_share_a_histogram() {
         histogram.start_sampled(often).discard();
     }
     let count = engine.refresh().histogram("sampled").unwrap().count();
+    // The formula of `check_sampled_counts` with N = 200, the rate with the higher variance.
     let deviation = (CALLS as f64 * 199.0 / 3.0).sqrt();
     check_estimate(count, CALLS, deviation, "two rates");
 }
@@ -356,7 +363,8 @@ fn a_handle_outlives_its_registry() {
     let family: Family<Counter, 1> =
         registry.metric("peers_total", "By peer.").family(["peer"]).unwrap();
     drop(registry);
-    // Another registry registers and cuts meanwhile, and must not reuse the handles' slots.
+    // Meanwhile, another registry creates series and takes snapshots. Its series must not reuse the
+    // storage that the handles still write to.
     let other = Registry::new();
     let engine = manual_engine(&other);
     for round in 0..20u64 {
@@ -388,6 +396,7 @@ fn reading_a_counter_does_not_need_the_lock_of_a_snapshot() {
         record();
         test_support::manual_engine(&registry).refresh();
         record();
+        // Hold the lock that an engine holds while it reads the updates for a snapshot.
         let _cutter = tachometer_kernel::locks::cutter();
         assert_eq!((jobs.value(), sizes.count(), sizes.sum()), (4, 2, 1.0));
     });

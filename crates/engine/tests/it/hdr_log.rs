@@ -6,6 +6,8 @@ use hdrhistogram::serialization::{Serializer, V2DeflateSerializer};
 use std::time::{Duration, UNIX_EPOCH};
 use tachometer::{HdrInterval, HistogramSnapshot, Unit};
 
+/// Returns a histogram with the lowest discernible value `lowest` and `figures` significant
+/// figures. It has 1 + 2 + ... + 40 = 820 values.
 fn hdr(lowest: u64, figures: u8) -> Hdr<u64> {
     let mut hdr = Hdr::new_with_bounds(lowest, 3_600_000_000_000, figures).unwrap();
     for power in 0..40 {
@@ -45,9 +47,9 @@ fn a_log_of_the_hdrhistogram_crate_is_read_and_written_again() {
         (interval.tag.as_deref(), interval.start - started, interval.histogram.count())
     });
     assert_eq!(Vec::from_iter(summaries), [(None, second / 8, 820), (Some("A"), 2 * second, 820)]);
-    let mut again = Vec::new();
-    HdrInterval::write_log(&intervals, &mut again).unwrap();
-    assert_eq!(HdrInterval::read_log(&again, Unit::Nanoseconds).unwrap(), intervals);
+    let mut rewritten = Vec::new();
+    HdrInterval::write_log(&intervals, &mut rewritten).unwrap();
+    assert_eq!(HdrInterval::read_log(&rewritten, Unit::Nanoseconds).unwrap(), intervals);
 
     intervals[0].tag = Some("a,b".to_owned());
     assert!(HdrInterval::write_log(&intervals, Vec::new()).is_err());
@@ -58,7 +60,7 @@ fn a_log_of_the_hdrhistogram_crate_is_read_and_written_again() {
     }
 }
 
-/// A histogram with one value.
+/// A histogram with one value, in the log's compressed Base64 encoding.
 const ENCODED: &str = "HISTFAAAACN4nJNpmSzMwMDAwgABzFCaEch0M9ixgMH+AwMMcAEAYAMEWQ==";
 
 #[test]
@@ -81,6 +83,7 @@ fn logs_from_other_tools_and_spreadsheets_are_read() {
     );
 
     let quoted = |line: &str| format!("\"{}\"\n", line.replace('"', "").replace(',', "\",\""));
+    // The same log, as other tools or a spreadsheet might write it.
     let variants = [
         log.replace(".000", ""),
         log.replace("StartTime: 1800000000.000", "Basetime: 1800000000"),
@@ -105,6 +108,7 @@ fn logs_from_other_tools_and_spreadsheets_are_read() {
     let semicolons = format!("#[BaseTime: 1800000000];;;\n0,5;1;0,003;{ENCODED}");
     assert_eq!(read(semicolons.as_bytes()).unwrap(), expected[..1]);
 
+    // Each replacement makes the log invalid, and the error must give the location.
     for (from, to, location) in [
         ("1800000000.000", "1.8E+09", "line 2: \"1.8E+09\" is not a time"),
         ("0.500,", "0,500,", "line 4"),

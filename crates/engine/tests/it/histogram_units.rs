@@ -6,6 +6,7 @@ use test_support::manual_engine;
 
 const BILLION: u64 = 1_000_000_000;
 
+/// Records `values` in a new histogram with the unit `unit`, and returns its snapshot.
 fn histogram(unit: Unit, values: &[u64]) -> HistogramSnapshot {
     let registry = Registry::new();
     let name = format!("values_{}", unit.suffix().unwrap_or("plain"));
@@ -44,10 +45,11 @@ fn every_pair_of_units_combines_correctly_or_is_refused() {
     use Unit::{Billionths, Bytes, Nanoseconds, None, Ratio, Seconds};
     let units = [None, Nanoseconds, Seconds, Bytes, Ratio, Billionths];
     let compatible = [(None, Seconds), (None, Bytes), (None, Ratio), (Billionths, Nanoseconds)];
-    // A series makes these unit changes when it records its first duration, so `since` converts
-    // between them.
+    // Pairs of (later, earlier) units that `merge` refuses but `since` converts. A series can
+    // change its unit in these ways when it records its first duration.
     let convertible = [(Nanoseconds, Seconds), (Nanoseconds, None), (Billionths, None)];
     for (left, right) in units.iter().flat_map(|&left| units.map(|right| (left, right))) {
+        // In the exported unit, `later` has the values 1 and 2, and `earlier` has the value 1.
         let later = histogram(left, &[left.divisor(), 2 * left.divisor()]);
         let earlier = histogram(right, &[right.divisor()]);
         let mut merged = later.clone();
@@ -69,7 +71,7 @@ fn every_pair_of_units_combines_correctly_or_is_refused() {
 }
 
 #[test]
-fn an_empty_histogram_without_a_unit_accumulates_any_one_unit() {
+fn an_empty_histogram_without_a_unit_adopts_the_first_unit_merged_into_it() {
     let mut total = HistogramSnapshot::empty(Precision::Two, Unit::None);
     let waits = histogram(Unit::Nanoseconds, &[BILLION / 4]);
     assert_eq!(waits.since(&total).unwrap().sum_exported(), 0.25);

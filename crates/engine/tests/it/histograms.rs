@@ -33,7 +33,8 @@ fn a_zero_count_records_nothing() {
     assert_eq!((values.min(), values.max()), (Some(100), Some(100)));
 }
 
-/// Covers the plain path, groups, and batches that are larger than one chunk.
+/// Covers batches inside and outside a group, and batches of more than `BATCH_VALUES` values, which
+/// are recorded in several chunks.
 #[test]
 fn a_batch_equals_its_single_values() {
     let registry = Registry::new();
@@ -104,14 +105,14 @@ fn a_lap_ends_one_span_and_begins_the_next() {
     let timer = timer.lap(&second);
     std::thread::sleep(Duration::from_millis(5));
     timer.stop();
-    let all = u128::from(began.elapsed_ns());
+    let total_ns = u128::from(began.elapsed_ns());
     let now = engine.refresh();
     let read_span = |name| now.histogram(name).unwrap();
     let (first, second) = (read_span("first_seconds"), read_span("second_seconds"));
     assert_eq!((first.count(), second.count()), (1, 1));
-    // A sleep lasts at least as long as requested, within the counter's calibration error.
+    // A sleep lasts at least as long as requested, but the timer's clock has a calibration error.
     assert!(first.sum() > 2_900_000 && second.sum() > 4_900_000, "{first:?} {second:?}");
-    assert!(first.sum() + second.sum() <= all + 1_000, "{first:?} {second:?} {all}");
+    assert!(first.sum() + second.sum() <= total_ns + 1_000, "{first:?} {second:?} {total_ns}");
 }
 
 #[test]
@@ -125,8 +126,9 @@ fn a_sum_beyond_64_bits_is_exact() {
         let mut random = Random::new(precision.figures().into());
         let mut sum = 0u128;
         for _ in 0..50 {
-            // The documented maximum number of values near 2⁶⁰ per snapshot at one significant
-            // figure.
+            // The sum is exact if, for each power of two, the number of values per snapshot times
+            // their bucket width is below 2⁶⁴. At one significant figure, the width is 2⁵⁶ for
+            // these 200 values, and 2⁵⁹ for the 10 that follow.
             for _ in 0..200 {
                 let value = (1 << 60) + (random.next() >> 6);
                 histogram.record(value);
@@ -162,6 +164,8 @@ fn retained_snapshots_never_change() {
     let deep_copies = |all: &[Arc<HistogramSnapshot>]| -> Vec<HistogramSnapshot> {
         all.iter().map(|shared| HistogramSnapshot::clone(shared)).collect()
     };
+    // `snapshots` retains whole snapshots, and `partial` retains only two histograms of a snapshot.
+    // Each entry also has deep copies to compare with at the end.
     let (mut snapshots, mut partial) = (Vec::new(), Vec::new());
     let mut random = Random::new(5);
     for generation in 0..200 {
@@ -201,13 +205,14 @@ fn record_in_both(precision: Precision, values: &[u64]) -> (HistogramSnapshot, H
     (HistogramSnapshot::clone(&ours), hdr)
 }
 
-/// Returns the counts of an `hdrhistogram` histogram, by each bucket's lowest value.
+/// Returns the lowest value and the count of each non-empty bucket of `hdr`.
 fn counts(hdr: &Hdr<u64>) -> Vec<(u64, u64)> {
     let recorded = hdr.iter_recorded();
     recorded.map(|v| (hdr.lowest_equivalent(v.value_iterated_to()), v.count_at_value())).collect()
 }
 
-/// Returns the largest value of a bucket. `hdrhistogram` is off by one for the last bucket.
+/// Returns the largest value of the bucket that contains `value`. `hdrhistogram` is off by one for
+/// the last bucket, which this function corrects.
 fn bucket_upper_bound(hdr: &Hdr<u64>, value: u64) -> u64 {
     let highest = hdr.highest_equivalent(value);
     if highest == u64::MAX - 1 { u64::MAX } else { highest }
@@ -228,9 +233,9 @@ proptest! {
     fn buckets_and_quantiles_are_those_of_hdrhistogram(
         values in prop::collection::vec(value(), 1..300),
         extra_quantiles in prop::collection::vec(0.0..=1.0f64, 8),
-        figures in 0..3usize,
+        precision_index in 0..3usize,
     ) {
-        let (ours, hdr) = record_in_both(PRECISIONS[figures], &values);
+        let (ours, hdr) = record_in_both(PRECISIONS[precision_index], &values);
         let buckets: Vec<_> = ours.buckets().map(|(low, _, count)| (low, count)).collect();
         prop_assert_eq!(buckets, counts(&hdr));
         for (low, high, _) in ours.buckets() {
@@ -240,8 +245,9 @@ proptest! {
         prop_assert_eq!((ours.min(), ours.max()), (Some(min), Some(max)));
         prop_assert_eq!(ours.count(), values.len() as u64);
         let (count, sum) = (values.len() as f64, values.iter().map(|v| u128::from(*v)).sum::<u128>());
-        // With at most 300 values, the sum is exact except at the top of the range at one figure.
-        if figures > 0 || values.iter().filter(|value| **value >= 1 << 60).count() < 16 {
+        // With at most 300 values, the sum can be inexact only if the precision is one figure and
+        // many of the values are huge.
+        if precision_index > 0 || values.iter().filter(|value| **value >= 1 << 60).count() < 16 {
             prop_assert_eq!(ours.sum(), sum);
             prop_assert_eq!(ours.mean(), Some(sum as f64 / count));
         }
@@ -258,9 +264,9 @@ proptest! {
     #[test]
     fn conversion_keeps_every_count(
         values in prop::collection::vec(value(), 0..200),
-        figures in 0..3usize,
+        precision_index in 0..3usize,
     ) {
-        let (ours, hdr) = record_in_both(PRECISIONS[figures], &values);
+        let (ours, hdr) = record_in_both(PRECISIONS[precision_index], &values);
         prop_assert_eq!(counts(&ours.to_hdr()), counts(&hdr));
         let round_tripped = HistogramSnapshot::from_hdr(&hdr, Unit::Bytes).unwrap();
         prop_assert_eq!(Vec::from_iter(round_tripped.buckets()), Vec::from_iter(ours.buckets()));
@@ -277,9 +283,9 @@ proptest! {
     fn merging_equals_recording_both_inputs(
         left in prop::collection::vec(value(), 0..100),
         right in prop::collection::vec(value(), 0..100),
-        figures in 1..3usize,
+        precision_index in 1..3usize,
     ) {
-        let precision = PRECISIONS[figures];
+        let precision = PRECISIONS[precision_index];
         let (mut merged, _) = record_in_both(precision, &left);
         let (other, _) = record_in_both(precision, &right);
         merged.merge(&other).unwrap();
@@ -296,6 +302,8 @@ proptest! {
     }
 }
 
+/// Sets of exported bucket bounds: a wide range, bounds around and above `u64::MAX`, a single
+/// bound, and no bounds.
 const BOUNDS: [&[f64]; 4] = [
     &[0.0, 1.0, 2.0, 3.0, 127.0, 128.0, 255.0, 256.0, 257.0, 1e3, 1e6, 1e9, 1e12, 1e15, 1e18, 1e19],
     &[1e19, 1.9e19, 1e30, f64::MAX],
@@ -309,10 +317,10 @@ proptest! {
     #[test]
     fn exported_buckets_count_the_values_below_each_bound(
         rounds in prop::collection::vec(prop::collection::vec(value(), 0..60), 1..4),
-        figures in 0..3usize,
+        precision_index in 0..3usize,
         bounds in 0..BOUNDS.len(),
     ) {
-        let (precision, bounds) = (PRECISIONS[figures], BOUNDS[bounds]);
+        let (precision, bounds) = (PRECISIONS[precision_index], BOUNDS[bounds]);
         let registry = Registry::new();
         let metric = registry.metric("values", "Values.").precision(precision);
         let histogram = metric.buckets(Buckets::Fixed(bounds)).histogram().unwrap();
@@ -365,7 +373,8 @@ fn quantiles_handle_empty_histograms_and_invalid_ranks() {
     assert_eq!(one.quantile_duration(0.5), Some(Duration::from_nanos(70)));
 }
 
-/// An absurd weight is the application's bug, but it must not crash the aggregator or an encoder.
+/// An absurd weight (the count given to `record_n`) is the application's bug, but it must not crash
+/// the engine or an encoder.
 #[test]
 fn overflowing_weights_do_not_panic() {
     let registry = Registry::new();
@@ -382,7 +391,7 @@ fn overflowing_weights_do_not_panic() {
         Box::new(CsvEncoder::new()),
     ];
     let metric = |name: &str, peer: &str| registry.metric(name, "Odd.").label("peer", peer);
-    let mut before = engine.refresh();
+    let mut previous = engine.refresh();
     for weight in [1, u64::MAX - 1, 7, u64::MAX / 2, u64::MAX] {
         for peer in ["a", "b"] {
             let values = metric("values", peer).histogram().unwrap();
@@ -398,14 +407,14 @@ fn overflowing_weights_do_not_panic() {
         assert_eq!((values.min(), values.max()), (Some(0), Some(u64::MAX)));
         now.counter("count_total").unwrap();
         now.up_down_counter("balance").unwrap();
-        now.since(&before).counter("count_total").unwrap();
-        now.since(&before).histogram("values").unwrap();
+        now.since(&previous).counter("count_total").unwrap();
+        now.since(&previous).histogram("values").unwrap();
         for encoder in &mut encoders {
             assert!(!encoder.to_vec(&now).is_empty());
         }
         let text = TextEncoder::new().to_vec(&now);
         page::parse(std::str::from_utf8(&text).unwrap());
-        before = now;
+        previous = now;
     }
 }
 
@@ -418,7 +427,8 @@ fn a_sampler_selects_one_in_n_events_with_weight_n() {
     const EVENTS: usize = 1 << 20;
     let mut eighth = sampler(8);
     let drawn = (0..EVENTS).filter_map(|_| eighth.draw()).inspect(|w| assert_eq!(w.get(), 8));
-    // Gaps are 8 ± 4.3, so the count is 131,072 ± 200.
+    // The gaps between samples have a mean of 8 and a standard deviation of 4.3, so the count is
+    // 131,072 with a standard deviation of 200.
     let drawn = drawn.count();
     assert!(drawn.abs_diff(EVENTS / 8) < 2_000, "{drawn}");
     let mut every = sampler(1);
@@ -430,7 +440,8 @@ fn a_sampler_selects_one_in_n_events_with_weight_n() {
 
 #[test]
 fn a_short_lived_sampler_is_unbiased() {
-    // 60,000 samplers see three events each. An eighth of the events is 22,500 ± 150.
+    // 60,000 samplers see three events each. They should select an eighth of the events, which is
+    // 22,500 with a standard deviation of about 150.
     let drawn: usize = (0..60_000)
         .map(|_| {
             let mut sampler = sampler(8);

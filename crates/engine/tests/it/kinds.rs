@@ -52,7 +52,7 @@ fn a_state_set_has_one_state_from_the_start() {
 }
 
 #[test]
-fn state_sets_of_different_labels_are_different() {
+fn state_sets_with_different_labels_are_independent() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let role_of_group = |group: &str| -> StateSet<Role> {
@@ -135,6 +135,7 @@ fn a_bundle_has_state_sets() {
     assert_eq!(active_states(&manual_engine(&registry).refresh(), "node_role"), ["leader"]);
 }
 
+/// A slot is the storage of a series. Each round may reuse the slot that the previous round freed.
 #[test]
 fn a_dropped_state_set_leaves_a_clean_slot() {
     for _ in 0..3 {
@@ -174,7 +175,7 @@ fn invalid_info_metrics_and_state_sets_are_rejected() {
     let states = |metric: MetricBuilder<'_>| metric.state_set::<Role>().err();
     let info = |metric: MetricBuilder<'_>| metric.info().err();
     let metric = |name| registry.metric(name, "Help.");
-    for (error, part) in [
+    for (error, fragment) in [
         (info(metric("build")), "must end in _info"),
         (info(metric("_info")), "must end in _info"),
         (info(metric("time_seconds_info").unit(Unit::Seconds)), "cannot have a unit"),
@@ -183,8 +184,8 @@ fn invalid_info_metrics_and_state_sets_are_rejected() {
         (states(metric("__role")), "reserved by Prometheus"),
         (states(metric("role").label("role", "x")), "twice"),
     ] {
-        let error = error.unwrap_or_else(|| panic!("expected an error containing {part:?}"));
-        assert!(matches!(error, Error::InvalidName { .. }) && error.to_string().contains(part));
+        let error = error.unwrap_or_else(|| panic!("expected an error containing {fragment:?}"));
+        assert!(matches!(error, Error::InvalidName { .. }) && error.to_string().contains(fragment));
     }
     let _role: StateSet<Role> = registry.state_set("role", "Help.").unwrap();
     for error in [
@@ -194,6 +195,7 @@ fn invalid_info_metrics_and_state_sets_are_rejected() {
     ] {
         assert!(matches!(error, Some(Error::Conflict { .. })), "{error:?}");
     }
+    // Only the three states of `role` remain.
     let engine = manual_engine(&registry);
     assert_eq!(engine.refresh().len(), 3, "rejected metrics must leave no series");
 }

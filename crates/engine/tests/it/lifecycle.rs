@@ -1,6 +1,6 @@
 //! The engine's lifecycle. A registry has one engine at a time, stopping is idempotent, and every
 //! update is in the final snapshot or in the next engine's first. Readers can wait for a condition,
-//! share cuts, and keep snapshots indefinitely.
+//! share one snapshot between concurrent refreshes, and keep snapshots indefinitely.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Barrier, mpsc};
@@ -139,9 +139,11 @@ fn the_final_snapshot_has_every_update() {
     let last = engine.stop();
     assert!(last.is_complete());
     assert_eq!(last.counter("count_total").unwrap(), 40_000);
+    // Of the numbers below 10,000, 3,334 are multiples of 3.
     assert_eq!(last.up_down_counter("balance").unwrap(), 4 * (6_666 - 3_334));
     assert_eq!(last.gauge("level").unwrap(), 2.5);
     let values = last.histogram("values").unwrap();
+    // The numbers below 10,000 add up to 49,995,000.
     assert_eq!((values.count(), values.sum()), (40_000, 4 * 49_995_000));
     assert_eq!((values.min(), values.max()), (Some(0), Some(9_999)));
 }
@@ -190,8 +192,8 @@ fn recording_continues_when_an_engine_is_dropped() {
     });
 }
 
-/// Cuts skip the cells of idle threads, both while other threads record and after those threads
-/// resume.
+/// The engine does not read the storage of an idle thread. Snapshots must still include that
+/// thread's earlier updates while other threads record, and its new updates once it resumes.
 #[test]
 fn idle_threads_are_in_every_snapshot() {
     let registry = Registry::new();
@@ -199,14 +201,15 @@ fn idle_threads_are_in_every_snapshot() {
     let histograms: Vec<Histogram> =
         (0..5).map(|n| registry.histogram(&format!("values_{n}"), "Values.").unwrap()).collect();
     let counter = registry.counter("records_total", "Records.").unwrap();
+    // `expected` holds the count and the sum of each histogram.
     let (mut expected, mut value) = ([(0, 0u128); 5], 0);
     let (to_thread, commands) = mpsc::channel::<(usize, u64)>();
     let (done, from_thread) = mpsc::channel();
     std::thread::scope(|scope| {
         let (histograms, counter) = (&histograms, &counter);
         scope.spawn(move || {
-            for (at, value) in commands {
-                histograms[at].record(value);
+            for (index, value) in commands {
+                histograms[index].record(value);
                 counter.inc();
                 done.send(()).unwrap();
             }
@@ -215,9 +218,9 @@ fn idle_threads_are_in_every_snapshot() {
         for generation in 0..2_200 {
             let phase = generation % 90;
             if phase < 2 || phase == 40 {
-                for (at, (count, sum)) in expected.iter_mut().enumerate() {
+                for (index, (count, sum)) in expected.iter_mut().enumerate() {
                     value += 977;
-                    to_thread.send((at, value)).unwrap();
+                    to_thread.send((index, value)).unwrap();
                     from_thread.recv().unwrap();
                     (*count, *sum) = (*count + 1, *sum + u128::from(value));
                 }
@@ -229,9 +232,9 @@ fn idle_threads_are_in_every_snapshot() {
                 expected[generation % 5] = (count + 1, sum + (1 << 20));
             }
             let now = engine.refresh();
-            for (at, expected) in expected.iter().enumerate() {
-                let values = now.histogram(&format!("values_{at}")).unwrap();
-                assert_eq!((values.count(), values.sum()), *expected, "{generation}: {at}");
+            for (index, expected) in expected.iter().enumerate() {
+                let values = now.histogram(&format!("values_{index}")).unwrap();
+                assert_eq!((values.count(), values.sum()), *expected, "{generation}: {index}");
             }
             let records: u64 = expected.iter().map(|(count, _)| count).sum();
             assert_eq!(now.counter("records_total").unwrap(), records);
@@ -275,7 +278,8 @@ fn the_next_engine_continues_from_the_previous_totals() {
 fn sums_beyond_64_bits_stay_exact_across_engines() {
     let registry = Registry::new();
     let histogram = registry.histogram("values", "Values.").unwrap();
-    // Use the largest value of its bucket, for which the counts alone give the worst estimate.
+    // Use the largest value of a bucket. It is furthest from the bucket's lower bound, so a sum
+    // that was derived from the bucket counts alone would be far off.
     let value = (1 << 60) + (1 << 53) - 1;
     let mut count = 0;
     for _ in 0..3 {
@@ -303,7 +307,7 @@ fn registries_are_independent() {
     left_counter.add(1);
     right_counter.add(2);
     right_values.record(5);
-    // One registry's cuts take nothing from the other registry.
+    // Snapshots of one registry must not consume the updates of the other registry.
     for _ in 0..5 {
         assert_eq!(left_engine.refresh().counter("count_total").unwrap(), 1);
     }
@@ -370,13 +374,13 @@ fn concurrent_refreshes_share_a_snapshot() {
     let registry = Registry::new();
     let counter = registry.counter("count_total", "Counted.").unwrap();
     let (entered, has_entered) = mpsc::channel();
-    let (resume, hold) = mpsc::channel::<()>();
-    let hold = std::sync::Mutex::new(hold);
+    let (resume, resumed) = mpsc::channel::<()>();
+    let resumed = std::sync::Mutex::new(resumed);
     let slow = registry.metric("slow", "Read in a generation that takes its time.");
     slow.gauge_from(move || {
         let _ = entered.send(());
-        // Block until the sender is dropped. Later calls return immediately.
-        let _ = hold.lock().unwrap().recv();
+        // Block until `resume` is dropped. Later calls return immediately.
+        let _ = resumed.lock().unwrap().recv();
         1.0
     })
     .unwrap();
@@ -422,7 +426,7 @@ fn a_snapshot_outlives_its_engine_and_registry() {
     let kept = engine.refresh();
     drop(engine);
     drop(registry);
-    // Other series reuse the slots.
+    // New series reuse the storage of the dropped ones.
     let next = Registry::new();
     next.counter("other_total", "Another.").unwrap().add(1_000);
     next.histogram("others", "Others.").unwrap().record(1);
@@ -456,12 +460,12 @@ fn before_the_first_snapshot_there_is_an_empty_one() {
 #[test]
 fn an_interval_of_any_length_works() {
     static PANICS: AtomicU64 = AtomicU64::new(0);
-    let before = std::panic::take_hook();
+    let previous_hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {
         if std::thread::current().name() == Some("tachometer") {
             PANICS.fetch_add(1, Ordering::Relaxed);
         }
-        before(info);
+        previous_hook(info);
     }));
     let registry = Registry::new();
     let counter = registry.counter("count_total", "Counted.").unwrap();

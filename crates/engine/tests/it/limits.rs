@@ -1,5 +1,8 @@
 //! Exceeding limits. Registration returns an error that names the limit and the remedy. Recording
 //! cannot fail, so the update goes to an overflow series, where it is counted and never lost.
+//!
+//! Each thread records in its own *shard*, whose memory is its *arena*. Every series needs a
+//! *slot*, which is its position in each shard.
 
 use tachometer::limits::{MAX_HELP_BYTES, MAX_HISTOGRAMS, MAX_LABEL_VALUE_BYTES, MAX_LABELS};
 use tachometer::{
@@ -66,6 +69,7 @@ fn a_family_past_its_limit_counts_in_its_overflow_series() {
     engine.refresh();
     let now = engine.refresh();
     let overflow = [("overflow", "true")];
+    // In each of the 4 rounds, 7 of the 10 peers exceeded the limit of 3.
     assert_eq!(now.counter_with("count_total", &overflow).unwrap(), 2 * 7 * 4);
     assert_eq!(now.counter("count_total").unwrap(), 2 * 10 * 4);
     assert_eq!(now.up_down_counter_with("balance", &overflow).unwrap(), -7 * 4);
@@ -79,7 +83,7 @@ fn a_family_past_its_limit_counts_in_its_overflow_series() {
     assert_eq!(series, 4, "three series and the overflow series");
     let handle = counters.handle(["another"]);
     handle.add(5);
-    assert_eq!(engine.refresh().counter_with("count_total", &overflow).unwrap(), 61);
+    assert_eq!(engine.refresh().counter_with("count_total", &overflow).unwrap(), 2 * 7 * 4 + 5);
     page::parse(&page_of(&engine));
     let zero_limit: Family<Counter, 1> =
         registry.metric("none_total", "No room.").limit(0).family(["peer"]).unwrap();
@@ -110,8 +114,8 @@ fn a_label_value_that_is_too_long_counts_in_the_overflow_series() {
     page::parse(&page);
 }
 
-/// Uses more counters than an arena commits in one step, and more series than small arenas hold, on
-/// threads that start both before and after registration.
+/// Uses more series than a small arena holds (2¹⁷ counters and 2¹³ histograms). One thread gets its
+/// shard before most of the series are registered, and another thread gets its shard afterwards.
 #[test]
 #[cfg_attr(tachometer_portable, ignore = "fewer histograms fit")]
 fn more_than_a_hundred_thousand_series_are_exact() {
@@ -153,9 +157,9 @@ fn running_out_of_slots_loses_no_updates() {
         let family: Family<Counter, 1> =
             registry.metric("by_peer_total", "By peer.").family(["peer"]).unwrap();
         family.at(["early"]).inc();
-        let full = Registry::new();
+        let filler = Registry::new();
         let error = (0..).find_map(|index: usize| {
-            let metric = full.metric("fill_total", "Fills.").label("index", index.to_string());
+            let metric = filler.metric("fill_total", "Fills.").label("index", index.to_string());
             metric.counter().map(drop).err()
         });
         let error = error.unwrap();
@@ -165,7 +169,7 @@ fn running_out_of_slots_loses_no_updates() {
         assert!(text.contains("counters and gauges in the process: the limit is 131072"), "{text}");
         assert!(text.contains("let idle series expire"), "{text}");
         let error = (0..).find_map(|index: usize| {
-            let metric = full.metric("fill", "Fills.").precision(Precision::One);
+            let metric = filler.metric("fill", "Fills.").precision(Precision::One);
             metric.label("index", index.to_string()).histogram().map(drop).err()
         });
         let Some(Error::TooMany { limit, .. }) = &error else { panic!("{error:?}") };
@@ -184,7 +188,7 @@ fn running_out_of_slots_loses_no_updates() {
         // free.
         let refused = registry.counter("refused_total", "A first attempt.").unwrap_err();
         assert!(matches!(refused, Error::TooMany { .. }));
-        drop(full);
+        drop(filler);
         let registered =
             registry.gauge("refused_total", "Another attempt.").expect("slots are free again");
         registered.set(3.0);
@@ -198,6 +202,8 @@ fn running_out_of_slots_loses_no_updates() {
     });
 }
 
+/// Asserts that handles that register on first use are rejected while no slot is free, and that
+/// their updates are still counted.
 fn check_static_handles_without_slots(engine: &Engine) {
     let late: &'static Counter = Box::leak(Box::new(Counter::new("late_total", "No slot.")));
     let values: &'static Histogram = Box::leak(Box::new(Histogram::new("late", "No slot.")));
@@ -218,6 +224,7 @@ fn check_static_handles_without_slots(engine: &Engine) {
     );
     assert!(rejected.iter().all(|refused| matches!(refused.error, Error::TooMany { .. })));
     let counts: Vec<_> = now.rejected_records().iter().map(|(_, count)| *count).collect();
+    // The updates of `colors` are counted together with those of `late_total`.
     assert_eq!(counts, [3 * 64, 64]);
 }
 
@@ -245,14 +252,15 @@ fn an_out_of_range_enum_index_records_in_no_series() {
         let levels: EnumFamily<Gauge, OutOfRange> =
             registry.metric("level", "By value.").enum_family().unwrap();
         let neighbours: Vec<Counter> = (0..10)
-            .map(|at| registry.metric("n_total", "N.").label("at", at.to_string()).counter())
+            .map(|index| registry.metric("n_total", "N.").label("at", index.to_string()).counter())
             .collect::<Result<_, _>>()
             .unwrap();
-        for at in [0, 1, 2, 3, 5, 1 << (usize::BITS - 24), usize::MAX / 8, usize::MAX] {
-            counts.at(OutOfRange(at)).inc();
-            counts.handle(OutOfRange(at)).inc();
-            levels.at(OutOfRange(at)).set(1.0);
-            sizes.at(OutOfRange(at)).record(5);
+        // Only 0 and 1 are in range.
+        for index in [0, 1, 2, 3, 5, 1 << (usize::BITS - 24), usize::MAX / 8, usize::MAX] {
+            counts.at(OutOfRange(index)).inc();
+            counts.handle(OutOfRange(index)).inc();
+            levels.at(OutOfRange(index)).set(1.0);
+            sizes.at(OutOfRange(index)).record(5);
         }
         let now = manual_engine(&registry).refresh();
         assert_eq!(now.counter("count_total").unwrap(), 4);

@@ -17,7 +17,8 @@ static LINES: Counter = Counter::new("lines_total", "Lines that were logged.");
 static REFUSED: Counter = Counter::new("refused total", "A name with a space.");
 
 /// A logger for both `log` and `tracing`. It holds a lock for each line, and records and reads
-/// metrics while it does.
+/// metrics while holding the lock. It sends each line to the test as `(source, message)`, where the
+/// source is the backend, target and level, such as "log tachometer WARN".
 struct Logger(Mutex<Sender<(String, String)>>);
 
 impl Logger {
@@ -26,13 +27,13 @@ impl Logger {
         (Logger(Mutex::new(send)), lines)
     }
 
-    fn write(&self, backend: String, line: String) {
+    fn write(&self, source: String, line: String) {
         let lines = self.0.lock().unwrap();
         LINES.inc();
         if let Some(engine) = ENGINE.get() {
             assert!(engine.refresh().counter("lines_total").unwrap() > 0);
         }
-        lines.send((backend, line)).unwrap();
+        lines.send((source, line)).unwrap();
     }
 }
 
@@ -49,6 +50,7 @@ impl log::Log for Logger {
     fn flush(&self) {}
 }
 
+/// Collects the text of a `tracing` event.
 struct Message(String);
 
 impl Visit for Message {
@@ -82,9 +84,9 @@ fn without_stderr_output(body: impl FnOnce()) {
     }
 }
 
-/// Rejects a metric inside a group, and delays snapshots for a while. Asserts that the backend
-/// `backend` logs both problems.
-fn check(backend: &str, lines: &Receiver<(String, String)>) {
+/// Causes two problems: it uses an invalid metric inside a group of updates, and keeps the group
+/// open so that snapshots are delayed. Asserts that both are logged through `backend`.
+fn assert_problems_are_logged(backend: &str, lines: &Receiver<(String, String)>) {
     let assert_next_line = |level: &str, expected_text: &str| {
         let (source, line) = lines.recv_timeout(TIMEOUT).unwrap();
         assert!(
@@ -97,7 +99,7 @@ fn check(backend: &str, lines: &Receiver<(String, String)>) {
     ENGINE.set(engine.start().unwrap()).unwrap();
     let open = group();
     open.add(&REFUSED, 1);
-    // Two threads log these at about the same time.
+    // Different threads log the two problems, so the lines may arrive in either order.
     let mut both = [lines.recv_timeout(TIMEOUT).unwrap(), lines.recv_timeout(TIMEOUT).unwrap()];
     both.sort();
     let [(error, refused), (warning, delayed)] = both;
@@ -115,7 +117,7 @@ fn messages_go_to_the_log_crate() {
         let (logger, lines) = Logger::new();
         log::set_logger(Box::leak(Box::new(logger))).unwrap();
         log::set_max_level(log::LevelFilter::Info);
-        check("log", &lines);
+        assert_problems_are_logged("log", &lines);
     });
 }
 
@@ -127,7 +129,7 @@ fn a_tracing_subscriber_takes_precedence() {
         log::set_max_level(log::LevelFilter::Info);
         let (subscriber, lines) = Logger::new();
         tracing::subscriber::set_global_default(subscriber).unwrap();
-        check("tracing", &lines);
+        assert_problems_are_logged("tracing", &lines);
         ENGINE.get().unwrap().stop();
         assert!(log_lines.try_recv().is_err(), "each line is logged once");
     });

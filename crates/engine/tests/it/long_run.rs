@@ -1,6 +1,8 @@
 //! Situations that only long-running processes reach: thousands of registries, heavily reused
 //! slots, replaced engines, and series that one part of the program has released while another
 //! still uses them.
+//!
+//! A *slot* is the position of a series in each thread's storage.
 
 use std::time::Duration;
 use tachometer::{
@@ -88,26 +90,27 @@ fn slots_are_reused_between_enum_families_and_single_series() {
                 pair.at(Color::Blue).add(3);
             }
         };
-        // Use more than half of all slots each time, so that each phase must reuse the other's
-        // slots.
-        let many = configure_small_arenas() / 2 + 1_000;
+        // Use more than half of all slots each time, so that each phase must reuse the slots that
+        // the previous phase freed.
+        // `configure_small_arenas` limits the number of slots, and returns that number.
+        let slots_per_phase = configure_small_arenas() / 2 + 1_000;
         for _ in 0..2 {
             let registry = Registry::new();
-            register_pairs(&registry, many / 2);
+            register_pairs(&registry, slots_per_phase / 2);
             let now = manual_engine(&registry).refresh();
-            assert_eq!(now.counter("pair_total").unwrap(), 5 * (many as u64 / 2));
+            assert_eq!(now.counter("pair_total").unwrap(), 5 * (slots_per_phase as u64 / 2));
             drop((registry, now));
             let registry = Registry::new();
-            register_singles(&registry, many);
+            register_singles(&registry, slots_per_phase);
             assert_eq!(
                 manual_engine(&registry).refresh().counter("single_total").unwrap(),
-                many as u64
+                slots_per_phase as u64
             );
         }
     });
 }
 
-/// A `static` that shares a series with an expiring family keeps it for the life of the process.
+/// If a `static` shares a series with an expiring family, the series never expires.
 #[test]
 fn a_static_keeps_the_series_that_it_shares() {
     static BY_NODE: EnumFamily<Counter, Node> = EnumFamily::new("shared_total", "Shared.");
@@ -128,7 +131,8 @@ fn a_static_keeps_the_series_that_it_shares() {
             clock.advance(IDLE);
             engine.refresh();
         }
-        // These would reuse the slots if they had been freed.
+        // If the shared series had expired, these counters would reuse their slots and receive the
+        // updates below.
         let others: Vec<Counter> = (0..8)
             .map(|index| {
                 let metric = Registry::global().metric("other_total", "Another.");
@@ -190,7 +194,7 @@ fn a_non_zero_up_down_counter_does_not_expire() {
     }
     assert_eq!(engine.refresh().up_down_counter("connections_open").unwrap(), 0);
     assert!(expire_idle().is_empty());
-    // Forgetting a member also removes a non-zero series.
+    // Unlike expiry, `forget` removes a series whose value is not zero.
     open.at(["b"]).add(3);
     open.forget("peer", "b");
     assert!(expire_idle().is_empty());

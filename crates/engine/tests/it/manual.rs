@@ -1,6 +1,6 @@
 //! Tests an engine with manual snapshots and a manual clock: reproducible scrape responses, engine
 //! and scope labels, exported units, deltas between snapshots, per-snapshot values, and threads
-//! that stay idle over many cuts.
+//! that stay idle over many snapshots.
 
 use std::time::Duration;
 use tachometer::{
@@ -12,7 +12,8 @@ use test_support::{manual_engine, manual_engine_with_clock, page, page_of};
 const START: Duration = Duration::from_secs(1_700_000_000);
 const IDLE: Duration = Duration::from_secs(60);
 
-/// Runs a seeded program on a new registry, and returns the scrape response after each step.
+/// Makes a fixed sequence of pseudorandom updates in a new registry, and returns the scrape
+/// response after each of 20 steps.
 fn scrape_responses() -> Vec<Vec<u8>> {
     let clock = ManualClock::at(START);
     let registry = Registry::new();
@@ -169,7 +170,7 @@ fn generation_extremes_cover_only_the_values_since_the_last_snapshot() {
     let (mut lowest, mut highest) = (u64::MAX, 0);
     for round in 0..40 {
         let values: Vec<u64> = (0..random.below(5)).map(|_| random.magnitude(64)).collect();
-        // On two threads, so that two shards take part.
+        // Record on two threads, so that the snapshot must combine their extremes.
         let (on_this_thread, on_other_thread) = values.split_at(values.len() / 2);
         on_this_thread.iter().for_each(|value| histogram.record(*value));
         std::thread::scope(|scope| {
@@ -178,8 +179,8 @@ fn generation_extremes_cover_only_the_values_since_the_last_snapshot() {
         let now = engine.refresh();
         let expected = values.iter().min().copied().zip(values.iter().max().copied());
         assert_eq!(extremes(&now), expected, "round {round}");
-        lowest = lowest.min(expected.map_or(u64::MAX, |e| e.0));
-        highest = highest.max(expected.map_or(0, |e| e.1));
+        lowest = lowest.min(expected.map_or(u64::MAX, |(min, _)| min));
+        highest = highest.max(expected.map_or(0, |(_, max)| max));
         let all = now.histogram("values").unwrap();
         assert!(all.is_empty() || (all.min(), all.max()) == (Some(lowest), Some(highest)));
     }
@@ -239,14 +240,14 @@ fn constant_labels_never_give_two_series_the_same_labels() {
     let clock = ManualClock::at(START);
     let builder = Engine::builder().registry(&registry).label("node", "n-1").label("zone", "z");
     let engine = builder.manual(&clock).start().unwrap();
-    // Four series, each with a line of its own.
+    // Adding the engine's labels would make all four series equal, but each must keep its own line.
     let samples = page::parse(&page_of(&engine));
     assert_eq!(samples.len(), 4, "{samples:?}");
     assert_eq!(engine.refresh().counter("count_total").unwrap(), 15);
 }
 
 #[test]
-fn threads_that_were_idle_over_many_cuts_are_not_forgotten() {
+fn updates_from_threads_that_were_idle_for_many_snapshots_are_not_lost() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let counter = registry.counter("count_total", "Counted.").unwrap();
@@ -269,7 +270,8 @@ fn threads_that_were_idle_over_many_cuts_are_not_forgotten() {
         .unzip();
     let (mut count, mut sum) = (0, 0);
     for round in 0..300 {
-        // Occasionally one thread records. After a few cuts, the engine skips the others as idle.
+        // Up to two threads record in each round. A thread that has not recorded for a few
+        // snapshots counts as idle, and the engine skips it.
         let mut new_values = Vec::new();
         for _ in 0..random.below(3) {
             let value = random.magnitude(40);
@@ -294,6 +296,8 @@ fn threads_that_were_idle_over_many_cuts_are_not_forgotten() {
     threads.into_iter().for_each(|thread| thread.join().unwrap());
 }
 
+/// A new snapshot reuses the memory of the histogram rows of dropped snapshots. That must not
+/// change a histogram, or its cumulative bucket counts, that a reader still holds.
 #[test]
 fn reusing_old_rows_does_not_change_retained_histograms() {
     use tachometer_engine::columns::SnapshotExt as _;

@@ -1,5 +1,7 @@
-//! A cut always reads the lowest slots, and reads higher slots only if they have changed. With
-//! enough series to use both ranges, all values stay exact, whichever threads record, cut and read.
+//! Values stay exact with many series, of which only some change between snapshots.
+//!
+//! A *cut* collects the updates of all threads for a snapshot, and reads only the series that are
+//! marked as changed. A series' *slot* is its position in each thread's storage.
 
 use std::sync::mpsc;
 use std::time::Duration;
@@ -8,7 +10,7 @@ use tachometer_engine::columns::SnapshotExt as _;
 use test_support::manual_engine;
 use test_support::own_process;
 
-/// A third of these lie beyond the range that every cut reads.
+/// The number of series that each test registers.
 const SERIES: usize = 24_000;
 
 /// A simple deterministic random number generator.
@@ -22,7 +24,7 @@ impl Random {
     }
 }
 
-/// The values of `name`, in the order of their label `at`.
+/// Returns the raw bits of each series of `name`, ordered by the index in its label `at`.
 fn values(snapshot: &Snapshot, name: &str) -> Vec<u64> {
     let all = snapshot.columns();
     let family = all.layout.families.iter().find(|family| family.definition.name == name).unwrap();
@@ -38,14 +40,15 @@ fn values(snapshot: &Snapshot, name: &str) -> Vec<u64> {
 #[test]
 fn many_series_are_exact_in_every_snapshot() {
     own_process(|| {
-        let (registry, other) = (Registry::new(), Registry::new());
+        let (registry, other_registry) = (Registry::new(), Registry::new());
         let metric = |at: usize| registry.metric("many_total", "Many.").label("at", at.to_string());
         let counters: Vec<Counter> = (0..SERIES).map(|at| metric(at).counter().unwrap()).collect();
-        let (engine, other) = (manual_engine(&registry), manual_engine(&other));
+        let (engine, other_engine) = (manual_engine(&registry), manual_engine(&other_registry));
         let mut expected = vec![0; SERIES];
         let (mut random, mut retained) = (Random(7), Vec::new());
         for round in 0..48 {
-            // Two threads record in turn, and then none for long enough to count as idle.
+            // The number of updates in this round, recorded in two halves. The runs of zeros are
+            // long enough for the engine to treat the threads as idle.
             let changes = [1, 100, 0, 3_000, 0, 0, SERIES, 0, 0, 0, 0, 10][round % 12];
             for half in 0..2 {
                 let changed: Vec<usize> =
@@ -59,14 +62,15 @@ fn many_series_are_exact_in_every_snapshot() {
                     _ => std::thread::scope(|scope| drop(scope.spawn(record).join())),
                 }
             }
-            // Sometimes take more cuts than the change history covers.
+            // The list of changed series is kept for 8 cuts. Let the other engine sometimes take
+            // more cuts than that.
             for _ in 0..random.below(12) {
-                drop(other.refresh());
+                drop(other_engine.refresh());
             }
             let now = engine.refresh();
             assert!(now.is_complete());
             assert!(values(&now, "many_total") == expected, "round {round}");
-            // Retained snapshots must not be reused.
+            // The engine must not reuse the memory of a snapshot that is still held.
             retained.push((now, expected.clone()));
             retained.truncate(random.below(4));
             for (snapshot_then, expected) in &retained {
@@ -106,9 +110,11 @@ fn updates_missed_by_an_incomplete_cut_are_in_the_next() {
             });
             let mut expected = vec![0; SERIES];
             for round in 0..20 {
+                // Spread the rounds over the lower half of the series.
                 let at = round * 590;
                 start_sender.send(at).unwrap();
                 done.recv().unwrap();
+                // The thread keeps its group open for 5 ms, so these cuts may time out.
                 for _ in 0..round % 4 {
                     drop(engine.refresh());
                 }
@@ -127,6 +133,7 @@ fn updates_missed_by_an_incomplete_cut_are_in_the_next() {
 fn series_in_high_slots_expire_and_restart_from_zero() {
     own_process(|| {
         let registry = Registry::new();
+        // These gauges take the low slots, so that the series of `late` get high ones.
         let first: Vec<Gauge> = (0..SERIES)
             .map(|at| {
                 registry.metric("first", "Early.").label("at", at.to_string()).gauge().unwrap()

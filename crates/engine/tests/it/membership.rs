@@ -1,12 +1,12 @@
 //! The series of a cluster member are created and removed with its handles, and can be recreated.
-//! Push targets get a staleness marker on removal.
+//! When a series is removed, remote write sends a staleness marker for it.
 
 use tachometer::catalogue::hotstuff2::{HotStuffMetrics, Message, VotePhase};
 use tachometer::catalogue::raft::{NodeState, RaftMetrics, Rpc, RpcError};
 use tachometer::{Counter, Engine, Family, Registry};
 use test_support::{manual_engine, page_of};
 
-/// Enough snapshots for a series to be detected, retired and removed.
+/// The number of snapshots after which an unused series is gone.
 const SNAPSHOTS_TO_REMOVE: usize = 4;
 
 fn finish_removals(engine: &Engine) {
@@ -15,7 +15,7 @@ fn finish_removals(engine: &Engine) {
     }
 }
 
-/// Returns the exported lines that have a label with this value.
+/// Takes a snapshot, and returns the exported lines in which some label has the value `value`.
 fn lines(engine: &Engine, value: &str) -> Vec<String> {
     let needle = format!("=\"{value}\"");
     page_of(engine).lines().filter(|line| line.contains(&needle)).map(str::to_owned).collect()
@@ -118,6 +118,7 @@ fn hotstuff_peer_and_validator_series_live_with_their_handles() {
     validator.votes(VotePhase::Generic).inc();
     hotstuff.network.messages_sent.at(["gossip", "p2"]).inc();
     finish_removals(&engine);
+    // The handles create all series of the peer and of the validator, even those without updates.
     assert!(lines(&engine, "p2").len() > 20 && lines(&engine, "v2").len() == 11);
     drop((peer, validator));
     hotstuff.forget_peer("p2");
@@ -125,8 +126,8 @@ fn hotstuff_peer_and_validator_series_live_with_their_handles() {
     assert_eq!((lines(&engine, "p2").len(), lines(&engine, "v2").len()), (0, 0));
 }
 
-/// Threads record by label while other members are removed, and the remaining member loses no
-/// updates.
+/// Threads record for four peers by label, while three of the peers are repeatedly removed. The
+/// fourth peer must lose no updates.
 #[test]
 fn removing_members_does_not_affect_the_others() {
     let registry = Registry::new();
@@ -161,7 +162,7 @@ fn remote_write_marks_a_removed_peer_as_stale_once() {
     let raft = RaftMetrics::register(&registry).unwrap();
     let engine = manual_engine(&registry);
     let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V1);
-    let mut markers = |engine: &Engine| -> usize {
+    let mut count_markers = |engine: &Engine| -> usize {
         let mut found = 0;
         encoder.encode_messages(&engine.refresh(), |message| {
             found += message.windows(8).filter(|bytes| *bytes == STALE).count();
@@ -171,11 +172,12 @@ fn remote_write_marks_a_removed_peer_as_stale_once() {
     let peer = raft.peer("n2");
     peer.lag_entries.set(3.0);
     peer.append_entries_sent.inc();
-    assert_eq!((markers(&engine), markers(&engine)), (0, 0));
+    assert_eq!((count_markers(&engine), count_markers(&engine)), (0, 0));
     drop(peer);
-    let ended: usize = (0..SNAPSHOTS_TO_REMOVE).map(|_| markers(&engine)).sum();
+    let ended: usize = (0..SNAPSHOTS_TO_REMOVE).map(|_| count_markers(&engine)).sum();
+    // A peer has 8 plain series, and 2 results and 4 errors for each of 3 RPCs.
     assert_eq!(ended, 8 + 3 * (2 + 4), "each series of the peer is ended once");
     let peer = raft.peer("n2");
     peer.append_entries_sent.inc();
-    assert_eq!(markers(&engine), 0);
+    assert_eq!(count_markers(&engine), 0);
 }

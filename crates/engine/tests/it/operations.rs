@@ -58,7 +58,7 @@ fn operations_beyond_the_capacity_are_counted_and_logged_once() {
 }
 
 #[test]
-fn an_operation_without_an_age_is_logged_after_the_burst_has_ended() {
+fn an_operation_beyond_the_capacity_is_logged_even_if_the_earlier_ones_have_ended() {
     let errors = stderr_of(|| {
         let registry = Registry::new();
         let writes = Operations::register(&registry, "writes", "Writes.", 2).unwrap();
@@ -94,7 +94,7 @@ fn an_operation_does_not_allocate() {
     assert_eq!(allocations(|| drop([(); 3].map(|()| writes.start().into_owned()))), 0);
 }
 
-/// Threads compete for fewer slots than they need, while one operation hangs.
+/// One operation hangs, while three threads start more operations than the capacity has room for.
 #[test]
 fn a_hung_operation_is_in_every_reading_under_contention() {
     let (writes, is_done, begin) =
@@ -111,7 +111,7 @@ fn a_hung_operation_is_in_every_reading_under_contention() {
         }
         begin.wait();
         let is_always_seen = (0..200_000).all(|_| {
-            // The clock's rate may be refined meanwhile, but by far less than 10%.
+            // Allow 10% of slack, because the clock may be recalibrated slightly during the test.
             let minimum_age = Duration::from_nanos(hung_since.elapsed_ns() * 9 / 10);
             writes.oldest_age() >= minimum_age && writes.count() >= 1
         });

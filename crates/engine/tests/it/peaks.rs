@@ -8,11 +8,14 @@ use tachometer_engine::runtime::EngineExt as _;
 use test_support::loopback::PATIENCE;
 use test_support::random::Random;
 
-const WINDOW: u64 = 16;
+/// The window of the peaks. A peak may outlast the window by a sixteenth, which is one second here.
+const WINDOW_SECONDS: u64 = 16;
 
+/// Starts an engine that exports a recent maximum for each histogram whose name matches the pattern
+/// `histograms`.
 fn start(registry: &Registry, histograms: &str) -> (Engine, ManualClock) {
     let clock = ManualClock::at(Duration::ZERO);
-    let peaks = Peaks::new().window(Duration::from_secs(WINDOW)).histograms([histograms]);
+    let peaks = Peaks::new().window(Duration::from_secs(WINDOW_SECONDS)).histograms([histograms]);
     let engine = Engine::builder().registry(registry).manual(&clock).cut_timeout(PATIENCE);
     (engine.label("node", "1").peaks(peaks).start().unwrap(), clock)
 }
@@ -33,6 +36,7 @@ fn extremes_cover_the_whole_window_regardless_of_snapshot_frequency() {
     let mut seconds: Vec<(Vec<f64>, Vec<u64>)> = Vec::new();
     for second in 0..600 {
         let (mut gauge_values, mut recorded) = (vec![value], Vec::new());
+        // The last 30 of every 100 seconds have no updates, so that the window empties.
         for _ in 0..if second % 100 < 70 { random.below(4) } else { 0 } {
             let change = random.magnitude(50) as f64 / 7.0 * [-1.0, 1.0][random.below(2) as usize];
             if random.below(2) == 0 {
@@ -48,7 +52,7 @@ fn extremes_cover_the_whole_window_regardless_of_snapshot_frequency() {
         }
         seconds.push((gauge_values, recorded));
         clock.advance(Duration::from_secs(1));
-        let window = || seconds.iter().rev().take(WINDOW as usize + 1);
+        let window = || seconds.iter().rev().take(WINDOW_SECONDS as usize + 1);
         let gauge_values = || window().flat_map(|interval| interval.0.iter().copied());
         let expected =
             [gauge_values().fold(value, f64::min), value, gauge_values().fold(value, f64::max)];
@@ -138,6 +142,7 @@ fn each_series_of_a_selected_histogram_has_a_maximum_for_as_long_as_it_exists() 
     engine.refresh();
     let now = engine.refresh();
     let max = |route| now.gauge_with("wait_seconds_max", &[("route", route), ("node", "1")]);
+    // The five series are `size`, the two routes, and a maximum for each route.
     assert_eq!(([max("a"), max("b")], now.len()), ([Ok(0.25), Ok(1.5)], 5));
 
     engine.stop();
@@ -152,6 +157,7 @@ fn each_series_of_a_selected_histogram_has_a_maximum_for_as_long_as_it_exists() 
         clock.advance(Duration::from_secs(200));
         engine.refresh();
     }
+    // The routes and their maxima have expired, so only `size` remains.
     assert_eq!(engine.snapshot().len(), 1);
 }
 

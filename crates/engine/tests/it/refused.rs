@@ -1,6 +1,6 @@
 //! A `static` handle cannot return an error on first use. If the registry rejects it, its updates
-//! are counted under another name and the reason is listed. Other metrics are unaffected, however
-//! many handles are rejected.
+//! are counted in `tachometer_rejected_records_total`, and `Registry::rejected` lists the reason.
+//! Other metrics are unaffected, however many handles are rejected.
 
 use tachometer::limits::MAX_REJECTED;
 use tachometer::{
@@ -14,6 +14,7 @@ tachometer::labels! {
     /// A label with fixed values.
     enum Color("color") { Red = "red", Blue = "blue" }
 }
+
 fn leaked(text: String) -> &'static str {
     Box::leak(text.into_boxed_str())
 }
@@ -75,6 +76,8 @@ fn a_static_handle_that_is_refused_still_counts() {
         assert_eq!(now.counter("by_peer_total").unwrap(), 2, "only its own");
         assert_eq!(now.gauge("tachometer_rejected_registrations").unwrap(), 8.0);
         let samples = page::parse(&page_of(&engine));
+        // A counter reports the sum of its increments, and a histogram its number of values. An
+        // up-down counter reports nothing.
         for (name, count) in [
             ("good_total", "21"),
             ("9-bad", "5"),
@@ -143,12 +146,14 @@ fn rejections_beyond_the_listing_limit_are_still_counted() {
         assert_eq!((values.min(), values.max()), (Some(100), Some(100)));
         let listed = Registry::global().rejected().len();
         assert!((MAX_REJECTED..MAX_REJECTED + 4).contains(&listed), "{listed} are listed");
-        // Every update is counted somewhere: counters 4 + 4 + 1, histograms 8 + 4 + 4, enum
-        // families 8 + 8 and families 8. Gauges count nothing.
+        // Every update is counted somewhere. For each set of handles, the counter has 9 updates,
+        // the histogram has 16, the two enum families have 16 together, and the family has 8.
+        // Updates of gauges are not counted.
         let counted: u64 = now.rejected_records().iter().map(|(_, count)| count).sum();
         assert_eq!(counted, (9 + 16 + 16 + 8) * handles);
         page::parse(&page_of(&engine));
-        // A gauge that shares a slot stores no value, so it cannot corrupt the counts.
+        // Beyond the listing limit, rejected handles share their storage. A rejected gauge must not
+        // store its value there, because that would corrupt the counts.
         let level: Gauge = Gauge::new("refused level", "Refused.");
         let levels: Family<Gauge, 1> = Family::new("refused levels", "Refused.", ["peer"]);
         level.set(1e300);

@@ -58,6 +58,7 @@ fn statics_use_the_settings_of_the_global_registry() {
             EXPLICIT_LIMIT.at([peer]).inc();
         }
         let snapshot = snapshot(Registry::global());
+        // Each histogram's name, its expected precision, and how many times it got each value.
         let precisions = [
             ("settings_plain", Precision::One, 1),
             ("settings_own", Precision::Three, 2),
@@ -74,8 +75,9 @@ fn statics_use_the_settings_of_the_global_registry() {
                 (8 * 1_999 * times, u128::from(sum * times)),
                 "{name}"
             );
-            let exact = f64::from(1_000_u32 * 37);
-            let error = (found.quantile(0.5).unwrap() as f64 - exact).abs() / exact;
+            let exact_median = f64::from(1_000_u32 * 37);
+            let error = (found.quantile(0.5).unwrap() as f64 - exact_median).abs() / exact_median;
+            // The relative width of a bucket at one, two and three significant figures.
             let width = [0.0625, 0.008, 0.001][usize::from(precision.figures()) - 1];
             assert!(error <= width + 0.002, "{name}: {error}");
         }
@@ -103,7 +105,7 @@ fn settings_apply_to_a_registry_and_its_scopes() {
     let settings =
         RegistrySettings::new().precision(Precision::Three).precision_of("raft_*", Precision::One);
     let view = registry.scope([("group", "g")]).unwrap();
-    // A counter uses no settings, so they can still be changed.
+    // A counter does not depend on the settings, so registering one does not prevent `configure`.
     registry.counter("events_total", "Events.").unwrap();
     view.configure(settings).unwrap();
     view.histogram("raft_batch", "Batches.").unwrap().record(1_000_003);

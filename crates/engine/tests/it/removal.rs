@@ -8,11 +8,13 @@ use tachometer_engine::adapter::register_slot;
 use tachometer_engine::naming::registered_names;
 use test_support::{manual_engine, manual_engine_with_clock, page_of};
 
+/// Registers the family `m` with the label `k`. Its series expire after 60 idle seconds.
 fn family<M: Metric>(registry: &Registry, limit: usize) -> Family<M, 1> {
     let metric = registry.metric("m", "Help.").limit(limit).expire_after(Duration::from_secs(60));
     metric.family(["k"]).unwrap()
 }
 
+/// Takes a snapshot, and returns its sample lines in the text format.
 fn lines(engine: &Engine) -> Vec<String> {
     page_of(engine).lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
 }
@@ -32,6 +34,7 @@ fn a_removed_series_shows_its_final_value_and_frees_capacity_at_once() {
     sent.at(["b"]).inc();
     sent.clear();
     sent.at(["b"]).add(40);
+    // The first snapshot has the final value of the cleared series, and the second has the new one.
     assert_eq!([lines(&engine), lines(&engine)], [[r#"m{k="b"} 2"#], [r#"m{k="b"} 40"#]]);
 }
 
@@ -48,12 +51,12 @@ fn gauges_that_are_set_after_clear_have_no_gap() {
 }
 
 #[test]
-fn a_member_that_is_unregistered_by_a_handle_can_join_again() {
+fn a_family_series_that_is_unregistered_through_a_handle_can_be_recreated() {
     let registry = Registry::new();
     let (engine, sent) = (manual_engine(&registry), family::<Counter>(&registry, 9));
-    let adopted = registry.metric("m", "Help.").label("k", "a").counter().unwrap();
+    let single = registry.metric("m", "Help.").label("k", "a").counter().unwrap();
     ["a", "b"].into_iter().for_each(|peer| sent.at([peer]).add(5));
-    adopted.unregister();
+    single.unregister();
     sent.handle(["b"]).unregister();
     engine.refresh();
     assert_eq!(lines(&engine), [""; 0]);
@@ -75,6 +78,7 @@ fn an_unregistered_family_ends_its_overflow_series_and_discards_updates() {
 
 #[test]
 fn a_gauge_that_is_set_after_forget_stays() {
+    // `snapshots` is the number of snapshots between `forget` and `set`.
     for (same_thread, snapshots) in [(true, 0), (false, 0), (true, 1), (false, 1), (true, 3)] {
         let registry = Registry::new();
         let (engine, up) = (manual_engine(&registry), family::<Gauge>(&registry, 9));
@@ -108,8 +112,11 @@ fn a_decrement_goes_to_the_overflow_series_if_its_increment_did() {
                 engine.refresh();
             }
         };
+        // `a` fills the family, so `b` and `c` overflow. `a` then returns to zero and expires.
         [("a", 1), ("b", 2), ("c", 1), ("a", -1)].into_iter().for_each(|(k, n)| add(&open, k, n));
         expire();
+        // `b` now gets its own series, but its increments are in the overflow series. Whenever `b`
+        // would be negative, the difference is taken from the overflow series instead.
         add(&open, "b", -1);
         assert_eq!(lines(&engine), [r#"m{k="b"} 0"#, r#"m{overflow="true"} 2"#]);
         add(&open, "b", 1);
@@ -123,15 +130,17 @@ fn a_decrement_goes_to_the_overflow_series_if_its_increment_did() {
     }
 }
 
+/// A slot is the position of a series in each thread's storage.
 #[test]
 fn removed_series_free_their_slots_without_an_engine() {
     test_support::own_process(|| {
         let registry = Registry::new();
-        let slot = |peer: usize| {
+        // Registers a series, unregisters it, and returns the slot that it had.
+        let use_one_slot = |peer: usize| {
             let metric = registry.metric("size", "Sizes.").label("peer", peer.to_string());
-            let held = register_slot(metric, Kind::Histogram).unwrap();
-            let slot = held.slot();
-            held.into_handle::<Histogram>().unwrap().unregister();
+            let registered = register_slot(metric, Kind::Histogram).unwrap();
+            let slot = registered.slot();
+            registered.into_handle::<Histogram>().unwrap().unregister();
             slot
         };
         let sizes = family::<Histogram>(&registry, 10);
@@ -139,7 +148,7 @@ fn removed_series_free_their_slots_without_an_engine() {
             sizes.at([&peer]).record(1_500);
             assert!(sizes.remove([&peer]));
         }
-        let highest = (0..10_000).map(slot).max().unwrap();
+        let highest = (0..10_000).map(use_one_slot).max().unwrap();
         assert!(highest < 3_000, "20,000 series, one at a time, took {highest} slots");
     });
 }

@@ -13,7 +13,7 @@ const KIB: u64 = 1 << 10;
 const GIB: u64 = 1 << 30;
 
 /// Returns the exact resident size in bytes. `/proc/self/statm` can lag by hundreds of pages.
-fn resident() -> u64 {
+fn resident_bytes() -> u64 {
     let pages = std::fs::read_to_string("/proc/self/smaps_rollup").unwrap();
     let line = pages.lines().find_map(|line| line.strip_prefix("Rss:")).unwrap();
     KIB * line.trim().trim_end_matches(" kB").parse::<u64>().unwrap()
@@ -21,7 +21,7 @@ fn resident() -> u64 {
 
 /// Returns the size of the private writable mappings, which is what `mlockall` and strict
 /// overcommit count.
-fn writable() -> u64 {
+fn writable_bytes() -> u64 {
     let maps = std::fs::read_to_string("/proc/self/maps").unwrap();
     let size = |line: &str| {
         let (range, rest) = line.split_once(' ')?;
@@ -32,8 +32,9 @@ fn writable() -> u64 {
     maps.lines().filter_map(size).sum()
 }
 
-/// Updates ten counters. Returns the memory used by the first updates, and by each of `threads`
-/// further threads that are alive at the same time.
+/// Registers and updates ten counters, and then updates them on `threads` more threads that are all
+/// alive at the same time. Returns by how many bytes `measure` grew on the calling thread, and on
+/// each of the other threads.
 fn measure_ten_counters(threads: usize, measure: fn() -> u64) -> (u64, Vec<u64>) {
     let tasks = || std::fs::read_dir("/proc/self/task").unwrap().count();
     let initial_tasks = tasks();
@@ -43,7 +44,7 @@ fn measure_ten_counters(threads: usize, measure: fn() -> u64) -> (u64, Vec<u64>)
         .map(|index| registry.counter(&format!("counted_{index}_total"), "Counted.").unwrap())
         .collect();
     counters.iter().for_each(Counter::inc);
-    let first = measure() - before;
+    let initial_bytes = measure() - before;
     let end = Barrier::new(threads + 1);
     let used = std::thread::scope(|scope| {
         let measure_on_new_thread = |_| {
@@ -62,25 +63,25 @@ fn measure_ten_counters(threads: usize, measure: fn() -> u64) -> (u64, Vec<u64>)
         end.wait();
         used
     });
-    // The threads' memory is released only when the kernel has reaped them, which the scope does
-    // not wait for.
+    // A thread's memory is released only when the operating system has reaped the thread.
+    // `thread::scope` does not wait for that.
     wait_until("the threads have exited", || tasks() <= initial_tasks);
     let engine = test_support::manual_engine(&registry);
     let counted = engine.refresh().counter("counted_9_total").unwrap();
     assert_eq!(counted, threads as u64 + 1);
-    (first, used)
+    (initial_bytes, used)
 }
 
-fn assert_small_footprint(first: u64, threads: &[u64]) {
-    assert!(first <= 1024 * KIB, "{first} bytes at the start");
+fn assert_small_footprint(initial_bytes: u64, threads: &[u64]) {
+    assert!(initial_bytes <= 1024 * KIB, "{initial_bytes} bytes at the start");
     assert!(threads.iter().all(|&used| used <= 64 * KIB), "{threads:?} bytes per thread");
 }
 
 #[test]
 fn reserved_memory_is_not_writable() {
     own_process(|| {
-        let (first, threads) = measure_ten_counters(20, writable);
-        assert_small_footprint(first, &threads);
+        let (initial_bytes, threads) = measure_ten_counters(20, writable_bytes);
+        assert_small_footprint(initial_bytes, &threads);
     });
 }
 
@@ -96,13 +97,13 @@ fn locked_memory_stays_small() {
     };
     own_process(|| {
         lock();
-        let (first, threads) = measure_ten_counters(20, resident);
-        assert_small_footprint(first, &threads);
+        let (initial_bytes, threads) = measure_ten_counters(20, resident_bytes);
+        assert_small_footprint(initial_bytes, &threads);
         lock();
-        let all = resident();
-        let (first, threads) = measure_ten_counters(20, resident);
-        assert_small_footprint(first, &threads);
-        assert!(resident() - all <= 4096 * KIB);
+        let before = resident_bytes();
+        let (initial_bytes, threads) = measure_ten_counters(20, resident_bytes);
+        assert_small_footprint(initial_bytes, &threads);
+        assert!(resident_bytes() - before <= 4096 * KIB);
     });
 }
 
@@ -110,8 +111,8 @@ fn locked_memory_stays_small() {
 fn a_small_address_space_is_enough() {
     own_process(|| {
         let limit = libc::rlimit { rlim_cur: 8 * GIB, rlim_max: 8 * GIB };
-        // SAFETY: `limit` is valid. A single malloc arena keeps the allocator's own reservations
-        // out of the test.
+        // A single malloc arena keeps the allocator's own reservations out of the test.
+        // SAFETY: `limit` is a valid `rlimit`, and `mallopt` takes no pointers.
         unsafe {
             assert_eq!(libc::setrlimit(libc::RLIMIT_AS, &limit), 0);
             libc::mallopt(libc::M_ARENA_MAX, 1);
@@ -145,6 +146,7 @@ fn a_small_address_space_is_enough() {
         let now = test_support::manual_engine(&registry).refresh();
         assert_eq!(now.counter("count_total").unwrap(), THREADS as u64);
         assert_eq!(now.histogram("values").unwrap().count(), THREADS as u64);
+        // The number of updates that went to shared storage instead of the thread's own.
         let overflow = ShardUse::now().overflow_records;
         assert_eq!(overflow, 0, "each thread has its own cells");
     });

@@ -1,4 +1,5 @@
-//! Safe code cannot make a handle write to the wrong slot, or with the wrong shape.
+//! Safe code cannot make a handle write to the wrong slot (the storage of another series), or with
+//! the bucket layout of another precision.
 #![forbid(unsafe_code)]
 
 use std::sync::Barrier;
@@ -40,6 +41,7 @@ fn assert_values(now: &Snapshot, name: &str, precision: Precision, times: u64) {
 
 #[test]
 fn precision_has_no_effect_on_a_registered_handle() {
+    // `registered` is the precision at registration, and `late` is set on the handle afterwards.
     for (registered, late) in PRECISIONS.into_iter().flat_map(|a| PRECISIONS.map(|b| (a, b))) {
         let registry = Registry::new();
         let metric = |name| registry.metric(name, "Sizes.").precision(registered);
@@ -64,6 +66,7 @@ fn precision_has_no_effect_on_a_registered_handle() {
         record_in_every_way(&by_text.precision(late).handle(["right"]).precision(late));
 
         let now = manual_engine(&registry).refresh();
+        // `record_in_every_way` records each value five times, and the other calls record it once.
         for (name, times) in [("single", 15), ("by_enum", 7), ("by_text", 6)] {
             assert_values(&now, name, registered, times);
         }
@@ -120,7 +123,7 @@ fn an_ignored_setter_logs_one_warning() {
             metric("g").limit(5).family::<UpDownCounter, 1>(["side"]).unwrap();
             metric("g").limit(6).family::<UpDownCounter, 1>(["side"]).unwrap();
         }
-        // These take effect.
+        // These handles are not registered yet, so their setters take effect without a warning.
         Histogram::new("h_bytes", "Help.").unit(Unit::Bytes).precision(Precision::One).record(1);
         Family::<Counter, 1>::new("i_total", "Help.", ["side"]).limit(1).at(["left"]).inc();
 
@@ -130,6 +133,7 @@ fn an_ignored_setter_logs_one_warning() {
         assert_eq!((now.gauge("b"), now.gauge("f")), (Ok(0.5), Ok(1.0)));
     });
     let Some(log) = log else { return };
+    // Where a warning continues with "at", it gives the location of the call in this file.
     let expected = [
         ("`unit` at", "\"a_total\""),
         ("`unit` at", "\"b\""),
@@ -147,8 +151,9 @@ fn an_ignored_setter_logs_one_warning() {
 }
 
 #[test]
-fn an_enum_family_keeps_adopted_series_from_expiring() {
-    // In a fresh process the two series get neighbouring slots.
+fn an_enum_family_keeps_series_that_it_shares_from_expiring() {
+    // An enum family can share existing series only if they have neighbouring slots, in the order
+    // of its variants. In a fresh process, the two series get such slots.
     own_process(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
         let engine = manual_engine_with_clock(&registry, &clock);
@@ -178,6 +183,7 @@ fn an_enum_family_keeps_adopted_series_from_expiring() {
     });
 }
 
+/// An enum family needs its series in neighbouring slots, in the order of its variants.
 #[test]
 fn an_enum_family_over_series_in_another_order_is_refused() {
     own_process(|| {
@@ -245,8 +251,8 @@ fn a_slot_makes_only_a_handle_of_its_own_kind() {
     assert_eq!(manual_engine(&registry).refresh().counter("calls_total"), Ok(1));
 }
 
-/// Threads record while one of them registers the handle. The loom model `binding` covers the
-/// memory orderings that this CPU may never produce.
+/// Threads record while one of them registers the handle. This CPU may never produce some memory
+/// orderings, so the kernel's loom model `binding` checks those.
 #[test]
 fn threads_that_race_for_the_first_update_lose_nothing() {
     own_process(|| {
@@ -302,7 +308,8 @@ fn a_label_value_is_read_once_and_before_the_lookup() {
         let calls = std::cell::Cell::new(0);
         let label = Label(|| {
             calls.set(calls.get() + 1);
-            // If this ran inside an update, the cut would time out on this thread.
+            // If this closure ran inside an update, the snapshot would wait for that update, time
+            // out and be incomplete.
             assert!(engine.refresh().is_complete());
             "north"
         });

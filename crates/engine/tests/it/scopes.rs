@@ -9,8 +9,11 @@ use test_support::manual_engine;
 const NAMES: [&str; 3] = ["a", "b", "c"];
 const VALUES: [&str; 2] = ["x", "y"];
 
-/// Returns the counter whose labels have `values`. The label at index `first` and the following
-/// ones come from a scope (`scoped` labels), from the metric, and from a family if `is_member`.
+/// Returns the counter whose labels [`NAMES`] have `values`.
+///
+/// The tuple decides where each label comes from. The labels are rotated to start at index `first`.
+/// If `is_member`, the last label is the key of a family. Of the remaining labels, up to `scoped`
+/// come from a scope, and the rest are set on the metric.
 fn counter(
     registry: &Registry,
     values: [&str; 3],
@@ -19,10 +22,10 @@ fn counter(
     let mut labels = Vec::from_iter(NAMES.into_iter().zip(values));
     labels.rotate_left(first);
     let member = labels.pop_if(|_| is_member);
-    let (in_scope, own) = labels.split_at(scoped.min(labels.len()));
+    let (in_scope, on_metric) = labels.split_at(scoped.min(labels.len()));
     let scope = registry.scope(in_scope.iter().copied()).unwrap();
     let metric = scope.metric("events_total", "Events.");
-    let metric = own.iter().fold(metric, |metric, (name, value)| metric.label(*name, *value));
+    let metric = on_metric.iter().fold(metric, |metric, (name, value)| metric.label(*name, *value));
     match member {
         Some((name, value)) => metric.family::<Counter, 1>([name]).unwrap().handle([value]),
         None => metric.counter().unwrap(),
@@ -33,10 +36,13 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
     #[test]
     fn equal_labels_select_the_same_series_however_they_are_given(
+        // Each step has the indices of the label values, the tuple for `counter`, and an operation:
+        // 0 unregisters the series, and any other number increments it.
         steps in prop::collection::vec(
             (prop::array::uniform3(0..2_usize), (0..3_usize, 0..4_usize, any::<bool>()), 0..5),
             1..30,
         ),
+        // The name of the engine's label. A series' own label of the same name takes precedence.
         constant in prop::sample::select(&["a", "c", "host"][..]),
     ) {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
@@ -68,7 +74,7 @@ proptest! {
 }
 
 #[test]
-fn unregistering_a_member_leaves_those_of_other_scopes_and_metrics() {
+fn unregistering_a_family_series_keeps_the_series_of_other_scopes_and_metrics() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let all = [("1", "a_total"), ("1", "b_total"), ("2", "a_total")];

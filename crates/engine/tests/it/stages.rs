@@ -19,6 +19,7 @@ labels! {
 
 const MS: Duration = Duration::from_millis(1);
 
+/// Registers the total duration as `write_seconds`, and the stage durations as the family `name`.
 fn register<M: Metric, S: LabelEnum>(scope: &Registry, name: &str) -> Result<Stages<S>, String> {
     let metric = |name| scope.metric(name, "Writes.").unit(Unit::Nanoseconds);
     let stages: EnumFamily<M, S> = metric(name).enum_family().unwrap();
@@ -26,19 +27,20 @@ fn register<M: Metric, S: LabelEnum>(scope: &Registry, name: &str) -> Result<Sta
     Stages::new(&total, &stages).map_err(|error| error.to_string())
 }
 
-fn with_histograms(scope: &Registry) -> Stages<Stage> {
+fn register_histograms(scope: &Registry) -> Stages<Stage> {
     register::<Histogram, _>(scope, "stage_seconds").unwrap()
 }
 
 /// Finishes an operation whose first two stages each take `ticks` clock ticks.
 fn finish(writes: &Stages<Stage>, id: u64, ticks: u64) -> Duration {
-    let at = |stages: u64| Stamp::from_bits(1 + stages * ticks);
-    let mut timer = StageTimer::start_at(at(0));
-    timer.end_stage_at(Stage::Queue, at(1));
-    timer.end_stage_at(Stage::Disk, at(2));
+    let stamp_after = |stages: u64| Stamp::from_bits(1 + stages * ticks);
+    let mut timer = StageTimer::start_at(stamp_after(0));
+    timer.end_stage_at(Stage::Queue, stamp_after(1));
+    timer.end_stage_at(Stage::Disk, stamp_after(2));
     writes.finish(timer, id)
 }
 
+/// Returns the IDs of the snapshot's slowest operations, slowest first.
 fn ids(snapshot: &Snapshot) -> Vec<u64> {
     snapshot.slowest().iter().map(SlowOperation::id).collect()
 }
@@ -59,6 +61,7 @@ fn an_operation_has_its_id_labels_start_and_stages() {
             let end = || clock.drive_timers(|| timer.end_stage(stage));
             thread::scope(|threads| drop(threads.spawn(end)));
         }
+        // This time is before the end of the previous stage, so the call is ignored.
         timer.end_stage_at(Stage::Reply, Stamp::from_bits(0));
         clock.advance(100 * MS);
         assert_eq!(writes.finish(timer, 77), 8 * MS);
@@ -85,9 +88,11 @@ fn an_operation_has_its_id_labels_start_and_stages() {
 fn each_snapshot_has_the_slowest_of_its_interval_without_allocating() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
-    let groups = ["1", "2"].map(|id| with_histograms(&registry.scope([("group", id)]).unwrap()));
+    let groups =
+        ["1", "2"].map(|id| register_histograms(&registry.scope([("group", id)]).unwrap()));
     finish(&groups[0], 0, 0);
-    // Each interval is faster than the one before it.
+    // Each interval has faster operations than the previous one. An operation's duration grows with
+    // its ID, and multiplying by 7 shuffles the IDs from 1 to `limit`.
     for limit in [1_000, 100, 10] {
         let record = || {
             for id in (0..limit).map(|step| step * 7 % limit + 1) {
@@ -104,10 +109,10 @@ fn each_snapshot_has_the_slowest_of_its_interval_without_allocating() {
 fn the_last_operations_of_a_removed_scope_are_kept() {
     let registry = Registry::new();
     let (engine, scope) = (manual_engine(&registry), registry.scope([("group", "1")]).unwrap());
-    finish(&with_histograms(&scope), 1, 1_000);
+    finish(&register_histograms(&scope), 1, 1_000);
     scope.unregister();
     assert_eq!(ids(&engine.refresh()), [1]);
-    // The table is gone, so the metric can have other stages.
+    // The metric's list of slowest operations is gone, so it can be registered with other stages.
     let scope = registry.scope([("group", "2")]).unwrap();
     register::<Histogram, Other>(&scope, "other_seconds").unwrap();
 }
@@ -117,7 +122,7 @@ fn an_unregistered_series_displaces_no_operations() {
     let registry = Registry::new();
     let scopes = ["1", "2"].map(|group| registry.scope([("group", group)]).unwrap());
     let (engine, [removed, live]) =
-        (manual_engine(&registry), scopes.each_ref().map(with_histograms));
+        (manual_engine(&registry), scopes.each_ref().map(register_histograms));
     scopes[0].unregister();
     (0..SLOWEST_OPERATIONS).for_each(|_| _ = finish(&removed, 1, 9_000));
     finish(&live, 2, 1_000);
@@ -138,7 +143,7 @@ fn static_handles_have_stages() {
 #[test]
 fn unsuitable_metrics_are_rejected() {
     let registry = Registry::new();
-    let _writes = with_histograms(&registry);
+    let _writes = register_histograms(&registry);
     let untimed = registry.histogram("size", "Sizes.").unwrap();
     let stages = registry.metric("stage_seconds", "Writes.").unit(Unit::Nanoseconds);
     let stages: EnumFamily<Histogram, Stage> = stages.enum_family().unwrap();
@@ -152,10 +157,11 @@ fn unsuitable_metrics_are_rejected() {
     }
 }
 
-/// Durations keep rising, so nearly every operation competes for the table.
+/// Durations keep rising, so nearly every operation competes for a place among the slowest.
 #[test]
 fn concurrent_operations_are_not_torn_and_their_stages_add_up() {
-    // The engines of other tests would refine the clock's rate, and so reorder the operations.
+    // The engines of other tests would recalibrate the clock. That changes the duration of a tick,
+    // and so the order of the operations.
     own_process(check_concurrent_operations);
 }
 
@@ -163,7 +169,7 @@ fn check_concurrent_operations() {
     const THREADS: u64 = 4;
     const OPERATIONS_PER_THREAD: u64 = 20_000;
     let registry = Registry::new();
-    let (engine, writes) = (manual_engine(&registry), with_histograms(&registry));
+    let (engine, writes) = (manual_engine(&registry), register_histograms(&registry));
     let mut reported_ids = BTreeSet::new();
     let mut check = |snapshot: &Snapshot| {
         let sum = |name| snapshot.histogram(name).unwrap().sum();

@@ -1,4 +1,8 @@
-//! Handles of standalone series, which keep copies of their series' slots.
+//! Handles of standalone series, which exist outside any registry.
+//!
+//! A handle keeps a copy of its series' *slots* (storage positions), and must keep working when the
+//! series changes how it is stored. A *sparse* series is updated in storage that all threads share.
+//! After enough updates it becomes *dense*, and is then updated in each thread's own storage.
 
 use tachometer_engine::standalone::{
     Description, Handle, HistogramHandle, Inclusion, Metric, Totals, Type,
@@ -14,7 +18,8 @@ fn handles_count_every_update_while_a_sparse_series_becomes_dense() {
         // Use up the slots that start out dense, so that the counters below start out sparse.
         let bounds = (0..20_000).map(f64::from).collect();
         let _filler = Metric::new_series(Type::Histogram(bounds), (), NO_LABELS);
-        // The first counters may fill a gap below the histogram.
+        // The first counters may still get dense slots that were free below the histogram's, so
+        // create many and use the last.
         let all: Vec<_> =
             (0..1_000).map(|_| Metric::new_series(Type::Counter, (), NO_LABELS)).collect();
         let series = all.last().unwrap();
@@ -36,7 +41,7 @@ fn handles_count_every_update_while_a_sparse_series_becomes_dense() {
 }
 
 #[test]
-fn a_handle_from_before_the_inclusion_records_precise_quantiles() {
+fn a_handle_created_before_its_series_joins_a_registry_records_precise_quantiles() {
     let series = Metric::new_series(Type::Histogram(vec![1.0, 100.0]), (), NO_LABELS);
     let handle = HistogramHandle::from(series.clone());
     let registry = Registry::new();

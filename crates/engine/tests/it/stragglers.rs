@@ -1,5 +1,5 @@
-//! A thread that delays snapshots is named in the snapshot, in the self-monitoring metrics and in
-//! the log.
+//! A *straggler* is a thread that delays snapshots by staying inside an update or a group. It is
+//! named in the snapshot, in the self-monitoring metrics and in the log.
 #![cfg(target_os = "linux")]
 
 use std::sync::mpsc::{Sender, channel};
@@ -22,6 +22,7 @@ fn engine(clock: &ManualClock) -> Engine {
 struct Straggler {
     thread: JoinHandle<()>,
     id: u32,
+    /// Dropping this sender lets the thread close its group and exit.
     end: Sender<()>,
 }
 
@@ -53,7 +54,7 @@ fn names(now: &Snapshot) -> Vec<&str> {
     now.stragglers().iter().map(|straggler| straggler.name.as_str()).collect()
 }
 
-/// Returns how long threads called `name` have delayed snapshots.
+/// Returns how long threads called `name` have delayed snapshots, in seconds.
 fn delay(now: &Snapshot, name: &str) -> f64 {
     now.gauge_with("tachometer_straggler_seconds", &[("thread", name)]).unwrap()
 }
@@ -87,7 +88,7 @@ fn a_straggler_is_named_until_it_resumes() {
         let now = engine.refresh();
         assert!(now.is_complete());
         assert_eq!([delay(&now, "applier"), delay(&now, "a \"b\"\n\\")], [0.0, 0.0]);
-        // The series expires too, but only after it has been visible for a while.
+        // The series stays at zero for `STRAGGLER_SERIES_IDLE`, and then expires.
         clock.advance(tachometer::limits::STRAGGLER_SERIES_IDLE - SECOND);
         engine.refresh();
         assert_eq!(delay(&engine.refresh(), "applier"), 0.0);
@@ -127,7 +128,7 @@ fn a_straggler_keeps_its_name_after_a_rename_or_exit() {
         clock.advance(SECOND);
         std::thread::spawn(|| std::mem::forget(group())).join().unwrap();
         assert_eq!(names(&engine.refresh()), ["first", "unknown"]);
-        // Only some of many stragglers are named.
+        // A snapshot counts all 12 stragglers, but names at most 8.
         let many: Vec<_> = (0..10).map(|_| Straggler::begin("many")).collect();
         let now = engine.refresh();
         assert_eq!((now.moving_shards(), now.stragglers().len()), (12, 8));

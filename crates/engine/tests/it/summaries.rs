@@ -40,7 +40,9 @@ fn no_value_is_lost_to_snapshots_and_the_window_empties() {
     let now = engine.refresh();
     assert_eq!((now.counter("size_count"), now.gauge("size_sum")), (Ok(20_000), Ok(100_010_000.0)));
     let p90 = || engine.refresh().gauge_with("size", &[("quantile", "0.9")]).unwrap();
+    // Allow an error of 0.4%, because quantiles are read from buckets.
     assert!((p90() - 9_000.0).abs() < 36.0, "{}", p90());
+    // The default window is 60 seconds.
     clock.advance(Duration::from_secs(60));
     engine.refresh();
     assert!(p90().is_nan());
@@ -79,6 +81,7 @@ fn a_value_recorded_zero_times_is_neither_the_minimum_nor_the_maximum() {
 #[test]
 fn a_conflict_names_the_setting_that_differs() {
     let registry = Registry::new();
+    // `like_exporter` selects the behaviour of `metrics-exporter-prometheus`.
     let register = |like_exporter, expire_after| {
         let settings = SummarySettings::new();
         Summaries::register(&registry, "size", "Size.", settings, like_exporter, expire_after)

@@ -10,6 +10,7 @@ use test_support::{manual_engine, manual_engine_with_clock, own_process, page_of
 
 labels! { enum Kind("kind") { Vote = "vote", Append = "append" } }
 
+/// An enum that is declared outside `labels!`, and whose discriminants are not its label indices.
 #[derive(Clone, Copy)]
 enum Existing {
     Low = 7,
@@ -21,6 +22,7 @@ fn counters<L: TypedLabels>(registry: &Registry, keys: L::Names<'_>) -> TypedFam
     registry.metric("sent_total", "Messages.").typed_family(keys).unwrap()
 }
 
+/// Takes a snapshot, and returns its sample lines in the text format.
 fn lines(engine: &Engine) -> Vec<String> {
     page_of(engine).lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
 }
@@ -84,6 +86,7 @@ fn series_are_removed_by_value_by_text_and_by_expiry() {
     }
     drop(sent.member((4, Kind::Vote)));
     assert!(sent.remove((3, Kind::Vote)) && !sent.remove((1, Kind::Append)));
+    // `forget` compares the exported text, so "+1" and the variant index "0" match nothing.
     for (label, value) in [("peer", "-1"), ("kind", "append"), ("peer", "+1"), ("kind", "0")] {
         sent.forget(label, value);
     }
@@ -107,6 +110,7 @@ fn a_series_that_was_registered_by_its_text_is_shared_until_it_ends() {
     assert_eq!(lines(&engine), [r#"sent_total{peer="7"} 4"#]);
 }
 
+/// A label with an unchecked index. Unless `DISTINCT` is set, both its values have the same text.
 #[derive(Clone, Copy)]
 struct Index<const DISTINCT: bool>(usize);
 
@@ -125,6 +129,7 @@ fn excess_or_invalid_values_go_to_the_overflow_series() {
     let engine = manual_engine(&registry);
     let metric = registry.metric("sent_total", "Messages.").limit(1);
     let sent: TypedFamily<Counter, Index<true>> = metric.typed_family(["index"]).unwrap();
+    // Index 2 is out of range, index 1 takes the only series, and index 0 exceeds the limit.
     [(2, 1), (1, 2), (0, 4)].into_iter().for_each(|(index, n)| sent.at(Index(index)).add(n));
     assert_eq!(lines(&engine), [r#"sent_total{index="b"} 2"#, r#"sent_total{overflow="true"} 5"#]);
 }

@@ -13,10 +13,12 @@ use tachometer_kernel::locks;
 use tachometer_kernel::slots::Class;
 use test_support::{manual_engine, own_process};
 
+/// Returns the scope of the consensus group `name`.
 fn group(registry: &Registry, name: &str) -> Registry {
     registry.scope([("group", name)]).unwrap()
 }
 
+/// Returns the number of series of the consensus group `group`.
 fn series_of(snapshot: &Snapshot, group: &str) -> usize {
     snapshot.series().filter(|series| series.label("group") == Some(group)).count()
 }
@@ -30,7 +32,7 @@ fn a_group_shows_its_final_values_once_and_is_then_gone() {
         let engine = manual_engine(&registry);
         let remaining = RaftMetrics::register(&group(&registry, "a")).unwrap();
         remaining.commit_latency.record(5);
-        let others = engine.refresh().len();
+        let series_per_group = engine.refresh().len();
         let raft = RaftMetrics::register(&group(&registry, "b")).unwrap();
         let peer = raft.peer("2");
         raft.node_state.at(["1"]).set(NodeState::Leader.value());
@@ -41,13 +43,13 @@ fn a_group_shows_its_final_values_once_and_is_then_gone() {
 
         let (last, b) = (engine.refresh(), &[("group", "b")]);
         // A peer has 26 series, and the node state adds one.
-        assert_eq!(series_of(&last, "b"), others + 26 + 1);
+        assert_eq!(series_of(&last, "b"), series_per_group + 26 + 1);
         assert_eq!(last.gauge_with("raft_commit_index", b).unwrap(), 10.0);
         assert_eq!(last.gauge_with("raft_node_state", b).unwrap(), 1.0);
         assert_eq!(last.counter_with("raft_append_entries_sent_total", b).unwrap(), 3);
         assert_eq!(last.histogram_with("raft_commit_latency_seconds", b).unwrap().sum(), 7);
         let after = engine.refresh();
-        assert_eq!((series_of(&after, "b"), after.len()), (0, others));
+        assert_eq!((series_of(&after, "b"), after.len()), (0, series_per_group));
         assert_eq!(after.histogram("raft_commit_latency_seconds").unwrap().sum(), 5);
     }
 }
@@ -57,6 +59,7 @@ fn dropping_handles_and_scopes_removes_nothing() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     RaftMetrics::register(&group(&registry, "a")).unwrap().commit_index.set(10.0);
+    // A view without labels unregisters nothing. A label with an empty value counts as absent.
     registry.unregister();
     group(&registry, "").unregister();
     let exported = [(); 5].map(|()| engine.refresh().gauge("raft_commit_index").ok());
@@ -133,6 +136,8 @@ fn registering_again_before_the_next_snapshot_loses_nothing() {
         let wait = now.histogram("wait_seconds").unwrap().sum();
         (now.len(), now.counter("sent_total").unwrap(), wait, now.gauge("level").unwrap())
     });
+    // The first snapshot has the sum of the three unregistered series (1 + 20 + 300), but the
+    // gauge's latest value. Later snapshots have the series that are still registered.
     let live = (3, 4_000, 4_000, 4_000.0);
     assert_eq!(exported, [(3, 321, 321, 4_000.0), live, live]);
 }
@@ -204,6 +209,7 @@ fn a_collector_stops_with_its_handle_or_its_scope() {
         move || _ = calls.fetch_add(n, Ordering::Relaxed)
     };
     let refresh_and_sum_calls = || (engine.refresh(), calls.swap(0, Ordering::Relaxed)).1;
+    // A collector is a callback that runs before each snapshot.
     let collector = registry.add_collector(adder(1));
     group(&registry, "a").before_snapshots(adder(10));
     assert_eq!(refresh_and_sum_calls(), 11);
@@ -238,6 +244,8 @@ fn every_update_before_an_unregistration_is_in_some_snapshot() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let (mut latest, mut total) = (None, 0);
+    // Adds the increase since the previous snapshot to `total`. A series that was registered again
+    // has a new identity, so its whole value is an increase.
     let mut count_increase = || {
         let now = engine.refresh();
         let identity = now.columns().layout.series().next().map(|(_, series)| series.identity());
@@ -269,8 +277,9 @@ fn unregistered_groups_leak_no_slots_or_names() {
     own_process(|| {
         let registry = Registry::new();
         let next_slots = || {
-            // No range of this length is ever freed, so the new range begins after all slots that
-            // have been used.
+            // A slot is the storage position of a series. Allocate 9 neighbouring slots of each
+            // class. No range of that length is ever freed, so the new range begins after all slots
+            // that have been used.
             [Class::Scalar, Class::Histogram(2)]
                 .map(|class| locks::setup().allot(class, 9).unwrap().slot)
         };
@@ -291,6 +300,7 @@ fn unregistered_groups_leak_no_slots_or_names() {
         add_and_remove_groups(0..10);
         let before = next_slots();
         add_and_remove_groups(10..60);
+        // Only the previous call to `next_slots` has used up slots.
         assert_eq!(next_slots(), before.map(|slot| slot + 9));
         assert_eq!((engine.refresh().len(), registered_names(&registry).len()), (0, 0));
     });
@@ -300,7 +310,8 @@ fn unregistered_groups_leak_no_slots_or_names() {
 #[cfg_attr(tachometer_portable, ignore = "fewer histograms fit")]
 fn the_twenty_thousandth_group_fits_with_default_settings() {
     own_process(|| {
-        // The slots of 19,999 groups of five replicas.
+        // Use up the storage of 19,999 groups of five replicas. Each group has 170 counters and
+        // gauges, and 11 histograms with two significant figures.
         locks::setup().allot(Class::Scalar, 19_999 * 170).unwrap();
         locks::setup().allot(Class::Histogram(2), 19_999 * 11).unwrap();
         let registry = Registry::new();
