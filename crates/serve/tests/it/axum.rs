@@ -14,7 +14,8 @@ fn engine() -> (Registry, Engine) {
     (registry, engine)
 }
 
-/// Starts a server that runs until the runtime is dropped.
+/// Serves `router`, together with the application's own route `/host`, until the returned runtime
+/// is dropped.
 fn start_server(router: axum::Router) -> (Runtime, SocketAddr) {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     let runtime = builder.worker_threads(2).enable_io().build().unwrap();
@@ -92,7 +93,11 @@ fn slow_scrape_does_not_block_the_application() {
     let channels = std::sync::Mutex::new((entered, resumed));
     let blocking_gauge = move || {
         let channels = channels.lock().unwrap();
-        (channels.0.send(()).is_ok(), channels.1.recv().is_ok(), 1.0).2
+        let (entered, resumed) = &*channels;
+        let _ = entered.send(());
+        // Block until `resume` is dropped.
+        let _ = resumed.recv();
+        1.0
     };
     registry.metric("gate", "A gate.").gauge_from(blocking_gauge).unwrap();
     let (_runtime, address) = start_server(serve::router(&engine).unwrap());
@@ -107,6 +112,7 @@ fn slow_scrape_does_not_block_the_application() {
     for client in &mut scrapers {
         assert_eq!(client.answer().value("events_total"), Some("7"));
     }
-    // One snapshot for the first scrape, and one or a few for those that arrived during it.
+    // The first scrape takes one snapshot. The scrapes that arrived meanwhile normally share one or
+    // a few more.
     assert!(engine.snapshot().generation() <= 10);
 }

@@ -14,7 +14,7 @@ use test_support::http::client::get;
 use test_support::loopback::wait_for;
 use test_support::own_process;
 
-/// A memory budget that is enough for the recorded data, but not for a large query.
+/// A memory budget, in bytes, that is enough for the recorded data, but not for a large query.
 const MEMORY: usize = 6 << 20;
 /// A memory budget that forces the history to shrink.
 const SMALL_MEMORY: usize = 1 << 20;
@@ -28,12 +28,13 @@ fn stats(address: SocketAddr) -> Value {
     serde_json::from_str(&get(address, "/stats").body).unwrap()
 }
 
-/// Waits until `/stats` meets `condition`, and returns it.
+/// Waits until the response of `/stats` meets `condition`, and returns that response.
 fn wait_for_stats(address: SocketAddr, what: &str, condition: impl Fn(&Value) -> bool) -> Value {
     wait_for(what, || Some(stats(address)).filter(&condition))
 }
 
-/// Asserts that each part is within its limit, and that their total is within `budget`.
+/// Asserts that the history, the queues and the requests each stay within their memory limit, and
+/// that their total is within `budget` bytes.
 fn assert_within(stats: &Value, budget: usize) {
     let memory = &stats["memory"];
     assert_eq!(memory["limit_bytes"], budget);
@@ -73,6 +74,7 @@ fn engine_stays_within_its_budgets_and_recovers() {
                         events.at([&*key.to_string()]).inc();
                         let size = sizes.handle([&*key.to_string()]);
                         for n in 1..=5 {
+                            // Spread the values over many buckets, so that the history grows.
                             size.record(turn * turn * n * (n + key) % 1_000_003);
                         }
                     }
@@ -115,6 +117,7 @@ fn engine_stays_within_its_budgets_and_recovers() {
         });
         // Snapshots alone exceed the smallest budget, even on a fast machine.
         Budget::new().processor(MIN_BUDGET_PROCESSOR).apply().unwrap();
+        // A throttled history stores rows less often, and throttled rules run less often.
         let is_throttled =
             |stats: &Value| stats["processor"]["rows_every_seconds"].as_f64() > Some(1.0);
         let throttled = wait_for_stats(address, "fewer rows", is_throttled);
@@ -132,6 +135,7 @@ fn engine_stays_within_its_budgets_and_recovers() {
         assert_eq!(get(address, "/api/v1/alerts").status, 200, "alerts are never throttled");
         wait_for("snapshots", || (engine.snapshot().generation() > before + 5).then_some(()));
 
+        // Remove all limits.
         Budget::new().apply().unwrap();
         let is_unthrottled = |stats: &Value| {
             ["rules_every_seconds", "rows_every_seconds"]
@@ -145,8 +149,8 @@ fn engine_stays_within_its_budgets_and_recovers() {
         let last = engine.stop();
         let counted = last.counter_with("events_total", &[("key", "7")]).unwrap();
         assert_eq!(counted, recorded, "budgets must not affect recording");
-        let (_, until) = history.kept().unwrap();
-        assert_eq!(until.as_millis(), last.unix_time().as_millis(), "the last snapshot is kept");
+        let (_, newest) = history.kept().unwrap();
+        assert_eq!(newest.as_millis(), last.unix_time().as_millis(), "the last snapshot is kept");
         drop(rules);
     });
 }

@@ -1,4 +1,5 @@
-//! A scraper's choice of format, coding, series and freshness, against a real listener.
+//! How a scraper chooses the format, the content coding (compression), the series and the
+//! freshness of a response. The tests use a real listener.
 
 use std::io::Read as _;
 use std::time::Duration;
@@ -29,6 +30,8 @@ fn fixture() -> Fixture {
 }
 
 impl Fixture {
+    /// Sends a GET request, and returns the response and its raw body. Each of the `headers` must
+    /// end in `\r\n`.
     fn get(&self, path: &str, headers: &str) -> (Response, Vec<u8>) {
         let mut client = Client::connect(self.listener.local_addr());
         client.send(format!("GET {path} HTTP/1.1\r\nHost: test\r\n{headers}\r\n"));
@@ -205,9 +208,10 @@ fn the_format_with_the_largest_weight_is_chosen() {
         let types =
             ["text/plain", "application/openmetrics", "application/vnd", "application/json"];
         let names = ["text", "openmetrics", "protobuf", "json"];
-        let mut kind = response.headers().filter(|(name, _)| *name == "Content-Type");
-        let kind = kind.next().unwrap().1;
-        types.iter().position(|prefix| kind.starts_with(prefix)).map_or("csv", |at| names[at])
+        let mut headers = response.headers().filter(|(name, _)| *name == "Content-Type");
+        let content_type = headers.next().unwrap().1;
+        let position = types.iter().position(|prefix| content_type.starts_with(prefix));
+        position.map_or("csv", |index| names[index])
     };
     let protobuf = "application/vnd.google.protobuf;\
                     proto=io.prometheus.client.MetricFamily;encoding=delimited";
@@ -225,7 +229,7 @@ fn the_format_with_the_largest_weight_is_chosen() {
         ("application/json, text/csv", "json"),
         ("text/csv, application/json", "csv"),
         ("*/*, text/csv", "csv"),
-        // The most specific range determines the weight, regardless of its position.
+        // The most specific media range determines the weight (`q`), regardless of its position.
         ("text/*;q=0.9, text/plain;q=0.1, application/json;q=0.5", "csv"),
         ("text/plain;version=0.0.4;q=0.1, text/plain;q=0.9, application/json;q=0.5", "json"),
         // Unsupported versions and encodings.

@@ -1,4 +1,5 @@
-//! The endpoints under a memory budget, and how they report degraded monitoring without a `Health`.
+//! How the endpoints behave under a memory budget, and how they report problems that degrade
+//! monitoring when the listener has no `Health` attached.
 
 use serde_json::{Value, json};
 use std::panic::panic_any;
@@ -21,7 +22,7 @@ fn json(responder: &Responder, path: &str) -> Value {
     serde_json::from_slice(response.body()).unwrap()
 }
 
-/// A registry whose scrape response has about `kib` KiB.
+/// Returns a registry whose scrape response has about `kib` KiB.
 fn registry(kib: usize) -> Registry {
     let registry = Registry::new();
     for number in 0..kib {
@@ -35,15 +36,16 @@ fn registry(kib: usize) -> Registry {
 fn health_lists_problems_and_stays_ready() {
     let engine = manual_engine(&Registry::new());
     let responder = Responder::new(&engine).unwrap();
-    let target = engine.handle().condition(Part::Push, "up");
-    target.raise(Level::Warn, "down");
-    let full = json!([{"part": "push", "what": "down", "since": 1_700_000_000}]);
+    // A condition is a problem that can be raised and cleared.
+    let condition = engine.handle().condition(Part::Push, "up");
+    condition.raise(Level::Warn, "down");
+    let detailed = json!([{"part": "push", "what": "down", "since": 1_700_000_000}]);
     let (health, ready) = (json(&responder, "/health"), json(&responder, "/health/ready"));
-    assert_eq!((&health["status"], &health["degraded"]), (&json!("degraded"), &full));
+    assert_eq!((&health["status"], &health["degraded"]), (&json!("degraded"), &detailed));
     assert_eq!(ready["degraded"], json!([{"part": "push", "since": 1_700_000_000}]));
-    assert_eq!(json(&responder, "/stats")["degraded"], full);
+    assert_eq!(json(&responder, "/stats")["degraded"], detailed);
     assert_eq!(json(&responder, "/health/live")["status"], "ok");
-    target.clear();
+    condition.clear();
     assert_eq!(json(&responder, "/health")["status"], "ok");
 }
 
@@ -119,7 +121,8 @@ fn a_panicking_encoder_fails_only_its_own_scrapes() {
 fn a_panic_in_the_listener_thread_is_reported() {
     let engine = manual_engine(&Registry::new());
     let responder = Responder::new(&engine).unwrap();
-    // The listener survives a panicking encoder, but not a second panic when it drops the payload.
+    // The listener survives a panicking encoder. It does not survive a second panic, which happens
+    // here when it drops the payload of the first panic.
     struct PanicsOnDrop;
     impl Drop for PanicsOnDrop {
         fn drop(&mut self) {
@@ -164,6 +167,7 @@ fn a_failed_poll_is_reported() {
             }
         }
         assert_eq!(polls.len(), 1, "{polls:?}");
+        // Replace the epoll descriptor with a file that cannot be polled.
         let null = fs::File::open("/dev/null").unwrap();
         // SAFETY: the listener's descriptor stays open, so the listener can still close it.
         assert_eq!(unsafe { libc::dup2(null.as_raw_fd(), polls[0]) }, polls[0]);
@@ -181,7 +185,7 @@ fn a_failed_poll_is_reported() {
 }
 
 #[test]
-fn cached_scrapes_yield_to_rules_queries_and_other_scrapes() {
+fn cached_scrapes_are_evicted_for_rules_queries_and_other_scrapes() {
     own_process(|| {
         // Requests get 4 MiB, which two cached responses fill.
         Budget::new().memory(8 << 20).apply().unwrap();
@@ -219,8 +223,8 @@ fn cached_scrapes_yield_to_rules_queries_and_other_scrapes() {
 fn scrapes_in_flight_leave_memory_for_rules() {
     own_process(|| {
         Budget::new().memory(4 << 20).apply().unwrap();
-        // The second argument of `hold` is the priority: 4 for scrapes, 3 for rules and 2 for other
-        // queries.
+        // A `Room` reserves memory for a request. The second argument of `hold` is the priority: 4
+        // for scrapes, 3 for rules and 2 for other queries. Its error is the limit in bytes.
         let mut scrape = Room::default();
         scrape.hold(3 << 20, 4).unwrap();
         assert_eq!(Room::default().hold(1, 2), Err(2 << 20), "the last quarter is for rules");

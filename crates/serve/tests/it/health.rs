@@ -10,7 +10,7 @@ use tachometer_engine::runtime::Subscriber;
 use test_support::http::client::{Response, get};
 use test_support::loopback::{wait, wait_until};
 
-/// Blocks the engine's next snapshot until it is dropped.
+/// Blocks the engine's thread (the *aggregator*) at its next snapshot, until this value is dropped.
 struct Stall {
     _release: Sender<()>,
     _subscriber: Arc<BlockingSubscriber>,
@@ -53,6 +53,7 @@ fn manual_engine_is_healthy_and_stopped_engine_is_not_ready() {
     let probe_all = |state: &str| {
         ["/health", "/health/ready", "/health/live"].map(|path| probe(address, path, state))
     };
+    // "by hand" is the state of an engine with a manual clock.
     assert_eq!(probe_all("by hand"), [200, 200, 200]);
     engine.refresh();
     let body = get(address, "/health").body;

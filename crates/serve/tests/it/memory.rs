@@ -13,7 +13,7 @@ use test_support::own_process;
 
 /// The number of bytes that are currently allocated.
 static ALLOCATED: AtomicUsize = AtomicUsize::new(0);
-/// The highest value of `ALLOCATED` since a test last reset this.
+/// The highest value of `ALLOCATED` since a test last reset `PEAK`.
 static PEAK: AtomicUsize = AtomicUsize::new(0);
 
 struct CountingAllocator;
@@ -47,17 +47,18 @@ unsafe impl GlobalAlloc for CountingAllocator {
 #[global_allocator]
 static ALLOCATOR: CountingAllocator = CountingAllocator;
 
+/// The time at which the engine's clock starts, in seconds since the Unix epoch.
 const START: u64 = 1_700_000_000;
-/// The memory limit of each call.
+/// The memory limit of each API call, in bytes.
 const QUERY_LIMIT: usize = 32 << 20;
-/// The allowance for other allocations: headers, the client's buffers and the engine.
+/// The allowance, in bytes, for other allocations: headers, the client's buffers and the engine.
 const SLACK: usize = 2 << 20;
 
 fn no_timeout() -> Settings {
     Settings { time_limit: NEVER, ..Settings::default() }
 }
 
-/// Ten minutes of 900 counters and ten histograms.
+/// Returns a history with ten minutes of 900 counters and ten histograms, and its engine.
 fn history() -> (Engine, History) {
     let registry = Registry::new();
     let work = registry.metric("work_total", "Work.").family::<Counter, 1>(["key"]).unwrap();
@@ -101,7 +102,7 @@ fn calls_stay_within_their_memory_limit_and_free_it() {
         let end = START + 600;
         let encode =
             |text: &str| text.bytes().map(|byte| format!("%{byte:02x}")).collect::<String>();
-        // The first queries fill caches.
+        // The first queries fill caches, so measure the baseline after them.
         assert_eq!(send_request(&format!("/api/v1/query?query=work_total&time={end}")).status, 200);
         assert_eq!(send_request(&format!("/api/v1/query?query=wait&time={end}")).status, 200);
         let baseline = ALLOCATED.load(Relaxed);
@@ -148,10 +149,11 @@ fn an_oversized_query_is_refused_before_it_allocates() {
         let (engine, history) = history();
         let builder = Listener::builder().query(Arc::new(history), no_timeout());
         let responder = builder.responder(&engine).unwrap();
+        // Each case ends with a word from the error message that identifies the exceeded limit.
         for (query, step, limit) in [
             // One operand fits, but not all of them.
             ("work_total + (work_total + (work_total + (work_total + work_total)))", 0.2, "memory"),
-            // The selected histograms are shared between steps, but the products are not.
+            // Steps share the selected histograms, but each step needs memory for its own products.
             ("sum(wait{key=~'key-[0-2]'} * 2)", 0.06, "memory"),
             ("sum(work_total)", 0.06, "points"),
             ("work_total", 0.15, "response"),
@@ -186,13 +188,16 @@ fn assert_large_result_is_held_once(engine: &Engine, history: &Arc<History>) {
     write!(client, "GET {target} HTTP/1.0\r\n\r\n").unwrap();
     // The client discards what it reads, so the measured memory is the listener's.
     let (mut chunk, mut sent) = (vec![0; 1 << 16], client.read(&mut [0; 1]).unwrap());
-    let held = ALLOCATED.load(Relaxed) - before;
+    let held_bytes = ALLOCATED.load(Relaxed) - before;
     while let count @ 1.. = client.read(&mut chunk).unwrap() {
         sent += count;
     }
+    // 900 series, with two points per second for ten minutes.
     let points = 900 * 1_200;
     assert!(sent > points * 20, "{sent} bytes were sent");
-    println!("{sent} bytes were sent, {held} held for them");
-    // The bound is less than the size of the text, so the text cannot be held in memory.
-    assert!(held < points * size_of::<(i64, f64)>() + SLACK, "{held} bytes for {points} points");
+    println!("{sent} bytes were sent, {held_bytes} held for them");
+    // This bound is less than the size of the response text, which shows that the listener does not
+    // hold the whole text in memory.
+    let max_bytes = points * size_of::<(i64, f64)>() + SLACK;
+    assert!(held_bytes < max_bytes, "{held_bytes} bytes for {points} points");
 }

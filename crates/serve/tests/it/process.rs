@@ -60,8 +60,8 @@ fn cpu_time_during(sleep: Duration) -> Duration {
 fn descriptor_exhaustion_delays_only_new_connections() {
     own_process(|| {
         let (_engine, listener) = serve();
-        let mut open = Client::connect(listener.local_addr());
-        assert_eq!(open.get("/metrics").status, 200);
+        let mut established = Client::connect(listener.local_addr());
+        assert_eq!(established.get("/metrics").status, 200);
 
         let original_limit = limit_descriptors(256);
         let mut files = Vec::new();
@@ -69,11 +69,11 @@ fn descriptor_exhaustion_delays_only_new_connections() {
             files.push(file);
         }
         drop(files.pop());
-        // This client takes the last descriptor, so the listener cannot accept it.
+        // This client takes the last descriptor, so the listener cannot accept its connection.
         let mut waiting = Client::connect(listener.local_addr());
         waiting.send("GET /metrics HTTP/1.1\r\nHost: test\r\n\r\n");
         for _ in 0..10 {
-            assert_eq!(open.get("/metrics").status, 200);
+            assert_eq!(established.get("/metrics").status, 200);
             std::thread::sleep(Duration::from_millis(20));
         }
         let busy = cpu_time_during(Duration::from_secs(1));
@@ -95,7 +95,8 @@ fn an_idle_listener_sleeps() {
         for client in &mut clients[20..40] {
             drop(client.get("/metrics"));
         }
-        // These connections linger after their error response.
+        // These requests are malformed. The listener keeps their connections open for a while
+        // after its error response.
         for client in &mut clients[40..] {
             client.send("?\r\n\r\n");
         }

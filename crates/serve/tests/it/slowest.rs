@@ -1,4 +1,4 @@
-//! `/api/v1/slowest`.
+//! `/api/v1/slowest`, which lists the slowest operations that the history has stored.
 
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -11,6 +11,7 @@ use test_support::{manual_engine_with_clock, own_process};
 
 labels! { enum Stage("stage") { Queue = "queue", Disk = "disk" } }
 
+/// The time at which the engine's clock starts, in seconds since the Unix epoch.
 const START: u64 = 1_700_000_000;
 
 #[test]
@@ -19,6 +20,7 @@ fn operations_are_selected_by_time_metric_and_labels() {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(START)));
         let engine = manual_engine_with_clock(&registry, &clock);
         let history = History::builder().start(&engine).unwrap();
+        // Each operation starts ten seconds after the previous one, and has a snapshot of its own.
         let run_operation = |name: &str, group: &str, id: u64, millis: u64| {
             let scope = registry.scope([("group", group)]).unwrap();
             let metric = |name: &str| scope.metric(name, "Timed.").unit(Unit::Nanoseconds);
@@ -57,12 +59,14 @@ fn operations_are_selected_by_time_metric_and_labels() {
         });
         let answer = send_request(&format!("start={START}&limit=1"));
         assert_eq!(answer, (200, json!({ "status": "success", "data": [first] })));
+        // The default is the 20 slowest operations of the last five minutes.
         assert_eq!(ids(""), Vec::from_iter((12..=31).rev()));
-        // The last five minutes begin just after the start of the second short write.
+        // The last five minutes begin during write 2, so that write is the oldest one listed.
         assert_eq!(ids("limit=0"), Vec::from_iter((2..=31).rev()));
         assert_eq!(ids(&format!("start={}&end={}", START + 10, START + 25)), [2, 1]);
         assert_eq!(ids(&format!("end={}", START + 15)), [u64::MAX, 1]);
         assert_eq!(ids("metric=write_seconds&limit=2"), [30, 29]);
+        // The second selector is `{group="b"}`.
         assert_eq!(ids("match[]=read_seconds&match[]=%7Bgroup%3D%22b%22%7D&limit=3"), [31, 29, 27]);
         assert!(ids("metric=other").is_empty());
         for query in ["start=x", "start=2&end=1", "limit=-1", "match[]=1%2B1"] {

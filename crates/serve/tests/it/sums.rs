@@ -9,6 +9,7 @@ use tachometer_engine::runtime::EngineExt as _;
 use test_support::http::client::get;
 use test_support::{manual_engine, manual_engine_with_clock};
 
+/// Returns a responder that sums the `raft_*` metrics over the label `group`.
 fn summing_responder(engine: &Engine) -> Responder {
     Listener::builder().sum_over("group", ["raft_*"]).responder(engine).unwrap()
 }
@@ -85,7 +86,7 @@ fn a_sum_keeps_the_final_values_of_series_that_end_between_scrapes() {
     };
     record("a", 1);
     assert_totals(1, 1);
-    // No scrape sees this update of "a", or "b" at all.
+    // Both series expire before the next scrape, so no scrape sees them with these updates.
     record("a", 2);
     record("b", 4);
     expire_all();
@@ -116,7 +117,8 @@ fn a_sum_is_exact_while_groups_are_unregistered_and_registered_again() {
             engine.refresh();
         }
         if round % 10 == 0 {
-            // A series that is registered again appears one snapshot after its predecessor.
+            // A series that is registered again appears one snapshot after the series that it
+            // replaces, so this scrape may still lack the latest updates.
             let early = samples(&responder, "raft_commits_total").remove(0);
             let early: u64 = early.rsplit(' ').next().unwrap().parse().unwrap();
             // This is the total of ten rounds ago: the sum of 1 to `round - 10`.
@@ -150,6 +152,8 @@ fn sums_without_a_live_series_are_forgotten_at_the_limit() {
     while engine.refresh().len() > 1 {
         clock.advance(Duration::from_secs(2));
     }
+    // Only the sum with a live series remains. It has that series' 10, and 1 from the expired
+    // series of group "a".
     assert_eq!(samples(&responder, "raft_"), [r#"raft_calls_total{peer="0"} 11"#]);
     assert!(engine.handle().degradations()[0].what.contains("no longer exported"));
 }

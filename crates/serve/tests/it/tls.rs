@@ -30,6 +30,7 @@ struct Fixture {
     _listener: Listener,
 }
 
+/// Starts a TLS listener with a new certificate, which is stored in a folder called `name`.
 fn fixture(name: &str) -> Fixture {
     let (certificate, key) = tools::certificate(&tools::folder(name), "server");
     let engine = engine();
@@ -40,6 +41,7 @@ fn fixture(name: &str) -> Fixture {
 
 type TlsClient = rustls::StreamOwned<rustls::ClientConnection, TcpStream>;
 
+/// Connects with a TLS client that trusts the fixture's certificate.
 fn connect(fixture: &Fixture) -> TlsClient {
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(&fixture.certificate).unwrap()).unwrap();
@@ -94,19 +96,19 @@ fn slow_client_receives_all_pipelined_responses() {
     let last = "GET /metrics HTTP/1.1\r\nHost: t\r\nConnection: close\r\n\r\n";
     client.write_all([request, request, last].concat().as_bytes()).unwrap();
     std::thread::sleep(Duration::from_millis(300));
-    let mut all = Vec::new();
+    let mut received = Vec::new();
     let mut chunk = [0; 100_000];
     loop {
         match client.read(&mut chunk).unwrap() {
             0 => break,
-            len => all.extend_from_slice(&chunk[..len]),
+            len => received.extend_from_slice(&chunk[..len]),
         }
         std::thread::sleep(Duration::from_millis(2));
     }
     // The server sent `close_notify`, because `read` would have failed otherwise.
-    let all = String::from_utf8(all).unwrap();
-    assert_eq!(all.matches("HTTP/1.1 200 OK\r\n").count(), 3);
-    assert_eq!(all.matches("\nevents_total 7\n").count(), 3);
+    let received = String::from_utf8(received).unwrap();
+    assert_eq!(received.matches("HTTP/1.1 200 OK\r\n").count(), 3);
+    assert_eq!(received.matches("\nevents_total 7\n").count(), 3);
 }
 
 #[test]
@@ -121,19 +123,19 @@ fn non_tls_clients_do_not_affect_others() {
         assert!(response[..len].starts_with(b"HTTP/1.1 200 OK"));
     };
     send_request(&mut scraper);
-    let mut open = Vec::new();
+    let mut open_clients = Vec::new();
     let partial_client_hello = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
     let garbage = vec![0xA5; 100_000];
-    let all: [&[u8]; 5] =
+    let payloads: [&[u8]; 5] =
         [b"GET /metrics HTTP/1.1\r\nHost: t\r\n\r\n", partial_client_hello, &garbage, b"", b"\x16"];
-    for bytes in all.repeat(10) {
+    for bytes in payloads.repeat(10) {
         let mut client = Client::connect(fixture.address);
         client.send(bytes);
-        open.push(client);
+        open_clients.push(client);
         send_request(&mut scraper);
     }
-    // A plain HTTP client is disconnected after at most a TLS alert.
-    assert!(open[0].drained().len() < 64);
+    // The first client sent plain HTTP. It receives at most a TLS alert, and is disconnected.
+    assert!(open_clients[0].drained().len() < 64);
     // A client disconnects in the middle of a response.
     let mut disconnecting = connect(&fixture);
     disconnecting.write_all(b"GET /metrics HTTP/1.1\r\nHost: t\r\n\r\n").unwrap();

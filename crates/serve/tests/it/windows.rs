@@ -1,5 +1,6 @@
-//! Rates that use `$window` have a value at every step of a day, although the history keeps most of
-//! that day at a resolution of fifteen seconds.
+//! In a query, `$window` stands for a range that the server chooses. Rates that use it have a value
+//! at every step of a day, although the history keeps most of that day at a resolution of fifteen
+//! seconds.
 
 use serde_json::Value;
 use std::sync::Arc;
@@ -13,7 +14,8 @@ use tachometer::{Engine, History, Listener, ManualClock, Registry, Unit};
 const START: u64 = 1_700_000_009;
 const DAY: u64 = 86_400;
 
-/// Simulates a day and an hour of ten events per second, each lasting a millisecond.
+/// Simulates a day and an hour of ten events per second, each lasting a millisecond. The last
+/// part of the result is the Unix time at the end, in seconds.
 fn simulate_day() -> (Engine, Responder, u64) {
     let registry = Registry::new();
     let done = registry.counter("done_total", "What was done.").unwrap();
@@ -41,6 +43,7 @@ fn simulate_day() -> (Engine, Responder, u64) {
     (engine, responder, now)
 }
 
+/// Asserts that a request for `/api/v1/{path}` succeeds, and returns the response's `data` field.
 fn data(responder: &Responder, path: &str) -> Value {
     let response = responder.respond("GET", &format!("/api/v1/{path}"), []);
     assert_eq!(response.status(), 200, "{path}");

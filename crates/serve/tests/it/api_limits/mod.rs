@@ -22,6 +22,7 @@ fn memory_source() -> Memory {
     Memory::default().with(&[("__name__", "a"), ("x", "1")], &samples)
 }
 
+/// Starts an engine whose clock stands at [`END`], with the counter `events_total` at 7.
 fn engine() -> (Registry, Engine) {
     let registry = Registry::new();
     registry.counter("events_total", "Events.").unwrap().add(7);
@@ -31,6 +32,7 @@ fn engine() -> (Registry, Engine) {
     (registry, engine)
 }
 
+/// Starts a listener that answers queries from `source`.
 fn serve(source: impl Source + 'static, settings: Settings) -> (Engine, Listener, SocketAddr) {
     let (_registry, engine) = engine();
     let builder = Listener::builder().query(Arc::new(source), settings);
@@ -45,6 +47,8 @@ fn error_kind(response: &Response) -> (u16, String) {
     (response.status, body["errorType"].as_str().unwrap_or_default().to_owned())
 }
 
+/// Returns the text of a request that posts the form `body` to `/api/v1/query`. Each of the
+/// `extra_headers` must end in `\r\n`.
 fn post_request(extra_headers: &str, body: &str) -> String {
     let length = body.len();
     format!(
@@ -53,6 +57,7 @@ fn post_request(extra_headers: &str, body: &str) -> String {
     )
 }
 
+/// Returns query settings with a time limit that no test reaches.
 fn long_timeout() -> Settings {
     Settings { time_limit: Duration::from_secs(36_000), ..Settings::default() }
 }

@@ -1,4 +1,5 @@
-//! Forms, parameters and credentials, through a listener, a responder and a router.
+//! Forms, parameters and credentials of the query API. Requests go through a `Listener`, through a
+//! `Responder` (which answers without a socket) and through an axum router.
 
 use super::{engine, error_kind, memory_source, post_request, serve};
 use serde_json::Value;
@@ -37,7 +38,8 @@ fn forms_can_be_fragmented_and_pipelined() {
         std::thread::yield_now();
     }
     assert_eq!(value(&client.answer()).as_deref(), Some("5"));
-    // A form may be larger than the header buffer.
+    // A form may be larger than the header buffer. With the 10 bytes of `query=7&x=`, this form is
+    // exactly at the limit.
     let long = format!("query=7&x={}", "y".repeat(MAX_HTTP_FORM_BYTES - 10));
     client.send(post_request("", &long));
     assert_eq!(value(&client.answer()).as_deref(), Some("7"));
@@ -60,6 +62,7 @@ fn forms_can_be_fragmented_and_pipelined() {
         assert_eq!(client.answer().status, expected, "{request}");
     }
     let mut client = Client::connect(address);
+    // The client stops sending one byte before the declared length.
     client.send(post_request("", "query=1").replace("Content-Length: 7", "Content-Length: 8"));
     client.shutdown_write();
     assert_eq!(client.answer().status, 400);
@@ -103,9 +106,9 @@ fn responder_matches_the_listener() {
         assert_eq!((direct.status(), direct.body()), (served.status, served.body.as_bytes()));
     }
     let headers = [("Content-Type", &b"application/x-www-form-urlencoded; charset=utf-8"[..])];
-    let posted = |body: Vec<u8>| responder.respond_with("POST", "/api/v1/query", headers, body);
-    assert!(posted(b"query=2%2B2&time=1".to_vec()).body().ends_with(b"[1,\"4\"]}}"));
-    assert_eq!(posted(vec![b'a'; MAX_HTTP_FORM_BYTES + 1]).status(), 413);
+    let post_form = |body: Vec<u8>| responder.respond_with("POST", "/api/v1/query", headers, body);
+    assert!(post_form(b"query=2%2B2&time=1".to_vec()).body().ends_with(b"[1,\"4\"]}}"));
+    assert_eq!(post_form(vec![b'a'; MAX_HTTP_FORM_BYTES + 1]).status(), 413);
 }
 
 #[test]
@@ -163,6 +166,7 @@ fn parses_times_and_durations_and_formats_numbers() {
         let (status, body) = send_request("time", text);
         assert!(status == 200 && body.contains(&format!("[{seconds},")), "{text}: {body}");
     }
+    // Numbers are formatted as Prometheus formats them.
     for (number, expected) in [
         ("0", "0"),
         ("-0", "-0"),
@@ -181,6 +185,7 @@ fn parses_times_and_durations_and_formats_numbers() {
         let body = String::from_utf8_lossy(response.body()).into_owned();
         assert!(body.contains(&format!(",\"{expected}\"]")), "{number}: {body}");
     }
+    // Invalid times.
     for text in [
         "now",
         "NaN",

@@ -19,6 +19,8 @@ fn time_samples_and_points_are_bounded() {
     let settings = Settings { max_samples: 100, max_points: 50, ..Settings::default() };
     let (_engine, _listener, address) = serve(memory_source(), settings);
     let send_request = |target: &str| error_kind(&get(address, target));
+    // The series has a sample every second, so the default lookback of five minutes reads more
+    // than `max_samples`. The lookback of ten seconds further below does not.
     assert_eq!(
         send_request("/api/v1/query?query=a&time=1700000600"),
         (422, "execution".to_owned())
@@ -59,6 +61,7 @@ fn response_size_is_bounded() {
     let settings = Settings { lookback: Duration::from_secs(20_000), ..long_timeout() };
     let (_registry, engine) = engine();
     let builder = Listener::builder().query(Arc::new(memory), settings);
+    // With 11,000 steps, the text of all 300 series exceeds the size limit.
     let target =
         |query: &str| format!("/api/v1/query_range?query={query}&start=0&end=10999&step=1");
     // Use a responder, so that no write timeout can interrupt the large responses.
@@ -82,6 +85,7 @@ fn response_size_is_bounded() {
     // A listener streams a response of more than 1 MiB in chunks.
     let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
     let mut client = Client::connect(listener.local_addr());
+    // The query is `a{x=~"[0-9]"}`, which selects ten series.
     let response = client.get(&target("a%7Bx=~%22%5B0-9%5D%22%7D"));
     assert_complete(response.status, &response.body, 10);
     assert!(response.body.len() > 2 << 20);
@@ -94,10 +98,11 @@ fn response_size_is_bounded() {
 fn limit_truncates_lists_with_a_warning() {
     let memory = memory_source().with(&[("__name__", "b"), ("y", "2")], &[(END * 1_000, 1.0)]);
     let (_engine, _listener, address) = serve(memory, Settings::default());
-    let all = "match[]=%7B__name__!=%22%22%7D";
+    // This is `{__name__!=""}`.
+    let match_all = "match[]=%7B__name__!=%22%22%7D";
     for path in ["series", "labels", "label/__name__/values"] {
         let send_request = |limit: &str| -> Value {
-            let response = get(address, &format!("/api/v1/{path}?{all}&limit={limit}"));
+            let response = get(address, &format!("/api/v1/{path}?{match_all}&limit={limit}"));
             serde_json::from_str(&response.body).unwrap()
         };
         let truncated = send_request("1");

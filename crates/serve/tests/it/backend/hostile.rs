@@ -1,5 +1,5 @@
-//! A backend that is down, slow or not a Prometheus API produces a clear, counted API error and
-//! blocks nothing else.
+//! A listener forwards queries to a *backend* server. If the backend is down, slow or not a
+//! Prometheus API, the client gets a clear error. The failure is counted, and blocks nothing else.
 
 use crate::backend::Proxy;
 use serde_json::Value;
@@ -34,11 +34,12 @@ fn unexpected_responses_become_api_errors() {
         format!(r#"{{"status":"error","errorType":"{kind}","error":"the backend's message"}}"#)
     };
     let list = r#"{"status":"success","data":[]}"#;
-    let long = format!(
+    let oversized = format!(
         "{{\"status\":\"success\",\"data\":{{\"resultType\":\"vector\",\"result\":[{}1]}}}}",
         "1,".repeat(5_000)
     );
-    // The backend's response, then the expected status, error type, message part and outcome.
+    // Each case has the backend's response, and then what is expected of the listener: the status,
+    // the error type, a part of the error message, and the outcome under which it counts the call.
     let cases = [
         (http_response("200 OK", SUCCESS), 200, "", "", "answered"),
         (http_response("200 OK", html), 500, "internal", "Bad gateway, says", "malformed"),
@@ -86,10 +87,10 @@ fn unexpected_responses_become_api_errors() {
             "final URL",
             "denied",
         ),
-        (http_response("200 OK", &long), 422, "execution", "10000 bytes", "too_large"),
+        (http_response("200 OK", &oversized), 422, "execution", "10000 bytes", "too_large"),
         ("no HTTP at all\r\n\r\n".to_owned(), 500, "internal", "API", "malformed"),
         (
-            // `Content-Length` is larger than the body.
+            // Change `Content-Length` from 68 to 98, which is more than the body has.
             http_response("200 OK", SUCCESS).replace(": 6", ": 9"),
             503,
             "unavailable",
@@ -164,9 +165,9 @@ fn slow_backend_times_out_without_blocking_other_requests() {
     let (status, body) = proxy.get("/api/v1/query?query=1&timeout=50ms");
     assert!(status == 503 && body.contains("50ms"), "{body}");
     let mut client = Client::connect(proxy.address());
-    let before = fake.requests().len();
+    let earlier_requests = fake.requests().len();
     client.send("GET /api/v1/query?query=1 HTTP/1.1\r\nHost: test\r\n\r\n");
-    fake.wait_for(before + 1);
+    fake.wait_for(earlier_requests + 1);
     proxy.listener.stop();
     assert!(client.has_ended());
 }
@@ -251,7 +252,7 @@ fn recovers_when_the_backend_returns() {
     wait_until("an answer", || run_query(&proxy).0 == 200);
     // A request is retried once if the connection closes without a response, because the backend
     // may have closed it while it was idle.
-    let flaky = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
+    let flaky = FakeServer::answering("127.0.0.1:0", |request_index, stream| match request_index {
         0 => {}
         _ => say(stream, &http_response("200 OK", SUCCESS)),
     });

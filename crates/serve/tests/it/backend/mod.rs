@@ -1,5 +1,7 @@
-//! A listener that forwards queries to a backend: real Prometheus and VictoriaMetrics servers fed
-//! by remote write, another listener over TLS or a Unix socket, and misbehaving servers.
+//! A listener that forwards queries to another server, its *backend*.
+//!
+//! The backends in these tests are real Prometheus and VictoriaMetrics servers that are fed by
+//! remote write, other listeners over TLS or a Unix socket, and misbehaving servers.
 
 mod hostile;
 mod other;
@@ -42,11 +44,12 @@ impl Proxy {
         self.listener.local_addr()
     }
 
+    /// Sends a GET request to the listener, and returns the status and the body.
     fn get(&self, target: &str) -> (u16, String) {
         http_request(self.address(), "GET", target, "", b"").unwrap()
     }
 
-    /// Returns the number of backend calls with this outcome.
+    /// Returns the number of backend calls that the listener has counted under the label `outcome`.
     fn call_count(&self, outcome: &str) -> u64 {
         let scrape = self.get("/metrics?name[]=tachometer_backend_calls_total").1;
         let series = format!("tachometer_backend_calls_total{{outcome=\"{outcome}\"}} ");
@@ -55,13 +58,14 @@ impl Proxy {
     }
 }
 
+/// Encodes `parameters` as a form or query string.
 fn form(parameters: &[(&str, &str)]) -> String {
     let pair = |(name, value): &(&str, &str)| format!("{}={}", encoded(name), encoded(value));
     parameters.iter().map(pair).collect::<Vec<_>>().join("&")
 }
 
-/// Asserts that the listener and its backend respond alike, ignoring the order of an instant
-/// vector.
+/// Asserts that the listener and its backend respond alike to `/api/v1/{path}`, ignoring the order
+/// of an instant vector. Returns the status and the body of the response.
 fn assert_same(
     proxy: &Proxy,
     backend: SocketAddr,
@@ -82,16 +86,16 @@ fn assert_same(
         }
         (status, response)
     };
-    let ours = parse_response(proxy.get(&target));
-    let theirs = parse_response(http_request(backend, "GET", &target, "", b"").unwrap());
-    assert_eq!(ours, theirs, "{target}");
+    let proxied = parse_response(proxy.get(&target));
+    let direct = parse_response(http_request(backend, "GET", &target, "", b"").unwrap());
+    assert_eq!(proxied, direct, "{target}");
     if ["query", "query_range", "series", "labels"].contains(&path) {
         let path = format!("/api/v1/{path}");
         let posted = parse_response(
             http_request(proxy.address(), "POST", &path, FORM_HEADER, parameters.as_bytes())
                 .unwrap(),
         );
-        assert_eq!(posted, ours, "POST {target}");
+        assert_eq!(posted, proxied, "POST {target}");
     }
-    ours
+    proxied
 }

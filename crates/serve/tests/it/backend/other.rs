@@ -1,4 +1,5 @@
-//! Another listener as the backend: with credentials, over TLS and over a Unix socket.
+//! A `Backend` is a client of another server's query API. Here that server is a tachometer
+//! listener, which is reached with credentials, over TLS and over a Unix socket.
 
 use crate::backend::Proxy;
 use std::sync::Arc;
@@ -18,12 +19,14 @@ fn engine() -> Engine {
     Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap()
 }
 
+/// Returns a builder for a listener with one series, `a`, that rises from 0 to 600 at [`END`].
 fn backend_listener() -> ListenerBuilder {
     let samples: Vec<_> = (0..=600).map(|i| ((END - 600 + i) * 1_000, i as f64)).collect();
     let memory = Memory::default().with(&[("__name__", "a"), ("x", "ü \"1\"")], &samples);
     Listener::builder().query(Arc::new(memory), Settings::default())
 }
 
+/// Returns the value of `sum(a)` at [`END`].
 fn query_sum(backend: &Backend) -> Result<f64, BackendError> {
     match backend.instant("sum(a)", Some(END * 1_000))? {
         Answer::Vector(samples) => Ok(samples[0].value.as_float().unwrap()),
@@ -66,8 +69,8 @@ fn connects_with_a_prefix_and_credentials() {
 
 #[test]
 fn reconnects_after_the_backend_closes_the_connection() {
-    // Run in a separate process: a child that another test spawns would keep the closed socket open
-    // until it calls `exec`.
+    // Run in a separate process: a child that another test spawns would inherit the listener's
+    // socket, and keep it open until the child calls `exec`.
     own_process(|| {
         let engine = engine();
         let listener = backend_listener().bind(&engine, "127.0.0.1:0").unwrap();

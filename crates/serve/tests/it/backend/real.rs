@@ -1,4 +1,4 @@
-//! Real Prometheus and VictoriaMetrics behind the listener.
+//! A listener (the `Proxy`) that forwards queries to a real Prometheus or VictoriaMetrics server.
 
 use crate::backend::{Proxy, assert_same};
 use serde_json::Value;
@@ -16,10 +16,13 @@ use test_support::promql::remote;
 use test_support::push::steps::{Steps, delivered, eager};
 use test_support::servers::{self, http_request};
 
+/// The flags with which Prometheus accepts remote writes, including native histograms.
 pub const RECEIVER_FLAGS: [&str; 2] =
     ["--web.enable-remote-write-receiver", "--enable-feature=native-histograms"];
 
-/// Sends forty snapshots, one second apart, to `address` by remote write.
+/// Sends forty snapshots, one second apart, to `address` by remote write. Each snapshot records one
+/// more commit. Histograms are sent as classic buckets if `classic` is set, and otherwise as native
+/// histograms.
 pub fn push_snapshots(address: SocketAddr, classic: bool) -> Steps {
     let steps = Steps::new();
     let target = Target::remote_write(format!("http://{address}/api/v1/write"));
@@ -33,8 +36,9 @@ pub fn push_snapshots(address: SocketAddr, classic: bool) -> Steps {
     steps
 }
 
-fn seconds(at: Duration) -> String {
-    at.as_secs().to_string()
+/// Formats a Unix time as a query parameter.
+fn seconds(time: Duration) -> String {
+    time.as_secs().to_string()
 }
 
 #[test]
@@ -101,11 +105,11 @@ fn prometheus_responses_pass_through_unchanged() {
         // The listener has its own error messages, so compare only the status and error type.
         let target = format!("/api/v1/{path}?{}", crate::backend::form(form));
         let (status, body) = proxy.get(&target);
-        let (theirs, their_body) =
+        let (their_status, their_body) =
             http_request(prometheus.address(), "GET", &target, "", b"").unwrap();
         let [our_json, their_json]: [Value; 2] =
             [&body, &their_body].map(|text| serde_json::from_str(text).unwrap());
-        assert_eq!((status, theirs), (expected, expected), "{target}: {body} {their_body}");
+        assert_eq!((status, their_status), (expected, expected), "{target}: {body} {their_body}");
         assert_eq!(our_json["errorType"], their_json["errorType"], "{target}");
     }
     assert!(proxy.call_count("answered") > 40);
@@ -174,6 +178,7 @@ fn promtool_output_is_the_same_through_the_listener() {
     let (start, end) = (seconds(steps.began), seconds(steps.began + Duration::from_secs(40)));
     let (time, from, to) =
         (format!("--time={end}"), format!("--start={start}"), format!("--end={end}"));
+    // The arguments before the URL, the arguments after it, and whether promtool should succeed.
     let cases: [(&[&str], &[&str], bool); 5] = [
         (&["instant", &time], &["rate(raft_commits_total[20s])"], true),
         (&["instant", &time], &["sum("], false),
@@ -201,15 +206,16 @@ fn fetched_samples_match_a_local_source() {
     remote::Connection::new(prometheus.address()).write(&sent);
     let memory = Arc::new(data::memory(&sent));
     let backend = Backend::new(format!("http://{}", prometheus.address())).unwrap();
-    // `/metrics/aggregated` matches that of a local source with the same samples.
+    // `/metrics/aggregated` gives the same response over the backend as over a local source with
+    // the same samples.
     let clock = ManualClock::at(Duration::from_millis(data::START as u64));
     let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
     let builder = Listener::builder().query(memory.clone(), Settings::default());
     let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
     let proxy = Proxy::for_address(prometheus.address());
-    let at = data::START + 3_600_000;
+    let time_ms = data::START + 3_600_000;
     for parameters in ["", "&window=1h", "&by=job"] {
-        let target = format!("/metrics/aggregated?time={}{parameters}", at / 1000);
+        let target = format!("/metrics/aggregated?time={}{parameters}", time_ms / 1000);
         let (status, theirs) = proxy.get(&target);
         assert_eq!(status, 200, "{theirs}");
         let (_, ours) = http_request(listener.local_addr(), "GET", &target, "", b"").unwrap();
@@ -225,7 +231,8 @@ fn fetched_samples_match_a_local_source() {
             assert!(a == b && is_close(x, y), "{ours}, not {theirs}");
         }
     }
-    // Local evaluation over fetched samples matches evaluation by Prometheus 2.
+    // Local evaluation over fetched samples matches evaluation by Prometheus 2, whose time ranges
+    // include their start.
     let settings = Settings { left_open: false, ..Settings::default() };
     for text in [
         "sum by (job) (rate(http_requests_total[5m]))",
@@ -234,8 +241,9 @@ fn fetched_samples_match_a_local_source() {
         "build_info{job=~\"api|db\"}",
     ] {
         let query = Query::parse(text).unwrap();
-        let local = sorted_samples(query.instant(&SamplesOnly(&backend), at, &settings).unwrap());
-        let remote = sorted_samples(backend.instant(text, Some(at)).unwrap());
+        let local =
+            sorted_samples(query.instant(&SamplesOnly(&backend), time_ms, &settings).unwrap());
+        let remote = sorted_samples(backend.instant(text, Some(time_ms)).unwrap());
         assert!(!local.is_empty() && local.len() == remote.len(), "{text}: {local:?} {remote:?}");
         for (local, remote) in local.into_iter().zip(remote) {
             assert!(
@@ -244,18 +252,19 @@ fn fetched_samples_match_a_local_source() {
             );
         }
     }
-    let step = 60_000;
-    let Answer::Matrix(range) = backend.range("temperature", (at - 600_000, at), step).unwrap()
+    let step_ms = 60_000;
+    let from_ms = time_ms - 600_000;
+    let Answer::Matrix(range) = backend.range("temperature", (from_ms, time_ms), step_ms).unwrap()
     else {
         panic!("no matrix")
     };
     assert!(range.len() == 5 && range.iter().all(|series| series.floats.len() == 11));
     let rooms = Matcher::new("room", MatchOp::Regex, "h.*|kitchen").unwrap();
-    let values = backend.label_values("room", &[rooms], at - 600_000, at).unwrap();
+    let values = backend.label_values("room", &[rooms], from_ms, time_ms).unwrap();
     assert_eq!(values, ["hall", "kitchen"]);
-    let names = backend.label_names(&[], at - 600_000, at).unwrap();
+    let names = backend.label_names(&[], from_ms, time_ms).unwrap();
     assert!(names.iter().any(|name| name == "room"), "{names:?}");
-    assert!(backend.label_values("a/b", &[], 0, at).is_err());
+    assert!(backend.label_values("a/b", &[], 0, time_ms).is_err());
 }
 
 #[test]
@@ -288,8 +297,8 @@ fn serves_the_backends_rules_if_there_are_no_local_ones() {
         let tick = first_tick(proxy.address());
         assert_eq!(tick["data"]["alerts"][0]["labels"]["alertname"], "Always", "{tick}");
         drop(prometheus);
-        // An unreachable backend's alerts are unknown, not empty. The cached list lasts a few
-        // seconds.
+        // The alerts of an unreachable backend are `null`, not an empty list. Wait for that,
+        // because the listener caches the last list for a few seconds.
         servers::wait_for("a tick whose alerts are null", || {
             first_tick(proxy.address())["data"]["alerts"].is_null().then_some(())
         });
@@ -320,6 +329,7 @@ fn is_close(a: f64, b: f64) -> bool {
     a == b || (a - b).abs() <= 1e-9 * a.abs().max(b.abs()) || (a.is_nan() && b.is_nan())
 }
 
+/// Returns the labels and the value of each sample of an instant vector, sorted by labels.
 fn sorted_samples(response: Answer) -> Vec<(String, f64)> {
     let Answer::Vector(samples) = response else { panic!("{response:?}") };
     let pair = |sample: tachometer::query::InstantSample| {

@@ -37,6 +37,7 @@ groups:
     expr: rate(thing[10s]) > 0.5
 "#;
 
+/// Returns the total number of failed rule evaluations.
 fn failures(rules: &Rules) -> u64 {
     rules.status().flat_map(|(_, _, statuses)| statuses).map(|status| status.failures).sum()
 }
@@ -59,8 +60,8 @@ fn rules_fire_over_series_of_the_backend() {
     assert_eq!(failures(&rules), 1, "an unreachable backend must fail the rule");
 }
 
-/// Covers how Thanos and VictoriaMetrics mark a partial result. A PromQL warning does not make a
-/// result partial.
+/// Thanos marks a partial result with `warnings`, and VictoriaMetrics with `isPartial`. A PromQL
+/// warning does not make a result partial.
 #[test]
 fn alerts_keep_firing_on_a_partial_result() {
     let result = |series: &str| format!(r#""data":{{"resultType":"vector","result":[{series}]}}"#);
@@ -112,11 +113,14 @@ fn firing_times(prometheus: &Prometheus, alert: &str) -> BTreeSet<i64> {
     samples.map(|sample| (sample[0].as_f64().unwrap() * 1_000.0).round() as i64).collect()
 }
 
-/// Makes `thing` increase for a few seconds and then end, and returns the time range. Returns
-/// `None` if Prometheus evaluated the rules between a sample's timestamp and its arrival, because
-/// that evaluation may or may not have seen that sample.
+/// Makes the series `thing` increase for a few seconds and then end. Returns the start and the end
+/// of the experiment, in Unix milliseconds.
+///
+/// Returns `None` if Prometheus evaluated the rules between a sample's timestamp and its arrival,
+/// because that evaluation may or may not have seen that sample.
 fn rise_and_end(prometheus: &Prometheus, name: &str) -> Option<(i64, i64)> {
     let mut connection = Connection::new(prometheus.address());
+    // The timestamp of each sample, and the time by which it had arrived.
     let mut in_flight = Vec::new();
     let mut write = |value: f64| {
         let labels = Labels::new([("__name__", "thing"), ("name", name)]);
@@ -147,6 +151,7 @@ fn alerts_on_an_ending_series_match_prometheus() {
     servers::wait_for("evaluations", || {
         (!firing_times(&prometheus, "Always").is_empty()).then_some(())
     });
+    // Repeat the experiment with a new series until its timing is unambiguous.
     let mut names = ["a", "b", "c", "d", "e"].into_iter();
     let (began, ended) = names.find_map(|name| rise_and_end(&prometheus, name)).unwrap();
     let times: Vec<i64> =
@@ -159,7 +164,7 @@ fn alerts_on_an_ending_series_match_prometheus() {
     let mut rules = Rules::new([file], RuleSettings::default());
     let alerts = ["There", "Gone", "ThereBesideRecorded", "Rises"];
     let theirs = alerts.map(|alert| firing_times(&prometheus, alert));
-    let mut seen = BTreeSet::new();
+    let mut firing_patterns = BTreeSet::new();
     for time in times {
         rules.evaluate(time, &backend);
         assert_eq!(failures(&rules), 0, "{:?}", rules.status().collect::<Vec<_>>());
@@ -173,8 +178,9 @@ fn alerts_on_an_ending_series_match_prometheus() {
         let always = firing.iter().find(|(rule, _)| *rule == "Always").unwrap().1;
         let thing = always.annotations.get("thing").unwrap();
         assert_eq!(thing == "gone", ours[1], "{thing}");
-        seen.insert(ours);
+        firing_patterns.insert(ours);
     }
-    assert!(seen.contains(&[true, false, true, true]), "{seen:?}");
-    assert!(seen.contains(&[false, true, false, true]), "{seen:?}");
+    // In the order of `alerts`: the pattern while the series exists, and just after it has ended.
+    assert!(firing_patterns.contains(&[true, false, true, true]), "{firing_patterns:?}");
+    assert!(firing_patterns.contains(&[false, true, false, true]), "{firing_patterns:?}");
 }

@@ -15,6 +15,7 @@ use tachometer::{
 };
 use test_support::http::client::{Client, Response, get};
 
+/// The time at which the engine's clock starts, in seconds since the Unix epoch.
 const START: u64 = 1_700_000_000;
 const RULES: &str = "groups: [{name: g, rules: [{alert: High, expr: level > 5}]}]";
 
@@ -65,7 +66,7 @@ fn json(response: &Response) -> Value {
     serde_json::from_str(&response.body).unwrap_or_else(|_| panic!("{response:?}"))
 }
 
-/// Returns the `data` of a successful call.
+/// Asserts that a GET request for `path` succeeds, and returns the `data` field of its response.
 fn data(address: SocketAddr, path: &str) -> Value {
     let response = get(address, path);
     assert_eq!(response.status, 200, "{response:?}");
@@ -93,7 +94,7 @@ fn dashboard_is_served_at_the_root_if_queries_are_enabled() {
         (script.status, script.header("Content-Type")),
         (200, Some("text/javascript; charset=utf-8"))
     );
-    // A cached file gets no body, and the connection stays open.
+    // If the client has the file cached, the response has no body, and the connection stays open.
     let etag = script.header("ETag").unwrap();
     for if_none_match in [etag, &format!("\"other\", W/{etag}"), "*"] {
         client.send(format!(
@@ -110,6 +111,7 @@ fn dashboard_is_served_at_the_root_if_queries_are_enabled() {
     client.send(format!("GET /page/app.js HTTP/1.1\r\nHost: a\r\n{compressed}\r\n"));
     assert_eq!(client.answer_bytes().0.status, 200);
     client.send("GET /page/uplot.js HTTP/1.1\r\nHost: a\r\nAccept-Encoding: gzip\r\n\r\n");
+    // Every gzip stream starts with the bytes 0x1f 0x8b.
     let (compressed, bytes) = client.answer_bytes();
     assert_eq!(
         (compressed.header("Content-Encoding"), &bytes[..2]),
@@ -155,6 +157,7 @@ fn prefix_and_credentials_apply_to_the_dashboard() {
             "{path}: {response:?}"
         );
     }
+    // The header has `anna:secret` in Base64.
     let get_authorized = |path: &str| {
         let mut client = Client::connect(address);
         client.send(format!(
@@ -225,6 +228,8 @@ fn heat_map_has_one_column_per_step() {
         (&column["time"], &column["count"], &column["zero"]),
         (&json!(start), &json!(3), &json!(0))
     );
+    // Each power of two has 4 rows, and `first` is the row of the lowest value, 1 µs. The values up
+    // to 4 µs span two powers of two, and so 9 rows.
     let first = (1e-6_f64.log2() * 4.0).floor();
     assert_eq!(column["first"], json!(first as i64));
     let counts: Vec<f64> =

@@ -17,6 +17,8 @@ const FORM_HEADER: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 struct Viewer(BufReader<TcpStream>);
 
 impl Viewer {
+    /// Opens a stream with the parameters in `form`. If the response is not a stream, returns its
+    /// status as the error.
     fn open(address: SocketAddr, form: &str) -> Result<Viewer, u16> {
         let mut stream = TcpStream::connect(address).unwrap();
         stream.set_read_timeout(Some(loopback::PATIENCE)).unwrap();
@@ -27,8 +29,8 @@ impl Viewer {
         )
         .unwrap();
         let mut viewer = Viewer(BufReader::new(stream));
-        let head = viewer.line();
-        let status = head[9..12].parse().unwrap();
+        let status_line = viewer.line();
+        let status = status_line["HTTP/1.1 ".len()..][..3].parse().unwrap();
         let mut is_stream = false;
         loop {
             match viewer.line().as_str() {
@@ -113,12 +115,12 @@ fn each_snapshot_produces_a_tick_with_current_values() {
 }
 
 #[test]
-fn viewers_are_limited_and_slots_are_reused() {
+fn viewers_are_limited_and_a_disconnect_makes_room() {
     let fixture = Fixture::new();
     fixture.step(1.0);
     let listener = fixture.listener();
     let address = listener.local_addr();
-    // Check this first, because the status is 503 once all slots are taken.
+    // Check this first, because every request gets 503 once the viewer limit is reached.
     let too_many_queries = "query=1&".repeat(MAX_HTTP_LIVE_QUERIES + 1);
     assert_eq!(Viewer::open(address, &too_many_queries).err(), Some(400));
     let open = || Viewer::open(address, "query=level");
@@ -131,7 +133,7 @@ fn viewers_are_limited_and_slots_are_reused() {
     assert_eq!(get(address, "/api/v1/query?query=level").status, 200);
     drop(viewers.pop());
     wait_until("a free slot", || {
-        // A disconnect is detected by the next tick.
+        // The listener notices a disconnect only when it sends the next tick.
         fixture.step(1.0);
         open().is_ok()
     });
@@ -199,6 +201,7 @@ fn rule_with_a_missing_metric_has_unknown_health_and_a_note() {
     assert_eq!(data("/api/v1/live")["notes"], json!([["Odd", note]]));
 }
 
+/// A *cause* is the node that is at fault. Here, follower 3 lags in all 50 groups.
 #[test]
 fn tick_groups_alerts_by_cause_and_lists_the_worst() {
     let fixture = Fixture::new();
@@ -218,22 +221,23 @@ fn tick_groups_alerts_by_cause_and_lists_the_worst() {
         let response = responder.respond("GET", &format!("/api/v1/live?{form}"), []);
         serde_json::from_slice::<Value>(response.body()).unwrap()["data"].take()
     };
-    let listed = |tick: &Value| -> Vec<Value> {
+    let listed_groups = |tick: &Value| -> Vec<Value> {
         let alerts = tick["alerts"].as_array().unwrap().iter();
         alerts.map(|alert| alert["labels"]["group"].clone()).collect()
     };
+    // The limit applies to each of the two rules.
     let worst = tick("limit=2");
-    assert_eq!(listed(&worst), ["50", "49", "50", "49"]);
+    assert_eq!(listed_groups(&worst), ["50", "49", "50", "49"]);
     let expected = json!([{
         "node": "node 3", "state": "firing", "severity": "critical", "groups": 50,
         "since": "2023-11-14T22:13:21Z", "alerts": [0, 1, 2, 3],
         "rules": [{"name": "Lag", "firing": 50, "pending": 0}, {"name": "Room", "firing": 0, "pending": 50}],
     }]);
     assert_eq!(worst["causes"], expected);
-    assert_eq!(listed(&tick("")).len(), 100);
+    assert_eq!(listed_groups(&tick("")).len(), 100);
     let filtered = tick("limit=2&group=7");
     assert_eq!(
-        (listed(&filtered), &filtered["causes"][0]["groups"]),
+        (listed_groups(&filtered), &filtered["causes"][0]["groups"]),
         (vec![json!("7"); 2], &json!(50))
     );
 }

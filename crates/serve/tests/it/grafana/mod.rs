@@ -13,16 +13,20 @@ use tachometer::{Engine, History, Listener, ManualClock, Registry, Unit};
 use test_support::http::client::{Client, get};
 
 const TYPES: &str = include_str!("types.ts");
+/// The time at which the engine's clock starts, in seconds since the Unix epoch.
 const START: u64 = 1_700_000_000;
 const RULES: &str = "groups: [{name: g, rules: [{record: 'a:b', expr: level, labels: {x: y}}, {alert: High, expr: level > 1}]}]";
 
-/// The directory with the types and their compiler.
+/// Returns the directory in which Grafana's type definitions and the TypeScript compiler are
+/// installed.
 fn types_directory() -> std::path::PathBuf {
     test_support::folders::tool("grafana-prometheus")
 }
 
-/// Declares each response as a constant of its type, on one line each after [`TYPES`], and returns
-/// the compiler's errors.
+/// Compiles the TypeScript file `{name}.ts`, and returns the compiler's errors.
+///
+/// Each of the `responses` is a type name and a JSON body. The file contains [`TYPES`], and then
+/// one line per response that declares the body as a constant of that type.
 fn type_errors(types_dir: &Path, name: &str, responses: &[(&str, String)]) -> String {
     let mut program = TYPES.to_owned();
     for (index, (type_name, response)) in responses.iter().enumerate() {
@@ -89,7 +93,7 @@ fn responses_match_the_data_source_types() {
     let (from, now) = (START, START + 60);
     let time_range = format!("start={from}&end={now}");
     let range = format!("{time_range}&step=15");
-    // Grafana sends these requests by both GET and POST.
+    // The response type, endpoint and form of each request that Grafana sends by both GET and POST.
     let requests = [
         ("Query", "query", format!("query=done_total&time={now}")),
         ("Query", "query", format!("query=wait_seconds&time={now}&stats=all")),
@@ -99,8 +103,8 @@ fn responses_match_the_data_source_types() {
         ("Query", "query_range", format!("query=rate(done_total%5B30s%5D)&{range}&stats=all")),
         ("Query", "query_range", format!("query=increase(wait_seconds%5B30s%5D)&{range}")),
         ("Query", "query_range", format!("query=%7B__name__!=%22%22%7D&{range}&limit=1")),
-        // Grafana probes for exemplars with times in milliseconds, which as seconds are far in the
-        // future.
+        // Grafana probes for exemplars with times in milliseconds. The API reads them as seconds,
+        // so they are far in the future.
         ("Exemplars", "query_exemplars", format!("query=test&start={from}000&end={now}000")),
         (
             "Exemplars",
@@ -145,6 +149,7 @@ fn responses_match_the_data_source_types() {
     responses.push(("Failure", refused.body));
     assert_eq!(type_errors(types_dir, "answers", &responses), "");
 
+    // Response 9 is that of the second exemplar query.
     let exemplars: Value = serde_json::from_str(&responses[9].1).unwrap();
     let labels = &exemplars["data"][0]["seriesLabels"];
     assert_eq!(labels["__name__"], "wait_seconds_bucket", "{exemplars}");

@@ -7,7 +7,7 @@ use test_support::http::client::Client;
 use test_support::loopback::{wait_for, wait_until};
 
 #[test]
-fn aborted_connections_free_their_slots() {
+fn aborted_connections_do_not_count_towards_the_limit() {
     let _guard = lock_descriptors();
     let fixture = Fixture::new();
     let mut scraper = fixture.connect();
@@ -25,10 +25,10 @@ fn aborted_connections_free_their_slots() {
             assert_eq!(scraper.get("/metrics").status, 200);
         }
     }
-    // Every slot is free again.
-    let others = limits::MAX_HTTP_CONNECTIONS - 1;
+    // Besides the scraper, the full number of connections is available again.
+    let available = limits::MAX_HTTP_CONNECTIONS - 1;
     wait_until("every connection is served", || {
-        let mut clients: Vec<_> = (0..others).map(|_| fixture.connect()).collect();
+        let mut clients: Vec<_> = (0..available).map(|_| fixture.connect()).collect();
         for client in &mut clients {
             client.send(SCRAPE);
         }
@@ -95,8 +95,8 @@ fn stalled_readers_do_not_block_a_scraper() {
     }
 }
 
-/// Produces as many bytes as [`register_large_metrics`], but quickly: the first client must not
-/// reach its write timeout while the other responses are encoded.
+/// Produces as many bytes as a scrape of [`register_large_metrics`], but much faster. Otherwise the
+/// first stalled client could reach its write timeout while the other responses are encoded.
 #[derive(Debug)]
 struct FillerEncoder;
 
@@ -125,7 +125,8 @@ fn stalled_readers_hold_a_bounded_number_of_responses() {
             client
         })
         .collect();
-    // A new scrape evicts the client with the oldest response.
+    // The listener holds at most `MAX_HTTP_PAGES` responses, so a new scrape evicts the client with
+    // the oldest response.
     let fresh = fixture.scrape();
     let closed = "tachometer_http_connections_closed_total{limit=\"pages\"}";
     assert_eq!(fresh.value(closed), Some("1"));
@@ -138,7 +139,8 @@ fn stalled_readers_hold_a_bounded_number_of_responses() {
 #[test]
 fn connections_over_the_limit_are_rejected_and_counted() {
     let _guard = lock_descriptors();
-    // No connection is idle for long enough to be replaced.
+    // The listener replaces a connection that has been idle for longer than the request time. Use a
+    // long request time to prevent that.
     let fixture =
         Fixture::from_builder(Listener::builder().request_time(limits::HTTP_IDLE_TIMEOUT), true);
     let mut clients: Vec<_> =
@@ -156,8 +158,8 @@ fn connections_over_the_limit_are_rejected_and_counted() {
     let refused = "tachometer_http_connections_refused_total";
     assert_eq!(clients[0].get("/metrics").value(refused), Some(&*excess.to_string()));
 
-    // Beyond `MAX_HTTP_REFUSALS`, the oldest connections over the limit are closed without a
-    // response, and also counted.
+    // At most `MAX_HTTP_REFUSALS` connections over the limit stay open. When more arrive, the
+    // oldest are closed without a response, and also counted.
     let silent: Vec<_> = (0..2 * limits::MAX_HTTP_REFUSALS).map(|_| fixture.connect()).collect();
     let expected_count = (excess + silent.len() - limits::MAX_HTTP_REFUSALS).to_string();
     wait_until("the count", || clients[0].get("/metrics").value(refused) == Some(&expected_count));
@@ -167,7 +169,7 @@ fn connections_over_the_limit_are_rejected_and_counted() {
         assert_eq!(probe.get(path).status, 200, "{path}");
         assert!(probe.has_ended());
     }
-    // A freed slot can be reused.
+    // Closing connections makes room for new ones.
     clients.truncate(clients.len() / 2);
     wait_until("a free slot", || {
         let mut client = fixture.connect();

@@ -28,11 +28,12 @@ impl Fixture {
         Fixture::from_builder(Listener::builder(), true)
     }
 
-    /// A listener with the longest request timeout that can be set.
+    /// Creates a fixture whose listener has the longest request timeout that can be set.
     pub fn with_long_timeout() -> Fixture {
         Fixture::from_builder(Listener::builder().request_time(HTTP_IDLE_TIMEOUT), false)
     }
 
+    /// Binds the listener of `builder`. `own_metrics` enables the self-monitoring metrics.
     pub fn from_builder(builder: ListenerBuilder, own_metrics: bool) -> Fixture {
         let registry = Registry::new();
         let events = registry.counter("events_total", "Events.").unwrap();
@@ -54,6 +55,7 @@ impl Fixture {
         Client::connect(self.address())
     }
 
+    /// Scrapes `/metrics` on a new connection, and asserts that the scrape succeeds.
     pub fn scrape(&self) -> Response {
         let response = get(self.address(), "/metrics");
         assert_eq!(response.status, 200, "{response:?}");

@@ -38,7 +38,8 @@ fn invalid_address_error_suggests_a_valid_one() {
 
 #[test]
 fn stopping_closes_everything_at_once_and_frees_the_port() {
-    // A process that another test spawns keeps a closed socket open until it calls `exec`.
+    // Run in a separate process: a child that another test spawns would inherit the listener's
+    // socket, and keep it open until the child calls `exec`.
     own_process(|| {
         let fixture = Fixture::with_long_timeout();
         let address = fixture.address();
@@ -62,7 +63,8 @@ fn stopping_closes_everything_at_once_and_frees_the_port() {
 
 #[test]
 fn stop_is_safe_from_many_threads_and_from_a_callback() {
-    // A process that another test spawns keeps a closed socket open until it calls `exec`.
+    // Run in a separate process: a child that another test spawns would inherit the listener's
+    // socket, and keep it open until the child calls `exec`.
     own_process(|| {
         let fixture = Fixture::new();
         let address = fixture.address();
@@ -109,7 +111,7 @@ fn scrapes_fail_after_the_engine_stops() {
     assert_scrapes_fail(&mut client);
     assert_eq!(client.get("/").status, 200, "the listener must keep running");
 
-    // The listener does not prevent a new engine on the same registry, and does not serve it.
+    // A new engine can start on the same registry, but the old listener does not serve that engine.
     let next = Engine::builder().registry(&registry).start().unwrap();
     assert_scrapes_fail(&mut client);
     let listener = Listener::bind(&next, "127.0.0.1:0").unwrap();
@@ -123,6 +125,7 @@ fn dropping_the_engine_during_scrapes_returns_503() {
     for _ in 0..20 {
         let Fixture { engine, listener, .. } = Fixture::new();
         let address = listener.local_addr();
+        // The barrier waits for the four scrapers and this thread.
         let scraping = Arc::new(Barrier::new(5));
         let scrapers: Vec<_> = (0..4)
             .map(|_| {

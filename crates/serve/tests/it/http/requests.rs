@@ -74,7 +74,7 @@ fn head_is_get_without_the_body() {
             (full.status, full.header("Content-Type"))
         );
         assert_eq!(head_only.header("Content-Length"), Some(&*full.body.len().to_string()));
-        // The next response directly follows the head.
+        // No body follows the headers, so the next response can be read from the same connection.
         assert_eq!(client.get(path).status, full.status);
     }
 }
@@ -126,6 +126,7 @@ fn unknown_paths_and_methods_get_helpful_errors() {
 fn malformed_request_gets_400_and_closes() {
     let fixture = Fixture::new();
     let malformed: [&[u8]; 6] = [
+        // The start of a TLS handshake.
         b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
         b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
         b"GET /metrics\r\n\r\n",
@@ -148,16 +149,16 @@ fn malformed_request_gets_400_and_closes() {
 }
 
 #[test]
-fn a_head_that_is_too_large_gets_431() {
+fn an_oversized_request_line_or_header_section_gets_431() {
     let fixture = Fixture::new();
-    let bytes = "x".repeat(limits::MAX_HTTP_HEADER_BYTES);
+    let padding = "x".repeat(limits::MAX_HTTP_HEADER_BYTES);
     let too_many_headers = "A: b\r\n".repeat(limits::MAX_HTTP_HEADERS + 1);
     let oversized = [
-        format!("GET /{bytes} HTTP/1.1\r\n"),
-        format!("GET / HTTP/1.1\r\nHost: a\r\nCookie: {bytes}\r\n\r\n"),
+        format!("GET /{padding} HTTP/1.1\r\n"),
+        format!("GET / HTTP/1.1\r\nHost: a\r\nCookie: {padding}\r\n\r\n"),
         format!("GET / HTTP/1.1\r\nHost: a\r\n{too_many_headers}\r\n"),
         // The response must arrive even though most of this request is never parsed.
-        format!("GET /{}", bytes.repeat(100)),
+        format!("GET /{}", padding.repeat(100)),
     ];
     for request in oversized {
         let mut client = fixture.connect();
@@ -167,9 +168,9 @@ fn a_head_that_is_too_large_gets_431() {
     }
     // The request line and headers may fill the buffer exactly, but not exceed it. The request
     // below has 23 bytes besides the header's value.
-    for (length, status) in [(bytes.len(), 200), (bytes.len() + 1, 431)] {
+    for (length, status) in [(padding.len(), 200), (padding.len() + 1, 431)] {
         let mut client = fixture.connect();
-        client.send(format!("GET / HTTP/1.0\r\nX: {}\r\n\r\n", &bytes[..length - 23]));
+        client.send(format!("GET / HTTP/1.0\r\nX: {}\r\n\r\n", &padding[..length - 23]));
         assert_eq!(client.answer().status, status);
     }
     let max_headers = "A: b\r\n".repeat(limits::MAX_HTTP_HEADERS - 1);

@@ -77,6 +77,7 @@ fn scrapes_are_consistent_while_threads_record() {
             let value = |name| scrape.value(name).unwrap().parse::<u64>().unwrap();
             let (started, finished) = (value("started_total"), value("finished_total"));
             if scrape.header("X-Tachometer-Complete") == Some("true") {
+                // Each of the two threads can be between its two updates.
                 assert!(finished <= started && started <= finished + 2, "{started} {finished}");
             }
             assert!(started >= last, "{started} after {last}");
@@ -85,8 +86,9 @@ fn scrapes_are_consistent_while_threads_record() {
     });
 }
 
-/// Registers a callback that signals when it first runs, and then blocks until it is resumed.
-fn gate(registry: &Registry) -> (Receiver<()>, Sender<()>) {
+/// Registers a gauge whose callback blocks the first time it runs. The returned receiver gets a
+/// message once the callback has started, and a message to the returned sender resumes it.
+fn register_blocking_gauge(registry: &Registry) -> (Receiver<()>, Sender<()>) {
     let (entered, has_entered) = channel();
     let (resume, resumed) = channel();
     let channels = Mutex::new(Some((entered, resumed)));
@@ -105,7 +107,7 @@ fn gate(registry: &Registry) -> (Receiver<()>, Sender<()>) {
 fn scrapes_that_arrive_together_share_a_snapshot() {
     let _guard = lock_descriptors();
     let fixture = Fixture::new();
-    let (has_entered, resume) = gate(&fixture.registry);
+    let (has_entered, resume) = register_blocking_gauge(&fixture.registry);
     let mut first = fixture.connect();
     first.send(SCRAPE);
     has_entered.recv().unwrap();
@@ -121,7 +123,8 @@ fn scrapes_that_arrive_together_share_a_snapshot() {
     for client in &mut others {
         assert_eq!(client.answer().value("events_total"), Some("1"));
     }
-    // They normally share one snapshot, but a busy system may deliver some requests late.
+    // The hundred scrapes normally share the second snapshot, but a busy system may deliver some
+    // requests late.
     let generations = fixture.engine.snapshot().generation();
     assert!((2..=4).contains(&generations), "{generations}");
 }

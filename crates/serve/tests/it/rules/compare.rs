@@ -38,7 +38,7 @@ groups:
   rules: [{alert: Other, expr: 'vector(0.25)', for: 0s}]
 "#;
 
-/// A listener and a Prometheus that scrapes it, with the same rules.
+/// A listener, and a Prometheus that scrapes the listener. Both evaluate [`RULES`].
 struct ServerPair {
     registry: Registry,
     _engine: Engine,
@@ -68,7 +68,7 @@ impl ServerPair {
         ServerPair { registry, _engine: engine, manager, listener, prometheus }
     }
 
-    /// Waits until both servers give the same response, and returns it.
+    /// Waits until both servers give the same normalized response to `path`, and returns it.
     fn assert_same(&self, path: &str) -> Value {
         let get = |address: SocketAddr| {
             let (status, body) = http_request(address, "GET", path, "", b"").unwrap();
@@ -91,6 +91,7 @@ impl ServerPair {
 }
 
 /// Replaces plausible timestamps, durations and messages with placeholders, and sorts alerts.
+/// `key` is the name of the field that holds `value`, or empty if there is none.
 fn normalize(value: &mut Value, key: &str) {
     match (key, &mut *value) {
         ("activeAt" | "lastEvaluation" | "keepFiringSince", Value::String(time)) => {
@@ -102,7 +103,7 @@ fn normalize(value: &mut Value, key: &str) {
         {
             *value = json!("a duration");
         }
-        // Error messages are worded differently.
+        // The two servers word their error messages differently.
         ("lastError" | "error", Value::String(text)) if text.len() > 10 => *value = json!("why"),
         // Compare 1 and 1.0 as equal.
         (_, Value::Number(number)) => *value = json!(number.as_f64()),
@@ -165,7 +166,8 @@ fn rules_and_alerts_match_prometheus() {
     let posted = [servers.listener.local_addr(), servers.prometheus.address()]
         .map(|address| http_request(address, "POST", "/api/v1/rules", "", b"").unwrap().0);
     assert_eq!(posted, [405, 405]);
-    // These filters follow Prometheus 3.
+    // These filters behave as in Prometheus 3, so they are not compared with the server above.
+    // Each case has the expected numbers of groups and rules.
     for (path, groups, rules) in [
         ("rules?rule_name[]=Fires&rule_name[]=Other", 2, 2),
         ("rules?rule_group[]=b", 1, 7),
@@ -181,7 +183,7 @@ fn rules_and_alerts_match_prometheus() {
             listed.iter().map(|group| group["rules"].as_array().unwrap().len()).sum();
         assert_eq!((listed.len(), count), (groups, rules), "{path}");
     }
-    // Without a source, the query API is not served.
+    // The listener has rules but no data source, so it does not serve queries.
     let query =
         http_request(servers.listener.local_addr(), "GET", "/api/v1/query?query=1", "", b"")
             .unwrap();

@@ -1,4 +1,6 @@
 //! The event stream: its content, replay after reconnecting, and disconnection of slow clients.
+//!
+//! An `alert` event reports an alert's state change, and a `generation` event announces a snapshot.
 
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -59,7 +61,7 @@ pub struct Event {
 pub struct Events<R>(BufReader<R>);
 
 impl<R: Read> Events<R> {
-    /// Reads and checks the response head.
+    /// Reads and checks the response's status line and headers.
     pub fn new(stream: R) -> Events<R> {
         let mut events = Events(BufReader::new(stream));
         let mut head = String::new();
@@ -73,6 +75,7 @@ impl<R: Read> Events<R> {
         events
     }
 
+    /// Blocks until the next event arrives, and returns it.
     pub fn next(&mut self) -> Event {
         let mut event = Event { id: None, kind: String::new(), data: Value::Null };
         loop {
@@ -101,6 +104,7 @@ impl<R: Read> Events<R> {
     }
 }
 
+/// Requests the event stream, without reading the response.
 fn connect(address: SocketAddr, headers: &str) -> TcpStream {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
@@ -109,6 +113,7 @@ fn connect(address: SocketAddr, headers: &str) -> TcpStream {
     stream
 }
 
+/// Requests the event stream, and checks the start of the response.
 fn open(listener: &Listener, headers: &str) -> Events<TcpStream> {
     Events::new(connect(listener.local_addr(), headers))
 }
@@ -121,8 +126,8 @@ fn events_are_streamed_and_replayed_after_reconnecting() {
     fixture.step(1.0);
     let generation = events.next();
     assert_eq!((generation.kind.as_str(), generation.id), ("generation", None));
-    let number = fixture.engine.snapshot().generation();
-    assert_eq!(generation.data["generation"], number);
+    let first_generation = fixture.engine.snapshot().generation();
+    assert_eq!(generation.data["generation"], first_generation);
     assert_eq!(generation.data["at"], "1970-01-01T00:00:00Z");
     fixture.step(6.0);
     let (pending, firing) = (events.next(), events.next());
@@ -145,7 +150,7 @@ fn events_are_streamed_and_replayed_after_reconnecting() {
     assert_eq!(firing.data["silenced"], false);
     assert_eq!(firing.data["labels"]["alertname"], "High");
     assert_eq!(firing.data["annotations"]["a"].as_str().unwrap().trim_end(), "at 6: \"x\"");
-    assert_eq!(events.next().data["generation"], number + 1);
+    assert_eq!(events.next().data["generation"], first_generation + 1);
     // A client that reconnects receives the changes that it missed.
     drop(events);
     fixture.step(1.0);
@@ -157,7 +162,7 @@ fn events_are_streamed_and_replayed_after_reconnecting() {
     assert_eq!(resolved.data["to"], "resolved");
     assert_eq!(
         events.next().data["generation"],
-        number + 3,
+        first_generation + 3,
         "only the latest generation is replayed"
     );
     let mut up_to_date = open(&listener, &format!("Last-Event-ID: {}\r\n", resolved.id.unwrap()));
@@ -202,9 +207,10 @@ fn late_reconnect_reports_the_number_of_missed_events() {
 }
 
 #[test]
-fn evaluation_that_overflows_the_ring_does_not_disconnect_clients() {
+fn evaluation_with_more_events_than_are_retained_does_not_disconnect_clients() {
     let rules = "groups: [{name: g, rules: [{alert: A, expr: 'label_replace(vector(1), \"n\", \"1\", \"\", \"\") and on () level > 5'}]}]";
-    // Repeat the rule so often that one evaluation overflows the ring buffer of retained events.
+    // Each copy of the rule causes two state changes, so one evaluation produces twice as many
+    // events as are retained.
     let rule = rules.split('{').nth(2).unwrap().trim_end_matches("}]}]");
     let repeated_rules = vec![format!("{{{rule}}}"); MAX_RULE_EVENTS].join(",");
     let rules = format!("groups: [{{name: g, rules: [{repeated_rules}]}}]");
@@ -236,6 +242,7 @@ fn stalled_client_is_disconnected_without_blocking_others() {
     let listener = fixture.listener();
     let _slow = connect(listener.local_addr(), "");
     let mut reading_client = open(&listener, "");
+    // The level alternates between 6 and 1, so the alert changes state at every step.
     let mut level = 1.0;
     wait_until("the slow client is disconnected", || {
         level = 7.0 - level;
@@ -250,14 +257,15 @@ fn stalled_client_is_disconnected_without_blocking_others() {
 }
 
 #[test]
-fn streams_are_bounded() {
+fn streams_over_the_limit_are_refused_until_a_client_disconnects() {
     let fixture = Fixture::new(RULES);
     let listener = fixture.listener();
     let all: Vec<_> = (0..MAX_HTTP_EVENT_STREAMS).map(|_| open(&listener, "")).collect();
     let refused = get(listener.local_addr(), "/api/v1/events");
     assert_eq!((refused.status, refused.header("Retry-After")), (503, Some("1")));
     drop(all);
-    // A disconnect is detected by the next write.
+    // The listener notices a disconnect only when it next writes. Alternate the level between 6
+    // and 1 to produce events.
     let mut level = 1.0;
     wait_until("a free slot", || {
         level = 7.0 - level;

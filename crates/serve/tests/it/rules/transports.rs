@@ -3,7 +3,8 @@
 use crate::rules::events::{Event, Events, Fixture, RULES};
 use std::io::{Read, Write as _};
 
-/// Raises the level, and asserts that the client receives the alert's state changes.
+/// Raises the fixture's gauge above the alert's threshold, and asserts that the client receives the
+/// alert's state changes. A `generation` event announces each snapshot.
 fn assert_receives_alert(fixture: &Fixture, mut events: Events<impl Read>) {
     fixture.step(1.0);
     assert_eq!(events.next().kind, "generation");

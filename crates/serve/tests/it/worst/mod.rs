@@ -1,5 +1,8 @@
 //! Tests of `Worst`, which exports separate series only for the worst groups (values of the `group`
 //! label), and combines the other groups into a *remainder*.
+//!
+//! A selected group keeps its worst rank for the *hold* time. For the *handover* time after a group
+//! is selected or leaves, its counters stay constant and its updates count in the remainder.
 
 mod model;
 mod pushes;
@@ -24,6 +27,7 @@ fn parse(text: &str) -> Scrape {
     samples.map(|(series, value)| (series.to_owned(), value.parse().unwrap())).collect()
 }
 
+/// Returns the samples of the metric `name`, each as its series (name and labels) and its value.
 fn samples_named<'a>(scrape: &'a Scrape, name: &'a str) -> impl Iterator<Item = (&'a String, f64)> {
     let all = scrape.iter().filter(move |(series, _)| series.split('{').next() == Some(name));
     all.map(|(series, value)| (series, *value))
@@ -57,10 +61,12 @@ impl Process {
         Process { registry, clock, engine, responder }
     }
 
+    /// Returns the scope of the group `name`.
     fn group(&self, name: impl ToString) -> Registry {
         self.registry.scope([("group", name.to_string())]).unwrap()
     }
 
+    /// Advances the clock by `seconds`, and scrapes.
     fn scrape_after(&self, seconds: u64) -> Scrape {
         self.clock.advance(Duration::from_secs(seconds));
         parse(std::str::from_utf8(self.responder.respond("GET", "/metrics", []).body()).unwrap())
@@ -72,6 +78,8 @@ fn a_group_starts_at_zero_and_its_final_value_moves_to_a_new_series() {
     let process = Process::start(Worst::new("group", 1).by("lag"));
     let [a, b] = ["a", "b"].map(|name| process.group(name));
     let jobs = [&a, &b].map(|scope| scope.counter("jobs_total", "Jobs.").unwrap());
+    // Adds to both counters, and abbreviates the next scrape as "rest 101, a 0", in which `rest` is
+    // the remainder. Two steps make up the default handover time of 30 seconds.
     let step = || {
         jobs[0].add(1);
         jobs[1].add(100);
@@ -85,6 +93,7 @@ fn a_group_starts_at_zero_and_its_final_value_moves_to_a_new_series() {
     assert_eq!([step(), step(), step()], ["rest 101, a 0", "rest 202, a 0", "rest 302, a 1"]);
     b.gauge("lag", "Lag.").unwrap().set(2.0);
     assert_eq!([step(), step()], ["rest 403, a 1, b 0", "rest 504, a 1, b 0"]);
+    // The final value of `a` moves to a series with the label `remainder="until <Unix time>"`.
     assert_eq!(step(), r#"rest 505, (other)",remainder="until 1700000090 1, b 100"#);
     assert_eq!(process.engine.snapshot().counter_with("jobs_total", &[("group", "a")]), Ok(6));
 }
@@ -103,6 +112,8 @@ fn gauges_are_combined_by_their_type_name_and_setting() {
     }
     process.registry.gauge("lag", "Help.").unwrap().set(50.0);
     let scrape = process.scrape_after(1);
+    // `a` is selected, so the remainder combines 2 and 3, and skips NaN. By default, `log_bytes` is
+    // summed and `lag` takes the maximum.
     let remainder = |name| scrape.get(&format!("{name}{REMAINDER}")).copied();
     assert_eq!(
         ["lag", "log_bytes", "free", "free_slots", "id", "open"].map(remainder),
@@ -112,6 +123,7 @@ fn gauges_are_combined_by_their_type_name_and_setting() {
         (scrape["lag"], scrape[r#"id{group="a"}"#], scrape[r#"open{group="a"}"#]),
         (50.0, 9.0, -9.0)
     );
+    // Summaries and tachometer's own metrics keep all of their groups.
     for name in ["wait", "wait_sum", "wait_count", "tachometer_mine"] {
         assert_eq!(groups(&scrape, name).len(), 4, "{name}");
     }
@@ -140,6 +152,7 @@ fn counters_rank_by_their_recent_rate_and_histograms_by_their_recent_values() {
         (worst().by("job_size"), ["a", "b"]),
     ] {
         let process = Process::start(worst);
+        // Group `a` records more in the first scrape interval, and group `b` in the second.
         for (values, expected) in [[1_000, 1], [1, 10]].into_iter().zip(expected) {
             for (scope, value) in ["a", "b"].map(|name| process.group(name)).iter().zip(values) {
                 scope.gauge("up", "Up.").unwrap();
@@ -160,17 +173,20 @@ fn alternating_worst_groups_do_not_change_the_selection() {
         lags[1].set(b);
         groups(&process.scrape_after(15), "lag").pop_first().unwrap()
     };
+    // A group is replaced only by one that is over 25% worse than its recent peak. A lag of 120 is
+    // only 20% worse than 100.
     for _ in 0..50 {
         assert_eq!([selected_with(0.0, 100.0), selected_with(120.0, 0.0)], ["b", "b"]);
     }
     // The hold time of five minutes is 20 scrapes.
     let later: Vec<_> = (0..22).map(|_| selected_with(50.0, 0.0)).collect();
     assert_eq!([&later[18], &later[21]], ["b", "a"]);
+    // 63 is more than 25% worse than 50.
     assert_eq!(selected_with(50.0, 63.0), "b");
 }
 
 #[test]
-fn a_histogram_keeps_its_parts_when_its_first_duration_changes_the_unit() {
+fn a_group_and_the_remainder_keep_their_sums_when_a_duration_changes_the_unit() {
     let process = Process::start(Worst::new("group", 1).handover(Duration::ZERO));
     let waits = ["a", "b"].map(|name| {
         process
@@ -190,6 +206,8 @@ fn a_histogram_keeps_its_parts_when_its_first_duration_changes_the_unit() {
         wait.record_duration(Duration::from_millis(500));
     }
     let scrape = process.scrape_after(1);
+    // The selected group has its last two values, 2 + 0.5. The remainder has that group's first
+    // value, from before it was selected, and all 4.5 seconds of the other group.
     assert_eq!(
         Vec::from_iter(samples_named(&scrape, "wait_seconds_sum").map(|sample| sample.1)),
         [6.5, 2.5]
@@ -197,7 +215,7 @@ fn a_histogram_keeps_its_parts_when_its_first_duration_changes_the_unit() {
 }
 
 #[test]
-fn sums_over_another_label_apply_to_each_part() {
+fn sums_over_another_label_apply_to_selected_groups_and_to_the_remainder() {
     let mut process = Process::start(Worst::new("group", 1).handover(Duration::ZERO));
     let builder = Listener::builder().sum_over("peer", ["sent_total"]);
     process.responder = builder.responder(&process.engine).unwrap();
@@ -209,6 +227,7 @@ fn sums_over_another_label_apply_to_each_part() {
         process.scrape_after(1)
     };
     step();
+    // The remainder has both steps of `b`, and the first step of `a`, from before `a` was selected.
     let expected = format!("sent_total{REMAINDER} 23\nsent_total{{group=\"a\"}} 3");
     assert_eq!(step(), parse(&expected));
 }

@@ -1,4 +1,7 @@
 //! Compares scrapes of a random workload with a model that has plain totals and gauge values.
+//!
+//! The scrapes have separate series only for the worst groups, which are *selected* by their lag.
+//! All other groups are combined in the *remainder*.
 
 use super::{Process, REMAINDER, Scrape, groups, samples_named};
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,7 +10,9 @@ use tachometer::{Counter, FloatCounter, FloatHistogram, Gauge, Histogram, Regist
 use test_support::random::Random;
 
 const SELECTED_GROUPS: usize = 3;
+/// How long a selected group keeps its worst rank.
 const HOLD_SECONDS: u64 = 48;
+/// How long a group's counters stay constant after the group enters or leaves the selection.
 const HANDOVER_SECONDS: u64 = 10;
 /// Pairs of a metric name and a substring. Each total is the sum of that metric's series whose
 /// labels contain the substring.
@@ -27,7 +32,9 @@ struct Group {
     cost: FloatCounter,
     size: Histogram,
     load: FloatHistogram,
+    /// `lag` and `log_bytes`. The remainder has the maximum of the first and the sum of the second.
     gauges: [Gauge; 2],
+    /// The value of both gauges.
     lag: f64,
 }
 
@@ -66,6 +73,8 @@ fn assert_near(found: f64, expected: f64, what: &str) {
 struct Scraper(Option<(Scrape, [f64; 7])>);
 
 impl Scraper {
+    /// Asserts that the series in `scrape` add up to `totals`, and that their increases add up to
+    /// the true increases since the previous scrape.
     fn check(&mut self, scrape: &Scrape, totals: [f64; 7], when: &str) {
         for (index, (name, text)) in TOTALS.into_iter().enumerate() {
             let parts = || samples_named(scrape, name).filter(|(series, _)| series.contains(text));
@@ -88,15 +97,18 @@ impl Scraper {
     }
 }
 
-/// The time and lag of each selected group at each scrape since it was selected. A selected group
-/// is one that has its own series.
+/// The history of the selection, as the scrapes show it.
 #[derive(Default)]
 struct Selection {
+    /// For each selected group, the time in seconds and the lag at each scrape since its selection.
     lags: BTreeMap<String, Vec<(u64, f64)>>,
+    /// How many times a group has lost its place to another.
     replacements: usize,
 }
 
 impl Selection {
+    /// Asserts that `scrape` selects the right groups out of `live`, and has the right gauge values
+    /// for those groups and for the remainder.
     fn check(&mut self, scrape: &Scrape, live: &BTreeMap<String, Group>, now: u64, when: &str) {
         let selected = groups(scrape, "lag");
         assert_eq!(selected.len(), SELECTED_GROUPS.min(live.len()), "{when}");
@@ -114,7 +126,8 @@ impl Selection {
             recent.map(|(_, lag)| *lag).fold(0.0, f64::max)
         };
         self.lags.retain(|group, lags| {
-            // A group is replaced only by one whose lag exceeds its recent peak by a quarter.
+            // A group is replaced only if a new group's lag exceeds the old group's recent peak by
+            // a quarter.
             let is_beaten =
                 added.iter().any(|other| live[*other].lag > 1.25 * peak(lags, HOLD_SECONDS));
             assert!(selected.contains(group) || is_beaten, "{group} left for no reason {when}");
@@ -127,6 +140,7 @@ impl Selection {
         let max = others.iter().copied().reduce(f64::max);
         for (group, lags) in &self.lags {
             assert_eq!(scrape[&format!("lag{{group=\"{group}\"}}")], live[group].lag, "{when}");
+            // A peak can outlast the hold time by up to a sixteenth.
             assert!(
                 max <= Some(1.25 * peak(lags, HOLD_SECONDS + HOLD_SECONDS / 16)),
                 "{group} stayed {when}"
@@ -165,7 +179,7 @@ fn run(seed: u64, intervals: &[u64]) {
                 }
                 _ => continue,
             }
-            // An unregistered series still appears in the next snapshot.
+            // An unregistered series still appears in the next snapshot, so take that snapshot now.
             process.engine.refresh();
         }
         process.clock.advance(Duration::from_secs(1));

@@ -15,15 +15,16 @@ use test_support::servers::{encoded, http_request};
 /// The time between steps, in seconds.
 const INTERVAL: u64 = 15;
 const GROUPS: u64 = 20;
-/// The total number of jobs of all groups in one step.
+/// The total number of jobs of all groups in one step. Group `n` has `n` jobs.
 const JOBS: u64 = GROUPS * (GROUPS + 1) / 2;
 
 fn start(time: Duration) -> Process {
     Process::start_at(Worst::new("group", 3).by("lag").hold(Duration::from_secs(60)), time)
 }
 
-/// Pushes one snapshot per step. The group with the largest lag changes every fourth step. One
-/// group is replaced by a new one at each step. `receive` is called after each push.
+/// Pushes one snapshot per step, and calls `receive` after each push. The group with the largest
+/// lag changes every fourth step. The last group is unregistered at each step, and a new group
+/// takes its place.
 fn push(
     process: &Process,
     targets: impl IntoIterator<Item = Target>,
@@ -59,8 +60,9 @@ fn push(
 fn targets_of_totals_and_of_increases_get_every_update_once() {
     const STEPS: u64 = 40;
     let process = start(Duration::from_secs(1_700_000_000));
-    let (totals, increases) =
-        (FakeServer::always_ok("127.0.0.1:0"), UdpSocket::bind("127.0.0.1:0").unwrap());
+    // The HTTP target receives totals, and the StatsD target receives increases.
+    let totals = FakeServer::always_ok("127.0.0.1:0");
+    let increases = UdpSocket::bind("127.0.0.1:0").unwrap();
     increases.set_nonblocking(true).unwrap();
     let targets = [
         Target::http(totals.url(), TextEncoder::new()),
@@ -91,6 +93,8 @@ fn targets_of_totals_and_of_increases_get_every_update_once() {
         }
         assert_eq!(groups(scrape, "lag").len(), 3, "{scrape:?}");
     }
+    // The final values of groups that have left the selection are in a series that is labelled
+    // `remainder="until <Unix time>"`.
     assert!(scrapes[STEPS as usize - 1].keys().any(|series| series.contains("until")));
 }
 
@@ -117,19 +121,21 @@ fn prometheus_computes_the_true_totals_and_rates() {
         assert_eq!(values.len() as u64, STEPS - 10);
         values.iter().map(|pair| pair[1].as_str().unwrap().parse().unwrap()).collect()
     };
+    // The selection must have changed often for the checks below to mean anything.
     let selected = range("count(count by (group) (last_over_time(jobs_total[1h])))");
     assert!(selected[selected.len() - 1] >= 15.0, "{selected:?}");
     let rate = JOBS as f64 / INTERVAL as f64;
     for name in ["jobs_total", "size_sum"] {
         let totals: Vec<_> = (10..STEPS).map(|step| (step * JOBS) as f64).collect();
         assert_eq!(range(&format!("sum({name})")), totals);
-        let error = |query: String| {
+        let max_error = |query: String| {
             range(&query).iter().map(|found| (found / rate - 1.0).abs()).fold(0.0, f64::max)
         };
-        assert!(error(format!("sum(irate({name}[20s]))")) < 1e-9);
-        // `rate` extrapolates by up to an interval at the ends of a series, which is an eighth of
+        assert!(max_error(format!("sum(irate({name}[20s]))")) < 1e-9);
+        // At each end of a series, `rate` extrapolates by up to one interval, which is an eighth of
         // this window. Two groups can end in one window, and each has under a tenth of the jobs.
-        let error = error(format!("sum(rate({name}[2m]))"));
+        // The product of these three numbers bounds the error.
+        let error = max_error(format!("sum(rate({name}[2m]))"));
         println!("the largest error of the rate of {name} is {:.2} %", 100.0 * error);
         assert!(error < 2.0 * 0.1 / 8.0, "{error}");
     }

@@ -12,24 +12,26 @@ use test_support::http::tools::folder;
 
 /// The time between scrapes, in seconds.
 const INTERVAL: u64 = 5;
-/// The duration of the simulation.
+/// The duration of the simulation, in seconds.
 const SECONDS: u64 = 180;
 /// The second at which the faults begin.
 const FAULT_SECOND: u64 = 60;
 const GROUPS: u64 = 12;
-/// The group that loses its leader. Its commits are the fastest.
+/// The group that loses its leader. Its commits are fast, so only an alert can get it selected.
 const LEADERLESS: u64 = 7;
 /// The group that commits slowly, but too rarely to affect the 99th percentile of all groups.
 const SLOW: u64 = 8;
 /// The group that is stopped, so that it has no leader and no alert.
 const STOPPED: u64 = 9;
 
+/// Returns the alerting and recording rules that come with the Raft bundle.
 fn shipped_rules() -> RuleFile {
     RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap()
 }
 
-/// Returns a scrape for every interval from time zero. The node leads the even groups, and each
-/// group changes its leader once.
+/// Simulates one node of all groups, and returns a scrape for every interval from time zero. The
+/// node leads the even groups, and each group changes its leader once. Before the faults begin,
+/// groups 0, 1 and 2 have the slowest commits.
 fn simulate_scrapes(worst: Worst) -> Vec<Scrape> {
     let process = Process::start_at(worst, Duration::ZERO);
     let history = History::builder().start(&process.engine).unwrap();
@@ -76,6 +78,7 @@ fn simulate_scrapes(worst: Worst) -> Vec<Scrape> {
     scrapes
 }
 
+/// Returns the groups that have their own series in `scrape`.
 fn selected(scrape: &Scrape) -> Vec<u64> {
     groups(scrape, "raft_running").iter().map(|group| group.parse().unwrap()).collect()
 }
@@ -83,12 +86,14 @@ fn selected(scrape: &Scrape) -> Vec<u64> {
 #[test]
 fn groups_with_an_alert_come_first_and_then_those_with_slow_commits() {
     let scrapes = simulate_scrapes(Worst::new("group", 3));
-    let (before, last) =
-        (&scrapes[(FAULT_SECOND / INTERVAL) as usize - 1], scrapes.last().unwrap());
-    assert_eq!([selected(before), selected(last)], [[0, 1, 2], [0, LEADERLESS, SLOW]]);
+    let before_faults = &scrapes[(FAULT_SECOND / INTERVAL) as usize - 1];
+    let last = scrapes.last().unwrap();
+    assert_eq!([selected(before_faults), selected(last)], [[0, 1, 2], [0, LEADERLESS, SLOW]]);
+    // The remainder has the sum of the other nine groups' log sizes, and their largest lag, which
+    // is that of group 10.
     assert_eq!(last[&format!("raft_log_bytes{REMAINDER}")], 900.0);
-    let lag = REMAINDER.replace('{', r#"raft_follower_lag_seconds{follower="2","#);
-    assert_eq!(last[&lag], 0.25 + 10.0 / 64.0);
+    let remainder_lag = REMAINDER.replace('{', r#"raft_follower_lag_seconds{follower="2","#);
+    assert_eq!(last[&remainder_lag], 0.25 + 10.0 / 64.0);
 
     let scrapes = simulate_scrapes(Worst::new("group", 3).alerts_first(false));
     assert_eq!(selected(scrapes.last().unwrap()), [0, 1, SLOW]);
