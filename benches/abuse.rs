@@ -25,7 +25,8 @@ fn thread_cpu_time() -> Duration {
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
-/// Returns the nanoseconds per update. Every fourth update records a value in the histogram.
+/// Makes `UPDATES` updates, and returns the CPU nanoseconds per update. Every fourth update records
+/// a value in the histogram.
 fn ns_per_update(counters: &[Counter], latency: &Histogram) -> f64 {
     let began = thread_cpu_time();
     let mut value = 1_u64;
@@ -34,13 +35,15 @@ fn ns_per_update(counters: &[Counter], latency: &Histogram) -> f64 {
         counters[first].inc();
         counters[first + 1].inc();
         counters[first + 2].inc();
+        // A linear congruential generator. Its top 16 bits vary the recorded value.
         value = value.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         latency.record(1_000 + (value >> 48));
     }
     (thread_cpu_time() - began).as_nanos() as f64 / UPDATES as f64
 }
 
-/// Performs one step of the given kind of abuse.
+/// Performs one step of the given kind of abuse. `slow_clients` holds the connections that stay
+/// open between steps.
 fn abuse(kind: &str, step: usize, address: SocketAddr, slow_clients: &mut Vec<TcpStream>) {
     let connect = || TcpStream::connect(address);
     match kind {
@@ -52,7 +55,8 @@ fn abuse(kind: &str, step: usize, address: SocketAddr, slow_clients: &mut Vec<Tc
             }
             let request = b"GET /metrics HTTP/1.1\r\nHost: slow\r\n\r\n";
             let Some(client) = slow_clients.get_mut(step % 1_000) else { return };
-            // Reconnect a client that the listener has disconnected.
+            // The clients take turns to send their next byte. If the write fails, the listener has
+            // disconnected the client, so reconnect it.
             if client.write(&request[step / 1_000 % request.len()..][..1]).is_err()
                 && let Ok(reconnected) = connect()
             {
@@ -84,13 +88,14 @@ fn abuse(kind: &str, step: usize, address: SocketAddr, slow_clients: &mut Vec<Tc
 fn main() {
     let registry = Registry::new();
     let counter =
-        |at| registry.counter(&format!("events_{at}_total"), "Events.").expect("a new name");
+        |index| registry.counter(&format!("events_{index}_total"), "Events.").expect("a new name");
     let counters: Vec<Counter> = (0..64).map(counter).collect();
     let metric = registry.metric("wait_seconds", "Waits.").unit(Unit::Nanoseconds);
     let latency = metric.histogram().expect("a new name");
     let engine = Engine::builder().registry(&registry).start().expect("a fresh registry");
     let listener = Listener::bind(&engine, "127.0.0.1:0").expect("a port");
     let address = listener.local_addr();
+    // Warm up.
     ns_per_update(&counters, &latency);
 
     println!("| abuse | steps | ns a record at rest | under abuse | ratio, median (quartiles) |");
@@ -131,12 +136,12 @@ fn main() {
             is_done.store(true, Ordering::Relaxed);
         });
         // Each trial is a pair of times: idle, and under abuse.
-        let quantile = |value_of: fn(&(f64, f64)) -> f64, at: f64| {
-            let mut all: Vec<f64> = trials.iter().map(value_of).collect();
-            all.sort_by(f64::total_cmp);
-            all[((all.len() - 1) as f64 * at).round() as usize]
+        let quantile = |value_of: fn(&(f64, f64)) -> f64, fraction: f64| {
+            let mut values: Vec<f64> = trials.iter().map(value_of).collect();
+            values.sort_by(f64::total_cmp);
+            values[((values.len() - 1) as f64 * fraction).round() as usize]
         };
-        let ratio = |at| quantile(|trial| trial.1 / trial.0, at);
+        let ratio = |fraction| quantile(|trial| trial.1 / trial.0, fraction);
         println!(
             "| {kind} | {} | {:.2} | {:.2} | {:.3} ({:.3} to {:.3}) |",
             steps.load(Ordering::Relaxed),

@@ -1,9 +1,10 @@
-//! One consensus step inside an application, with warm caches, cold caches and 1,000 groups.
+//! The cost of one step inside an application, with warm caches, cold caches and 1,000 consensus
+//! groups. A step is the metric updates that one group makes for one write.
 //!
-//! `cargo bench --bench application` prints a table with the first step, quantiles, page faults,
-//! memory and aggregator CPU, then lets criterion measure the mean step. `-- table` prints only the
-//! table; any other argument is a criterion filter. Each scenario runs in a fresh process.
-//! `rivals/` runs the same workload with other libraries.
+//! `cargo bench --bench application` prints a table with the time of the first step, quantiles of
+//! all steps, page faults, memory and background CPU time. Criterion then measures the mean step.
+//! `-- table` prints only the table; any other argument is a criterion filter. Each scenario runs
+//! in a fresh process. `rivals/` runs the same workload with other libraries.
 
 use std::io;
 
@@ -19,7 +20,10 @@ const LIBRARIES: [(&str, Register); 3] = [
     ("tachometer", register::<Tachometer>),
 ];
 
-fn mean_step(scenario: Scenario) {
+/// Each figure in the table is the median of this many measurements.
+const TABLE_ROUNDS: usize = 3;
+
+fn bench_mean_step(scenario: Scenario) {
     let mut criterion = Criterion::default().configure_from_args();
     for (library, register) in LIBRARIES {
         // Created on first use, so that a benchmark that is filtered out costs nothing.
@@ -34,18 +38,19 @@ fn mean_step(scenario: Scenario) {
 }
 
 fn main() -> io::Result<()> {
+    // In a child process, the case is either `NAME` for criterion or `NAME/LIBRARY` for the table.
     if let Some(case) = fresh::case() {
         match SCENARIOS.into_iter().find(|scenario| scenario.name == case) {
-            Some(scenario) => mean_step(scenario),
+            Some(scenario) => bench_mean_step(scenario),
             None => application::measure_case(&case, &LIBRARIES)?,
         }
         return Ok(());
     }
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let table_only = arguments.iter().any(|argument| argument == "table");
-    // Cargo passes `--bench` to a benchmark, but not when it runs one as a test.
+    // A plain `cargo bench` passes only `--bench`. `cargo test` omits it, and so skips the table.
     if table_only || arguments == ["--bench"] {
-        application::table(&LIBRARIES, 3)?;
+        application::table(&LIBRARIES, TABLE_ROUNDS)?;
     }
     if !table_only {
         for scenario in SCENARIOS {

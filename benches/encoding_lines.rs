@@ -1,5 +1,5 @@
-//! Scrapes in the line formats: 10,000 counters, and 1,000 histograms of 999 values. Times include
-//! the snapshot.
+//! Scrapes as InfluxDB lines, Graphite, CSV, JSON and StatsD, of 10,000 counters and of 1,000
+//! histograms with 999 values each. Times include the snapshot.
 
 use bench_workloads::scrape::{Change, Scrapes, Series};
 use criterion::{Criterion, criterion_group, criterion_main};
@@ -8,6 +8,7 @@ use tachometer::{
     CsvEncoder, Encoder, GraphiteEncoder, InfluxEncoder, JsonEncoder, Registry, StatsdEncoder, Unit,
 };
 
+/// Registers the given numbers of counters and histograms, and starts an engine to scrape them.
 fn scrapes(counters: usize, histograms: usize) -> Scrapes {
     let registry = Registry::new();
     let counters: Vec<_> = (0..counters)
@@ -31,7 +32,7 @@ fn scrapes(counters: usize, histograms: usize) -> Scrapes {
 }
 
 fn encoding(c: &mut Criterion) {
-    for (what, counters, histograms) in
+    for (contents, counters, histograms) in
         [("10,000 counters", 10_000, 0), ("1,000 histograms", 0, 1_000)]
     {
         let (mut scrapes, mut body) = (scrapes(counters, histograms), Vec::new());
@@ -44,7 +45,7 @@ fn encoding(c: &mut Criterion) {
                 ("json", Box::new(JsonEncoder::new())),
             ];
             for (name, mut encoder) in encoders {
-                c.bench_function(&format!("{name}, {what}, {change}"), |b| {
+                c.bench_function(&format!("{name}, {contents}, {change}"), |b| {
                     b.iter_custom(|count| {
                         scrapes.time(count, change, |snapshot| {
                             body.clear();
@@ -53,8 +54,9 @@ fn encoding(c: &mut Criterion) {
                     });
                 });
             }
+            // StatsD writes deltas, so each snapshot is acknowledged to start the next delta.
             let mut statsd = StatsdEncoder::new();
-            c.bench_function(&format!("statsd, {what}, {change}"), |b| {
+            c.bench_function(&format!("statsd, {contents}, {change}"), |b| {
                 b.iter_custom(|count| {
                     scrapes.time(count, change, |snapshot| {
                         body.clear();

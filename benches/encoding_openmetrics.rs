@@ -9,8 +9,9 @@ use tachometer::{Encoder, OpenMetricsEncoder, Registry, TextEncoder};
 const COUNTERS: usize = 10_000;
 const HISTOGRAMS: usize = 1_000;
 
-/// Creates counters, and histograms with the sixteen default bounds for unitless values.
-fn scrapes(counters: usize, histograms: usize, exemplars: bool) -> Scrapes {
+/// Creates counters, and histograms with the sixteen default bounds for unitless values. With
+/// `has_exemplars`, each histogram value is recorded with a trace ID and a span ID.
+fn scrapes(counters: usize, histograms: usize, has_exemplars: bool) -> Scrapes {
     let (registry, mut series) = (Registry::new(), Series::default());
     for i in 0..counters {
         let metric = registry.metric(format!("c{}_total", i / 10), "A counter.");
@@ -22,7 +23,7 @@ fn scrapes(counters: usize, histograms: usize, exemplars: bool) -> Scrapes {
         let metric = registry.metric(format!("h{}", i / 10), "A histogram.");
         let histogram = metric.label("peer", (i % 10).to_string()).histogram().expect("a new name");
         for value in (1..1_000u64).map(|i| i * i / 10) {
-            if exemplars {
+            if has_exemplars {
                 histogram.record_with_exemplar(value, [1; 16], [2; 8])
             } else {
                 histogram.record(value)

@@ -6,14 +6,15 @@ use std::hint::black_box;
 use std::time::Duration;
 use tachometer::{Encoder, Engine, ManualClock, OtlpEncoder, Registry, Temporality, Unit};
 
+/// Registers the given numbers of counters and histograms, and starts an engine to scrape them.
 fn scrapes(counters: usize, histograms: usize) -> Scrapes {
     let registry = Registry::new();
     let counters: Vec<_> = (0..counters)
-        .map(|at| registry.counter(&format!("c{at}_total"), "A counter.").expect("a new name"))
+        .map(|i| registry.counter(&format!("c{i}_total"), "A counter.").expect("a new name"))
         .collect();
     let histograms: Vec<_> = (0..histograms)
-        .map(|at| {
-            let metric = registry.metric(format!("h{at}_seconds"), "A histogram.");
+        .map(|i| {
+            let metric = registry.metric(format!("h{i}_seconds"), "A histogram.");
             metric.unit(Unit::Nanoseconds).histogram().expect("a new name")
         })
         .collect();
@@ -26,7 +27,7 @@ fn scrapes(counters: usize, histograms: usize) -> Scrapes {
 }
 
 fn requests(c: &mut Criterion) {
-    for (what, counters, histograms) in
+    for (contents, counters, histograms) in
         [("10,000 counters", 10_000, 0), ("1,000 histograms", 0, 1_000)]
     {
         let (mut scrapes, mut body) = (scrapes(counters, histograms), Vec::new());
@@ -36,7 +37,7 @@ fn requests(c: &mut Criterion) {
                 ("protobuf delta", OtlpEncoder::protobuf().temporality(Temporality::Delta)),
                 ("json", OtlpEncoder::json()),
             ] {
-                c.bench_function(&format!("otlp {name}, {what}, {change}"), |b| {
+                c.bench_function(&format!("otlp {name}, {contents}, {change}"), |b| {
                     b.iter_custom(|count| {
                         scrapes.time(count, change, |snapshot| {
                             body.clear();
@@ -50,8 +51,8 @@ fn requests(c: &mut Criterion) {
     }
 }
 
-/// Times only the encoder. Two snapshots alternate, so the histogram differs from the previous
-/// request each time.
+/// Times the encoding of a histogram with exemplars, without the snapshot. Two snapshots alternate,
+/// so the histogram differs from the previous request each time.
 fn exemplars(c: &mut Criterion) {
     let registry = Registry::new();
     let metric = registry.metric("wait_seconds", "A histogram.").unit(Unit::Nanoseconds);

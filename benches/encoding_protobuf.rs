@@ -10,6 +10,7 @@ use tachometer::{
     Encoder as _, ProtobufEncoder, Registry, RemoteWriteEncoder, RemoteWriteVersion, Unit,
 };
 
+/// Registers the given numbers of counters and histograms, and starts an engine to scrape them.
 fn scrapes(counters: usize, histograms: usize) -> Scrapes {
     let registry = Registry::new();
     let mut series = Series::default();
@@ -24,8 +25,8 @@ fn scrapes(counters: usize, histograms: usize) -> Scrapes {
         let metric = registry.metric("latency_seconds", "Latency.").unit(Unit::Nanoseconds);
         let histogram = metric.label("peer", i.to_string()).histogram().expect("a new name");
         for _ in 0..10_000 {
-            // The sum of twelve uniform numbers is approximately normal, and is used as the
-            // logarithm.
+            // The sum of twelve uniform numbers (from xorshift), minus six, is approximately
+            // standard normal. The latencies have a median of 200 µs and a sigma of 0.5.
             let normal: f64 = (0..12)
                 .map(|_| {
                     random ^= random << 13;
@@ -42,13 +43,13 @@ fn scrapes(counters: usize, histograms: usize) -> Scrapes {
 }
 
 fn encoding(c: &mut Criterion) {
-    for (what, counters, histograms) in
+    for (contents, counters, histograms) in
         [("10,000 counters", 10_000, 0), ("1,000 histograms", 0, 1_000)]
     {
         let mut scrapes = scrapes(counters, histograms);
         for change in Change::BOTH {
             let (mut encoder, mut body) = (ProtobufEncoder::new(), Vec::new());
-            c.bench_function(&format!("protobuf, {what}, {change}"), |b| {
+            c.bench_function(&format!("protobuf, {contents}, {change}"), |b| {
                 b.iter_custom(|count| {
                     scrapes.time(count, change, |snapshot| {
                         body.clear();
@@ -58,14 +59,14 @@ fn encoding(c: &mut Criterion) {
             });
             for version in [RemoteWriteVersion::V1, RemoteWriteVersion::V2] {
                 let mut encoder = RemoteWriteEncoder::new(version);
-                c.bench_function(&format!("remote write {version:?}, {what}, {change}"), |b| {
+                c.bench_function(&format!("remote write {version:?}, {contents}, {change}"), |b| {
                     b.iter_custom(|count| {
                         scrapes.time(count, change, |snapshot| {
                             encoder.encode_messages(snapshot, |message| _ = black_box(message));
                         })
                     });
                 });
-                let name = format!("remote write {version:?} with snappy, {what}, {change}");
+                let name = format!("remote write {version:?} with snappy, {contents}, {change}");
                 c.bench_function(&name, |b| {
                     b.iter_custom(|count| {
                         scrapes.time(count, change, |snapshot| {

@@ -4,7 +4,7 @@
 //! In the benchmarks' names, "own" is tachometer's native handle, and "kept" is a `metrics` handle
 //! that the caller retains. "nothing" is a `metrics` handle that discards updates, so it measures
 //! the virtual call alone. "no recorder" is a macro with a no-op recorder, so it measures building
-//! the key.
+//! the metric's key (its name and labels).
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
@@ -25,10 +25,10 @@ impl metrics::CounterFn for NoopCounter {
 
 fn counters(criterion: &mut Criterion, registry: &Registry) {
     let native = registry.counter("own_total", "The engine's own.").expect("a new name");
-    let (noop, retained) =
-        (metrics::Counter::from_arc(Arc::new(NoopCounter)), metrics::counter!("kept_total"));
-    let (a, b) = (String::from("get"), String::from("/users/{id}"));
-    let owned = || (black_box(&a).clone(), black_box(&b).clone());
+    let noop = metrics::Counter::from_arc(Arc::new(NoopCounter));
+    let retained = metrics::counter!("kept_total");
+    let (method, route) = (String::from("get"), String::from("/users/{id}"));
+    let owned_labels = || (black_box(&method).clone(), black_box(&route).clone());
     criterion.bench_function("counter own", |b| b.iter(|| black_box(&native).add(1)));
     criterion.bench_function("counter nothing", |b| b.iter(|| black_box(&noop).increment(1)));
     criterion.bench_function("counter kept", |b| b.iter(|| black_box(&retained).increment(1)));
@@ -38,15 +38,15 @@ fn counters(criterion: &mut Criterion, registry: &Registry) {
     });
     criterion.bench_function("counter! two owned labels", |b| {
         b.iter(|| {
-            let (a, c) = owned();
-            metrics::counter!("d_total", "a" => a, "c" => c).increment(1);
+            let (method, route) = owned_labels();
+            metrics::counter!("d_total", "a" => method, "c" => route).increment(1);
         });
     });
     criterion.bench_function("counter! two owned labels, no recorder", |b| {
         metrics::with_local_recorder(&metrics::NoopRecorder, || {
             b.iter(|| {
-                let (a, c) = owned();
-                metrics::counter!("d_total", "a" => a, "c" => c).increment(1);
+                let (method, route) = owned_labels();
+                metrics::counter!("d_total", "a" => method, "c" => route).increment(1);
             });
         });
     });
@@ -59,8 +59,8 @@ fn gauges_and_histograms(criterion: &mut Criterion, registry: &Registry) {
     criterion.bench_function("gauge kept", |b| b.iter(|| black_box(&retained).set(black_box(1.5))));
     criterion.bench_function("gauge!", |b| b.iter(|| metrics::gauge!("g").set(black_box(1.5))));
 
-    let seconds = registry.metric("own_seconds", "The engine's own.").unit(Unit::Nanoseconds);
-    let native = seconds.histogram().expect("a new name");
+    let metric = registry.metric("own_seconds", "The engine's own.").unit(Unit::Nanoseconds);
+    let native = metric.histogram().expect("a new name");
     let retained = metrics::histogram!("kept_seconds");
     criterion.bench_function("histogram own", |b| {
         b.iter(|| black_box(&native).record(black_box(1500)));

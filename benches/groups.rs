@@ -7,8 +7,8 @@
 //! - `churn GROUPS SECONDS`: like `watch`, but the oldest group is replaced every two seconds.
 //! - `dashboard GROUPS SECONDS`: the CPU time of monitoring for one more minute, while Chromium
 //!   shows the dashboard.
-//! - `scrape GROUPS`: the size of `/metrics` in full, with `sum_over`, and with the ten worst
-//!   groups. `worst GROUPS` measures only the last.
+//! - `scrape GROUPS`: the size of `/metrics` in full, summed over all groups, and limited to the
+//!   ten worst groups. `worst GROUPS` measures only the size with the ten worst groups.
 //! - `open GROUPS SECONDS`: the CPU time to open a history directory and read its alerts, as
 //!   `tacho open` does, and then to replay the rules, as `tacho open --rules` does.
 //!
@@ -16,8 +16,8 @@
 //! rules all run inside `Engine::refresh`, and the CPU time of that call is what the monitoring
 //! threads use in a real process.
 //!
-//! Each group leads two followers and commits ten entries per second. One group in a hundred has no
-//! leader.
+//! In each group, this process replicates to two followers and commits ten entries per second. One
+//! group in a hundred reports that it has no leader, which fires an alert.
 
 use std::error::Error;
 use std::path::Path;
@@ -33,8 +33,9 @@ use test_support::process::{cpu_time, signal};
 
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 
-const START: Duration = Duration::from_secs(1_800_000_000);
+const START_UNIX_TIME: Duration = Duration::from_secs(1_800_000_000);
 const ENTRIES_PER_SECOND: u64 = 10;
+/// One group in this many has no leader.
 const LEADERLESS_EVERY: usize = 100;
 const SECONDS_PER_REPLACEMENT: u64 = 2;
 const SCRAPE_INTERVAL: Duration = Duration::from_secs(15);
@@ -44,7 +45,7 @@ fn main() -> Result {
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
     match &args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         [] => {
-            let all: [&[&str]; 6] = [
+            let measurements: [&[&str]; 6] = [
                 &["watch", "1000", "1200"],
                 &["watch", "10000", "400"],
                 &["churn", "1000", "400"],
@@ -52,7 +53,7 @@ fn main() -> Result {
                 &["scrape", "1000"],
                 &["open", "1000", "660"],
             ];
-            all.into_iter().try_for_each(run_in_fresh_process)
+            measurements.into_iter().try_for_each(run_in_fresh_process)
         }
         ["watch", groups, seconds] => watch(groups.parse()?, seconds.parse()?, |_, _| Ok(())),
         ["churn", groups, seconds] => watch(groups.parse()?, seconds.parse()?, replace_group),
@@ -70,6 +71,7 @@ fn main() -> Result {
             std::fs::remove_dir_all(&directory)?;
             result
         }
+        // `write` and `read` are the two halves of `open`.
         ["write", groups, seconds, path] => {
             write_history(groups.parse()?, seconds.parse()?, Path::new(path))
         }
@@ -91,6 +93,7 @@ fn status_bytes(field: &str) -> Result<f64> {
     Ok(value.ok_or("no such field")?.trim().parse::<f64>()? * 1024.0)
 }
 
+/// The metrics of one Raft group, and of its two followers.
 type Group = (RaftMetrics, [PeerMetrics; 2]);
 
 fn group_scope(registry: &Registry, number: usize) -> Result<Registry> {
@@ -112,19 +115,21 @@ struct Node {
     registry: Registry,
     clock: ManualClock,
     engine: Engine,
+    /// The state of a xorshift generator.
     random: u64,
 }
 
 impl Node {
-    fn start(count: usize) -> Result<Node> {
-        Node::start_with(count, Engine::builder())
+    fn start(group_count: usize) -> Result<Node> {
+        Node::start_with(group_count, Engine::builder())
     }
 
-    fn start_with(count: usize, engine: EngineBuilder) -> Result<Node> {
-        let (registry, clock) = (Registry::new(), ManualClock::at(START));
+    fn start_with(group_count: usize, engine: EngineBuilder) -> Result<Node> {
+        let (registry, clock) = (Registry::new(), ManualClock::at(START_UNIX_TIME));
         let mut groups = Vec::new();
-        for group in 0..count {
-            groups.push(register_group(&registry, group, !group.is_multiple_of(LEADERLESS_EVERY))?);
+        for group in 0..group_count {
+            let has_leader = !group.is_multiple_of(LEADERLESS_EVERY);
+            groups.push(register_group(&registry, group, has_leader)?);
         }
         let engine = engine.registry(&registry).own_metrics(true).manual(&clock);
         let engine = engine.label("service", "broker").label("node", "1").start()?;
@@ -149,7 +154,7 @@ impl Node {
             *random ^= *random << 17;
             min + *random % (3 * min)
         };
-        let index = (second * ENTRIES_PER_SECOND) as f64;
+        let log_index = (second * ENTRIES_PER_SECOND) as f64;
         for (raft, peers) in &self.groups {
             for _ in 0..ENTRIES_PER_SECOND {
                 raft.proposals.at(Outcome::Ok).inc();
@@ -167,17 +172,18 @@ impl Node {
                 }
             }
             for gauge in [&raft.last_log_index, &raft.commit_index, &raft.last_applied] {
-                gauge.set(index);
+                gauge.set(log_index);
             }
             for peer in peers {
-                peer.matched_index.set(index);
-                peer.last_heartbeat.set((START.as_secs() + second) as f64);
+                peer.matched_index.set(log_index);
+                peer.last_heartbeat.set((START_UNIX_TIME.as_secs() + second) as f64);
             }
         }
         self.clock.advance(Duration::from_secs(1));
     }
 }
 
+/// Returns the rules that the Raft bundle declares.
 fn shipped_rules() -> Result<RuleFile> {
     Ok(RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()])?)
 }
@@ -185,12 +191,12 @@ fn shipped_rules() -> Result<RuleFile> {
 /// Fails unless every evaluation succeeded and one alert is firing per leaderless group.
 fn check_alerts(manager: &RuleManager, groups: usize) -> Result {
     manager.read(|rules| {
-        let mut all = rules.status().flat_map(|(_, _, rules)| rules);
-        if let Some(status) = all.find(|status| status.failures > 0) {
+        let mut statuses = rules.status().flat_map(|(_, _, rules)| rules);
+        if let Some(status) = statuses.find(|status| status.failures > 0) {
             return Err(format!("a rule failed: {status:?}").into());
         }
-        let (firing, expected) =
-            (rules.count(AlertState::Firing), groups.div_ceil(LEADERLESS_EVERY));
+        let firing = rules.count(AlertState::Firing);
+        let expected = groups.div_ceil(LEADERLESS_EVERY);
         if firing == expected {
             Ok(())
         } else {
@@ -199,17 +205,18 @@ fn check_alerts(manager: &RuleManager, groups: usize) -> Result {
     })
 }
 
-/// Replaces the oldest group, if that is due. The leaderless groups stay, so that their alerts keep
-/// firing.
+/// Replaces the oldest group once every `SECONDS_PER_REPLACEMENT`. The leaderless groups stay, so
+/// that their alerts keep firing.
 fn replace_group(node: &mut Node, second: u64) -> Result {
-    let (count, step) = (node.groups.len(), (second / SECONDS_PER_REPLACEMENT) as usize);
+    let count = node.groups.len();
+    let oldest = (second / SECONDS_PER_REPLACEMENT) as usize;
     if !second.is_multiple_of(SECONDS_PER_REPLACEMENT)
-        || (step % count).is_multiple_of(LEADERLESS_EVERY)
+        || (oldest % count).is_multiple_of(LEADERLESS_EVERY)
     {
         return Ok(());
     }
-    node.groups[step % count] = register_group(&node.registry, step + count, true)?;
-    group_scope(&node.registry, step)?.unregister();
+    node.groups[oldest % count] = register_group(&node.registry, oldest + count, true)?;
+    group_scope(&node.registry, oldest)?.unregister();
     Ok(())
 }
 
@@ -227,9 +234,10 @@ fn watch(groups: usize, seconds: u64, prepare: fn(&mut Node, u64) -> Result) -> 
         history_bytes = history.bytes().max(history_bytes);
     }
     check_alerts(&manager, groups)?;
-    let (snapshot, peak) = (node.engine.snapshot(), status_bytes("VmHWM:")? - initial_resident);
-    let steady = &times[times.len() / 2..];
-    let mean = steady.iter().sum::<Duration>().as_secs_f64() / steady.len() as f64;
+    let snapshot = node.engine.snapshot();
+    let peak_bytes = status_bytes("VmHWM:")? - initial_resident;
+    let second_half = &times[times.len() / 2..];
+    let core_share = second_half.iter().sum::<Duration>().as_secs_f64() / second_half.len() as f64;
     // Dividing by 1e7 converts nanoseconds per second to percent.
     let percent_of_run =
         |name| -> Result<f64> { Ok(snapshot.histogram(name)?.sum() as f64 / 1e7 / seconds as f64) };
@@ -238,11 +246,11 @@ fn watch(groups: usize, seconds: u64, prepare: fn(&mut Node, u64) -> Result) -> 
     println!("  stored: {} series, all of them for {} s", history.series(), (to - from).as_secs());
     println!(
         "  peak resident memory: {:.0} MiB, of which the history {:.0} MiB and the rest {:.1} KB per group",
-        peak / MIB,
+        peak_bytes / MIB,
         history_bytes as f64 / MIB,
-        (peak - history_bytes as f64) / 1e3 / groups as f64
+        (peak_bytes - history_bytes as f64) / 1e3 / groups as f64
     );
-    println!("  CPU time in the second half: {:.1} % of a core", 100.0 * mean);
+    println!("  CPU time in the second half: {:.1} % of a core", 100.0 * core_share);
     println!(
         "  elapsed time over the whole run: history {:.1} %, rules {:.1} %",
         percent_of_run("tachometer_history_append_seconds")?,
@@ -251,6 +259,8 @@ fn watch(groups: usize, seconds: u64, prepare: fn(&mut Node, u64) -> Result) -> 
     Ok(())
 }
 
+/// Simulates `seconds` of work, then continues in real time while Chromium shows the dashboard, and
+/// prints the CPU time of monitoring during that period.
 fn dashboard(groups: usize, seconds: u64) -> Result {
     const LOADING_SECONDS: u64 = 15;
     const MEASURED_SECONDS: u64 = 60;
@@ -295,9 +305,9 @@ fn dashboard(groups: usize, seconds: u64) -> Result {
     wait_until("Chromium's processes stop writing", || std::fs::remove_dir_all(&profile).is_ok());
 
     check_alerts(&manager, groups)?;
-    let queries = [("path", "/api/v1"), ("code", "200")];
+    let query_labels = [("path", "/api/v1"), ("code", "200")];
     let snapshot = node.engine.snapshot();
-    if snapshot.counter_with("tachometer_http_requests_total", &queries)? == 0 {
+    if snapshot.counter_with("tachometer_http_requests_total", &query_labels)? == 0 {
         return Err("the dashboard sent no query".into());
     }
     let percent_of_core = |time: Duration| 100.0 * time.as_secs_f64() / MEASURED_SECONDS as f64;
@@ -313,6 +323,7 @@ fn dashboard(groups: usize, seconds: u64) -> Result {
     Ok(())
 }
 
+/// Prints the size of `/metrics` with all series, and with the Raft series summed over groups.
 fn scrape(groups: usize) -> Result {
     let mut node = Node::start(groups)?;
     for second in 1..=60 {
@@ -327,8 +338,11 @@ fn scrape(groups: usize) -> Result {
     Ok(())
 }
 
-/// Scrapes every 15 s. After the second scrape, ten other groups become the slowest, so that later
-/// responses contain both sets of groups, and then the final values of the first set.
+/// Scrapes every 15 s, and prints the size of `/metrics` when only the ten worst groups are
+/// exported.
+///
+/// After the second scrape, ten different groups become the slowest. Later responses therefore
+/// contain both the old and the new worst groups, and then the final values of the old groups.
 fn worst(groups: usize) -> Result {
     const COUNT: usize = 10;
     let engine =
@@ -345,7 +359,7 @@ fn worst(groups: usize) -> Result {
             continue;
         }
         node.engine.refresh();
-        let size = |format: &str, coding: &str| {
+        let kilobytes = |format: &str, coding: &str| {
             let headers = [("accept", format.as_bytes()), ("accept-encoding", coding.as_bytes())];
             let response = responder.respond("GET", "/metrics?refresh=0", headers);
             match response.status() {
@@ -356,9 +370,9 @@ fn worst(groups: usize) -> Result {
         println!(
             "/metrics for {groups} groups, the worst {COUNT}, after {second} s: {:.0} KB as text, \
              {:.1} KB with gzip, {:.1} KB as OpenMetrics with gzip",
-            size("text/plain", "identity")?,
-            size("text/plain", "gzip")?,
-            size("application/openmetrics-text", "gzip")?
+            kilobytes("text/plain", "identity")?,
+            kilobytes("text/plain", "gzip")?,
+            kilobytes("application/openmetrics-text", "gzip")?
         );
     }
     Ok(())
@@ -378,6 +392,7 @@ fn write_history(groups: usize, seconds: u64, directory: &Path) -> Result {
     Ok(())
 }
 
+/// Prints the CPU time to open the history in `directory`, read its alerts and replay the rules.
 fn open(groups: usize, directory: &Path) -> Result {
     let began = cpu_time();
     let history = History::builder().directory(directory).max_bytes(1 << 30).open()?;

@@ -21,6 +21,7 @@ groups:
 
 fn health(c: &mut Criterion) {
     for alerts in [0, 10, 10_000] {
+        // An in-memory data source with one healthy series, and `alerts` series that fire `Down`.
         let mut memory = Memory::default().with(&[("__name__", "up")], &[(NOW_MS, 1.0)]);
         for index in 0..alerts {
             let instance = index.to_string();
@@ -38,6 +39,8 @@ fn health(c: &mut Criterion) {
         // The baseline: evaluating the rules without health.
         c.bench_function(&format!("the rules, {alerts} alerts"), |b| {
             b.iter(|| {
+                // Go back after four minutes, so that the samples stay within PromQL's five-minute
+                // lookback period.
                 now_ms = if now_ms < NOW_MS + 240_000 { now_ms + 1_000 } else { NOW_MS };
                 black_box(rules.evaluate(now_ms, &memory))
             })

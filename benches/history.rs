@@ -1,8 +1,11 @@
 //! The cost of the history: memory, appending a snapshot, and reading windows.
 //!
 //! `cargo bench --bench history --features history` first prints the tables for memory, appending
-//! and reopening. Memory is measured with snapshots 15 s apart, which is the step of the history's
-//! coarse (long-term) tier, so that this tier keeps each of them. Each row runs in a fresh process.
+//! and reopening. Each row of the memory table is measured in a fresh process.
+//!
+//! The history has a fine tier for recent snapshots, and a coarse (long-term) tier that keeps one
+//! snapshot per 15 s. Memory is measured with snapshots 15 s apart, so the coarse tier keeps them
+//! all. A tier stores each snapshot as a row, and compresses its rows in blocks of 240.
 
 use bench_workloads::fresh;
 use criterion::Criterion;
@@ -15,6 +18,7 @@ use tachometer::{Engine, Gauge, Histogram, History, ManualClock, Registry, Unit}
 struct Random(u64);
 
 impl Random {
+    /// Returns a uniform number from 0 to 1, using xorshift64*.
     fn next(&mut self) -> f64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -40,9 +44,11 @@ struct Fixture {
     history: History,
 }
 
+/// Starts an engine and a history. `own_metrics` enables tachometer's metrics about itself. With a
+/// `directory`, the history is also written to disk.
 fn fixture_with(own_metrics: bool, directory: Option<&Path>) -> Fixture {
     let registry = Registry::new();
-    // This time is aligned to a step of the coarse tier.
+    // This time is a multiple of 15 s, the step of the coarse tier.
     let clock = ManualClock::at(Duration::from_secs(1_700_000_010));
     let builder = Engine::builder().registry(&registry).manual(&clock).own_metrics(own_metrics);
     let engine = builder.start().expect("the registry has no other engine");
@@ -60,20 +66,23 @@ fn fixture() -> Fixture {
 }
 
 impl Fixture {
+    /// Advances the clock by `duration`, and takes a snapshot.
     fn step(&self, duration: Duration) {
         self.clock.advance(duration);
         self.engine.refresh();
     }
 
-    /// Takes a day of snapshots: 5,760 of them, 15 s apart. Returns the peak memory during the last
-    /// 480, in which two blocks of 240 rows grow and are compressed.
+    /// Takes a day of snapshots: 5,760 of them, 15 s apart. Calls `update` with the number of each
+    /// snapshot before taking it. Returns the peak memory during the last 480 snapshots, in which
+    /// two blocks of 240 rows grow and are compressed.
     fn run_day(&self, mut update: impl FnMut(u64)) -> MemoryUse {
-        let (before, mut peak) = (self.history.bytes(), MemoryUse { history: 0, resident: 0 });
+        let initial_bytes = self.history.bytes();
+        let mut peak = MemoryUse { history: 0, resident: 0 };
         for step in 0..5_760 {
             update(step);
             self.step(Duration::from_secs(15));
             if step >= 5_760 - 480 {
-                peak.history = peak.history.max(self.history.bytes() - before);
+                peak.history = peak.history.max(self.history.bytes() - initial_bytes);
                 peak.resident = peak.resident.max(fresh::resident_bytes());
             }
         }
@@ -82,52 +91,55 @@ impl Fixture {
 }
 
 struct MemoryUse {
-    /// The memory that the history accounts for, without allocator overhead.
+    /// The bytes that the history accounts for, without allocator overhead.
     history: usize,
-    /// The resident memory of the whole process.
+    /// The resident bytes of the whole process.
     resident: u64,
 }
 
 const SERIES: usize = 20;
 
+/// Measures the memory of `SERIES` counters. `increment` returns a counter's increase in one step.
 fn counters(random: &mut Random, mut increment: impl FnMut(&mut Random) -> f64) -> MemoryUse {
     let fixture = fixture();
     let counter = |at: usize| {
         fixture.registry.metric("work_total", "Work.").label("at", at.to_string()).counter()
     };
-    let all: Vec<_> = (0..SERIES).map(|at| counter(at).expect("a counter")).collect();
+    let counters: Vec<_> = (0..SERIES).map(|at| counter(at).expect("a counter")).collect();
     fixture.run_day(|_| {
-        for counter in &all {
+        for counter in &counters {
             counter.add(increment(random) as u64);
         }
     })
 }
 
+/// Measures the memory of `SERIES` gauges. `next` maps a gauge's value to its next value.
 fn gauges(random: &mut Random, mut next: impl FnMut(&mut Random, f64) -> f64) -> MemoryUse {
     let fixture = fixture();
     let gauge =
         |at: usize| fixture.registry.metric("level", "Level.").label("at", at.to_string()).gauge();
-    let all: Vec<Gauge> = (0..SERIES).map(|at| gauge(at).expect("a gauge")).collect();
+    let gauges: Vec<Gauge> = (0..SERIES).map(|at| gauge(at).expect("a gauge")).collect();
     let mut levels = [40.0; SERIES];
     fixture.run_day(|_| {
-        for (series, level) in all.iter().zip(&mut levels) {
+        for (series, level) in gauges.iter().zip(&mut levels) {
             *level = next(random, *level);
             series.set(*level);
         }
     })
 }
 
-/// Measures the memory of `series` histograms. The total includes one shared compression buffer, so
-/// a larger `series` gives a more accurate cost per series.
+/// Measures the memory of `series` histograms that each record `values` values per step. The total
+/// includes one shared compression buffer, so more series give a more accurate cost per series.
 fn histograms(series: usize, values: usize, random: &mut Random) -> MemoryUse {
     let fixture = fixture();
     let histogram = |at: usize| {
         let metric = fixture.registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
         metric.label("at", at.to_string()).histogram()
     };
-    let all: Vec<Histogram> = (0..series).map(|at| histogram(at).expect("a histogram")).collect();
+    let histograms: Vec<Histogram> =
+        (0..series).map(|at| histogram(at).expect("a histogram")).collect();
     fixture.run_day(|_| {
-        for series in &all {
+        for series in &histograms {
             for _ in 0..values {
                 series.record(random.latency());
             }
@@ -135,14 +147,14 @@ fn histograms(series: usize, values: usize, random: &mut Random) -> MemoryUse {
     })
 }
 
-/// The metrics of a small program: eight counters and seven gauges.
+/// Measures the memory of a small program's metrics: eight counters and seven gauges.
 fn small_program(random: &mut Random) -> MemoryUse {
     let fixture = fixture();
     let counter =
         |at| fixture.registry.counter(&format!("work{at}_total"), "Work.").expect("a counter");
     let gauge = |at| fixture.registry.gauge(&format!("level{at}"), "Level.").expect("a gauge");
-    let (counters, gauges): (Vec<_>, Vec<_>) =
-        ((0..8).map(counter).collect(), (0..7).map(gauge).collect());
+    let counters: Vec<_> = (0..8).map(counter).collect();
+    let gauges: Vec<_> = (0..7).map(gauge).collect();
     fixture.run_day(|_| {
         for series in counters.iter() {
             series.add((1_000.0 + 32.0 * random.normal()) as u64);
@@ -153,7 +165,8 @@ fn small_program(random: &mut Random) -> MemoryUse {
     })
 }
 
-/// A row of the memory table. Each row measures 20 series unless its name gives another number.
+/// A row of the memory table: its name, and the function that measures it. Each row measures 20
+/// series unless its name gives another number.
 type MemoryRow = (&'static str, fn(&mut Random) -> MemoryUse);
 
 const MEMORY_ROWS: [MemoryRow; 19] = [
@@ -186,7 +199,7 @@ const MEMORY_ROWS: [MemoryRow; 19] = [
     ("15 series: 8 counters, 7 gauges", small_program),
 ];
 
-fn memory() {
+fn print_memory_table() {
     println!(
         "peak bytes after a day of generations 15 s apart, for {SERIES} series unless stated:"
     );
@@ -196,14 +209,15 @@ fn memory() {
     }
 }
 
-fn memory_row(name: &str) {
+fn print_memory_row(name: &str) {
     let (_, measure) = MEMORY_ROWS.iter().find(|row| row.0 == name).expect("a row of the table");
     let before = fresh::resident_bytes();
     let MemoryUse { history, resident } = measure(&mut Random(88_172_645_463_325_252));
     println!("{name:<48} {history:>14} {:>28}", resident.saturating_sub(before));
 }
 
-/// 10,000 scalars, half of them counters, and 1,000 histograms, all of which change.
+/// A process with 5,000 counters, 5,000 gauges and 1,000 histograms, all of which change between
+/// snapshots.
 struct BusyProcess {
     fixture: Fixture,
     counters: Vec<tachometer::Counter>,
@@ -251,39 +265,42 @@ impl BusyProcess {
 
     /// Takes `count` snapshots, `interval_s` apart. Returns each append's duration, from the
     /// history's own metrics, and the kind of work it did.
-    fn appends(&mut self, count: u64, interval_s: u64) -> Vec<(Duration, AppendKind)> {
-        let (mut all, mut last) = (Vec::new(), 0);
-        for at in 0..=count {
+    fn time_appends(&mut self, count: u64, interval_s: u64) -> Vec<(Duration, AppendKind)> {
+        let (mut appends, mut previous_sum_ns) = (Vec::new(), 0);
+        for index in 0..=count {
             self.record();
             self.fixture.step(Duration::from_secs(interval_s));
-            if at % 100 == 0 {
+            if index % 100 == 0 {
                 // Let the disk catch up, because snapshots come much faster here than in real time.
                 self.fixture
                     .history
                     .flush(Duration::from_secs(600))
                     .expect("the disk has free space");
             }
-            let now = self.fixture.engine.snapshot();
-            let append = now.histogram("tachometer_history_append_seconds").expect("own metrics");
+            let snapshot = self.fixture.engine.snapshot();
+            let append =
+                snapshot.histogram("tachometer_history_append_seconds").expect("own metrics");
             // Each snapshot contains the duration of the previous append.
-            let elapsed = Duration::from_nanos((append.sum() - last) as u64);
-            last = append.sum();
-            let previous = at.saturating_sub(1);
-            let steps = |snapshots: u64| snapshots * interval_s / 15;
-            let kind = match (steps(previous + 1) > steps(previous), previous % 240 == 239) {
+            let elapsed = Duration::from_nanos((append.sum() - previous_sum_ns) as u64);
+            previous_sum_ns = append.sum();
+            let previous = index.saturating_sub(1);
+            let coarse_steps = |snapshots: u64| snapshots * interval_s / 15;
+            let adds_coarse_row = coarse_steps(previous + 1) > coarse_steps(previous);
+            let closes_block = previous % 240 == 239;
+            let kind = match (adds_coarse_row, closes_block) {
                 (_, true) => AppendKind::Closed,
                 (true, _) => AppendKind::Coarse,
                 _ => AppendKind::Plain,
             };
-            if at > 1 {
-                all.push((elapsed, kind));
+            if index > 1 {
+                appends.push((elapsed, kind));
             }
         }
-        all
+        appends
     }
 }
 
-/// The work that an append does in addition to adding a row to the finest tier.
+/// The work that an append does in addition to adding a row to the fine tier.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum AppendKind {
     /// Nothing else.
@@ -295,7 +312,7 @@ enum AppendKind {
 }
 
 /// Prints the append times, including those that add a coarse row or close and compress a block.
-fn appending(directory: Option<&Path>) {
+fn print_append_times(directory: Option<&Path>) {
     let disk = if directory.is_some() { ", on disk too" } else { "" };
     println!(
         "append of a generation of 10,000 scalars and 1,000 histograms, all of them changed{disk}:"
@@ -303,7 +320,7 @@ fn appending(directory: Option<&Path>) {
     // A coarse block closes after an hour. With snapshots 15 s apart, the blocks of both tiers
     // close in the same append.
     for (count, interval_s) in [(4_000, 1), (1_000, 15)] {
-        let mut appends = BusyProcess::new(directory).appends(count, interval_s);
+        let mut appends = BusyProcess::new(directory).time_appends(count, interval_s);
         appends.sort_by_key(|append| append.0);
         let all = |_: &&(Duration, AppendKind)| true;
         print_appends(interval_s, "All", appends.iter().filter(all));
@@ -321,11 +338,11 @@ fn print_appends<'a>(
     times: impl Iterator<Item = &'a (Duration, AppendKind)>,
 ) {
     let times: Vec<Duration> = times.map(|append| append.0).collect();
-    let at = |quantile: f64| {
+    let time_at = |quantile: f64| {
         let index = (quantile * times.len().saturating_sub(1) as f64) as usize;
         times.get(index).copied().unwrap_or_default()
     };
-    let [p50, p90, p99, max] = [0.5, 0.9, 0.99, 1.0].map(at);
+    let [p50, p90, p99, max] = [0.5, 0.9, 0.99, 1.0].map(time_at);
     println!(
         "{interval_s:>2} s apart, {kind:<7} {:>5}: p50 {p50:?}, p90 {p90:?}, p99 {p99:?}, max {max:?}",
         times.len()
@@ -334,7 +351,7 @@ fn print_appends<'a>(
 
 /// Times reopening a day of history: 1,000 counters, 1,000 gauges and 100 histograms that all
 /// change in each of 5,760 snapshots, 15 s apart.
-fn reopening(directory: &Path) {
+fn print_reopen_time(directory: &Path) {
     let fixture = fixture_with(false, Some(directory));
     let label = |at: usize| at.to_string();
     let counter =
@@ -389,15 +406,16 @@ fn reading(criterion: &mut Criterion) {
     busy.take_snapshots(900);
     let history = &busy.fixture.history;
     let five_minutes = Duration::from_secs(300);
-    let at = &[("at", "17")];
+    let labels = &[("at", "17")];
     group.bench_function("p99 of one histogram over 5 min, generations of 1 s", |bencher| {
-        bencher
-            .iter(|| history.window("wait_seconds", at, black_box(five_minutes))?.quantile(0.99));
+        bencher.iter(|| {
+            history.window("wait_seconds", labels, black_box(five_minutes))?.quantile(0.99)
+        });
     });
     drop(busy);
-    let many = fixture();
+    let many_counters = fixture();
     let counter = |at: usize| {
-        many.registry.metric("work_total", "Work.").label("at", at.to_string()).counter()
+        many_counters.registry.metric("work_total", "Work.").label("at", at.to_string()).counter()
     };
     let counters: Vec<_> = (0..1_000).map(|at| counter(at).expect("a counter")).collect();
     let mut random = Random(13);
@@ -405,11 +423,11 @@ fn reading(criterion: &mut Criterion) {
         for series in counters.iter() {
             series.add((1_000.0 + 100.0 * random.next()) as u64);
         }
-        many.step(Duration::from_secs(1));
+        many_counters.step(Duration::from_secs(1));
     }
     group.bench_function("rate of 1,000 series over 5 min, generations of 1 s", |bencher| {
         let rates = || -> Result<Vec<f64>, tachometer::Error> {
-            let window = many.history.window("work_total", &[], black_box(five_minutes))?;
+            let window = many_counters.history.window("work_total", &[], black_box(five_minutes))?;
             let seconds = window.span().as_secs_f64();
             window.series().map(|series| Ok(series.increase()? as f64 / seconds)).collect()
         };
@@ -431,8 +449,8 @@ fn reading(criterion: &mut Criterion) {
         let span = Duration::from_secs(86_000);
         bencher.iter(|| day.history.window("wait_seconds", &[], black_box(span))?.quantile(0.99));
     });
-    // Add two hours, so that the window starts in a typical block. The benchmark then starts the
-    // window at each of that block's rows in turn.
+    // Add two hours, so that a window of 24 h starts in a typical block rather than the first one.
+    // The benchmark then starts the window at each of that block's rows in turn.
     for _ in 0..480 {
         for _ in 0..1_000 {
             wait.record(random.latency());
@@ -444,6 +462,7 @@ fn reading(criterion: &mut Criterion) {
     group.bench_function(name, |bencher| {
         let mut row = 0;
         bencher.iter(|| {
+            // 7 and 240 are coprime, so this visits every row.
             row = (row + 7) % 240;
             let span = Duration::from_secs(86_400 - 15 * row);
             day.history.window("wait_seconds", &[], black_box(span))?.quantile(0.99)
@@ -454,26 +473,26 @@ fn reading(criterion: &mut Criterion) {
 
 fn main() {
     if let Some(name) = fresh::case() {
-        return memory_row(&name);
+        return print_memory_row(&name);
     }
     let mut criterion = Criterion::default().configure_from_args();
-    // An argument selects one table (`memory`, `append`, or its parts `append-memory`,
+    // An argument selects one table (`print_memory_table`, `append`, or its parts `append-memory`,
     // `append-disk` and `reopen`), or is a criterion filter.
     let arguments: Vec<String> =
         std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
     let is_selected =
         |part: &str| arguments.is_empty() || arguments.iter().any(|argument| argument == part);
     if is_selected("memory") {
-        memory();
+        print_memory_table();
     }
     if is_selected("append") || arguments.iter().any(|argument| argument == "append-memory") {
-        appending(None);
+        print_append_times(None);
     }
     if is_selected("append") || arguments.iter().any(|argument| argument == "append-disk") {
-        with_temp_directory(|path| appending(Some(path)));
+        with_temp_directory(|path| print_append_times(Some(path)));
     }
     if is_selected("append") || arguments.iter().any(|argument| argument == "reopen") {
-        with_temp_directory(reopening);
+        with_temp_directory(print_reopen_time);
     }
     let tables = ["memory", "append", "append-memory", "append-disk", "reopen"];
     if arguments.iter().any(|argument| tables.contains(&argument.as_str())) {

@@ -1,8 +1,8 @@
 //! The overhead of the HTTP layer per request: `cargo bench --bench http_layer --features axum`.
 //!
-//! "bare" is a service that responds immediately, and the other cases wrap it in the layer. "axum"
-//! sends the request through a router, with and without the layer, which then has to find the route
-//! template.
+//! "bare" is a service that responds immediately, and the "layer" cases wrap that service in the
+//! layer. The "axum" cases send the request through a router, with and without the layer. In a
+//! router, the layer also has to find the route template.
 
 use axum::{Router, body::Body, routing::get};
 use criterion::{Criterion, criterion_group, criterion_main};
@@ -45,8 +45,9 @@ fn poll_once<F: Future>(future: F) -> F::Output {
 fn layers(criterion: &mut Criterion) {
     let registry = Registry::new();
     let store = EventStoreMetrics::register(&registry).expect("an empty registry");
-    let (plain, bundled) =
-        (HttpLayer::new(&registry).expect("the names are unused"), HttpLayer::event_store(&store));
+    let plain = HttpLayer::new(&registry).expect("the names are unused");
+    // This layer records in the metrics of the event store bundle.
+    let bundled = HttpLayer::event_store(&store);
 
     let mut bare = Bare;
     criterion.bench_function("bare", |b| {

@@ -23,6 +23,7 @@ use tachometer::{
 
 type BenchResult<T> = Result<T, Box<dyn std::error::Error>>;
 
+/// The name of a case, and the function that runs it.
 type Case = (&'static str, fn() -> BenchResult<()>);
 
 const CASES: [Case; 10] = [
@@ -88,7 +89,7 @@ fn snapshot_million_series() -> BenchResult<()> {
     };
     let counters = (0..SERIES).map(counter).collect::<Result<Vec<_>, _>>()?;
     let (engine, _clock) = manual_engine(&registry)?;
-    let measure_snapshots = |recorded: &str, record: &mut dyn FnMut()| {
+    let measure_snapshots = |description: &str, record: &mut dyn FnMut()| {
         let mut times: Vec<Duration> = (0..41)
             .map(|_| {
                 record();
@@ -97,7 +98,7 @@ fn snapshot_million_series() -> BenchResult<()> {
             .collect();
         times.sort();
         println!(
-            "cut of {SERIES} series, {recorded:<22} median {:?}, least {:?}",
+            "cut of {SERIES} series, {description:<22} median {:?}, least {:?}",
             times[20], times[0]
         );
     };
@@ -118,7 +119,8 @@ fn snapshot_million_series() -> BenchResult<()> {
     Ok(())
 }
 
-/// Scrapes of 50,000 counters and 50,000 gauges with three labels each, including the snapshot.
+/// Times scrapes of 50,000 counters and 50,000 gauges with three labels each, including the
+/// snapshot.
 fn scrape_100_000_series() -> BenchResult<()> {
     const SERIES: usize = 100_000;
     let registry = Registry::new();
@@ -172,6 +174,7 @@ fn aggregated(series: usize) -> BenchResult<()> {
     let history = Arc::new(History::builder().start(&engine)?);
     let settings = Settings { clock: Arc::new(clock.clone()), ..Settings::default() };
     let listener = Listener::builder().query(history, settings).bind(&engine, "127.0.0.1:0")?;
+    // The constants are arbitrary, and only make the values vary.
     for step in 0..600u64 {
         for (series, factor) in counters.iter().zip(1..) {
             series.add(step % 17 * factor);
@@ -187,21 +190,22 @@ fn aggregated(series: usize) -> BenchResult<()> {
         clock.advance(Duration::from_secs(1));
         engine.refresh();
     }
-    let mut length = 0;
-    let mut failed = None;
+    let mut response_bytes = 0;
+    let mut last_error = None;
     let (median, max) = timed(100, || match get(listener.local_addr(), "/metrics/aggregated") {
-        Ok(body) => length = body.len(),
-        Err(error) => failed = Some(error),
+        Ok(response) => response_bytes = response.len(),
+        Err(error) => last_error = Some(error),
     });
-    if let Some(error) = failed {
+    if let Some(error) = last_error {
         return Err(error);
     }
     println!(
-        "/metrics/aggregated, {series} series, 5 minutes, {length} bytes: median {median:?}, max {max:?}"
+        "/metrics/aggregated, {series} series, 5 minutes, {response_bytes} bytes: median {median:?}, max {max:?}"
     );
     Ok(())
 }
 
+/// Requests `path`, and returns the whole response, including its headers.
 fn get(address: SocketAddr, path: &str) -> BenchResult<String> {
     let mut stream = TcpStream::connect(address)?;
     write!(stream, "GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n")?;
@@ -210,26 +214,27 @@ fn get(address: SocketAddr, path: &str) -> BenchResult<String> {
     if response.starts_with("HTTP/1.1 200") { Ok(response) } else { Err(response.into()) }
 }
 
-/// Records the metrics of one write on a group's leader.
-fn write(raft: &RaftMetrics, peers: &[PeerMetrics], at: u64) {
+/// Records the metrics of the write at `log_index` on a group's leader. The constants are
+/// arbitrary, and only make the values vary.
+fn record_write(raft: &RaftMetrics, peers: &[PeerMetrics], log_index: u64) {
     raft.proposals.at(Outcome::Ok).inc();
-    raft.commit_latency.record(200_000 + at * 7_919 % 900_000);
-    raft.apply_duration.record(3_000 + at * 31 % 9_000);
-    raft.log_append_duration.record(20_000 + at * 997 % 90_000);
-    raft.commit_batch.record(1 + at % 32);
-    raft.rpc_duration.at(Rpc::AppendEntries).record(90_000 + at * 577 % 400_000);
+    raft.commit_latency.record(200_000 + log_index * 7_919 % 900_000);
+    raft.apply_duration.record(3_000 + log_index * 31 % 9_000);
+    raft.log_append_duration.record(20_000 + log_index * 997 % 90_000);
+    raft.commit_batch.record(1 + log_index % 32);
+    raft.rpc_duration.at(Rpc::AppendEntries).record(90_000 + log_index * 577 % 400_000);
     for peer in peers {
         peer.append_entries_sent.inc();
         peer.append_entries_sent_bytes.add(300);
         peer.requests(Rpc::AppendEntries).ok.inc();
-        peer.matched_index.set(at as f64);
-        peer.lag_entries.set((at % 3) as f64);
+        peer.matched_index.set(log_index as f64);
+        peer.lag_entries.set((log_index % 3) as f64);
     }
-    raft.commit_index.set(at as f64);
+    raft.commit_index.set(log_index as f64);
 }
 
-/// Memory of 200 groups of three nodes, without history. Two threads record to all of them, in each
-/// of `intervals` intervals.
+/// Measures the memory of 200 Raft groups of three nodes, without a history. Two threads record to
+/// every group in each of `intervals` intervals between snapshots.
 ///
 /// Each thread's storage is double-buffered, so a thread that records in more than one interval
 /// uses more memory.
@@ -238,7 +243,7 @@ fn raft_groups(intervals: usize) -> BenchResult<()> {
     let registry = Registry::new();
     let (engine, clock) = manual_engine(&registry)?;
     engine.refresh();
-    let before = resident_bytes();
+    let initial_bytes = resident_bytes();
     let mut groups = Vec::new();
     for group in 0..GROUPS {
         let scope = registry.scope([("group", group.to_string())])?;
@@ -248,8 +253,8 @@ fn raft_groups(intervals: usize) -> BenchResult<()> {
     }
     let work = || {
         for (raft, peers) in &groups {
-            for at in 0..1_000 {
-                write(raft, peers, at);
+            for log_index in 0..1_000 {
+                record_write(raft, peers, log_index);
             }
         }
     };
@@ -257,7 +262,7 @@ fn raft_groups(intervals: usize) -> BenchResult<()> {
         clock.advance(Duration::from_secs(1));
         engine.refresh();
     };
-    let after = with_threads(
+    let final_bytes = with_threads(
         2,
         intervals,
         |_| work(),
@@ -272,13 +277,13 @@ fn raft_groups(intervals: usize) -> BenchResult<()> {
     println!(
         "{GROUPS} Raft groups of 3, {} series each, 2 threads, {intervals} interval(s): {:.1} KB per group",
         engine.snapshot().series().count() / GROUPS,
-        after.saturating_sub(before) as f64 / GROUPS as f64 / 1000.0
+        final_bytes.saturating_sub(initial_bytes) as f64 / GROUPS as f64 / 1000.0
     );
     Ok(())
 }
 
 /// In each interval, runs `record` on `threads` threads and then `snapshot` on the calling thread.
-/// Calls `finish` while the threads are still alive.
+/// Then calls `finish` while the threads are still alive, and returns its result.
 fn with_threads<T>(
     threads: usize,
     intervals: usize,
@@ -293,9 +298,11 @@ fn with_threads<T>(
                 let mut random = XorShift(thread.wrapping_mul(0x9E37_79B9_7F4A_7C15));
                 for _ in 0..intervals {
                     record(&mut random);
+                    // Wait for all threads to record, and then for the snapshot.
                     barrier.wait();
                     barrier.wait();
                 }
+                // Stay alive until `finish` has returned.
                 barrier.wait();
             });
         }
@@ -310,13 +317,13 @@ fn with_threads<T>(
     })
 }
 
-/// Memory and snapshot time with 1,000 histograms. Each thread records 10,000 latencies between two
-/// snapshots, ten per histogram.
+/// Measures memory and snapshot time with 1,000 histograms. Each thread records 10,000 latencies
+/// between two snapshots, ten per histogram.
 fn threads(threads: usize) -> BenchResult<()> {
     const INTERVALS: usize = 40;
     let registry = Registry::new();
     let (engine, _clock) = manual_engine(&registry)?;
-    let before = resident_bytes();
+    let initial_bytes = resident_bytes();
     let histogram = |at: usize| {
         let metric = registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
         metric.label("at", at.to_string()).histogram()
@@ -333,7 +340,7 @@ fn threads(threads: usize) -> BenchResult<()> {
     for _ in 0..4 {
         drop(engine.refresh());
     }
-    let mib = |bytes: u64| bytes.saturating_sub(before) >> 20;
+    let mib = |bytes: u64| bytes.saturating_sub(initial_bytes) >> 20;
     let (median, max) = median_and_max(times.into_iter());
     println!(
         "{threads} threads, 1,000 histograms, {INTERVALS} snapshots: median {median:?}, max {max:?}; {} MiB, {} MiB after the \
@@ -344,31 +351,31 @@ fn threads(threads: usize) -> BenchResult<()> {
     Ok(())
 }
 
-/// Measures memory growth over five million events, after a million for warm-up.
+/// Measures memory growth over five million events (Raft writes), after a million for warm-up.
 fn events() -> BenchResult<()> {
     let registry = Registry::new();
     let (engine, clock) = manual_engine(&registry)?;
     let raft = RaftMetrics::register(&registry)?;
     let peers = [raft.peer("n2"), raft.peer("n3")];
-    let mut at = 0;
+    let mut log_index = 0;
     let mut record_million = || {
         for _ in 0..100 {
             for _ in 0..10_000 {
-                at += 1;
-                write(&raft, &peers, at);
+                log_index += 1;
+                record_write(&raft, &peers, log_index);
             }
             clock.advance(Duration::from_secs(1));
             engine.refresh();
         }
     };
     record_million();
-    let before = resident_bytes();
+    let initial_bytes = resident_bytes();
     for _ in 0..5 {
         record_million();
     }
     println!(
         "five million events after the first million: {} bytes more resident",
-        resident_bytes().saturating_sub(before)
+        resident_bytes().saturating_sub(initial_bytes)
     );
     Ok(())
 }
@@ -377,10 +384,10 @@ fn events() -> BenchResult<()> {
 /// with 10,000 other series in the registry.
 fn alerts() -> BenchResult<()> {
     let registry = Registry::new();
-    let others = (0..10_000).map(|at| {
+    let counters = (0..10_000).map(|at| {
         registry.metric("work_total", "Of a node.").label("at", at.to_string()).counter()
     });
-    let others = others.collect::<Result<Vec<Counter>, _>>()?;
+    let counters = counters.collect::<Result<Vec<Counter>, _>>()?;
     let broken: Gauge = registry.gauge("broken", "Whether it is.")?;
     let (engine, clock) = manual_engine(&registry)?;
     let history = History::builder().start(&engine)?;
@@ -414,12 +421,12 @@ fn alerts() -> BenchResult<()> {
     let file = RuleFile::parse("rules.yml", file)?;
     let _rules = RuleManager::builder().file(file).observer(notifier).start(&engine, &history)?;
     let mut times = Vec::new();
-    for at in 0..100u32 {
-        for counter in &others {
+    for round in 0..100u32 {
+        for counter in &counters {
             counter.inc();
         }
-        // The alert alternately fires and resolves, and both changes are sent.
-        broken.set(f64::from((at + 1) % 2));
+        // The alert alternately fires and resolves, and both changes are sent to the webhook.
+        broken.set(f64::from((round + 1) % 2));
         clock.advance(Duration::from_secs(1));
         let began = Instant::now();
         engine.refresh();

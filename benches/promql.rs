@@ -24,6 +24,7 @@ fn series(count: usize) -> Memory {
         let labels = [("__name__", "requests_total"), ("instance", &*instance), ("job", &*job)];
         memory = memory.with(&labels, &samples);
         if index % 100 == 0 {
+            // At step `n`, bucket `i` of 200 holds `n * i` values, which is `n * 19_900` in total.
             let buckets = |n: f64| {
                 (0..200).map(move |i| Bucket {
                     lower: f64::from(i),
@@ -33,8 +34,8 @@ fn series(count: usize) -> Memory {
             };
             let histogram = |step: i64| {
                 let n = step as f64;
-                let all = Distribution::new(n * 19_900.0, n * 1e6, buckets(n).collect());
-                (sample(step).0, all)
+                let distribution = Distribution::new(n * 19_900.0, n * 1e6, buckets(n).collect());
+                (sample(step).0, distribution)
             };
             let histograms: Vec<_> = (1..=240).map(histogram).collect();
             let labels =
@@ -82,36 +83,39 @@ fn range(c: &mut Criterion) {
 }
 
 /// Fills a history with `snapshots` snapshots that are `interval` apart, and times each query at
-/// the last one. `fill` registers the metrics, and returns a function that updates them before each
-/// snapshot.
+/// the last snapshot.
+///
+/// `register` registers the metrics, and returns a function that updates them before each snapshot.
+/// `queries` holds the text of each query, and the number of series that it must return.
 fn bench_over_history(
     c: &mut Criterion,
     snapshots: u64,
     interval: Duration,
-    fill: impl FnOnce(&Registry) -> Box<dyn FnMut(u64)>,
+    register: impl FnOnce(&Registry) -> Box<dyn FnMut(u64)>,
     queries: &[(&str, usize)],
 ) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
     let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
     let engine = engine.start().expect("the registry has no other engine");
     let history = History::builder().max_bytes(4 << 30).start(&engine).expect("default settings");
-    let mut record = fill(&registry);
+    let mut record = register(&registry);
     for snapshot in 0..snapshots {
         record(snapshot);
         clock.advance(interval);
         engine.refresh();
     }
     let (_, end) = history.kept().expect("the history has snapshots");
-    let (end, settings) = (end.as_millis() as i64, Settings::default());
-    for (text, series) in queries {
+    let (end_ms, settings) = (end.as_millis() as i64, Settings::default());
+    for (text, expected_series) in queries {
         let query = Query::parse(text).expect(text);
-        let Answer::Vector(samples) = query.instant(&history, end, &settings).expect(text) else {
+        let Answer::Vector(samples) = query.instant(&history, end_ms, &settings).expect(text)
+        else {
             panic!("{text} did not return a vector")
         };
-        assert_eq!(samples.len(), *series, "{text}");
+        assert_eq!(samples.len(), *expected_series, "{text}");
         let name = format!("a history with a generation each {interval:?}: {text}");
         c.bench_function(&name, |b| {
-            b.iter(|| black_box(query.instant(&history, end, &settings).expect(text)))
+            b.iter(|| black_box(query.instant(&history, end_ms, &settings).expect(text)))
         });
     }
 }
@@ -129,21 +133,21 @@ fn history(c: &mut Criterion) {
             let metric = registry.metric("work_total", "Work.").label("at", at.to_string());
             metric.counter().expect("a counter")
         };
-        let all: Vec<_> = (0..1_000).map(counter).collect();
+        let counters: Vec<_> = (0..1_000).map(counter).collect();
         Box::new(move |snapshot| {
-            for (at, series) in (0u64..).zip(&all) {
+            for (at, series) in (0u64..).zip(&counters) {
                 series.add(900 + (snapshot * 31 + at * 17) % 200);
             }
         })
     };
     let queries = [("rate(work_total[5m])", 1_000), ("sum(rate(work_total[5m]))", 1)];
     bench_over_history(c, 900, Duration::from_secs(1), counters, &queries);
-    let wait = |values: u64| {
+    let wait = |values_per_snapshot: u64| {
         move |registry: &Registry| -> Box<dyn FnMut(u64)> {
             let metric = registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
             let (wait, mut seed) = (metric.histogram().expect("a histogram"), 7);
             Box::new(move |_| {
-                for _ in 0..values {
+                for _ in 0..values_per_snapshot {
                     wait.record(latency(&mut seed));
                 }
             })
@@ -160,8 +164,8 @@ fn history(c: &mut Criterion) {
     bench_over_history(c, 5_760, Duration::from_secs(15), wait(1_000), &day);
 }
 
-/// Times all queries of one dashboard update for a Raft leader, both parsed in advance and parsed
-/// on every update.
+/// Times all queries of one dashboard update for a Raft leader. The queries are parsed in advance
+/// in one benchmark, and on every update in the other.
 fn dashboard(c: &mut Criterion) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
     let engine = Engine::builder().registry(&registry).manual(&clock).start();
@@ -186,23 +190,23 @@ fn dashboard(c: &mut Criterion) {
         engine.refresh();
     }
     let (_, end) = history.kept().expect("the history has snapshots");
-    let (end, settings) = (end.as_millis() as i64, Settings::default());
+    let (end_ms, settings) = (end.as_millis() as i64, Settings::default());
     let bundles = registry.bundles();
     let panels =
         bundles.iter().flat_map(|bundle| bundle.series()).flat_map(|series| series.panels());
     let mut texts: Vec<String> = panels
         .flat_map(|panel| {
-            let columns = panel.histogram.map(|name| format!("increase({name}[2s])"));
+            let heat_map = panel.histogram.map(|name| format!("increase({name}[2s])"));
             let lines: Vec<_> =
                 panel.targets.iter().map(|target| target.expression("5s")).collect();
-            lines.into_iter().chain(columns)
+            lines.into_iter().chain(heat_map)
         })
         .collect();
     texts.sort();
     texts.dedup();
     let parse = |text: &String| Query::parse(text).expect(text);
     let queries: Vec<Query> = texts.iter().map(parse).collect();
-    let evaluate = |query: &Query| black_box(query.instant(&history, end, &settings).is_ok());
+    let evaluate = |query: &Query| black_box(query.instant(&history, end_ms, &settings).is_ok());
     let name = format!("one dashboard refresh, {} expressions", texts.len());
     c.bench_function(&name, |b| b.iter(|| queries.iter().filter(|query| evaluate(query)).count()));
     let name = format!("{name}, read each time");

@@ -6,6 +6,7 @@ use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
 use tachometer::{Registry, TextEncoder, Unit};
 
+/// Registers the given numbers of counters and histograms, and starts an engine to scrape them.
 fn scrapes(counters: usize, histograms: usize) -> Scrapes {
     let (registry, mut series) = (Registry::new(), Series::default());
     for i in 0..counters {
@@ -27,13 +28,15 @@ fn scrapes(counters: usize, histograms: usize) -> Scrapes {
 
 fn snapshots(c: &mut Criterion) {
     let (mut small, mut large) = (scrapes(100, 100), scrapes(10_000, 1_000));
-    for (what, scrapes) in [
+    for (contents, scrapes) in [
         ("100 counters and 100 histograms", &mut small),
         ("10,000 counters and 1,000 histograms", &mut large),
     ] {
         for change in Change::BOTH {
-            c.bench_function(&format!("refresh, {what}, {change}"), |b| {
-                b.iter_custom(|count| scrapes.time(count, change, |now| _ = black_box(now)));
+            c.bench_function(&format!("refresh, {contents}, {change}"), |b| {
+                b.iter_custom(|count| {
+                    scrapes.time(count, change, |snapshot| _ = black_box(snapshot))
+                });
             });
         }
     }
@@ -44,8 +47,8 @@ fn snapshots(c: &mut Criterion) {
 }
 
 fn text_scrapes(c: &mut Criterion) {
-    let (mut scrapes, mut encoder, mut body) =
-        (scrapes(10_000, 1_000), TextEncoder::new(), Vec::new());
+    let mut scrapes = scrapes(10_000, 1_000);
+    let (mut encoder, mut body) = (TextEncoder::new(), Vec::new());
     for change in Change::BOTH {
         c.bench_function(&format!("text, 10,000 counters and 1,000 histograms, {change}"), |b| {
             b.iter_custom(|count| {

@@ -1,5 +1,6 @@
 //! Criterion benchmarks of the recording paths, for profiling and tracking a change. Performance
-//! limits are checked by `tacho bench` instead, which interleaves each path with its baseline.
+//! limits are checked by `tacho bench` instead, which alternates between timing each path
+//! and timing its baseline.
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
@@ -33,6 +34,7 @@ fn handles(c: &mut Criterion) {
     let mut value = 0u64;
     c.bench_function("histogram", |b| {
         b.iter(|| {
+            // A linear congruential generator. Its top 18 bits are the recorded value.
             value = value.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
             black_box(&LATENCY).record(value >> 46);
         });
@@ -70,6 +72,7 @@ fn stages(c: &mut Criterion) {
             for stage in [Stage::A, Stage::B, Stage::C, Stage::D] {
                 timer.end_stage(stage);
             }
+            // 7 is an arbitrary ID for the operation.
             black_box(&stages).finish(timer, 7)
         });
     });
@@ -98,14 +101,17 @@ fn groups_and_families(c: &mut Criterion) {
     });
 }
 
-/// Measures two hardware lower bounds: an increment between two marker stores, and timing a span
-/// and storing the result.
+/// Measures the least that the hardware needs for a counter update and for a timer.
+///
+/// A counter update increments a word of memory (a "cell") between two stores to a flag (a "mark")
+/// that shows that an update is in progress. A timer reads the time-stamp counter twice, converts
+/// the difference to nanoseconds, and increments a cell.
 #[cfg(target_arch = "x86_64")]
 fn lower_bounds(c: &mut Criterion) {
     // SAFETY: every x86-64 processor has the instruction.
     let read_tsc = || unsafe { core::arch::x86_64::_rdtsc() };
-    let mut one = [0u64; 64];
-    c.bench_function("floor: one cell", |b| b.iter(|| *black_box(&mut one[7]) += 1));
+    let mut few_cells = [0u64; 64];
+    c.bench_function("floor: one cell", |b| b.iter(|| *black_box(&mut few_cells[7]) += 1));
     let mut cells = [0u64; 4096];
     c.bench_function("floor: a mark, a cell, a mark", |b| {
         let mark = AtomicU64::new(0);
@@ -128,6 +134,7 @@ fn lower_bounds(c: &mut Criterion) {
         b.iter(|| {
             let start = read_tsc();
             let ticks = read_tsc().saturating_sub(start);
+            // The factor is a typical tick length, 0.41 ns, with 32 fractional bits.
             let ns = (u128::from(ticks) * u128::from(black_box(1_756_000_000u64))) >> 32;
             *black_box(&mut cells[ns as usize & 4095]) += 1;
         });

@@ -1,8 +1,8 @@
 //! The cost of many Raft groups in one registry: registration, memory, and snapshots while groups
 //! are added and removed.
 //!
-//! A group is the Raft bundle in a scope of its own, with two peers. Each case runs in a fresh
-//! process. Times are CPU time.
+//! Each group has two peers, and registers `RaftMetrics` with its own `group` label. Each case runs
+//! in a fresh process. Times are CPU time.
 //!
 //! `cargo bench --bench registry`
 
@@ -29,7 +29,7 @@ impl Group {
     }
 
     /// Records the metrics of one write on a leader.
-    fn write(&self) {
+    fn record_write(&self) {
         let raft = &self.raft;
         raft.commit_index.add(1.0);
         raft.entries_committed.inc();
@@ -54,7 +54,7 @@ fn median(mut times: Vec<Duration>) -> Duration {
     times[times.len() / 2]
 }
 
-fn start(registry: &Registry, node: &str) -> Result<Engine> {
+fn start_engine(registry: &Registry, node: &str) -> Result<Engine> {
     let builder = Engine::builder().registry(registry).label("instance", node);
     Ok(builder.manual(&ManualClock::at(Duration::ZERO)).start()?)
 }
@@ -63,28 +63,30 @@ fn start(registry: &Registry, node: &str) -> Result<Engine> {
 /// `instance` label, which is omitted if empty.
 fn scale(count: usize, node: &str) -> Result<()> {
     let registry = Registry::new();
-    let engine = start(&registry, node)?;
-    let before = resident_bytes();
+    let engine = start_engine(&registry, node)?;
+    let initial_bytes = resident_bytes();
     let register =
         || (0..count).map(|id| Group::register(&registry, id)).collect::<Result<Vec<_>>>();
     let (groups, registration) = timed(register);
     let groups = groups?;
-    let per_group = || (resident_bytes() - before) as f64 / count as f64 / 1e3;
-    let registered = per_group();
-    let (series, first) = timed(|| engine.refresh().len());
+    let kb_per_group = || (resident_bytes() - initial_bytes) as f64 / count as f64 / 1e3;
+    let registered_kb = kb_per_group();
+    let (series, first_snapshot) = timed(|| engine.refresh().len());
     for _ in 0..3 {
         drop(engine.refresh());
     }
-    let idle = per_group();
+    let idle_kb = kb_per_group();
     for _ in 0..3 {
         for group in &groups {
-            group.write();
+            group.record_write();
         }
         engine.refresh();
     }
-    let active = per_group();
+    let active_kb = kb_per_group();
 
     let refresh = || timed(|| drop(engine.refresh())).1;
+    // The times of a snapshot with no change, with a group added and with that group removed, and
+    // the times of unregistering the group.
     let (mut unchanged, mut added, mut removed, mut unregistration) =
         (vec![], vec![], vec![], vec![]);
     for id in count..count + 5 {
@@ -105,10 +107,10 @@ fn scale(count: usize, node: &str) -> Result<()> {
     println!("{count} groups, {series} series{label}");
     println!("  registration: {registration:.2?}; unregistering one group: {unregistration:.1?}");
     println!(
-        "  resident KB per group: {registered:.1} registered, {idle:.1} with snapshots, {active:.1} with writes"
+        "  resident KB per group: {registered_kb:.1} registered, {idle_kb:.1} with snapshots, {active_kb:.1} with writes"
     );
     println!(
-        "  snapshot: {first:.1?} first, {unchanged:.1?} unchanged, {added:.1?} one group added, {removed:.1?} one removed"
+        "  snapshot: {first_snapshot:.1?} first, {unchanged:.1?} unchanged, {added:.1?} one group added, {removed:.1?} one removed"
     );
     Ok(())
 }
@@ -116,12 +118,12 @@ fn scale(count: usize, node: &str) -> Result<()> {
 /// Keeps 1,000 groups, and replaces 100 of them before each snapshot.
 fn churn() -> Result<()> {
     let registry = Registry::new();
-    let engine = start(&registry, "")?;
+    let engine = start_engine(&registry, "")?;
     let mut groups = VecDeque::new();
     println!("1000 groups at a time");
     for id in 1..=101_000_usize {
         let group = Group::register(&registry, id)?;
-        group.write();
+        group.record_write();
         groups.push_back(group);
         if groups.len() > 1_000 {
             groups.pop_front().inspect(|oldest| oldest.raft.unregister());

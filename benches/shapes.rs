@@ -1,5 +1,6 @@
-//! One step of recording on a saturated thread, with steady and skewed groups, and with labels that
-//! are looked up at each call.
+//! The cost of one step (six metric updates) in several kinds of application, called shapes: a
+//! thread that records without a pause, a steady load, a skewed load, and call sites that look up
+//! their labels for each update.
 //!
 //! `cargo bench --bench shapes` prints a table with quantiles, the CPU time of all threads, page
 //! faults and memory, then lets criterion measure the mean step. `-- table` prints only the table;
@@ -17,7 +18,10 @@ use criterion::Criterion;
 const LIBRARIES: [(&str, Register); 2] =
     [("nothing", Nothing::register), ("tachometer", register::<Tachometer>)];
 
-fn mean_step(shape: Shape) {
+/// Each figure in the table is the median of this many measurements.
+const TABLE_ROUNDS: usize = 3;
+
+fn bench_mean_step(shape: Shape) {
     let mut criterion = Criterion::default().configure_from_args();
     for (library, register) in LIBRARIES {
         // Created on first use, so that a benchmark that is filtered out costs nothing.
@@ -33,18 +37,19 @@ fn mean_step(shape: Shape) {
 }
 
 fn main() -> io::Result<()> {
+    // In a child process, the case is either `NAME` for criterion or `NAME/LIBRARY` for the table.
     if let Some(case) = fresh::case() {
         match SHAPES.into_iter().find(|shape| shape.name == case) {
-            Some(shape) => mean_step(shape),
+            Some(shape) => bench_mean_step(shape),
             None => shapes::measure_case(&case, &LIBRARIES)?,
         }
         return Ok(());
     }
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let table_only = arguments.iter().any(|argument| argument == "table");
-    // Cargo passes `--bench` to a benchmark, but not when it runs one as a test.
+    // A plain `cargo bench` passes only `--bench`. `cargo test` omits it, and so skips the table.
     if table_only || arguments == ["--bench"] {
-        shapes::table(&LIBRARIES, 3)?;
+        shapes::table(&LIBRARIES, TABLE_ROUNDS)?;
     }
     if !table_only {
         for shape in SHAPES {

@@ -11,6 +11,7 @@ use tachometer::{Counter, Engine, Error, Family, ManualClock, Registry, group, p
 const RUNS: usize = 1_000;
 const THREADS: usize = 32;
 
+/// Times `run`, without the time to drop its result.
 fn time<T>(run: impl FnOnce() -> T) -> Duration {
     let began = Instant::now();
     let result = black_box(run());
@@ -60,6 +61,7 @@ fn main() -> Result<(), Error> {
     report("fast path, for comparison", (0..RUNS).map(|_| time(|| steps.inc())));
 
     report("first update of an unprepared thread", on_new_threads(|| time(|| steps.inc())));
+    // The threads of the previous case have ended, so these threads reuse their shards.
     report("the same, with the shard of an ended thread", on_new_threads(|| time(|| steps.inc())));
     report("prepare_thread", on_new_threads(|| time(prepare_thread)));
     let prepared = || {

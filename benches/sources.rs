@@ -1,6 +1,6 @@
-//! The cost of polling a source that responds immediately: another engine's listener with 1,000
-//! counters and 10 histograms in each format, the local machine, and a command. Also measures the
-//! cost of turning the samples into an engine's series.
+//! The cost of polling sources that respond immediately, and of turning their samples into an
+//! engine's series. The sources are the local machine, a command, and another engine's listener,
+//! which serves 1,000 counters and 10 histograms and is polled in each format.
 //!
 //! This does not use criterion, because the tail of a poll's latency matters as well as its median.
 //! Run it with `cargo bench --features source,http --bench sources`.
@@ -16,16 +16,16 @@ const POLLS: usize = 500;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let registry = Registry::new();
-    for at in 0..1_000u32 {
+    for i in 0..1_000u32 {
         let metric =
-            registry.metric("requests_total", "Requests.").label("peer", format!("n{}", at % 50));
-        metric.label("path", format!("/api/v1/{}", at / 50)).counter()?.add(u64::from(at) * 12_345);
+            registry.metric("requests_total", "Requests.").label("peer", format!("n{}", i % 50));
+        metric.label("path", format!("/api/v1/{}", i / 50)).counter()?.add(u64::from(i) * 12_345);
     }
-    for at in 0..10u64 {
-        let metric = registry.metric("wait_seconds", "Waited.").label("peer", format!("n{at}"));
+    for i in 0..10u64 {
+        let metric = registry.metric("wait_seconds", "Waited.").label("peer", format!("n{i}"));
         let wait = metric.unit(Unit::Nanoseconds).histogram()?;
         for value in 1..10_000u64 {
-            wait.record(value * value * (at + 1));
+            wait.record(value * value * (i + 1));
         }
     }
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
@@ -35,13 +35,13 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let url = format!("http://{}/metrics", listener.local_addr());
     println!("{:<40} {:>10} {:>10} {:>10}", format!("{POLLS} polls each"), "median", "p99", "max");
     let limits = PollLimits::default();
-    let mut last = Samples::new();
+    let mut last_samples = Samples::new();
     for format in
         [PageFormat::Text, PageFormat::OpenMetrics, PageFormat::Protobuf, PageFormat::Json]
     {
         let mut source = PageSource::builder("peer", &url).formats([format]).build()?;
         report(&format!("page of 1,010 series, {format:?}"), || {
-            last = source.poll(&limits).expect("a page");
+            last_samples = source.poll(&limits).expect("a page");
         });
     }
     let mut host = HostSource::new("host");
@@ -51,7 +51,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     // Measure only the conversion to series, by returning the same samples each time.
     let local_registry = Registry::new();
     let engine = Engine::builder().registry(&local_registry).manual(&clock).start()?;
-    let samples = last.clone();
+    let samples = last_samples.clone();
     let sources = Sources::builder();
     let sources =
         sources.source(from_fn("given", move |_| Ok(samples.clone())), PollSettings::new());
@@ -61,20 +61,21 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-fn report(what: &str, mut poll: impl FnMut()) {
+/// Calls `poll` once to warm up, then times `POLLS` calls and prints a row of the table.
+fn report(case: &str, mut poll: impl FnMut()) {
     poll();
-    let mut all: Vec<Duration> = (0..POLLS)
+    let mut times: Vec<Duration> = (0..POLLS)
         .map(|_| {
             let began = Instant::now();
             poll();
             began.elapsed()
         })
         .collect();
-    all.sort();
+    times.sort();
     let ms = |span: Duration| format!("{:.3} ms", span.as_secs_f64() * 1e3);
-    let quantile = |fraction: f64| all[((POLLS - 1) as f64 * fraction) as usize];
+    let quantile = |fraction: f64| times[((POLLS - 1) as f64 * fraction) as usize];
     println!(
-        "{what:<40} {:>10} {:>10} {:>10}",
+        "{case:<40} {:>10} {:>10} {:>10}",
         ms(quantile(0.5)),
         ms(quantile(0.99)),
         ms(quantile(1.0))

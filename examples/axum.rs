@@ -1,6 +1,6 @@
 //! A web server with axum that serves its own metrics: `cargo run --example axum --features axum`,
 //! then `curl http://127.0.0.1:8080/hello` and `curl http://127.0.0.1:8080/internal/metrics`. An
-//! address may be given.
+//! optional argument sets the address to listen on.
 
 use axum::{Router, routing::get};
 use tachometer::{Counter, Engine, Histogram, Listener, Unit};

@@ -23,8 +23,8 @@ const INTERVAL: Duration = Duration::from_millis(100);
 /// The number of live counters, gauges and histograms. A tenth of each is continually replaced.
 const SERIES: [usize; 3] = [4_500, 4_500, 1_000];
 /// The idle time after which a series expires.
-const IDLE: Duration = Duration::from_secs(2);
-const HISTORY_BYTES: usize = 256 << 20;
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
+const MAX_HISTORY_BYTES: usize = 256 << 20;
 /// The additional memory growth that is allowed, because allocators retain some freed memory.
 const SLACK_BYTES: usize = 64 << 20;
 
@@ -61,11 +61,13 @@ impl Random {
     }
 }
 
-/// A family in which nine tenths of the series are permanent and the rest are gradually replaced.
+/// A metric family in which nine tenths of the series are permanent and the rest are gradually
+/// replaced.
 struct Churning<M: Metric> {
     family: Family<M, 1>,
+    /// The label values of the permanent series.
     permanent: Vec<String>,
-    temporary: usize,
+    temporary_count: usize,
 }
 
 impl<M: Metric> Churning<M> {
@@ -75,30 +77,30 @@ impl<M: Metric> Churning<M> {
         count: usize,
         unit: Option<Unit>,
     ) -> Result<Self, tachometer::Error> {
-        let metric = registry.metric(name, "Of the soak.").expire_after(IDLE);
+        let metric = registry.metric(name, "Of the soak.").expire_after(IDLE_TIMEOUT);
         // Leave capacity for series that are no longer used but have not expired yet.
         let metric =
             unit.into_iter().fold(metric.limit(2 * count), |metric, unit| metric.unit(unit));
-        let temporary = count / 10;
-        let permanent = (0..count - temporary).map(|at| format!("stays-{at}")).collect();
-        Ok(Churning { family: metric.family(["key"])?, permanent, temporary })
+        let temporary_count = count / 10;
+        let permanent = (0..count - temporary_count).map(|at| format!("stays-{at}")).collect();
+        Ok(Churning { family: metric.family(["key"])?, permanent, temporary_count })
     }
 
-    /// Calls `record` for each live series. A twentieth of the temporary ones is replaced every
-    /// second.
-    fn each(&self, second: usize, mut record: impl FnMut(&Family<M, 1>, &str)) {
+    /// Calls `record` for each series that is live at `second`. A twentieth of the temporary series
+    /// is replaced every second.
+    fn for_each_series(&self, second: usize, mut record: impl FnMut(&Family<M, 1>, &str)) {
         for key in self.permanent.iter() {
             record(&self.family, key);
         }
-        let first = second * (self.temporary / 20).max(1);
-        for at in first..first + self.temporary {
+        let first = second * (self.temporary_count / 20).max(1);
+        for at in first..first + self.temporary_count {
             record(&self.family, &format!("comes-{at}"));
         }
     }
 }
 
 /// Returns the resident memory of the process, in bytes.
-fn resident() -> Result<usize, Box<dyn Error>> {
+fn resident_bytes() -> Result<usize, Box<dyn Error>> {
     let text = std::fs::read_to_string("/proc/self/status")?;
     let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:")).ok_or("no VmRSS")?;
     Ok(line.trim().trim_end_matches(" kB").parse::<usize>()? * 1024)
@@ -130,18 +132,18 @@ impl Running<'_> {
         !self.stop.load(Ordering::Relaxed)
     }
 
-    fn rules(&self, file: RuleFile) {
+    fn run_rules(&self, file: RuleFile) {
         let mut rules = Rules::new([file], RuleSettings::default());
         while self.is_running() {
             rules.evaluate(now_ms(), self.history);
             std::thread::sleep(Duration::from_secs(1));
         }
         let failures: u64 =
-            rules.status().flat_map(|(_, _, all)| all).map(|rule| rule.failures).sum();
+            rules.status().flat_map(|(_, _, rules)| rules).map(|rule| rule.failures).sum();
         self.failures.fetch_add(failures, Ordering::Relaxed);
     }
 
-    fn queries(&self, completed: &AtomicU64) {
+    fn run_queries(&self, completed: &AtomicU64) {
         let settings = Settings::default();
         for text in QUERIES.iter().cycle() {
             if !self.is_running() {
@@ -161,7 +163,7 @@ impl Running<'_> {
 
 fn main() -> Result<(), Box<dyn Error>> {
     let seconds: u64 = std::env::args().nth(1).map_or(Ok(20), |text| text.parse())?;
-    let every = Duration::from_millis((seconds * 250).clamp(250, 10_000));
+    let report_interval = Duration::from_millis((seconds * 250).clamp(250, 10_000));
     let registry = Registry::new();
     let requests = Churning::<Counter>::new(&registry, "soak_requests_total", SERIES[0], None)?;
     let levels = Churning::<Gauge>::new(&registry, "soak_level", SERIES[1], None)?;
@@ -173,29 +175,31 @@ fn main() -> Result<(), Box<dyn Error>> {
     )?;
     let engine =
         Engine::builder().registry(&registry).interval(INTERVAL).own_metrics(true).start()?;
-    // The spans are short enough that old blocks are evicted. A block of the finest tier covers 24
-    // seconds.
+    // The history drops old data in blocks of 240 snapshots, which is 24 s in the finest tier. Each
+    // tier's retention is short, so that blocks are dropped during the run.
     let history = History::builder()
         .tier(INTERVAL, Duration::from_secs(60))
         .tier(Duration::from_secs(1), Duration::from_secs(300))
-        .max_bytes(HISTORY_BYTES)
+        .max_bytes(MAX_HISTORY_BYTES)
         .start(&engine)?;
     let file = RuleFile::parse("soak.yml", RULES)?;
     let (stop, failures, queries) = (AtomicBool::new(false), AtomicU64::new(0), AtomicU64::new(0));
     let running = Running { stop: &stop, history: &history, failures: &failures };
     let result = std::thread::scope(|scope| {
         let _stop = StopAll(&stop);
-        scope.spawn(|| running.rules(file));
-        scope.spawn(|| running.queries(&queries));
+        scope.spawn(|| running.run_rules(file));
+        scope.spawn(|| running.run_queries(&queries));
         scope.spawn(|| {
             let (began, mut random) = (Instant::now(), Random(88_172_645_463_325_252));
             while running.is_running() {
                 let second = began.elapsed().as_secs() as usize;
-                requests.each(second, |family, key| family.at([key]).add(1 + random.below(9)));
-                levels.each(second, |family, key| {
+                requests.for_each_series(second, |family, key| {
+                    family.at([key]).add(1 + random.below(9))
+                });
+                levels.for_each_series(second, |family, key| {
                     family.at([key]).set(random.below(1_000) as f64 / 10.0)
                 });
-                waits.each(second, |family, key| {
+                waits.for_each_series(second, |family, key| {
                     for _ in 0..5 {
                         family.at([key]).record(100_000 + random.below(1_000_000));
                     }
@@ -203,7 +207,7 @@ fn main() -> Result<(), Box<dyn Error>> {
                 std::thread::sleep(INTERVAL);
             }
         });
-        watch(&engine, &history, &queries, Duration::from_secs(seconds), every)
+        watch(&engine, &history, &queries, Duration::from_secs(seconds), report_interval)
     });
     let failures = failures.load(Ordering::Relaxed);
     if failures > 0 {
@@ -218,27 +222,33 @@ fn watch(
     history: &History,
     queries: &AtomicU64,
     total: Duration,
-    every: Duration,
+    report_interval: Duration,
 ) -> Result<(), Box<dyn Error>> {
     let began = Instant::now();
     let mut earlier = engine.refresh();
     // The resident memory and the history's size at the end of the warm-up.
     let mut after_warm_up: Option<(usize, usize)> = None;
     while began.elapsed() < total {
-        std::thread::sleep(every.min(total.saturating_sub(began.elapsed())));
+        std::thread::sleep(report_interval.min(total.saturating_sub(began.elapsed())));
         let now = engine.refresh();
-        let (memory, bytes) = (resident()?, history.bytes());
+        let memory = resident_bytes()?;
+        let history_bytes = history.bytes();
         println!("{}", status_line(began.elapsed(), &now, &earlier, history, memory, queries)?);
-        if bytes > HISTORY_BYTES {
-            return Err(format!("the history takes {bytes} bytes of {HISTORY_BYTES}").into());
+        if history_bytes > MAX_HISTORY_BYTES {
+            return Err(
+                format!("the history takes {history_bytes} bytes of {MAX_HISTORY_BYTES}").into()
+            );
         }
+        // A generation is a snapshot's sequence number. If only the `refresh` above advanced it,
+        // the background snapshots have stopped.
         if now.generation() == earlier.generation() + 1 {
             return Err("no generation was made but the one that was asked for".into());
         }
         if began.elapsed() >= total / 3 {
-            let (before, history_before) = *after_warm_up.get_or_insert((memory, bytes));
+            let (before, history_before) = *after_warm_up.get_or_insert((memory, history_bytes));
             // Allow for the history's remaining capacity, plus a quarter for allocator overhead.
-            let max = before + HISTORY_BYTES.saturating_sub(history_before) / 4 * 5 + SLACK_BYTES;
+            let remaining_capacity = MAX_HISTORY_BYTES.saturating_sub(history_before);
+            let max = before + remaining_capacity / 4 * 5 + SLACK_BYTES;
             if memory > max {
                 return Err(
                     format!("memory grew from {before} to {memory} bytes; at most {max}").into()
@@ -259,7 +269,7 @@ fn status_line(
     queries: &AtomicU64,
 ) -> Result<String, tachometer::Error> {
     let append = now.since(earlier).histogram("tachometer_history_append_seconds")?;
-    let append = |q: f64| append.quantile_duration(q).unwrap_or_default().as_secs_f64() * 1e3;
+    let append_ms = |q: f64| append.quantile_duration(q).unwrap_or_default().as_secs_f64() * 1e3;
     let dropped = now.counter("tachometer_history_dropped_chunks_total")?;
     Ok(format!(
         "{{\"seconds\":{:.1},\"rss_bytes\":{memory},\"history_bytes\":{},\"history_series\":{},\"live_series\":{},\
@@ -270,7 +280,7 @@ fn status_line(
         now.len(),
         now.generation(),
         queries.load(Ordering::Relaxed),
-        append(0.5),
-        append(0.99)
+        append_ms(0.5),
+        append_ms(0.99)
     ))
 }

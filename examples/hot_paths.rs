@@ -1,8 +1,9 @@
 //! Runs one recording path repeatedly. `.ci/instructions` runs this under callgrind to count the
 //! instructions per call.
 //!
-//! Usage: `hot_paths PATH N`. The difference between two values of N cancels the cost of startup
-//! and loop setup.
+//! Usage: `hot_paths PATH N`, where PATH names one of the cases in `run` and N is the number of
+//! calls. Subtracting the counts of two runs with different N cancels the cost of startup and loop
+//! setup.
 
 use std::hint::black_box;
 use std::process::ExitCode;
@@ -59,8 +60,8 @@ fn main() -> ExitCode {
     }
 }
 
-/// `.ci/instructions` counts only what runs inside this function. Each path gets its own copy, so
-/// paths do not compete for registers.
+/// Calls `path` `n` times. `.ci/instructions` counts only what runs inside this function. It is
+/// generic, so each path is compiled separately and paths do not compete for registers.
 #[inline(never)]
 fn repeat(n: u64, path: impl FnMut(u64)) {
     (0..n).for_each(path);
@@ -68,7 +69,7 @@ fn repeat(n: u64, path: impl FnMut(u64)) {
 
 fn run(handles: &Handles, path: &str, n: u64) -> ExitCode {
     let Handles { counters, histogram, by_enum, by_name, facade, .. } = handles;
-    // Record each value once in advance, so that no counted update takes the first-use path.
+    // Record each value once in advance, so that the slower first update is not counted.
     (0..1_000).for_each(|value| histogram.record(value));
     (0..1_000).for_each(|value| facade.1.record(f64::from(value) / 1e9));
     match path {

@@ -1,4 +1,4 @@
-//! A library that uses the `metrics` crate, recording into the engine:
+//! Collects the metrics of a library that uses the `metrics` crate, and prints them:
 //! `cargo run --example metrics --features metrics`.
 
 use metrics::{Unit, counter, describe_histogram, gauge, histogram};
@@ -23,8 +23,8 @@ fn main() -> Result<(), Error> {
     third_party_library();
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
-    let mut page = Vec::new();
-    TextEncoder::new().encode(&engine.refresh(), &mut page);
-    print!("{}", String::from_utf8_lossy(&page));
+    let mut text = Vec::new();
+    TextEncoder::new().encode(&engine.refresh(), &mut text);
+    print!("{}", String::from_utf8_lossy(&text));
     Ok(())
 }

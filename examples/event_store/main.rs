@@ -1,5 +1,6 @@
 //! An event store built with axum, under load from clients over real connections. The `tower` layer
-//! records its HTTP metrics and its handlers record the rest, all in the catalogue's bundle:
+//! records the store's HTTP metrics, and the request handlers record the rest. All of the metrics
+//! are ready-made ones from `tachometer::catalogue::event_store`.
 //!
 //! `cargo run --release --example event_store --features axum -- --for 10s`
 //!
@@ -23,6 +24,7 @@ use tachometer::{Engine, Registry, serve};
 /// The number of concurrent clients.
 const CLIENTS: u64 = 4;
 
+/// The only route of the control plane, a second service that monitors the store.
 const OVERVIEW: &str = "/api/v1/dashboard/overview";
 
 fn main() -> Result<(), Error> {
@@ -46,29 +48,29 @@ fn main() -> Result<(), Error> {
     let seconds = began.elapsed().as_secs_f64();
     println!("{requests} requests in {seconds:.1} s: {:.0} a second", requests as f64 / seconds);
 
-    // The control plane monitors the only core node.
+    // Act as the control plane: poll the store, its only "core node", and record the result.
     let node = control.core_node("core-1");
     let mut client = Client::new(format!("http://{core_address}"));
     let (status, count) = client.request("GET", "/api/v1/events", "/api/v1/events", "")?;
     node.health_status.set(f64::from(u8::from(status == 200)));
     node.events.set(count.parse()?);
-    add(&mut counts, client.counts);
+    add_counts(&mut counts, client.counts);
     let mut client = Client::new(format!("http://{control_address}"));
     client.request("GET", OVERVIEW, OVERVIEW, "")?;
 
     engine.refresh();
     let (_, text) =
         Client::new(format!("http://{core_address}")).request("GET", "/metrics", "/metrics", "")?;
-    let page = Scrape::read(&text);
-    check_http(&page, &counts)?;
-    page.equals("allsource_control_plane_http_requests_total", &[OVERVIEW, "200"], 1)?;
-    check_store(&page, &counts)?;
-    check_names(&page)?;
-    println!("{} counts on the page are what the clients did", page.compared());
+    let scrape = Scrape::parse(&text);
+    check_http(&scrape, &counts)?;
+    scrape.check_value("allsource_control_plane_http_requests_total", &[OVERVIEW, "200"], 1)?;
+    check_store(&scrape, &counts)?;
+    check_names(&scrape)?;
+    println!("{} counts on the page are what the clients did", scrape.comparison_count());
     Ok(())
 }
 
-/// Returns the value of `--for` in seconds, which defaults to 2.
+/// Returns the duration given with `--for`, which defaults to 2 s.
 fn run_time() -> Result<Duration, Error> {
     let mut arguments = std::env::args().skip(1);
     let text = match (arguments.next().as_deref(), arguments.next()) {
@@ -97,52 +99,53 @@ fn run_clients(address: SocketAddr, end: Instant) -> Result<BTreeMap<RequestLabe
         };
         let clients: Vec<_> = (0..CLIENTS).map(client).collect();
         for client in clients {
-            add(&mut counts, client.join().map_err(|_| "a client panicked")??);
+            add_counts(&mut counts, client.join().map_err(|_| "a client panicked")??);
         }
         Ok(counts)
     })
 }
 
-fn add(all: &mut BTreeMap<RequestLabels, u64>, more: BTreeMap<RequestLabels, u64>) {
+fn add_counts(totals: &mut BTreeMap<RequestLabels, u64>, more: BTreeMap<RequestLabels, u64>) {
     for (labels, count) in more {
-        *all.entry(labels).or_default() += count;
+        *totals.entry(labels).or_default() += count;
     }
 }
 
 /// Checks that every request is counted once under its route template, has a duration, and is no
 /// longer in flight.
-fn check_http(page: &Scrape, counts: &BTreeMap<RequestLabels, u64>) -> Result<(), Error> {
+fn check_http(scrape: &Scrape, counts: &BTreeMap<RequestLabels, u64>) -> Result<(), Error> {
     let mut by_route = BTreeMap::<_, u64>::new();
     for ((method, route, status), count) in counts {
         let labels = [*method, route, &status.to_string()];
-        page.equals("allsource_http_requests_total", &labels, *count)?;
+        scrape.check_value("allsource_http_requests_total", &labels, *count)?;
         *by_route.entry((*method, *route)).or_default() += count;
     }
     for ((method, route), count) in &by_route {
-        page.equals("allsource_http_request_duration_seconds_count", &[method, route], *count)?;
+        let name = "allsource_http_request_duration_seconds_count";
+        scrape.check_value(name, &[method, route], *count)?;
     }
-    page.equals("allsource_http_requests_in_flight", &[], 0)?;
+    scrape.check_value("allsource_http_requests_in_flight", &[], 0)?;
     // Unknown paths and methods must not create series.
-    page.has_series("allsource_http_requests_total", counts.len())?;
-    page.has_series("allsource_http_request_duration_seconds_count", by_route.len())
+    scrape.check_series_count("allsource_http_requests_total", counts.len())?;
+    scrape.check_series_count("allsource_http_request_duration_seconds_count", by_route.len())
 }
 
 /// Checks that the store's metrics match the responses that the clients received.
-fn check_store(page: &Scrape, counts: &BTreeMap<RequestLabels, u64>) -> Result<(), Error> {
+fn check_store(scrape: &Scrape, counts: &BTreeMap<RequestLabels, u64>) -> Result<(), Error> {
     let count_of = |method: &str, route: &str, status: u16| -> u64 {
         let matching =
             counts.iter().filter(|((m, r, s), _)| (*m, *r, *s) == (method, route, status));
         matching.map(|(_, count)| *count).sum()
     };
     let events = count_of("POST", "/api/v1/events", 201);
-    let (invalid, malformed) =
-        (count_of("POST", "/api/v1/events", 422), count_of("POST", "/api/v1/events", 400));
+    let invalid = count_of("POST", "/api/v1/events", 422);
+    let malformed = count_of("POST", "/api/v1/events", 400);
     let replays = count_of("POST", "/api/v1/replays/{projection}", 200);
-    let failed = count_of("POST", "/api/v1/replays/{projection}", 404);
-    let listened = count_of("GET", "/api/v1/listen/{from}", 200);
+    let failed_replays = count_of("POST", "/api/v1/replays/{projection}", 404);
+    let answered_listens = count_of("GET", "/api/v1/listen/{from}", 200);
     let conflicts = count_of("GET", "/api/v1/listen/{from}", 409);
-    let waited = count_of("GET", "/api/v1/listen/{from}", 204);
-    let replayed = page.sum("allsource_replay_events_processed");
+    let timed_out_listens = count_of("GET", "/api/v1/listen/{from}", 204);
+    let replayed_events = scrape.sum("allsource_replay_events_processed");
     for (name, expected) in [
         ("events_ingested_total", events),
         ("events_ingested_by_type", events),
@@ -154,34 +157,34 @@ fn check_store(page: &Scrape, counts: &BTreeMap<RequestLabels, u64>) -> Result<(
         ("storage_entities_total", CLIENTS),
         ("schemas_registered_total", 1),
         ("pipeline_events_processed", events),
-        ("projection_events_processed", events + replayed),
-        ("replays_started_total", replays + failed),
+        ("projection_events_processed", events + replayed_events),
+        ("replays_started_total", replays + failed_replays),
         ("replays_completed_total", replays),
-        ("replays_failed_total", failed),
+        ("replays_failed_total", failed_replays),
         ("replay_duration_seconds_count", replays),
         ("snapshots_created_total", count_of("POST", "/api/v1/entities/{entity}/snapshots", 200)),
         ("snapshots_total", CLIENTS),
         ("compactions_total", count_of("POST", "/api/v1/compactions", 200)),
-        ("websocket_connections_total", listened + conflicts + waited),
+        ("websocket_connections_total", answered_listens + conflicts + timed_out_listens),
         ("websocket_connections_active", 0),
-        ("websocket_messages_sent", listened),
+        ("websocket_messages_sent", answered_listens),
         ("websocket_errors_total", conflicts),
         ("control_plane_core_events_total", events),
         ("control_plane_core_health_status", 1),
     ] {
-        page.sums_to(&format!("allsource_{name}"), expected)?;
+        scrape.check_sum(&format!("allsource_{name}"), expected)?;
     }
-    page.equals("allsource_schema_validations_total", &["placed", "invalid"], invalid)
+    scrape.check_value("allsource_schema_validations_total", &["placed", "invalid"], invalid)
 }
 
-/// Checks that every series of both bundles has a value.
-fn check_names(page: &Scrape) -> Result<(), Error> {
+/// Checks that every metric of the store and of the control plane has recorded a nonzero value.
+fn check_names(scrape: &Scrape) -> Result<(), Error> {
     // At the end, no request is in flight and no client is subscribed.
     let is_expected_zero =
         |name: &&str| matches!(*name, "http_requests_in_flight" | "websocket_connections_active");
     let names = EventStoreMetrics::NAMES.iter().chain(ControlPlaneMetrics::NAMES);
     let unrecorded: Vec<&str> = names
-        .filter(|name| !is_expected_zero(name) && !page.has_nonzero(&format!("allsource_{name}")))
+        .filter(|name| !is_expected_zero(name) && !scrape.has_nonzero(&format!("allsource_{name}")))
         .copied()
         .collect();
     if unrecorded.is_empty() {

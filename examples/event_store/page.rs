@@ -1,4 +1,4 @@
-//! Parses a scrape in the Prometheus text format, for assertions.
+//! Parses a scrape in the Prometheus text format, and checks its values.
 
 use crate::client::Error;
 use std::cell::Cell;
@@ -7,20 +7,21 @@ use std::cell::Cell;
 pub struct Scrape<'a> {
     /// The name, the label text and the value of each sample.
     samples: Vec<(&'a str, &'a str, f64)>,
-    compared: Cell<usize>,
+    comparison_count: Cell<usize>,
 }
 
 impl<'a> Scrape<'a> {
-    pub fn read(text: &'a str) -> Scrape<'a> {
+    pub fn parse(text: &'a str) -> Scrape<'a> {
         let sample = |line: &'a str| {
             let (series, value) = line.rsplit_once(' ')?;
             let (name, labels) = series.split_once('{').unwrap_or((series, ""));
             Some((name, labels, value.parse().ok()?))
         };
         let lines = text.lines().filter(|line| !line.starts_with('#'));
-        Scrape { samples: lines.filter_map(sample).collect(), compared: Cell::new(0) }
+        Scrape { samples: lines.filter_map(sample).collect(), comparison_count: Cell::new(0) }
     }
 
+    /// Returns the label text and the value of each series called `name`.
     fn series(&self, name: &str) -> impl Iterator<Item = (&'a str, f64)> {
         self.samples
             .iter()
@@ -34,21 +35,22 @@ impl<'a> Scrape<'a> {
     }
 
     /// Returns the number of comparisons made so far.
-    pub fn compared(&self) -> usize {
-        self.compared.get()
+    pub fn comparison_count(&self) -> usize {
+        self.comparison_count.get()
     }
 
-    /// Asserts the value of the series of `name` with these label values.
-    pub fn equals(&self, name: &str, values: &[&str], expected: u64) -> Result<(), Error> {
-        let has =
+    /// Fails unless `name` has exactly one series with the label values `values`, and its value is
+    /// `expected`.
+    pub fn check_value(&self, name: &str, values: &[&str], expected: u64) -> Result<(), Error> {
+        let has_values =
             |labels: &str| values.iter().all(|value| labels.contains(&format!("=\"{value}\"")));
-        let found: Vec<f64> =
-            self.series(name).filter(|(labels, _)| has(labels)).map(|(_, value)| value).collect();
+        let matching = self.series(name).filter(|(labels, _)| has_values(labels));
+        let found: Vec<f64> = matching.map(|(_, value)| value).collect();
         self.compare(name, values, &found, expected)
     }
 
-    /// Asserts the sum of all series of `name`.
-    pub fn sums_to(&self, name: &str, expected: u64) -> Result<(), Error> {
+    /// Fails unless `name` has series, and their sum is `expected`.
+    pub fn check_sum(&self, name: &str, expected: u64) -> Result<(), Error> {
         let found =
             if self.series(name).next().is_none() { vec![] } else { vec![self.sum(name) as f64] };
         self.compare(name, &[], &found, expected)
@@ -61,15 +63,15 @@ impl<'a> Scrape<'a> {
         found: &[f64],
         expected: u64,
     ) -> Result<(), Error> {
-        self.compared.set(self.compared.get() + 1);
+        self.comparison_count.set(self.comparison_count.get() + 1);
         if found == [expected as f64] {
             return Ok(());
         }
         Err(format!("{name} {labels:?}: {found:?} on the page, {expected} were done").into())
     }
 
-    /// Asserts the number of series of `name`.
-    pub fn has_series(&self, name: &str, expected: usize) -> Result<(), Error> {
+    /// Fails unless `name` has `expected` series.
+    pub fn check_series_count(&self, name: &str, expected: usize) -> Result<(), Error> {
         let found = self.series(name).count();
         if found == expected {
             return Ok(());
@@ -77,8 +79,7 @@ impl<'a> Scrape<'a> {
         Err(format!("{name}: {found} series, {expected} were expected").into())
     }
 
-    /// Returns `true` if any series of `name`, including a histogram's suffixed series, is not
-    /// zero.
+    /// Returns `true` if any series of `name`, or of `{name}_count` for a histogram, is not zero.
     pub fn has_nonzero(&self, name: &str) -> bool {
         let is_nonzero = |(_, value): (&str, f64)| value != 0.0;
         self.series(name).any(is_nonzero) || self.series(&format!("{name}_count")).any(is_nonzero)

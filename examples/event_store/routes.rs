@@ -1,4 +1,4 @@
-//! The axum routes of the store and its control plane.
+//! The axum routes of the event store, and of the control plane, a service that monitors the store.
 
 use crate::store::{Rejection, Store};
 use axum::Router;
@@ -39,12 +39,12 @@ pub fn control_plane(metrics: &ControlPlaneMetrics) -> Router {
         .layer(HttpLayer::control_plane(metrics))
 }
 
-fn ok(what: impl ToString) -> Reply {
-    (StatusCode::OK, what.to_string())
+fn ok(body: impl ToString) -> Reply {
+    (StatusCode::OK, body.to_string())
 }
 
-fn found(what: Option<impl ToString>) -> Reply {
-    what.map_or((StatusCode::NOT_FOUND, String::new()), ok)
+fn ok_or_not_found(body: Option<impl ToString>) -> Reply {
+    body.map_or((StatusCode::NOT_FOUND, String::new()), ok)
 }
 
 async fn register_schema(
@@ -71,20 +71,20 @@ async fn ingest(State(store): State<Arc<Store>>, body: Bytes) -> Reply {
 
 async fn query(State(store): State<Arc<Store>>, RawQuery(query): RawQuery) -> Reply {
     let query = query.unwrap_or_default();
-    let (by, value) = query.split_once('=').unwrap_or(("", ""));
-    ok(store.query(by, value))
+    let (field, value) = query.split_once('=').unwrap_or(("", ""));
+    ok(store.query(field, value))
 }
 
 async fn total(State(store): State<Arc<Store>>, Path(entity): Path<String>) -> Reply {
-    found(store.total(&entity))
+    ok_or_not_found(store.total(&entity))
 }
 
 async fn take_snapshot(State(store): State<Arc<Store>>, Path(entity): Path<String>) -> Reply {
-    found(store.take_snapshot(&entity))
+    ok_or_not_found(store.take_snapshot(&entity))
 }
 
 async fn replay(State(store): State<Arc<Store>>, Path(projection): Path<String>) -> Reply {
-    found(store.replay(&projection))
+    ok_or_not_found(store.replay(&projection))
 }
 
 async fn compact(State(store): State<Arc<Store>>) -> Reply {

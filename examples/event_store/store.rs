@@ -1,5 +1,5 @@
 //! A small in-memory event store. It validates, logs, projects, filters, replays and compacts
-//! events, and records each of these in the catalogue's bundle.
+//! events, and records each of these steps in tachometer's ready-made `EventStoreMetrics`.
 
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +13,7 @@ use tokio::sync::watch;
 /// The size at which a segment of the write-ahead log is closed and becomes a file.
 const SEGMENT_BYTES: usize = 4 << 10;
 
-/// The header of a file.
+/// The header of each closed segment. Compaction saves space by keeping only one header.
 const FILE_HEADER: &[u8; 32] = b"event store in miniature, file\r\n";
 
 /// The pipeline filters out orders below this amount.
@@ -35,15 +35,19 @@ struct Inner {
     files: Vec<Vec<u8>>,
     /// The required fields for each event type.
     schemas: BTreeMap<String, Vec<String>>,
+    /// The projection: the sum of the amounts of each entity.
     totals: BTreeMap<String, i64>,
+    /// Each entity's total at its last snapshot.
     snapshots: BTreeMap<String, i64>,
 }
 
-/// The store.
+/// The event store and its metrics.
 pub struct Store {
     metrics: EventStoreMetrics,
-    totals: ProjectionMetrics,
-    large: PipelineMetrics,
+    /// The metrics of the projection that sums each entity's amounts.
+    projection: ProjectionMetrics,
+    /// The metrics of the pipeline that selects large orders.
+    pipeline: PipelineMetrics,
     inner: Mutex<Inner>,
     /// The number of events, which subscribers watch.
     event_count: watch::Sender<usize>,
@@ -58,10 +62,11 @@ pub enum Rejection {
 
 impl Store {
     pub fn new(metrics: EventStoreMetrics) -> Store {
-        let (totals, large) = (metrics.projection("totals"), metrics.pipeline("large_orders"));
+        let projection = metrics.projection("totals");
+        let pipeline = metrics.pipeline("large_orders");
         metrics.pipelines_registered.set(1.0);
         let (inner, event_count) = (Mutex::default(), watch::Sender::new(0));
-        Store { metrics, totals, large, inner, event_count }
+        Store { metrics, projection, pipeline, inner, event_count }
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
@@ -75,13 +80,14 @@ impl Store {
         self.metrics.schemas_registered.set(inner.schemas.len() as f64);
     }
 
-    /// Stores the event in `body`, and returns the number of events.
+    /// Stores the event in `body`, and returns the number of events in the store.
     pub fn ingest(&self, body: &[u8]) -> Result<usize, Rejection> {
         let _timer = self.metrics.ingestion_duration.start();
         let stored = self.parse(body).and_then(|(event, value)| self.store(event, &value, body));
         match &stored {
             Ok(count) => {
                 self.metrics.events_ingested.inc();
+                // Concurrent requests can arrive here out of order, so only raise the count.
                 self.event_count.send_if_modified(|latest| {
                     let is_later = *count > *latest;
                     *latest = (*latest).max(*count);
@@ -113,7 +119,7 @@ impl Store {
                 return Err(Rejection::SchemaViolation);
             }
         }
-        self.log(&mut inner, body);
+        self.append_to_log(&mut inner, body);
         self.project(&mut inner, &event);
         self.filter(&event);
         self.metrics.events_ingested_by_type.at([&event.kind]).inc();
@@ -124,7 +130,7 @@ impl Store {
         Ok(inner.events.len())
     }
 
-    fn log(&self, inner: &mut Inner, body: &[u8]) {
+    fn append_to_log(&self, inner: &mut Inner, body: &[u8]) {
         inner.segment.extend_from_slice(body);
         inner.segment.push(b'\n');
         if inner.segment.len() >= SEGMENT_BYTES {
@@ -142,28 +148,30 @@ impl Store {
         self.metrics.wal_segments.set(1.0);
     }
 
-    /// Sums the amounts of each entity. An event without an amount is a projection error.
+    /// Adds the amount to the entity's total. An event without an amount is a projection error.
     fn project(&self, inner: &mut Inner, event: &Event) {
-        let _timer = self.totals.processing_duration.start();
-        self.totals.events_processed.inc();
+        let _timer = self.projection.processing_duration.start();
+        self.projection.events_processed.inc();
         match event.amount {
             Some(amount) => *inner.totals.entry(event.entity.clone()).or_default() += amount,
-            None => self.totals.errors.inc(),
+            None => self.projection.errors.inc(),
         }
     }
 
+    /// Runs the pipeline of large orders, which only counts the events that it would drop.
     fn filter(&self, event: &Event) {
-        let _timer = self.large.processing_duration.start();
-        self.large.events_processed.inc();
+        let _timer = self.pipeline.processing_duration.start();
+        self.pipeline.events_processed.inc();
         if event.amount.is_none_or(|amount| amount < LARGE_ORDER_AMOUNT) {
-            self.large.events_filtered.inc();
+            self.pipeline.events_filtered.inc();
         }
     }
 
-    /// Counts the events of an entity, of a type, or of the whole store.
-    pub fn query(&self, by: &str, value: &str) -> usize {
-        let query_type = match by {
-            "entity" | "type" => by,
+    /// Counts the events whose `field`, which is `entity` or `type`, equals `value`. With any other
+    /// `field`, counts all events.
+    pub fn query(&self, field: &str, value: &str) -> usize {
+        let query_type = match field {
+            "entity" | "type" => field,
             _ => "all",
         };
         let began = Instant::now();
@@ -185,7 +193,8 @@ impl Store {
         self.inner().totals.get(entity).copied()
     }
 
-    /// Rebuilds a projection from all events. Returns `None` if there is no such projection.
+    /// Rebuilds a projection from all events, and returns their number. Returns `None` if there is
+    /// no such projection.
     pub fn replay(&self, projection: &str) -> Option<usize> {
         self.metrics.replays_started.inc();
         if projection != "totals" {
@@ -228,16 +237,16 @@ impl Store {
                 .files
                 .push(bodies.fold(FILE_HEADER.to_vec(), |all, body| [&all[..], body].concat()));
         }
-        let saved = files.len().saturating_sub(1) * FILE_HEADER.len();
+        let saved_bytes = files.len().saturating_sub(1) * FILE_HEADER.len();
         self.metrics.compactions.inc();
         self.metrics.compaction_files_merged.add(files.len() as u64);
-        self.metrics.compaction_bytes_saved.add(saved as u64);
+        self.metrics.compaction_bytes_saved.add(saved_bytes as u64);
         self.update_size_gauges(&inner);
         files.len()
     }
 
-    /// Waits until there are more than `from` events. Returns `None` if `from` exceeds the current
-    /// number of events.
+    /// Waits until there are more than `from` events, and returns their number. Returns `None` if
+    /// `from` exceeds the current number of events.
     pub async fn listen(&self, from: usize) -> Option<usize> {
         let _connection = Connection::open(&self.metrics);
         let mut event_count = self.event_count.subscribe();
@@ -256,6 +265,7 @@ struct Connection<'a>(&'a EventStoreMetrics);
 
 impl<'a> Connection<'a> {
     fn open(metrics: &'a EventStoreMetrics) -> Self {
+        // A group makes both updates appear in the same snapshot.
         let group = tachometer::group();
         group.add(&metrics.websocket_connections, 1);
         group.add_signed(&metrics.websocket_connections_active, 1);

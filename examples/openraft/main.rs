@@ -1,7 +1,8 @@
 //! Instruments three `openraft` nodes: `cargo run --example openraft --features openraft`.
 //!
 //! `store` and `network` contain what any openraft application has. All of the instrumentation is
-//! in `start_node`, which registers a probe, wraps the node's parts and follows the node.
+//! in `start_node`. It registers a `Probe`, which holds one node's metrics, and uses the probe to
+//! wrap the node's network, log and state machine, and then the node itself.
 
 mod network;
 mod store;
@@ -20,14 +21,14 @@ use tachometer::{Engine, Registry, TextEncoder};
 async fn start_node(
     id: u64,
     registry: &Registry,
-    nodes: &Switchboard,
+    switchboard: &Switchboard,
 ) -> Result<Node, Box<dyn Error>> {
     let config =
         Config { snapshot_policy: SnapshotPolicy::LogsSinceLast(500), ..Config::default() };
     let config = Arc::new(config.validate()?);
-    let (network, log, machine) = (nodes.of(id), Log::default(), Machine::default());
+    let (network, log, machine) = (switchboard.of(id), Log::default(), Machine::default());
 
-    // This process has three nodes, so each gets a label. A process with one node needs none.
+    // This process has three nodes, so each node's metrics get labels. A single node needs none.
     let registry = registry.scope([("group", "sums/0"), ("replica", &id.to_string())])?;
     // openraft: elections, lag, commits, RPCs and snapshots
     let probe = Probe::<Types>::register(&registry, id)?;
@@ -35,7 +36,7 @@ async fn start_node(
     let raft = Raft::new(id, config, network, log, probe.state_machine(machine)).await?;
     let raft = probe.follow(raft);
 
-    nodes.ports().nodes.insert(id, raft.clone());
+    switchboard.ports().nodes.insert(id, raft.clone());
     Ok(raft)
 }
 
@@ -53,8 +54,8 @@ async fn write<'a>(
             return Err(error.into());
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
-        let leads = |node: &&Node| node.metrics().borrow().state.is_leader();
-        node = nodes.iter().find(leads).unwrap_or(node);
+        let is_leader = |node: &&Node| node.metrics().borrow().state.is_leader();
+        node = nodes.iter().find(is_leader).unwrap_or(node);
     }
     Ok(node)
 }
@@ -72,10 +73,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
     for number in 0..1_000 {
         leader = write(&nodes, leader, number).await?;
     }
-    let limit = Some(Duration::from_secs(30));
+    let timeout = Some(Duration::from_secs(30));
     leader.take_snapshot(SnapshotTrigger::Manual).await?;
-    leader.wait(limit).metrics(|it| it.snapshot.is_some(), "a snapshot").await?;
+    leader.wait(timeout).metrics(|metrics| metrics.snapshot.is_some(), "a snapshot").await?;
 
+    // Print the Raft metrics, without comments, histogram buckets or tachometer's own metrics.
     let mut text = Vec::new();
     TextEncoder::new().encode(&engine.refresh(), &mut text);
     for line in String::from_utf8_lossy(&text).lines() {

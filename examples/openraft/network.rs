@@ -16,19 +16,21 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockWriteGuard};
 use std::time::Duration;
 use tachometer::facade::openraft::{Plain, ProbedRaft};
 
-/// A node that counts incoming RPCs.
+/// A Raft node, wrapped so that it counts incoming RPCs.
 pub type Node = ProbedRaft<Types, Plain>;
 
 type CallError<E = openraft::error::Infallible> = RPCError<u64, (), RaftError<u64, E>>;
 
-/// The nodes that can be called.
+/// The shared directory of nodes, through which they reach each other.
 #[derive(Clone, Debug, Default)]
 pub struct Switchboard(Arc<RwLock<Ports>>);
 
+/// The contents of a [`Switchboard`].
 #[derive(Debug, Default)]
 pub struct Ports {
+    /// The nodes by ID.
     pub nodes: BTreeMap<u64, Node>,
-    /// Nodes that are cut off from the others.
+    /// The IDs of the nodes that can neither send nor receive.
     pub isolated: BTreeSet<u64>,
 }
 

@@ -20,13 +20,15 @@ openraft::declare_raft_types!(
 type Meta = SnapshotMeta<u64, ()>;
 type Membership = StoredMembership<u64, ()>;
 
-/// A log. Clones share their contents.
+/// The Raft log. Clones share their contents.
 #[derive(Clone, Debug, Default)]
 pub struct Log(Arc<Mutex<Entries>>);
 
 #[derive(Debug, Default)]
 struct Entries {
+    /// The entries by log index.
     list: BTreeMap<u64, Entry<Types>>,
+    /// The last entry that was purged.
     purged: Option<LogId<u64>>,
     vote: Option<Vote<u64>>,
 }
@@ -50,8 +52,7 @@ impl RaftLogStorage<Types> for Log {
     async fn get_log_state(&mut self) -> Result<LogState<Types>, StorageError<u64>> {
         let entries = locked(&self.0);
         let last = entries.list.values().next_back().map(|entry| entry.log_id);
-        let (last_purged_log_id, last_log_id) = (entries.purged, last.or(entries.purged));
-        Ok(LogState { last_purged_log_id, last_log_id })
+        Ok(LogState { last_purged_log_id: entries.purged, last_log_id: last.or(entries.purged) })
     }
 
     async fn get_log_reader(&mut self) -> Log {
@@ -94,20 +95,22 @@ impl RaftLogStorage<Types> for Log {
     }
 }
 
-/// The state machine, which holds a sum. Clones share it.
+/// The state machine, which holds a sum. Clones share the sum.
 #[derive(Clone, Debug, Default)]
 pub struct Machine(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
     sum: u64,
+    /// The last entry that was applied.
     applied: Option<LogId<u64>>,
     membership: Membership,
+    /// The latest snapshot. Its data is the sum, in little-endian bytes.
     snapshot: Option<(Meta, Vec<u8>)>,
 }
 
 impl State {
-    fn latest(&self) -> Option<Snapshot<Types>> {
+    fn latest_snapshot(&self) -> Option<Snapshot<Types>> {
         let (meta, bytes) = self.snapshot.clone()?;
         Some(Snapshot { meta, snapshot: Box::new(Cursor::new(bytes)) })
     }
@@ -169,7 +172,7 @@ impl RaftStateMachine<Types> for Machine {
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Types>>, StorageError<u64>> {
-        Ok(locked(&self.0).latest())
+        Ok(locked(&self.0).latest_snapshot())
     }
 }
 

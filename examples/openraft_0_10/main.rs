@@ -2,7 +2,8 @@
 //! `cargo run --example openraft_0_10 --features openraft-0-10`.
 //!
 //! `store` and `network` contain what any openraft application has. All of the instrumentation is
-//! in `start_node`, which registers a probe, wraps the node's parts and follows the node.
+//! in `start_node`. It registers a `Probe`, which holds one node's metrics, and uses the probe to
+//! wrap the node's network, log and state machine, and then the node itself.
 
 mod network;
 mod store;
@@ -27,7 +28,7 @@ async fn start_node(id: u64, registry: &Registry, nodes: &Network) -> Result<Nod
     let config = Arc::new(config.validate()?);
     let (network, log, machine) = (nodes.clone(), Log::default(), Machine::default());
 
-    // This process has three nodes, so each gets a label. A process with one node needs none.
+    // This process has three nodes, so each node's metrics get labels. A single node needs none.
     let registry = registry.scope([("group", "sums/0"), ("replica", &id.to_string())])?;
     // openraft: elections, lag, commits, RPCs and snapshots
     let probe = Probe::<Types>::register(&registry, id)?;
@@ -53,8 +54,8 @@ async fn write<'a>(
             return Err(error.into());
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
-        let leads = |node: &&Node| node.metrics().borrow_watched().state.is_leader();
-        node = nodes.iter().find(leads).unwrap_or(node);
+        let is_leader = |node: &&Node| node.metrics().borrow_watched().state.is_leader();
+        node = nodes.iter().find(is_leader).unwrap_or(node);
     }
     Ok(node)
 }
@@ -72,10 +73,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
     for number in 0..1_000 {
         leader = write(&nodes, leader, number).await?;
     }
-    let limit = Some(Duration::from_secs(30));
+    let timeout = Some(Duration::from_secs(30));
     leader.take_snapshot(SnapshotTrigger::Manual).await?;
-    leader.wait(limit).metrics(|it| it.snapshot.is_some(), "a snapshot").await?;
+    leader.wait(timeout).metrics(|metrics| metrics.snapshot.is_some(), "a snapshot").await?;
 
+    // Print the Raft metrics, without comments, histogram buckets or tachometer's own metrics.
     let mut text = Vec::new();
     TextEncoder::new().encode(&engine.refresh(), &mut text);
     for line in String::from_utf8_lossy(&text).lines() {

@@ -7,7 +7,7 @@ use super::store::{Machine, Types};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{AppendEntriesRequest, SnapshotResponse, VoteRequest, VoteResponse};
-// openraft 0.10.2 calls this type `AppendResult`.
+// openraft 0.10.2 calls this type `AppendResult`, so import it under that name.
 use openraft::raft::AppendEntriesResponse as AppendResult;
 use openraft::type_config::alias::{SnapshotOf, VoteOf};
 use openraft_0_10 as openraft;
@@ -17,10 +17,10 @@ use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tachometer::facade::openraft_0_10::ProbedRaft;
 
-/// A node that counts incoming RPCs.
+/// A Raft node, wrapped so that it counts incoming RPCs.
 pub type Node = ProbedRaft<Types, Machine>;
 
-/// The nodes that can be called. Clones share them.
+/// A directory of the nodes by ID, through which they reach each other. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct Network(Arc<Mutex<BTreeMap<u64, Node>>>);
 
@@ -45,14 +45,14 @@ pub struct Link {
     network: Network,
 }
 
-fn unreachable(error: impl Error + 'static) -> RPCError<Types> {
+fn unreachable_error(error: impl Error + 'static) -> RPCError<Types> {
     Unreachable::new(&error).into()
 }
 
 impl Link {
     fn connect(&self) -> Result<Node, RPCError<Types>> {
         let node = self.network.nodes().get(&self.target).cloned();
-        node.ok_or_else(|| unreachable(io::Error::from(io::ErrorKind::ConnectionRefused)))
+        node.ok_or_else(|| unreachable_error(io::Error::from(io::ErrorKind::ConnectionRefused)))
     }
 }
 
@@ -64,7 +64,7 @@ impl RaftNetworkV2<Types> for Link {
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> Result<AppendResult<Types>, RPCError<Types>> {
-        self.connect()?.append_entries(request).await.map_err(unreachable)
+        self.connect()?.append_entries(request).await.map_err(unreachable_error)
     }
 
     async fn vote(
@@ -72,7 +72,7 @@ impl RaftNetworkV2<Types> for Link {
         request: VoteRequest<Types>,
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        self.connect()?.vote(request).await.map_err(unreachable)
+        self.connect()?.vote(request).await.map_err(unreachable_error)
     }
 
     async fn full_snapshot(
@@ -82,6 +82,6 @@ impl RaftNetworkV2<Types> for Link {
         _: impl Future<Output = ReplicationClosed> + openraft::OptionalSend + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
-        Ok(self.connect()?.install_full_snapshot(vote, snapshot).await.map_err(unreachable)?)
+        Ok(self.connect()?.install_full_snapshot(vote, snapshot).await.map_err(unreachable_error)?)
     }
 }

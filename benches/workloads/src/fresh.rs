@@ -10,11 +10,11 @@ use std::io;
 use std::process::{Command, Stdio};
 
 /// The environment variable that tells a child process which case to run.
-const CASE: &str = "BENCH_CASE";
+const CASE_VARIABLE: &str = "BENCH_CASE";
 
 /// The case that this process was started for, or `None` in the parent process.
 pub fn case() -> Option<String> {
-    env::var(CASE).ok()
+    env::var(CASE_VARIABLE).ok()
 }
 
 /// Runs `case` in a child process with the same arguments and the same standard output.
@@ -30,7 +30,7 @@ pub fn output(case: &str) -> io::Result<String> {
 fn spawn(case: &str, stdout: Stdio) -> io::Result<String> {
     let output = Command::new(env::current_exe()?)
         .args(env::args_os().skip(1))
-        .env(CASE, case)
+        .env(CASE_VARIABLE, case)
         .stdout(stdout)
         .stderr(Stdio::inherit())
         .output()?;
@@ -44,7 +44,7 @@ fn spawn(case: &str, stdout: Stdio) -> io::Result<String> {
 ///
 /// # Panics
 ///
-/// If `/proc/self/status` does not report it.
+/// If `/proc/self/status` has no `RssAnon` line.
 pub fn resident_bytes() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").expect("/proc is mounted");
     let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"));

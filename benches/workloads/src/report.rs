@@ -41,8 +41,8 @@ impl FromStr for Figures {
     }
 }
 
-/// Prints the median of `rounds` interleaved rounds for each scenario and library, followed by the
-/// individual rounds.
+/// Measures each library `rounds` times in each scenario, with the libraries taking turns. Prints
+/// the medians, followed by the individual rounds.
 ///
 /// The executable must pass its [`fresh::case`] to [`measure_case`].
 pub(crate) fn table(
@@ -53,7 +53,7 @@ pub(crate) fn table(
 ) -> io::Result<()> {
     let headings: String = columns.iter().map(|(heading, _)| format!(" {heading:>12}")).collect();
     println!("{:<14}{:<28}{headings}", "scenario", "library");
-    let mut individual = Vec::new();
+    let mut round_rows = Vec::new();
     for scenario in scenarios {
         let mut results = vec![Vec::new(); libraries.len()];
         for _ in 0..rounds {
@@ -70,14 +70,14 @@ pub(crate) fn table(
                 format!("{scenario:<14}{library:<28}{}", figures.format(columns))
             };
             println!("{}", row(&Figures::median(results)));
-            individual.extend(results.iter().map(row));
+            round_rows.extend(results.iter().map(row));
         }
     }
     println!("\nTimes include the timing overhead, which the row \"nothing\" shows.");
     if rounds > 1 {
         println!(
             "Each figure is the median of these {rounds} rounds:\n\n{}",
-            individual.join("\n")
+            round_rows.join("\n")
         );
     }
     Ok(())

@@ -67,7 +67,7 @@ impl Scrapes {
         let clock = ManualClock::at(Duration::from_millis(1_700_000_000_123));
         let builder = Engine::builder().registry(registry).manual(&clock).own_metrics(false);
         let engine = builder.start().expect("the registry has no other engine");
-        // The first snapshot computes the layout, which later ones reuse.
+        // The first snapshot computes the order of the series, which later snapshots reuse.
         engine.refresh();
         Self { engine, clock, series, scrapes: 0 }
     }
@@ -77,7 +77,8 @@ impl Scrapes {
         &self.engine
     }
 
-    /// The total time of `count` scrapes: a snapshot and `encode`, without the updates before them.
+    /// Runs `count` scrapes and returns their total time. A scrape takes a snapshot and passes it
+    /// to `encode`. The updates before each scrape are not timed.
     pub fn time(
         &mut self,
         count: u64,
@@ -96,7 +97,8 @@ impl Scrapes {
 
     fn update(&mut self, change: Change) {
         self.scrapes += 1;
-        let (Series { counters, gauges, histograms }, scrape) = (&self.series, self.scrapes);
+        let Series { counters, gauges, histograms } = &self.series;
+        let scrape = self.scrapes;
         // The constants are arbitrary. They only make the values vary.
         for i in change.indices(counters.len(), scrape) {
             counters[i].add(1 + 7 * i as u64);
@@ -134,6 +136,7 @@ mod tests {
             scrapes
                 .time(2, change, |snapshot| counts.push(snapshot.histogram("h").unwrap().count()));
         }
+        // Two scrapes update all 200 histograms, and then two scrapes update 2 histograms each.
         assert_eq!(counts, [200, 400, 402, 404]);
     }
 }

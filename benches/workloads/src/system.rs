@@ -1,4 +1,4 @@
-//! The clock that times one step, and the resource usage that Linux reports.
+//! The clock that times one step of a workload, and the resource usage that Linux reports.
 
 /// Reads the time-stamp counter after all earlier loads and stores have completed.
 #[cfg(target_arch = "x86_64")]
@@ -15,7 +15,7 @@ pub fn ticks() -> u64 {
     }
 }
 
-/// Reads the monotonic clock after a full fence.
+/// Reads the monotonic clock after a full fence. One tick is a nanosecond.
 #[cfg(not(target_arch = "x86_64"))]
 #[inline]
 pub fn ticks() -> u64 {

@@ -1,5 +1,6 @@
-//! Runs four published crates, unchanged, on the `prometheus` packages. `.ci/prometheus` builds it
-//! outside the workspace.
+//! Runs four published crates, unchanged, on tachometer's replacements for the `prometheus` crate,
+//! and checks that their metrics appear in snapshots. `.ci/prometheus` builds this program outside
+//! the workspace.
 
 use prometheus_metric_storage::MetricStorage;
 #[cfg(feature = "substrate")]
@@ -12,7 +13,7 @@ type Result = std::result::Result<(), Box<dyn std::error::Error>>;
 const WRITES: u64 = 100;
 
 #[cfg(feature = "raft")]
-fn raft_engine(engine: &Engine, dir: String) -> Result {
+fn check_raft_engine(engine: &Engine, dir: String) -> Result {
     let log = raft_engine::Engine::open(raft_engine::Config { dir, ..Default::default() })?;
     for index in 0..WRITES {
         let mut batch = raft_engine::LogBatch::default();
@@ -42,7 +43,7 @@ impl substrate::MetricSource for Peers {
 }
 
 #[cfg(feature = "substrate")]
-fn substrate(engine: &Engine) -> Result {
+fn check_substrate(engine: &Engine) -> Result {
     let registry = substrate::Registry::new_custom(Some("substrate".to_owned()), None)?;
     registry.include_in(tachometer::Registry::global());
     let blocks = substrate::Counter::<substrate::U64>::new("blocks_total", "Blocks.")?;
@@ -55,7 +56,7 @@ fn substrate(engine: &Engine) -> Result {
     Ok(())
 }
 
-fn tokio_metrics(engine: &Engine) -> Result {
+fn check_tokio_metrics(engine: &Engine) -> Result {
     let collector = tokio_metrics_collector::default_task_collector();
     prometheus14::register(Box::new(collector))?;
     let monitor = tokio_metrics_collector::TaskMonitor::new();
@@ -82,7 +83,7 @@ struct Stored {
     sizes: prometheus14::HistogramVec,
 }
 
-fn metric_storage(engine: &Engine) -> Result {
+fn check_metric_storage(engine: &Engine) -> Result {
     let stored = Stored::instance(prometheus_metric_storage::default_storage_registry())?;
     stored.sizes.with_label_values(&["put"]).observe(1.5);
     let snapshot = engine.refresh();
@@ -93,11 +94,11 @@ fn metric_storage(engine: &Engine) -> Result {
 fn main() -> Result {
     let engine = Engine::builder().start()?;
     #[cfg(feature = "raft")]
-    raft_engine(&engine, std::env::args().nth(1).ok_or("give a directory for the log")?)?;
+    check_raft_engine(&engine, std::env::args().nth(1).ok_or("give a directory for the log")?)?;
     #[cfg(feature = "substrate")]
-    substrate(&engine)?;
-    tokio_metrics(&engine)?;
-    metric_storage(&engine)?;
+    check_substrate(&engine)?;
+    check_tokio_metrics(&engine)?;
+    check_metric_storage(&engine)?;
     println!("the crates recorded {} series", engine.refresh().series().count());
     Ok(())
 }

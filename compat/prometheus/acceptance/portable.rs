@@ -1,4 +1,5 @@
-//! A user of the `prometheus` crate that runs on every target. See `.ci/prometheus portable`.
+//! A program that uses the `prometheus` API and must run on every compilation target.
+//! `.ci/prometheus portable` builds it with tachometer's replacement for that crate.
 
 use prometheus::{TextEncoder, register_gauge, register_histogram, register_int_counter_vec};
 
@@ -21,6 +22,7 @@ fn main() {
         sizes.observe(f64::from(size));
     }
     let seconds = durations.start_timer().stop_and_record();
+    // On WebAssembly, timers measure zero.
     assert!(seconds == 0.0 || !cfg!(target_family = "wasm"));
     prometheus::timer::ensure_updater();
     assert!(prometheus::timer::recent_millis() <= prometheus::timer::now_millis());
@@ -44,7 +46,7 @@ fn assert_has_series(text: &str) {
     }
 }
 
-/// The same program with tachometer's own API.
+/// Checks tachometer's own API, and that its snapshots include the series that `main` recorded.
 #[cfg(feature = "engine")]
 mod engine {
     use std::sync::atomic::{AtomicBool, Ordering};
@@ -91,7 +93,8 @@ mod engine {
         TextEncoder::new().encode(&snapshot, &mut text);
         super::assert_has_series(&String::from_utf8(text).unwrap());
 
-        // A snapshot cannot wait for a group that its own thread has open.
+        // The updates of a group become visible together. A snapshot cannot wait for a group that
+        // its own thread has open, so that snapshot is incomplete.
         let group = tachometer::group();
         group.add(&COMMITS, 1);
         assert!(!engine.refresh().is_complete());

@@ -1,8 +1,9 @@
-//! Includes a registry in the snapshots of tachometer's engine.
+//! Includes a [`Registry`] of this crate in the snapshots of tachometer's engine.
 //!
-//! The *target* is the `tachometer::Registry` that includes it. Nothing is exported or allocated
-//! until an engine runs on the target. The metrics of this crate then become ordinary series of the
-//! target. Each custom collector is called separately before each snapshot.
+//! The `tachometer::Registry` whose snapshots include it is called the *target*. Nothing is
+//! exported or allocated until an engine runs on the target. The metrics of this crate then become
+//! ordinary series of the target. Each custom collector (any other implementation of `Collector`)
+//! is called separately before each snapshot.
 
 use super::registry::{Registered, Target};
 use crate::Registry;
@@ -16,11 +17,14 @@ use tachometer_engine::standalone::{Description, Inclusion};
 /// A target's state for one included registry. It is dropped with the target, or when the target's
 /// scope is unregistered.
 struct Bridge {
+    /// The included registry.
     source: Registry,
+    /// Ensures that repeated calls to `include_in` add the target only once.
     started: Once,
 }
 
 impl Bridge {
+    /// Returns the ID by which `source` identifies this bridge's target.
     fn id(&self) -> usize {
         std::ptr::from_ref(self).addr()
     }
@@ -39,8 +43,9 @@ impl Registry {
     /// `target` keeps this registry alive. Calling this again with the same target does nothing.
     /// The original crate does not have this method.
     pub fn include_in(&self, target: &tachometer_engine::Registry) {
-        let new = || Bridge { source: self.clone(), started: Once::new() };
-        let bridge = attached(target, &self.address().to_string(), new);
+        let new_bridge = || Bridge { source: self.clone(), started: Once::new() };
+        // The target owns the bridge, and keeps one bridge per included registry.
+        let bridge = attached(target, &self.address().to_string(), new_bridge);
         bridge.started.call_once(|| {
             let (bridge, registry) = (Arc::downgrade(&bridge), target.downgrade());
             when_running(target, move || {
@@ -61,16 +66,18 @@ pub(super) struct Decoration {
 }
 
 impl Decoration {
+    /// Returns `name` with the prefix, if there is one.
     pub(super) fn name(&self, name: &str) -> String {
         self.prefix.as_ref().map_or_else(|| name.to_owned(), |prefix| format!("{prefix}_{name}"))
     }
 }
 
-/// Keeps a collector's series in the snapshots of one target until it is dropped.
+/// Keeps a collector's series in the snapshots of one target until this value is dropped.
 pub(super) enum Export {
     /// One of this crate's metrics, which the engine reads directly.
     Included(#[allow(dead_code, reason = "it is held for its destructor")] Inclusion),
-    /// A custom collector, which a callback reads before each snapshot.
+    /// A custom collector, which a callback reads before each snapshot. The callback passes the
+    /// values to the target through the publisher.
     Collected(tachometer_engine::Collector, Arc<Publisher>),
 }
 
@@ -78,7 +85,8 @@ impl Drop for Export {
     fn drop(&mut self) {
         if let Export::Collected(callback, publisher) = self {
             callback.unregister();
-            // Close explicitly, because a blocked callback still holds the publisher.
+            // End the series explicitly. Dropping this reference is not enough, because a callback
+            // that is blocked still holds the publisher.
             publisher.close();
         }
     }
@@ -112,6 +120,7 @@ impl Export {
         let callback = add_named_collector(target, &name, move || {
             let families = catch_unwind(AssertUnwindSafe(|| collector.collect()));
             let families = families.unwrap_or_else(|panic| {
+                // The values are unknown, so leave the series out until the collector succeeds.
                 publisher.interrupt();
                 // Propagate the panic so that the engine counts it.
                 resume_unwind(panic)
@@ -123,6 +132,7 @@ impl Export {
     }
 }
 
+/// Converts a custom collector's family to the engine's type, and applies `decoration`.
 fn convert(mut family: MetricFamily, decoration: &Decoration) -> CollectedFamily {
     let metric_type = family.get_field_type();
     let series = family.mut_metric().iter_mut().map(|metric| {

@@ -9,7 +9,7 @@ use crate::{Opts, Result};
 use std::sync::Arc;
 use tachometer_engine::standalone::{Handle, Series, Type};
 
-/// A value that only increases. Clones share it.
+/// A value that only increases. Clones share the value.
 #[derive(Debug)]
 pub struct GenericCounter<P: Atomic> {
     series: Handle,
@@ -31,6 +31,7 @@ pub type IntCounterVec = GenericCounterVec<AtomicU64>;
 super::vec::scalar_metric!(GenericCounter, CounterVecBuilder, COUNTER);
 
 impl<P: Atomic> GenericCounter<P> {
+    /// Returns the engine's series type for `P`, or `None` if the engine does not support `P`.
     #[inline(always)]
     fn engine_type() -> Option<Type> {
         if is_same_type::<P, AtomicU64>() {
@@ -40,7 +41,7 @@ impl<P: Atomic> GenericCounter<P> {
         }
     }
 
-    /// Adds `v`. With debug assertions, panics if it is negative.
+    /// Adds `v`. With debug assertions, panics if `v` is negative.
     #[inline]
     pub fn inc_by(&self, v: P::T) {
         debug_assert!(v >= P::T::from_i64(0), "a counter cannot decrease");

@@ -8,7 +8,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 /// The name, help text and labels of a metric.
 ///
 /// In one registry, descriptors of the same name must have the same help text and label names, and
-/// differ in the value of a constant label.
+/// must differ in the value of a constant label.
 #[derive(Clone, Debug)]
 pub struct Desc {
     /// The name, with its namespace and subsystem.
@@ -33,7 +33,7 @@ pub trait Describer {
 
 impl Desc {
     /// Creates a descriptor. Returns an error if the help text is empty, a name is invalid, or a
-    /// label is repeated.
+    /// variable label is repeated.
     pub fn new(
         fq_name: String,
         help: String,
@@ -52,12 +52,12 @@ impl Desc {
         {
             return Err(Error::Msg(format!("'{name}' is not a valid label name")));
         }
-        let mut variable = BTreeSet::new();
-        if let Some(name) = variable_labels.iter().find(|name| !variable.insert(*name)) {
+        let mut variable_names = BTreeSet::new();
+        if let Some(name) = variable_labels.iter().find(|name| !variable_names.insert(*name)) {
             return Err(Error::Msg(format!("{fq_name:?} has the label {name:?} twice")));
         }
         let id = hash((&fq_name, Vec::from_iter(constant.values())));
-        let dim_hash = hash((&help, Vec::from_iter(constant.keys()), variable));
+        let dim_hash = hash((&help, Vec::from_iter(constant.keys()), variable_names));
         let const_label_pairs =
             constant.into_iter().map(|(name, value)| LabelPair::from_parts(name, value)).collect();
         Ok(Desc { fq_name, help, const_label_pairs, variable_labels, id, dim_hash })
@@ -72,6 +72,8 @@ impl Desc {
     }
 }
 
+/// Returns `true` if `name` is not empty, does not start with a digit, and has only ASCII letters,
+/// digits and bytes of `punctuation`.
 fn is_valid_name(name: &str, punctuation: &[u8]) -> bool {
     name.bytes().next().is_some_and(|first| !first.is_ascii_digit())
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || punctuation.contains(&byte))

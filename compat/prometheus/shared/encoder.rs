@@ -102,6 +102,7 @@ impl Encoder for TextEncoder {
     }
 }
 
+/// Appends `family` to `out` in the text format.
 fn render(family: &MetricFamily, out: &mut String) {
     let (name, metric_type) = (family.name(), family.get_field_type());
     if !family.help().is_empty() {
@@ -111,9 +112,9 @@ fn render(family: &MetricFamily, out: &mut String) {
     }
     out.extend(["# TYPE ", name, " ", &format!("{metric_type:?}").to_lowercase(), "\n"]);
     for metric in family.get_metric() {
-        let mut line = |suffix, extra: Option<(&str, &str)>, value| {
+        let mut line = |suffix, extra_label: Option<(&str, &str)>, value| {
             out.extend([name, suffix]);
-            write_sample(metric, extra, value, out);
+            write_sample(metric, extra_label, value, out);
         };
         let (sum, count) = match metric_type {
             MetricType::HISTOGRAM => {
@@ -145,16 +146,18 @@ fn render(family: &MetricFamily, out: &mut String) {
     }
 }
 
-/// Writes the part of a line after the name.
-fn write_sample(metric: &Metric, extra: Option<(&str, &str)>, value: f64, out: &mut String) {
+/// Writes the part of a line after the name: the labels, the value and any timestamp. `extra_label`
+/// is the name and value of a label that follows those of `metric`.
+fn write_sample(metric: &Metric, extra_label: Option<(&str, &str)>, value: f64, out: &mut String) {
     let labels = metric.get_label().iter().map(|label| (label.name(), label.value()));
     let mut separator = "{";
-    for (name, value) in labels.chain(extra) {
+    for (name, value) in labels.chain(extra_label) {
         out.extend([separator, name, "=\""]);
         escape(value, true, out);
         out.push('"');
         separator = ",";
     }
+    // Close the braces if there was at least one label.
     if separator == "," {
         out.push('}');
     }
@@ -165,6 +168,8 @@ fn write_sample(metric: &Metric, extra: Option<(&str, &str)>, value: f64, out: &
     };
 }
 
+/// Appends `text` with backslashes and newlines escaped. If `is_quoted`, the text is a label value,
+/// so double quotes are escaped too.
 fn escape(text: &str, is_quoted: bool, out: &mut String) {
     for character in text.chars() {
         match character {

@@ -7,7 +7,7 @@ use std::{fmt, io};
 pub enum Error {
     /// The registry already has this collector or one of its metrics.
     AlreadyReg,
-    /// The number of label values is not the number of labels.
+    /// The number of label values differs from the number of labels.
     InconsistentCardinality {
         /// The number of labels.
         expect: usize,
@@ -27,7 +27,8 @@ pub enum Error {
 pub type Result<T> = std::result::Result<T, Error>;
 
 impl fmt::Display for Error {
-    // Programs match on these texts, so they are those of the original crate.
+    // These messages are the same as in the original `prometheus` crate, because programs match on
+    // them.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Error::AlreadyReg => f.write_str("Duplicate metrics collector registration attempted"),

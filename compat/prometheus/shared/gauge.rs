@@ -11,7 +11,7 @@ use std::fmt;
 use std::sync::Arc;
 use tachometer_engine::standalone::{Handle, Series, Type};
 
-/// A value that can go up and down. Clones share it.
+/// A value that can go up and down. Clones share the value.
 #[derive(Debug)]
 pub struct GenericGauge<P: Atomic> {
     series: Handle,
@@ -44,6 +44,7 @@ fn bits(value: impl Number) -> u64 {
 }
 
 impl<P: Atomic> GenericGauge<P> {
+    /// Returns the engine's series type for `P`, or `None` if the engine does not support `P`.
     #[inline(always)]
     fn engine_type() -> Option<Type> {
         if is_same_type::<P, AtomicF64>() {
@@ -79,6 +80,7 @@ impl<P: Atomic> GenericGauge<P> {
     /// Adds `v`, which may be negative.
     #[inline]
     pub fn add(&self, v: P::T) {
+        // The cast succeeds only for an `f64`.
         match (self.custom(), cast(v)) {
             (Some(custom), _) => custom.inc_by(v),
             (None, Some(value)) => self.series.add_to_gauge(value),

@@ -20,7 +20,8 @@ pub struct Histogram(HistogramHandle);
 /// [`Histogram`]s by label values.
 pub type HistogramVec = MetricVec<HistogramVecBuilder>;
 
-/// Defines the timer methods of a histogram that has `observe`.
+/// Defines the timer methods of a histogram type, which must have the methods `observe` and
+/// `shared`.
 macro_rules! timer_methods {
     ($timer:ident) => {
         /// Starts a timer that records the elapsed seconds when it is stopped or dropped.
@@ -40,7 +41,8 @@ macro_rules! timer_methods {
         /// Runs `f` and records the seconds that it took.
         #[inline]
         pub fn observe_closure_duration<F: FnOnce() -> T, T>(&self, f: F) -> T {
-            let (start, result) = (TimerStart::now(), f());
+            let start = TimerStart::now();
+            let result = f();
             self.observe(start.seconds());
             result
         }
@@ -50,7 +52,8 @@ macro_rules! timer_methods {
         #[cfg(feature = "nightly")]
         #[inline]
         pub fn observe_closure_duration_coarse<F: FnOnce() -> T, T>(&self, f: F) -> T {
-            let (start, result) = (TimerStart::coarse(), f());
+            let start = TimerStart::coarse();
+            let result = f();
             self.observe(start.seconds());
             result
         }
@@ -58,7 +61,7 @@ macro_rules! timer_methods {
 }
 pub(crate) use timer_methods;
 
-/// Declares a timer.
+/// Declares the timer type `$name`, which records in a [`Histogram`].
 macro_rules! timer {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*
@@ -136,6 +139,7 @@ impl TimerStart {
         TimerStart::Coarse(tachometer_engine::Stamp::now())
     }
 
+    /// Returns the seconds since the start.
     #[inline]
     pub(crate) fn seconds(&self) -> f64 {
         match self {
@@ -173,6 +177,7 @@ impl Histogram {
         self.0.count()
     }
 
+    /// Returns the histogram that timers record in. `timer_methods!` calls this.
     fn shared(&self) -> &Histogram {
         self
     }
@@ -208,11 +213,13 @@ impl Collector for Histogram {
 pub struct HistogramVecBuilder {}
 
 impl HistogramVecBuilder {
+    /// Creates a histogram with the label values `values`.
     fn series(&self, opts: &HistogramOpts, values: &[impl AsRef<str>]) -> Result<Histogram> {
         new_series(|| checked_type(opts), opts, values).map(|series| Histogram(series.into()))
     }
 }
 
+/// Validates `opts`, and returns the engine's series type for them. Its bounds omit a final `+Inf`.
 fn checked_type(opts: &HistogramOpts) -> Result<Type> {
     let invalid = |reason| Err(Error::Msg(format!("the histogram {:?} {reason}", opts.fq_name())));
     let common = &opts.common_opts;
@@ -253,8 +260,8 @@ impl HistogramVec {
     }
 }
 
-/// Returns `count` bounds from `start` on, `width` apart. Returns an error if `count` is zero or
-/// `width` is not positive.
+/// Returns `count` bounds that begin at `start` and are `width` apart. Returns an error if `count`
+/// is zero or `width` is not positive.
 pub fn linear_buckets(start: f64, width: f64, count: usize) -> Result<Vec<f64>> {
     if count == 0 || width <= 0.0 {
         let given = format!("the count is {count} and the width is {width}");
@@ -263,7 +270,7 @@ pub fn linear_buckets(start: f64, width: f64, count: usize) -> Result<Vec<f64>> 
     Ok((0..count).map(|index| start + width * index as f64).collect())
 }
 
-/// Returns `count` bounds from `start` on, each `factor` times the previous one.
+/// Returns `count` bounds that begin at `start`, each `factor` times the previous one.
 ///
 /// Returns an error if `count` is zero, `start` is not positive, or `factor` is not above 1.
 pub fn exponential_buckets(start: f64, factor: f64, count: usize) -> Result<Vec<f64>> {

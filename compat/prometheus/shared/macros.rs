@@ -22,8 +22,8 @@ macro_rules! opts {
     };
 }
 
-/// Converts a label's name or value in [`opts!`]: with `Into<String>` if the original crate would,
-/// and otherwise with `ToString`.
+/// Converts a label's name or value in [`opts!`] to a string. A `Copy` type that implements
+/// `Into<String>` is converted that way, as in the original crate. Any other type uses `ToString`.
 ///
 /// This uses autoderef specialization: if `T` does not meet the bounds of this type's `text`,
 /// method resolution falls back to the `Deref` target.
@@ -31,6 +31,7 @@ macro_rules! opts {
 #[derive(Debug)]
 pub struct LabelText<'a, T>(DisplayedLabel<'a, T>);
 
+/// The fallback of [`LabelText`], which uses `ToString`.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct DisplayedLabel<'a, T>(&'a T);
@@ -81,8 +82,10 @@ macro_rules! __register {
     }};
 }
 
-/// Declares the macros of one type of metric, and of its vector. `$d` is a dollar sign, and
-/// `$buckets` is given for histograms.
+/// Declares the `register_*!` macros of one type of metric, and of its vector.
+///
+/// `$d` must be a dollar sign, which the generated macros need for their own parameters. `$buckets`
+/// is the name of the setter for bucket bounds, and is given only for histograms.
 macro_rules! declare {
     (
         $d:tt $opts:ident $($buckets:ident)?,

@@ -30,7 +30,8 @@ pub trait Metric: Sync + Send + Clone {
     fn metric(&self) -> proto::Metric;
 }
 
-/// A metric that records in the engine. Other crates cannot name or construct this type.
+/// One of this crate's metrics or vectors, whose values are in the storage of tachometer's engine.
+/// Other crates cannot name or construct this type.
 #[derive(Clone, Debug)]
 pub struct Native {
     pub(crate) metric: standalone::Metric,
@@ -39,6 +40,7 @@ pub struct Native {
 }
 
 impl Native {
+    /// Creates a metric that consists of a single series.
     pub(crate) fn one(series: &Arc<Series>, metric_type: MetricType) -> Native {
         let metric = standalone::Metric::One(series.clone());
         Native { metric, desc: desc_of(series).clone(), metric_type }
@@ -55,7 +57,8 @@ impl Native {
     }
 }
 
-/// Creates a series that belongs to no vector.
+/// Creates a series with the label values `values`, outside the engine's map of any vector.
+/// `value_type` is called only if `opts` and the number of values are valid.
 pub(crate) fn new_series(
     value_type: impl FnOnce() -> Result<Type>,
     opts: &impl Describer,
@@ -66,11 +69,12 @@ pub(crate) fn new_series(
     Ok(standalone::Metric::new_series(value_type()?, desc, values))
 }
 
+/// Returns the descriptor that `series` was created with.
 pub(crate) fn desc_of(series: &Series) -> &Arc<Desc> {
     series.attachment().downcast_ref().expect("each series is created with its descriptor")
 }
 
-/// A message with the labels of `series`, sorted by name, and no value.
+/// Returns a message with the labels of `series`, sorted by name, and no value.
 fn labelled(series: &Series) -> proto::Metric {
     let desc = desc_of(series);
     let mut labels = Vec::with_capacity(desc.variable_labels.len() + desc.const_label_pairs.len());
@@ -82,7 +86,7 @@ fn labelled(series: &Series) -> proto::Metric {
     proto::Metric::from_label(labels)
 }
 
-/// The message of a counter or a gauge.
+/// Returns the message for a counter or gauge series with the given value.
 pub(crate) fn scalar(series: &Series, metric_type: MetricType, value: f64) -> proto::Metric {
     let mut metric = labelled(series);
     match metric_type {
@@ -92,7 +96,7 @@ pub(crate) fn scalar(series: &Series, metric_type: MetricType, value: f64) -> pr
     metric
 }
 
-/// The message of a histogram.
+/// Returns the message for a histogram series with the given value.
 pub(crate) fn histogram(series: &Series, value: HistogramValue) -> proto::Metric {
     let buckets = series.bounds().as_slice().iter().zip(value.cumulative).map(|(bound, count)| {
         let mut bucket = proto::Bucket::default();
@@ -120,6 +124,7 @@ pub(crate) fn is_same_type<A: 'static, B: 'static>() -> bool {
     std::any::TypeId::of::<A>() == std::any::TypeId::of::<B>()
 }
 
+/// Returns the family that has the name and help text of `desc`, and the series `metrics`.
 pub(crate) fn family(
     desc: &Desc,
     metric_type: MetricType,

@@ -1,4 +1,5 @@
-//! The implementation, which each package compiles with its own `by_version!` and `runtime`.
+//! The implementation of versions 0.13 and 0.14 of the `prometheus` API. Each version's package
+//! compiles this source with its own `by_version!` macro and `runtime` module.
 //!
 //! The versions share source rather than a crate, because their traits and messages are different
 //! types, and each has its own default registry.

@@ -17,7 +17,7 @@ pub struct Opts {
     pub help: String,
     /// Labels that all series of the metric have.
     pub const_labels: HashMap<String, String>,
-    /// The label names of a vector, whose constructor sets them.
+    /// The label names of a vector. The vector's constructor sets this field.
     pub variable_labels: Vec<String>,
 }
 
@@ -31,6 +31,8 @@ pub struct HistogramOpts {
     pub buckets: Vec<f64>,
 }
 
+/// Defines the setters that `Opts` and `HistogramOpts` share. `$common` is the field that holds the
+/// `Opts`, and is omitted for `Opts` itself.
 macro_rules! setters {
     ($($common:ident)?) => {
         /// Sets the first part of the full name.

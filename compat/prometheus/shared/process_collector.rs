@@ -43,19 +43,20 @@ impl ProcessCollector {
         ProcessCollector::new(std::process::id() as pid_t, "")
     }
 
-    /// The values, in the order of [`METRICS`].
+    /// Reads the values, in the order of [`METRICS`].
     fn read(&self) -> [Option<f64>; METRICS.len()] {
         let path = |file| format!("/proc/{}/{file}", self.pid);
         let stat = fs::read(path("stat")).unwrap_or_default();
         let stat = String::from_utf8_lossy(&stat);
         // The second field is the program's name in parentheses, which can contain anything.
+        // So split at the last `)`, and count fields from there.
         let rest = stat.rsplit_once(')').unwrap_or_default().1;
         // Fields are numbered as in proc_pid_stat(5), and `rest` starts at field 3.
         let field = |number: usize| rest.split_whitespace().nth(number - 3)?.parse::<u64>().ok();
         // SAFETY: `sysconf` has no preconditions.
         let setting = |name| unsafe { libc::sysconf(name) }.max(1) as u64;
-        let (ticks_per_second, page_size) =
-            (setting(libc::_SC_CLK_TCK), setting(libc::_SC_PAGESIZE));
+        let ticks_per_second = setting(libc::_SC_CLK_TCK);
+        let page_size = setting(libc::_SC_PAGESIZE);
         // The fields are 14 `utime`, 15 `stime`, 20 `num_threads`, 22 `starttime`, 23 `vsize` and
         // 24 `rss`.
         let cpu = field(14)
@@ -77,7 +78,7 @@ impl ProcessCollector {
     }
 }
 
-/// The first number of the line that begins with `prefix`.
+/// Returns the number after `prefix`, on the first line of the file that begins with `prefix`.
 fn number_after(path: &str, prefix: &str) -> Option<u64> {
     let text = fs::read_to_string(path).ok()?;
     text.lines().find_map(|line| line.strip_prefix(prefix))?.split_whitespace().next()?.parse().ok()
@@ -92,6 +93,7 @@ impl Collector for ProcessCollector {
         let families = self.descs.iter().zip(self.read()).enumerate();
         let families = families.filter_map(|(index, (desc, value))| {
             let mut metric = Metric::default();
+            // Only the first metric, the CPU time, is a counter.
             if index == 0 {
                 metric.mut_counter().set_value(value?);
                 return Some(family(desc, MetricType::COUNTER, [metric]));

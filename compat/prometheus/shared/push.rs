@@ -29,13 +29,17 @@ impl std::fmt::Debug for BasicAuthentication {
     }
 }
 
+/// Defines two functions that push with the HTTP method `$method`: `$metrics` takes metric
+/// families, and `$collectors` takes collectors.
 macro_rules! push_functions {
     ($(#[$doc:meta])* $metrics:ident, $collectors:ident, $method:ident) => {
         $(#[$doc])*
         ///
-        /// `url` is the gateway's address, with `http://` implied. Returns an error if the request
-        /// fails, if `job` or a value of `grouping` contains a `/`, or if a series already has the
-        /// label `job` or a label that is in `grouping`.
+        /// `job` and the labels in `grouping` identify the group. `url` is the gateway's address,
+        /// whose scheme defaults to `http://`.
+        ///
+        /// Returns an error if the request fails, if `job` or a value of `grouping` contains a `/`,
+        /// or if a series already has the label `job` or a label that is in `grouping`.
         pub fn $metrics<S: BuildHasher>(
             job: &str,
             grouping: HashMap<String, String, S>,
@@ -110,6 +114,7 @@ fn send(
     }
 }
 
+/// Returns the URL of a group, such as `http://gateway/metrics/job/batch/instance/a`.
 fn group_url(gateway: &str, job: &str, grouping: &BTreeMap<String, String>) -> Result<String> {
     let scheme = if gateway.contains("://") { "" } else { "http://" };
     let mut url = format!("{scheme}{}/metrics", gateway.trim_end_matches('/'));

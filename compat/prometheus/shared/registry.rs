@@ -1,4 +1,7 @@
-//! Registries.
+//! Registries, which hold collectors and gather their metrics.
+//!
+//! A registry can also be included in the snapshots of a `tachometer::Registry`, which is called a
+//! *target*; see [`Registry::include_in`].
 
 use super::bridge::{Decoration, Export};
 use super::metric::Native;
@@ -19,6 +22,7 @@ pub struct Registry(Arc<Inner>);
 
 #[derive(Default)]
 struct Inner {
+    /// The prefix and the labels that are added to each series.
     decoration: Decoration,
     tables: Mutex<Tables>,
 }
@@ -40,8 +44,8 @@ struct Tables {
 /// The locked tables of a registry.
 struct TablesGuard<'a> {
     tables: MutexGuard<'a, Tables>,
-    /// Keeps the targets alive until the lock is released, because the destructor of a target takes
-    /// that lock.
+    /// Keeps the targets alive until the lock is released. Dropping a target takes the same lock,
+    /// so dropping one earlier would deadlock.
     _targets: Vec<tachometer_engine::Registry>,
 }
 
@@ -61,6 +65,7 @@ impl DerefMut for TablesGuard<'_> {
 
 /// A `tachometer::Registry` whose snapshots include this registry.
 pub(super) struct Target {
+    /// The ID that `Registry::remove_target` takes.
     pub(super) id: usize,
     pub(super) registry: WeakRegistry,
 }
@@ -68,15 +73,18 @@ pub(super) struct Target {
 /// A collector in a registry.
 pub(super) struct Registered {
     pub(super) collector: Arc<dyn Collector>,
-    /// `None` for a custom collector.
+    /// The metric in the engine's storage, if the collector is one of this crate's metrics or
+    /// vectors. `None` for any other (custom) collector.
     pub(super) native: Option<Native>,
     /// The metric names in the collector's descriptors.
     pub(super) names: Vec<String>,
-    /// The collector's export to each target, with the target's ID.
+    /// For each target, its ID and the guard that keeps the collector's series in its snapshots.
     exports: Vec<(usize, Export)>,
 }
 
 impl Registered {
+    /// Adds the collector's series to the snapshots of `target`, unless one of its metric names is
+    /// excluded or the target has been dropped.
     fn export_to(&mut self, target: &Target, decoration: &Decoration, excluded: &HashSet<String>) {
         if !self.names.iter().any(|name| excluded.contains(name))
             && let Some(registry) = target.registry.upgrade()
@@ -86,7 +94,7 @@ impl Registered {
     }
 }
 
-fn ids(descs: &[&Desc]) -> Vec<u64> {
+fn sorted_ids(descs: &[&Desc]) -> Vec<u64> {
     let mut ids: Vec<_> = descs.iter().map(|desc| desc.id).collect();
     ids.sort_unstable();
     ids
@@ -125,11 +133,13 @@ impl Registry {
 
     /// Adds a collector.
     ///
-    /// Returns [`Error::AlreadyReg`] if the registry has one of its metrics, and another error if
-    /// one of its names was registered with other label names or another help text.
+    /// Returns [`Error::AlreadyReg`] if the registry already has one of the collector's metrics.
+    /// Returns another error if one of the collector's metric names was registered with different
+    /// label names or a different help text.
     pub fn register(&self, c: Box<dyn Collector>) -> Result<()> {
         let collector: Arc<dyn Collector> = c.into();
-        let (descs, native) = (collector.desc(), collector.tachometer_series());
+        let descs = collector.desc();
+        let native = collector.tachometer_series();
         let tables = &mut *self.tables();
         let (mut new_ids, mut dimensions) = (HashSet::new(), HashMap::new());
         for Desc { fq_name, id, dim_hash, .. } in descs.iter().copied() {
@@ -147,7 +157,7 @@ impl Registry {
                 return Err(Error::Msg(format!("the collector describes {fq_name:?} twice")));
             }
         }
-        let Entry::Vacant(vacant) = tables.collectors.entry(ids(&descs)) else {
+        let Entry::Vacant(vacant) = tables.collectors.entry(sorted_ids(&descs)) else {
             return Err(Error::AlreadyReg);
         };
         let names = descs.iter().map(|desc| desc.fq_name.clone()).collect();
@@ -166,7 +176,7 @@ impl Registry {
     /// none.
     pub fn unregister(&self, c: Box<dyn Collector>) -> Result<()> {
         let descs = c.desc();
-        let mut ids = ids(&descs);
+        let mut ids = sorted_ids(&descs);
         ids.dedup();
         let mut tables = self.tables();
         let Some(mut removed) = tables.collectors.remove(&ids) else {
@@ -187,8 +197,8 @@ impl Registry {
     /// Excludes every collector that describes the metric `name` from tachometer's snapshots,
     /// including collectors that are registered later.
     ///
-    /// An engine calls custom collectors before each snapshot. Use this for one that must be called
-    /// only by [`gather`](Registry::gather), for example because it resets a value when it is read.
+    /// An engine calls custom collectors before each snapshot. Use this method for a collector that
+    /// only [`gather`](Registry::gather) may call, for example because reading it resets a value.
     /// `name` does not include the registry's prefix. The original crate does not have this method.
     pub fn exclude_from_snapshots(&self, name: &str) {
         let mut tables = self.tables();
@@ -216,12 +226,12 @@ impl Registry {
         }
     }
 
-    /// Collects all metrics. Families are sorted by name and their series by label values; those
-    /// without series are left out.
+    /// Collects all metrics. Families are sorted by name and their series by label values.
+    /// Families without series are left out.
     ///
-    /// The counters, gauges and histograms that are registered directly are read as one consistent
-    /// cut: if the result includes an update, it also includes every update that happened before
-    /// it. Custom collectors are called before the cut.
+    /// The counters, gauges and histograms that are registered directly are read consistently: if
+    /// the result includes an update, it also includes every update that happened before that one.
+    /// Custom collectors are called first, before those metrics are read.
     pub fn gather(&self) -> Vec<MetricFamily> {
         let tables = self.tables();
         let custom = tables.collectors.values().filter(|entry| entry.native.is_none());

@@ -8,7 +8,8 @@ use tachometer_engine::runtime::{HAS_THREADS, Instant, spawn_thread};
 
 const UPDATE_INTERVAL: Duration = Duration::from_millis(200);
 
-static RECENT: AtomicU64 = AtomicU64::new(0);
+/// The highest result of [`now_millis`] so far.
+static RECENT_MILLIS: AtomicU64 = AtomicU64::new(0);
 
 /// Converts a duration to whole milliseconds.
 #[inline]
@@ -20,16 +21,16 @@ pub fn duration_to_millis(dur: Duration) -> u64 {
 pub fn now_millis() -> u64 {
     static START: LazyLock<Instant> = LazyLock::new(Instant::now);
     let now = duration_to_millis(START.elapsed());
-    RECENT.fetch_max(now, Ordering::Relaxed).max(now)
+    RECENT_MILLIS.fetch_max(now, Ordering::Relaxed).max(now)
 }
 
 /// Returns the latest result of [`now_millis`]. On targets without threads, this reads the clock.
 #[inline]
 pub fn recent_millis() -> u64 {
-    if HAS_THREADS { RECENT.load(Ordering::Relaxed) } else { now_millis() }
+    if HAS_THREADS { RECENT_MILLIS.load(Ordering::Relaxed) } else { now_millis() }
 }
 
-/// Starts a thread that keeps [`recent_millis`] up to date, unless it is running.
+/// Starts a thread that keeps [`recent_millis`] up to date, unless that thread is already running.
 pub fn ensure_updater() {
     static STARTED: Once = Once::new();
     if !HAS_THREADS {

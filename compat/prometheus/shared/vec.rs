@@ -28,8 +28,8 @@ pub trait MetricVecBuilder: Send + Sync + Clone {
         }
     }
 
-    /// Returns the type of the series if the engine can create them, in which case `build` is not
-    /// called.
+    /// Returns the engine's type for the vector's series if tachometer's engine can create them. In
+    /// that case, `build` is not called.
     #[doc(hidden)]
     fn tachometer_type(_: &Self::P) -> Option<Private<Type>> {
         None
@@ -42,7 +42,8 @@ pub trait MetricVecBuilder: Send + Sync + Clone {
     }
 }
 
-/// A value that other crates cannot name or construct.
+/// A wrapper that other crates cannot name or construct, so they cannot override the hidden methods
+/// of [`MetricVecBuilder`].
 #[derive(Debug)]
 pub struct Private<T>(pub(crate) T);
 
@@ -65,8 +66,8 @@ macro_rules! build_by_series {
 }
 pub(crate) use build_by_series;
 
-/// A metric with one series for each combination of label values. There is no limit on their
-/// number.
+/// A metric with one series for each combination of label values. There is no limit on the number
+/// of series.
 ///
 /// Finding an existing series takes no lock. Clones share the same series.
 #[derive(Clone)]
@@ -81,6 +82,7 @@ struct Inner<T: MetricVecBuilder> {
 }
 
 enum Storage<M> {
+    /// Series that tachometer's engine creates and stores.
     Engine(Arc<SeriesMap>),
     /// Series that use another crate's builder or number type. They are stored separately, because
     /// that crate's code must not run during the engine's lookups.
@@ -97,6 +99,9 @@ fn owned(values: &[impl AsRef<str>]) -> Vec<String> {
 
 /// Defines the methods that take label values. Since version 0.14, they are generic over the value
 /// type.
+///
+/// `$list` and `$map` are the generic parameters of the methods that take a slice and a map.
+/// `$value` is the element type of the slice, and `$labels` is the type of the map.
 macro_rules! label_methods {
     ([$($list:tt)*] [$($map:tt)*] $value:ty, $labels:ty) => {
         /// Returns the series with the label values `vals`, and creates it if necessary.
@@ -120,14 +125,14 @@ macro_rules! label_methods {
         pub fn with_label_values<$($list)*>(&self, vals: &[$value]) -> T::M {
             match self.find(vals) {
                 Some(series) => series,
-                None => self.expect(self.create_series(vals)),
+                None => self.expect_series(self.create_series(vals)),
             }
         }
 
         /// Like [`get_metric_with`](Self::get_metric_with), but panics on an error.
         #[track_caller]
         pub fn with<$($map)*>(&self, labels: &$labels) -> T::M {
-            self.expect(self.get_metric_with(labels))
+            self.expect_series(self.get_metric_with(labels))
         }
 
         /// Removes the series with the label values `vals`. Its handles keep working, but are no
@@ -213,6 +218,8 @@ impl<T: MetricVecBuilder> MetricVec<T> {
         match &self.0.series {
             Storage::Engine(map) => Ok(T::tachometer_handle(Private(map.get_or_create(&values)))),
             Storage::Custom(map) => {
+                // Build outside the lock. If another thread inserts the series first, `new` is
+                // dropped after the lock is released.
                 let new = Arc::new(self.0.builder.build(&self.0.opts, &values)?);
                 let mut map = map.write().unwrap_or_else(PoisonError::into_inner);
                 let series = map.entry(owned(&values)).or_insert_with(|| new.clone()).clone();
@@ -228,7 +235,7 @@ impl<T: MetricVecBuilder> MetricVec<T> {
     }
 
     #[track_caller]
-    fn expect(&self, series: Result<T::M>) -> T::M {
+    fn expect_series(&self, series: Result<T::M>) -> T::M {
         match series {
             Ok(series) => series,
             Err(error) => panic!("no series of {:?}: {error:?}", self.0.desc.fq_name),
@@ -314,14 +321,15 @@ macro_rules! scalar_metric {
                     return custom.get();
                 }
                 let bits = self.series.bits();
+                // Only the cast whose argument has the type `P::T` succeeds.
                 let value = cast(bits).or(cast(bits.cast_signed())).or(cast(f64::from_bits(bits)));
                 value.expect("the engine has only these types")
             }
 
             #[inline(always)]
             fn custom(&self) -> Option<&P> {
-                // The condition is a compile-time constant, so the built-in types never read the
-                // field.
+                // The condition is a compile-time constant, so the number types that the engine
+                // supports never read the field.
                 if Self::engine_type().is_some() { None } else { self.custom.as_deref() }
             }
         }

@@ -8,9 +8,11 @@ use std::array;
 
 use tachometer::{Counter, Engine, Gauge, Histogram, Registry};
 
+/// Counters per group.
 const COUNTERS: usize = 8;
 /// Histograms per group.
 pub const HISTOGRAMS: usize = 5;
+/// Gauges per group.
 const GAUGES: usize = 2;
 
 /// A metrics library, used through handles that the application keeps.
@@ -22,6 +24,7 @@ pub trait Library: Sized + 'static {
     /// Creates the registry and starts any background threads.
     fn start() -> Self;
 
+    // The next three methods register metric number `index` of the consensus group `group`.
     fn counter(&self, group: usize, index: usize) -> Self::Counter;
     fn histogram(&self, group: usize, index: usize) -> Self::Histogram;
     fn gauge(&self, group: usize, index: usize) -> Self::Gauge;
@@ -51,7 +54,8 @@ impl<L: Library> Group<L> {
 
 /// The registered metrics of an application.
 pub trait Metrics {
-    /// Records one step: the updates for one write in the consensus group `group`.
+    /// Records one step: the updates for one write in the consensus group `group`. `values`
+    /// has one value per histogram, and the gauges are set to the first of those values.
     fn step(&mut self, group: usize, values: &[u64]);
 
     /// Returns the number of values that a reader sees in all histograms, or `None` if nothing is
@@ -188,6 +192,7 @@ impl Tachometer {
     }
 }
 
+/// The message for `expect`.
 const VALID: &str = "the names and labels are valid";
 
 impl Library for Tachometer {

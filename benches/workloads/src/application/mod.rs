@@ -2,8 +2,8 @@
 //! caches.
 //!
 //! One step is what a consensus loop records for one write: 8 counters, 5 histograms and 2 gauges
-//! of one group. Each step is timed on its own, including the time to drain the store buffer. The
-//! baseline [`Nothing`], which records nothing, measures the overhead of that timing.
+//! of one group. Each step is timed on its own, including the time until the CPU has completed its
+//! stores. The baseline [`Nothing`], which records nothing, measures the overhead of that timing.
 //!
 //! This workload is the reference for changes to the recording core. Do not change it to improve a
 //! result.
@@ -37,8 +37,9 @@ pub const SCENARIOS: [Scenario; 3] = [
     Scenario { name: "1000-groups", groups: 1000, work_kib: 16 },
 ];
 
-/// The table's columns: the first step and three quantiles of all steps, the recording thread's
-/// page faults, the growth of peak resident memory, and the other threads' share of one core.
+/// The table's columns, each with its number of decimal places: the time of the first step, three
+/// quantiles of all steps, the recording thread's page faults, the growth of peak resident memory,
+/// and the other threads' share of one core.
 const COLUMNS: Columns = [
     ("first_ns", 0),
     ("p50_ns", 0),
@@ -78,14 +79,15 @@ impl Application {
         Self { scenario, random, latencies_ns, heap: vec![1; HEAP_BYTES], position: 0 }
     }
 
-    /// The time that `steps` steps spend recording, without the application's own work.
+    /// Runs `steps` steps, and returns the time spent recording, without the application's work.
     pub fn time(&mut self, metrics: &mut dyn Metrics, steps: u64) -> Duration {
         let mut total = 0;
         let run = self.run(metrics, steps as usize, Duration::MAX, |_, ticks| total += ticks);
         Duration::from_secs_f64(total as f64 * run.ns_per_tick / 1e9)
     }
 
-    /// Calls `on_step` with the number of each step and its duration in clock ticks.
+    /// Runs steps until `max_steps` or `duration` is reached. Calls `on_step` with the number of
+    /// each step and its duration in clock ticks.
     fn run(
         &mut self,
         metrics: &mut dyn Metrics,
@@ -112,7 +114,8 @@ impl Application {
         Run { steps, seconds, ns_per_tick }
     }
 
-    /// Writes one byte in each of the next cache lines of the heap.
+    /// Simulates the application's own work: writes one byte in each cache line of the next
+    /// `work_kib` KiB of the heap.
     fn work(&mut self) {
         let (heap, mut position) = (&mut self.heap[..], self.position);
         for _ in 0..self.scenario.work_kib * 1024 / CACHE_LINE_BYTES {
@@ -123,13 +126,14 @@ impl Application {
     }
 }
 
+/// The totals of one call to [`Application::run`].
 struct Run {
     steps: usize,
     seconds: f64,
     ns_per_tick: f64,
 }
 
-/// Prints the median of `rounds` interleaved rounds for each scenario and library.
+/// Measures each library `rounds` times in each scenario, and prints the medians.
 ///
 /// The executable must pass its [`fresh::case`](crate::fresh::case) to [`measure_case`].
 pub fn table(libraries: &[(&str, Register)], rounds: usize) -> io::Result<()> {

@@ -1,5 +1,7 @@
-//! The trait that a metrics library implements to be measured in each shape, and the
-//! implementations that need no other crate.
+//! The trait that a metrics library implements to be measured in each [`Shape`] of application, and
+//! the implementations that need no other crate.
+//!
+//! A group is a set of series with the same label values. A step updates each series of one group.
 
 use super::Shape;
 use tachometer::{Counter, Engine, Family, Gauge, Histogram, Metric, Registry, Unit};
@@ -127,6 +129,7 @@ pub struct Tachometer {
     families: Handles<Family<Counter, 2>, Family<Histogram, 2>, Family<Gauge, 2>>,
 }
 
+/// The message for `expect`.
 const VALID: &str = "the names and labels are valid";
 
 fn family<M: Metric>(registry: &Registry, name: &str, unit: Unit) -> Family<M, 2> {

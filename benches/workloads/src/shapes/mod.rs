@@ -32,7 +32,7 @@ pub struct Shape {
     pub groups: usize,
     /// KiB of its own memory that the application writes between two steps.
     pub work_kib: usize,
-    /// Microseconds from one step to the next. Zero saturates the thread.
+    /// Microseconds from one step to the next. Zero means no pause.
     pub interval_us: u64,
     pub steps: usize,
     /// Whether each update looks up its label values, instead of using a handle.
@@ -58,8 +58,9 @@ pub const SHAPES: [Shape; 5] = [
     Shape { looks_up: true, ..shape("labels-2000", 2_000, 16, 10, 300_000) },
 ];
 
-/// The table's columns: three quantiles of the steps, the CPU time per step of other threads and of
-/// all threads, the recording thread's page faults, and the growth of peak resident memory.
+/// The table's columns, each with its number of decimal places: three quantiles of the steps, the
+/// CPU time per step of other threads and of all threads, the recording thread's page faults, and
+/// the growth of peak resident memory.
 const COLUMNS: Columns = [
     ("p50_ns", 0),
     ("p99_ns", 0),
@@ -76,8 +77,8 @@ const CACHE_LINE_BYTES: usize = 64;
 const VALUES: usize = 65_536;
 /// The number of group choices that are generated in advance.
 const CHOICES: usize = 1 << 20;
-/// A saturated thread is timed in batches of this many steps, so that reading the clock does not
-/// limit the rate of steps.
+/// A thread that records without a pause is timed in batches of this many steps, so that reading
+/// the clock does not limit the rate of steps.
 const BATCH: usize = 1_000;
 /// The time between registration and the first step, in which the first snapshot is taken.
 const SETTLE_TIME: Duration = Duration::from_millis(1_200);
@@ -112,7 +113,7 @@ impl Application {
         Self { shape, values_ns, groups, heap: vec![1; HEAP_BYTES], position: 0, next_step: 0 }
     }
 
-    /// The time that `steps` steps spend recording, without the application's own work.
+    /// Runs `steps` steps, and returns the time spent recording, without the application's work.
     pub fn time(&mut self, metrics: &mut dyn Metrics, steps: u64) -> Duration {
         let mut total = 0;
         let ns_per_tick = self.run(metrics, steps as usize, |ticks| total += ticks);
@@ -124,8 +125,8 @@ impl Application {
         if self.shape.interval_us == 0 { BATCH } else { 1 }
     }
 
-    /// Calls `on_batch` with the duration of each batch in clock ticks. Returns the length of one
-    /// tick in nanoseconds.
+    /// Runs `steps` steps, and calls `on_batch` with the duration of each batch in clock ticks.
+    /// Returns the length of one tick in nanoseconds.
     fn run(
         &mut self,
         metrics: &mut dyn Metrics,
@@ -137,6 +138,8 @@ impl Application {
             while start.elapsed() < Duration::from_micros(self.shape.interval_us * done as u64) {}
             self.work();
             let (first, len) = (self.next_step, batch.min(steps - done));
+            // Fetch the first input before the clock starts, so that a batch of one step times only
+            // the recording.
             let input = black_box(self.input(first));
             let before = ticks();
             metrics.step(input.0, input.1);
@@ -157,7 +160,8 @@ impl Application {
         (self.groups[step % CHOICES] as usize, values)
     }
 
-    /// Writes one byte in each of the next cache lines of the heap.
+    /// Simulates the application's own work: writes one byte in each cache line of the next
+    /// `work_kib` KiB of the heap.
     fn work(&mut self) {
         for _ in 0..self.shape.work_kib * 1024 / CACHE_LINE_BYTES {
             self.position = (self.position + CACHE_LINE_BYTES) % HEAP_BYTES;
@@ -166,7 +170,7 @@ impl Application {
     }
 }
 
-/// Prints the median of `rounds` interleaved rounds for each shape and library.
+/// Measures each library `rounds` times in each shape, and prints the medians.
 ///
 /// The executable must pass its [`fresh::case`](crate::fresh::case) to [`measure_case`].
 pub fn table(libraries: &[(&str, Register)], rounds: usize) -> io::Result<()> {
@@ -187,7 +191,7 @@ pub fn measure_case(case: &str, libraries: &[(&str, Register)]) -> io::Result<()
 fn measure(shape: Shape, register: Register) -> Option<Figures> {
     let mut application = Application::new(shape);
     let batch = application.batch();
-    // Written once, so that these pages are resident before memory is measured.
+    // Fill with a nonzero value, so that the pages are resident before memory is measured.
     let mut batches = black_box(vec![1_u32; shape.steps.div_ceil(batch)]);
     batches.clear();
     let peak_before_kib = Usage::of_process().peak_resident_kib;

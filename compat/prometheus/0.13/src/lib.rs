@@ -6,8 +6,8 @@
 
 #![warn(missing_docs, missing_debug_implementations, clippy::undocumented_unsafe_blocks)]
 
-/// Lets the code that is shared by versions 0.13 and 0.14 contain items for each. In this crate, it
-/// expands to the `v13` block.
+/// Selects version-specific items in the source that versions 0.13 and 0.14 share. In this crate,
+/// the macro expands to the `v13` block.
 macro_rules! by_version {
     (v13 { $($v13:tt)* } v14 { $($v14:tt)* }) => { $($v13)* };
 }

@@ -6,6 +6,9 @@ pub(crate) use protobuf::{
 };
 
 /// Implements the traits of the `protobuf` crate for the message `$name`.
+///
+/// The macro is expanded in the `proto` module, where `wire` and `Empty` are in scope. Only version
+/// 0.14 uses `$fields`.
 macro_rules! runtime_traits {
     ($name:ident $fields:tt) => {
         impl protobuf::Clear for $name {

@@ -5,6 +5,7 @@ use crate::proto::MetricType;
 pub(crate) use protobuf::{Error, MessageField as Child, MessageField as ChildView, SpecialFields};
 pub(crate) use std::vec::Vec as List;
 
+/// The type of the field `MetricFamily::type_`.
 pub(crate) type TypeField = protobuf::EnumOrUnknown<MetricType>;
 
 pub(crate) fn metric_type(field: TypeField) -> MetricType {
@@ -12,6 +13,8 @@ pub(crate) fn metric_type(field: TypeField) -> MetricType {
 }
 
 /// Implements `Display` and the traits of the `protobuf` crate for the message `$name`.
+///
+/// The macro is expanded in the `proto` module, where `wire` and `Empty` are in scope.
 macro_rules! runtime_traits {
     ($name:ident { $($field:ident)* }) => {
         impl crate::text::Message for $name {

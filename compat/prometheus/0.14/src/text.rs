@@ -1,4 +1,4 @@
-//! The protobuf text format, in which messages are displayed.
+//! The protobuf text format, which the `Display` implementations of the messages write.
 
 use crate::runtime::{Child, List, TypeField};
 use std::fmt::{self, Write as _};
@@ -6,6 +6,7 @@ use std::fmt::{self, Write as _};
 /// Writes the fields of a message on a single line, or one per line with `{:#}`.
 pub(crate) struct Printer<'a, 'f> {
     out: &'a mut fmt::Formatter<'f>,
+    /// The number of messages that enclose the current one.
     depth: usize,
     /// Whether no field of the current message has been written yet.
     is_first: bool,
@@ -35,7 +36,7 @@ impl Printer<'_, '_> {
         if self.out.alternate() { self.out.write_char('\n') } else { Ok(()) }
     }
 
-    fn name(&mut self, name: &str) -> fmt::Result {
+    fn write_name(&mut self, name: &str) -> fmt::Result {
         if !std::mem::take(&mut self.is_first) && !self.out.alternate() {
             self.out.write_char(' ')?;
         }
@@ -44,14 +45,14 @@ impl Printer<'_, '_> {
         self.out.write_str(name.trim_end_matches('_'))
     }
 
-    fn scalar(&mut self, name: &str, value: impl fmt::Display) -> fmt::Result {
-        self.name(name)?;
+    fn write_scalar(&mut self, name: &str, value: impl fmt::Display) -> fmt::Result {
+        self.write_name(name)?;
         write!(self.out, ": {value}")?;
         self.end_line()
     }
 
-    fn message(&mut self, name: &str, message: &impl Message) -> fmt::Result {
-        self.name(name)?;
+    fn write_message(&mut self, name: &str, message: &impl Message) -> fmt::Result {
+        self.write_name(name)?;
         self.out.write_str(" {")?;
         self.end_line()?;
         message.print_fields(&mut Printer {
@@ -69,7 +70,7 @@ macro_rules! numbers {
     ($($number:ty)*) => { $(
         impl Field for Option<$number> {
             fn print(&self, name: &str, printer: &mut Printer<'_, '_>) -> fmt::Result {
-                self.map_or(Ok(()), |value| printer.scalar(name, value))
+                self.map_or(Ok(()), |value| printer.write_scalar(name, value))
             }
         }
     )* };
@@ -80,21 +81,22 @@ impl Field for Option<String> {
     fn print(&self, name: &str, printer: &mut Printer<'_, '_>) -> fmt::Result {
         let Some(text) = self else { return Ok(()) };
         let mut escaped = String::new();
+        // Bytes that are not printable ASCII are written in octal, except for `\t`, `\n` and `\r`.
         for byte in text.bytes() {
             match byte {
                 b'\t' | b'\n' | b'\r' | b' '..=b'~' => write!(escaped, "{}", byte.escape_ascii())?,
                 _ => write!(escaped, "\\{byte:03o}")?,
             }
         }
-        printer.scalar(name, format_args!("\"{escaped}\""))
+        printer.write_scalar(name, format_args!("\"{escaped}\""))
     }
 }
 
 impl Field for Option<TypeField> {
     fn print(&self, name: &str, printer: &mut Printer<'_, '_>) -> fmt::Result {
         match self.map(|field| field.enum_value()) {
-            Some(Ok(variant)) => printer.scalar(name, format_args!("{variant:?}")),
-            Some(Err(number)) => printer.scalar(name, number),
+            Some(Ok(variant)) => printer.write_scalar(name, format_args!("{variant:?}")),
+            Some(Err(number)) => printer.write_scalar(name, number),
             None => Ok(()),
         }
     }
@@ -102,12 +104,12 @@ impl Field for Option<TypeField> {
 
 impl<T: Message> Field for Child<T> {
     fn print(&self, name: &str, printer: &mut Printer<'_, '_>) -> fmt::Result {
-        self.0.as_deref().map_or(Ok(()), |message| printer.message(name, message))
+        self.0.as_deref().map_or(Ok(()), |message| printer.write_message(name, message))
     }
 }
 
 impl<T: Message> Field for List<T> {
     fn print(&self, name: &str, printer: &mut Printer<'_, '_>) -> fmt::Result {
-        self.iter().try_for_each(|message| printer.message(name, message))
+        self.iter().try_for_each(|message| printer.write_message(name, message))
     }
 }

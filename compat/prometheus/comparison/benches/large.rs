@@ -1,5 +1,6 @@
-//! Memory and CPU time of a large program, with the original crate, with the drop-in replacement
-//! alone, and with the replacement and a monitor.
+//! Memory and CPU time of a large program in three variants: with the original `prometheus` crate
+//! (`real14`), with tachometer's replacement (`ours14`), and with the replacement and
+//! `tachometer::start`.
 //!
 //! The program has 190,000 counters and 10,000 histograms of 25 bounds, which 64 threads update
 //! about 100,000 times a second in all. Each variant runs in a fresh process. Linux only. Usage:
@@ -28,8 +29,8 @@ fn memory_mib(field: &str) -> u64 {
     line.split_whitespace().next().unwrap().parse::<u64>().unwrap() / 1024
 }
 
-/// The median and the largest time of `read` in nanoseconds, over three seconds. The clock's own
-/// cost is included.
+/// Calls `read` repeatedly for three seconds, and returns the median and the longest time of a call
+/// in nanoseconds. The times include reading the clock.
 fn read_times(read: impl Fn() -> u64) -> (u128, u128) {
     let (began, mut times) = (Instant::now(), Vec::new());
     while began.elapsed() < Duration::from_secs(3) {
@@ -85,9 +86,10 @@ macro_rules! run {
                 }
             });
         }
-        let (began, before) = (Instant::now(), cpu_time("self"));
+        let began = Instant::now();
+        let initial_cpu_time = cpu_time("self");
         std::thread::sleep(Duration::from_secs($seconds));
-        let cores_used = (cpu_time("self") - before) / began.elapsed().as_secs_f64();
+        let cores_used = (cpu_time("self") - initial_cpu_time) / began.elapsed().as_secs_f64();
         println!(
             "  without scrapes: {} MiB, {:.1} % of a core",
             memory_mib("VmRSS:"),
@@ -102,12 +104,13 @@ macro_rules! run {
         for (name, (median, longest)) in reads {
             println!("  {name}: median {median} ns, longest {} µs", longest / 1_000);
         }
-        let before = cpu_time("thread-self");
+        let initial_cpu_time = cpu_time("thread-self");
         for _ in 0..10 {
+            // There are 190 counter vectors, 10 histogram vectors and the 2 hot series.
             assert!(black_box(gather()).len() >= 202);
             std::thread::sleep(Duration::from_millis(200));
         }
-        let cpu_per_gather = (cpu_time("thread-self") - before) / 10.0;
+        let cpu_per_gather = (cpu_time("thread-self") - initial_cpu_time) / 10.0;
         println!(
             "  gather(): {cpu_per_gather:.3} s of CPU; peak with scrapes: {} MiB",
             memory_mib("VmHWM:")

@@ -1,8 +1,8 @@
-//! The cost of an update with the original crate and with ours: `cargo bench -p
-//! prometheus-comparison`.
+//! The cost of an update with the original `prometheus` crate (`real14`) and with tachometer's
+//! replacement (`ours14`): `cargo bench -p prometheus-comparison`.
 //!
-//! All threads update the same series, while an engine takes a snapshot each second. A row is the
-//! median of alternating rounds.
+//! All threads update the same series, while an engine takes a snapshot each second. The two crates
+//! are measured in turn for several rounds, and each row shows their medians.
 
 use std::hint::black_box;
 use std::sync::Barrier;
@@ -14,13 +14,15 @@ const ROUTES: [&str; 8] = ["get", "put", "scan", "delete", "append", "vote", "sn
 
 /// Latencies from 50 µs to 3 s, evenly spread on a logarithmic scale, in random order.
 fn latencies() -> Vec<f64> {
+    // A linear congruential generator. Its top 24 bits give a fraction from 0 to 1.
     let next = |state: &u64| Some(state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1));
     let fractions =
         std::iter::successors(Some(1), next).map(|bits| (bits >> 40) as f64 / 16_777_216.0);
     fractions.map(|fraction| 50e-6 * 60_000f64.powf(fraction)).take(4096).collect()
 }
 
-/// Nanoseconds per update on the slowest of `threads` threads, each of which has its own `state`.
+/// Returns the nanoseconds per update on the slowest of `threads` threads. Each thread calls
+/// `state` once, and then calls `update` with that state, an index and a latency.
 fn measure<S>(
     threads: usize,
     state: impl Fn() -> S + Sync,
@@ -47,9 +49,11 @@ fn measure<S>(
 /// The name of an update, and a function from a thread count to nanoseconds per update.
 type Row = (&'static str, Box<dyn Fn(usize) -> f64>);
 
+/// Returns the rows of the table for the crate `$prometheus`.
 macro_rules! rows {
     ($prometheus:ident) => {{
         use $prometheus::*;
+        // `$state` is the method that gives each thread its handle: `clone` or `local`.
         macro_rules! row {
             ($name:literal, $metric:expr, $state:ident, $update:expr) => {{
                 let metric = $metric.unwrap();
@@ -121,7 +125,8 @@ fn main() {
             println!("| `{name}` | {threads} | {real:.1} | {ours:.1} | {:.1} |", real / ours);
         }
     }
-    // The first metric is the `IntCounter`. Each round updates it on one thread and then on two.
+    // The first metric is the `IntCounter`. It was measured on one thread and on two, so each round
+    // counts three times. A thread makes whole passes over the 4,096 latencies.
     let counted = ours14::gather().remove(0).get_metric()[0].get_counter().value();
     assert_eq!(counted, (3 * ROUNDS * (UPDATES / 4096 * 4096)) as f64, "updates were lost");
 }

@@ -22,7 +22,7 @@ pub trait HistogramDelegator<T: 'static + MayFlush> {
     fn get_local<'a>(&self, root_metric: &'a T) -> &'a LocalHistogram;
 }
 
-/// Updates the calling thread's local counter, and flushes when that is due.
+/// Updates the calling thread's local counter, and flushes it when a flush is due.
 #[derive(Debug)]
 pub struct AFLocalCounter<T: 'static + MayFlush, V: CounterWithValueType, D: CounterDelegator<T, V>>
 {
@@ -30,20 +30,23 @@ pub struct AFLocalCounter<T: 'static + MayFlush, V: CounterWithValueType, D: Cou
     types: PhantomData<fn() -> (T, V)>,
 }
 
-/// Updates the calling thread's local histogram, and flushes when that is due.
+/// Updates the calling thread's local histogram, and flushes it when a flush is due.
 #[derive(Debug)]
 pub struct AFLocalHistogram<T: 'static + MayFlush, D: HistogramDelegator<T>> {
     delegator: D,
     root: PhantomData<fn() -> T>,
 }
 
+/// Defines the methods that both handles share. `$local` is the type of the local metric.
 macro_rules! delegate {
     ($local:ty) => {
+        /// Calls `f` with the calling thread's local metric.
         #[inline]
         fn with<R>(&self, f: impl FnOnce(&$local) -> R) -> R {
             self.delegator.get_root_metric().with(|root| f(self.delegator.get_local(root)))
         }
 
+        /// Like `with`, but then flushes if a flush is due.
         #[inline]
         fn update<R>(&self, f: impl FnOnce(&$local) -> R) -> R {
             let result = self.with(f);

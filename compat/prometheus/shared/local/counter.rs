@@ -1,4 +1,4 @@
-//! Local counters.
+//! Counters that buffer one thread's increments until they are flushed to a shared counter.
 
 use super::LocalMetric;
 use super::map::{LocalMap, local_vec};
@@ -6,8 +6,8 @@ use crate::core::{Atomic, AtomicF64, AtomicU64, GenericCounter, GenericCounterVe
 use std::cell::Cell;
 use std::fmt;
 
-/// A counter for use by one thread. Increments that have not been flushed are lost when it is
-/// dropped.
+/// A counter for use by one thread. Increments that have not been flushed are lost when the
+/// counter is dropped.
 pub struct GenericLocalCounter<P: Atomic> {
     shared: GenericCounter<P>,
     pending: Cell<P::T>,
@@ -46,7 +46,7 @@ impl<P: Atomic> GenericCounter<P> {
 }
 
 impl<P: Atomic> GenericLocalCounter<P> {
-    /// Adds `v`. With debug assertions, panics if it is negative.
+    /// Adds `v`. With debug assertions, panics if `v` is negative.
     #[inline]
     pub fn inc_by(&self, v: P::T) {
         debug_assert!(v >= P::T::from_i64(0), "a counter cannot decrease");

@@ -1,4 +1,4 @@
-//! Local histograms.
+//! Histograms that buffer one thread's values until they are flushed to a shared histogram.
 
 use super::LocalMetric;
 use super::map::{LocalMap, local_vec};
@@ -7,7 +7,7 @@ use crate::{Histogram, HistogramVec};
 use std::cell::{Cell, RefCell};
 use tachometer_engine::standalone::LocalDetail;
 
-/// A histogram of one thread. It is flushed when it is dropped.
+/// A histogram for use by one thread. It is flushed when it is dropped.
 #[derive(Debug)]
 pub struct LocalHistogram {
     shared: Histogram,
@@ -15,9 +15,10 @@ pub struct LocalHistogram {
     counts: Box<[Cell<u64>]>,
     count: Cell<u64>,
     sum: Cell<f64>,
-    /// The values in the engine's HDR buckets. Borrowing fails only on reentry, when a global
-    /// allocator records in this histogram. Such values are counted in `counts` but not in the HDR
-    /// buckets.
+    /// The same values in the engine's fine-grained (HDR) buckets, which give precise quantiles.
+    ///
+    /// Borrowing fails only on reentry, when a global allocator records in this histogram. The
+    /// allocator's values are then counted in `counts`, but not in the HDR buckets.
     detail: RefCell<LocalDetail>,
 }
 
@@ -90,6 +91,7 @@ impl LocalHistogram {
         self.count.get()
     }
 
+    /// Returns the histogram that timers record in. `timer_methods!` calls this.
     fn shared(&self) -> &Histogram {
         &self.shared
     }

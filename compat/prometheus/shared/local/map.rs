@@ -1,4 +1,4 @@
-//! The series of a local vector.
+//! The map that holds the series of a local vector, and the methods that all local vectors share.
 
 use foldhash::fast::RandomState;
 use hashbrown::HashTable;
@@ -7,6 +7,7 @@ use std::hash::{BuildHasher, Hasher};
 /// Local metrics by label values. A lookup does not allocate.
 #[derive(Debug)]
 pub(super) struct LocalMap<L> {
+    /// Each entry holds the label values and the local metric.
     table: HashTable<(Box<[String]>, L)>,
     hasher: RandomState,
 }
@@ -49,8 +50,10 @@ impl<L> LocalMap<L> {
     }
 }
 
-/// Defines the methods and traits that all local vectors have. `$local` has the fields `shared` and
-/// `series`.
+/// Defines the methods and traits that all local vectors have.
+///
+/// `$local` is the local vector's type, and `$name` is that type without generic arguments. It must
+/// have the fields `shared`, of type `$shared`, and `series`, a [`LocalMap`].
 macro_rules! local_vec {
     ([$($generics:tt)*] $name:ident, $local:ty, $shared:ty) => {
         impl<$($generics)*> $shared {

@@ -1,6 +1,6 @@
 //! Metrics that one thread updates and flushes to a shared metric.
 //!
-//! The shared metrics already record in per-thread storage, so new code has little need of these.
+//! The shared metrics already record in per-thread storage, so new code rarely needs a local one.
 
 mod auto_flush;
 pub(crate) mod counter;

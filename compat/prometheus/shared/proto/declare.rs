@@ -1,7 +1,10 @@
-//! Macros that declare messages and their accessors.
+//! Macros that declare protobuf messages and their accessors.
 //!
-//! Each field has the accessors of both versions, `get_x` and `x`.
+//! A number or string field `x` has the getters of both versions of the `prometheus` crate: `get_x`
+//! from 0.13 and `x` from 0.14. A macro cannot build identifiers, so the caller passes the name of
+//! each accessor.
 
+/// Declares a message. Each field is written as `NUMBER name: Type,`.
 macro_rules! message {
     ($(#[$doc:meta])* $name:ident { $($number:literal $field:ident: $type:ty,)* }) => {
         $(#[$doc])*
@@ -48,6 +51,7 @@ macro_rules! message {
     };
 }
 
+/// Defines the accessors that `number!` and `text!` share.
 macro_rules! optional {
     ($field:ident: $type:ty, $set:ident $has:ident $clear:ident) => {
         /// Sets the field.
@@ -67,32 +71,34 @@ macro_rules! optional {
     };
 }
 
+/// Defines the accessors of an optional number.
 macro_rules! number {
     ($field:ident: $type:ty, $get:ident $set:ident $has:ident $clear:ident) => {
         optional!($field: $type, $set $has $clear);
 
-        /// Returns the field, or zero.
+        /// Returns the field, or zero if it is unset.
         pub fn $field(&self) -> $type {
             self.$field.unwrap_or_default()
         }
 
-        /// Returns the field, or zero.
+        /// Returns the field, or zero if it is unset.
         pub fn $get(&self) -> $type {
             self.$field()
         }
     };
 }
 
+/// Defines the accessors of an optional string.
 macro_rules! text {
     ($field:ident, $get:ident $set:ident $has:ident $clear:ident $edit:ident $take:ident) => {
         optional!($field: String, $set $has $clear);
 
-        /// Returns the field, or an empty string.
+        /// Returns the field, or an empty string if it is unset.
         pub fn $field(&self) -> &str {
             self.$field.as_deref().unwrap_or_default()
         }
 
-        /// Returns the field, or an empty string.
+        /// Returns the field, or an empty string if it is unset.
         pub fn $get(&self) -> &str {
             self.$field()
         }
@@ -109,9 +115,10 @@ macro_rules! text {
     };
 }
 
+/// Defines the accessors of an optional nested message.
 macro_rules! child {
     ($field:ident: $type:ty, $get:ident $set:ident $has:ident $clear:ident $edit:ident $take:ident) => {
-        /// Returns the field, or an empty message.
+        /// Returns the field, or an empty message if it is unset.
         pub fn $get(&self) -> &ChildView<$type> {
             &self.$field
         }
@@ -143,6 +150,7 @@ macro_rules! child {
     };
 }
 
+/// Defines the accessors of a repeated field.
 macro_rules! list {
     ($field:ident: $type:ty, $get:ident $set:ident $clear:ident $edit:ident $take:ident) => {
         /// Returns the list.

@@ -1,7 +1,7 @@
 //! The messages of Prometheus's client data model, which collectors return and encoders write.
 //!
-//! With the feature `protobuf`, they use the containers of the `protobuf` crate and implement its
-//! `Message`, without reflection.
+//! With the feature `protobuf`, the messages use the containers of the `protobuf` crate and
+//! implement its `Message` trait, without reflection.
 
 #[macro_use]
 mod declare;
@@ -205,10 +205,11 @@ impl MetricFamily {
     list!(metric: Metric, get_metric set_metric clear_metric mut_metric take_metric);
 }
 
+/// Defines the accessors of a family's type, whose names differ between versions 0.13 and 0.14.
 macro_rules! type_accessors {
     ($get:ident $set:ident $has:ident $clear:ident) => {
         impl MetricFamily {
-            /// Returns the type, or [`MetricType::COUNTER`].
+            /// Returns the type, or [`MetricType::COUNTER`] if it is unset.
             pub fn $get(&self) -> MetricType {
                 self.type_.map(metric_type).unwrap_or_default()
             }

@@ -4,6 +4,7 @@
 use super::{Child, List, MetricType, TypeField, metric_type};
 use std::io;
 
+// The wire types. A field's key is `field_number << 3 | wire_type`.
 const VARINT: u64 = 0;
 const FIXED_64: u64 = 1;
 const DELIMITED: u64 = 2;
@@ -16,13 +17,16 @@ pub(crate) enum RawValue<'a> {
     Bytes(&'a [u8]),
 }
 
+/// A message that can be written and read field by field.
 pub(crate) trait Message: Default {
     fn write_fields(&self, out: &mut Vec<u8>);
-    /// Ignores unknown fields. Returns `None` if a known one is malformed.
+    /// Stores `raw` in the field `number`. Ignores an unknown field, and returns `None` if a known
+    /// field is malformed.
     fn read_field(&mut self, number: u64, raw: RawValue<'_>) -> Option<()>;
 }
 
-/// One value of a field.
+/// One value of a field. `number` is the field's number, and `read` returns `None` if the value is
+/// malformed.
 pub(crate) trait Value: Sized {
     fn write(&self, number: u64, out: &mut Vec<u8>);
     fn read(raw: RawValue<'_>) -> Option<Self>;
@@ -54,6 +58,7 @@ pub(crate) fn merge_from(message: &mut impl Message, input: &mut impl io::Read) 
     merge(message, &bytes).ok_or_else(malformed)
 }
 
+/// Reads the fields in `bytes` into `message`. Returns `None` if the bytes are malformed.
 fn merge(message: &mut impl Message, mut bytes: &[u8]) -> Option<()> {
     while !bytes.is_empty() {
         let key = read_varint(&mut bytes)?;
@@ -64,7 +69,7 @@ fn merge(message: &mut impl Message, mut bytes: &[u8]) -> Option<()> {
                 let len = usize::try_from(read_varint(&mut bytes)?).ok()?;
                 RawValue::Bytes(bytes.split_off(..len)?)
             }
-            // No known field has this type.
+            // No known field has this wire type, so skip the value.
             FIXED_32 => {
                 bytes.split_off(..4)?;
                 continue;
@@ -157,7 +162,8 @@ impl<M: Message> Value for M {
     }
 
     fn read(raw: RawValue<'_>) -> Option<Self> {
-        let (RawValue::Bytes(bytes), mut message) = (raw, M::default()) else { return None };
+        let RawValue::Bytes(bytes) = raw else { return None };
+        let mut message = M::default();
         merge(&mut message, bytes).map(|()| message)
     }
 }

@@ -2,9 +2,9 @@
 
 /// The values of the label `key`.
 pub const KEYS: [&str; 2] = ["a", "b"];
-/// The bounds of the HDR histograms.
+/// The bucket bounds with which the HDR (high dynamic range) histograms are exported.
 pub const HDR_BOUNDS: &[f64] = &[0.0, 2.0, 100.0, 5_000.0];
-/// The quantiles that the line formats report for a histogram.
+/// The quantiles that formats such as CSV and Graphite report for a histogram.
 pub const HISTOGRAM_QUANTILES: [f64; 4] = [0.5, 0.9, 0.99, 0.999];
 /// The quantiles of the summaries.
 pub const SUMMARY_QUANTILES: [f64; 4] = [0.0, 0.5, 0.9, 1.0];
@@ -48,12 +48,13 @@ impl Kind {
         matches!(self, Kind::Hdr | Kind::Explicit)
     }
 
-    /// Whether it is a counter or a histogram, which have increases and can be summed over a label.
+    /// Whether this is a counter or a histogram. These kinds have increases, and can be summed over
+    /// a label.
     pub fn is_cumulative(self) -> bool {
         self.is_histogram() || matches!(self, Kind::Counter | Kind::FloatCounter)
     }
 
-    /// Whether it is exported as a gauge.
+    /// Whether this kind is exported as a gauge.
     pub fn is_gauge(self) -> bool {
         matches!(self, Kind::UpDownCounter | Kind::Gauge | Kind::IntGauge)
     }
@@ -90,7 +91,7 @@ const fn metric(name: &'static str, api: Api, kind: Kind) -> Metric {
     Metric { name, api, kind }
 }
 
-/// No name is a prefix of another.
+/// All metrics under test. No name is a prefix of another, which `split_name` relies on.
 pub const METRICS: [Metric; 17] = [
     metric("native_int_total", Api::Native, Kind::Counter),
     metric("native_float_total", Api::Native, Kind::FloatCounter),
@@ -111,8 +112,8 @@ pub const METRICS: [Metric; 17] = [
     metric("adapter_summary", Api::Adapter, Kind::Summary),
 ];
 
-/// Splits the name of a sample into its metric and suffix. Returns `None` for the adapter's own
-/// metrics.
+/// Splits the name of a sample into its metric and suffix. Returns `None` for the metrics that the
+/// `metrics` adapter reports about itself.
 pub fn split_name(name: &str) -> Option<(Metric, &str)> {
     let found = METRICS.iter().find_map(|metric| Some((*metric, name.strip_prefix(metric.name)?)));
     assert!(found.is_some() || name.starts_with("tachometer_facade_"), "unknown metric {name}");

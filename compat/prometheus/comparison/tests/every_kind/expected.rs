@@ -56,12 +56,13 @@ pub fn for_increase(series: Series, increase: &Increase) -> Expected {
     expected
 }
 
+/// Returns the expected samples of a series that has received `values`.
 pub fn for_values(series: Series, values: &[f64]) -> Expected {
     let (metric, _) = series;
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);
-    let (count, sum) =
-        (Allowed::exactly(values.len() as f64), Allowed::exactly(values.iter().sum()));
+    let count = Allowed::exactly(values.len() as f64);
+    let sum = Allowed::exactly(values.iter().sum());
     let mut parts = vec![(Part::Count, count), (Part::Sum, sum)];
     match metric.kind {
         Kind::Hdr | Kind::Explicit => {
@@ -75,6 +76,8 @@ pub fn for_values(series: Series, values: &[f64]) -> Expected {
     parts.into_iter().map(|(part, allowed)| ((series, part), allowed)).collect()
 }
 
+/// Returns the cumulative count at each bound. An HDR histogram may count a value that is within
+/// `TOLERANCE` of a bound on either side of that bound.
 fn buckets(metric: Metric, values: &[f64]) -> Vec<(Part, Allowed)> {
     let (bounds, error) =
         if metric.kind == Kind::Hdr { (HDR_BOUNDS, TOLERANCE) } else { (metric.api.bounds(), 0.0) };
@@ -86,7 +89,8 @@ fn buckets(metric: Metric, values: &[f64]) -> Vec<(Part, Allowed)> {
     bounds.iter().map(bucket).collect()
 }
 
-/// The extremes and quantiles, which are unknown if a value is negative or NaN.
+/// Returns the minimum, the maximum and the quantiles. Returns nothing if a value is negative or
+/// NaN, because they are then unknown.
 fn histogram_quantiles(sorted: &[f64]) -> Vec<(Part, Allowed)> {
     if sorted.is_empty() || sorted.iter().any(|value| value.is_nan() || *value < 0.0) {
         return Vec::new();
@@ -100,7 +104,8 @@ fn histogram_quantiles(sorted: &[f64]) -> Vec<(Part, Allowed)> {
     extremes.into_iter().chain(quantiles).collect()
 }
 
-/// A summary ranks its values as `metrics-exporter-prometheus` does.
+/// Returns the quantiles of a summary, which ranks its values as `metrics-exporter-prometheus`
+/// does. An empty summary reports zero through the `metrics` adapter, and NaN otherwise.
 fn summary_quantiles(api: Api, sorted: &[f64]) -> [(Part, Allowed); SUMMARY_QUANTILES.len()] {
     SUMMARY_QUANTILES.map(|q| {
         let allowed = match sorted.get((q * (sorted.len() as f64 - 1.0)) as usize) {
@@ -112,7 +117,8 @@ fn summary_quantiles(api: Api, sorted: &[f64]) -> [(Part, Allowed); SUMMARY_QUAN
     })
 }
 
-/// Asserts that `reader` has the samples of `expected` that `has_part` selects, and no others.
+/// Asserts that `actual` has the samples of `expected` that `has_part` selects, and no others.
+/// `reader` names the source of `actual` in the failure message.
 pub fn compare(
     reader: &str,
     actual: &Samples,

@@ -13,7 +13,8 @@ use tachometer::{
     Temporality, TextEncoder,
 };
 
-/// Encodes a snapshot, reports to the encoder whether it was delivered, and decodes it.
+/// Encodes a snapshot and decodes the output. The `bool` is whether the output counts as delivered,
+/// which is reported to the encoder.
 type Transport = Box<dyn FnMut(&Arc<Snapshot>, bool) -> Samples>;
 /// Selects samples by the kind of their metric and by their part.
 type Selector = fn(Kind, Part) -> bool;
@@ -26,7 +27,9 @@ pub struct Receiver {
     has_part: Selector,
     /// The samples that are sent as increases since the last delivery.
     is_increase: Selector,
+    /// Whether the format leaves out samples whose value is NaN.
     omits_nan: bool,
+    /// Whether the format sends a marker when a series has ended.
     marks_ended_series: bool,
     /// The model's state at the last delivery.
     delivered: State,
@@ -112,6 +115,7 @@ impl Receiver {
         }
     }
 
+    /// Sends `snapshot`. If it is delivered, compares what arrives with the model's `state`.
     pub fn check(&mut self, snapshot: &Arc<Snapshot>, state: &State, is_delivered: bool) {
         let actual = (self.transport)(snapshot, is_delivered);
         if !is_delivered {
@@ -121,9 +125,10 @@ impl Receiver {
         expected.retain(|((metric, _), part), _| !(self.is_increase)(metric.kind, *part));
         for (series, increase) in model::increases(&self.delivered, state) {
             if (self.is_increase)(series.0.kind, Part::Count) {
-                let all = expected::for_increase(series, &increase).into_iter();
-                expected
-                    .extend(all.filter(|((_, part), _)| (self.is_increase)(series.0.kind, *part)));
+                let samples = expected::for_increase(series, &increase).into_iter();
+                expected.extend(
+                    samples.filter(|((_, part), _)| (self.is_increase)(series.0.kind, *part)),
+                );
             }
         }
         for allowed in expected.values_mut().filter(|allowed| allowed.may_be_nan && self.omits_nan)
@@ -141,6 +146,7 @@ impl Receiver {
     }
 }
 
+/// Returns a transport for a format whose output does not depend on earlier deliveries.
 fn stateless(mut encoder: impl Encoder + 'static, decode: fn(&[u8]) -> Samples) -> Transport {
     Box::new(move |snapshot, _| decode(&encoder.to_vec(snapshot)))
 }
@@ -148,7 +154,8 @@ fn stateless(mut encoder: impl Encoder + 'static, decode: fn(&[u8]) -> Samples) 
 fn remote_write(mut encoder: RemoteWriteEncoder) -> Transport {
     Box::new(move |snapshot, is_delivered| {
         let (mut samples, version) = (Samples::default(), encoder.version());
-        // Skip lost requests, because the encoder alone does not resend their stale markers.
+        // Do not encode a request that is lost, because the encoder would not resend its markers
+        // for ended series.
         if is_delivered {
             encoder.encode_messages(snapshot, |message| {
                 decode::remote_write(version, message, &mut samples)

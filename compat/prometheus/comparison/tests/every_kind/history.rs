@@ -8,8 +8,9 @@ use crate::snapshots;
 use tachometer::query::{Answer, InstantSample, Query, Settings};
 use tachometer::{History, Snapshot};
 
-/// Compares instant queries at the time of `snapshot` with its `state`.
+/// Compares instant queries at the time of `snapshot` with the model's `state` at that time.
 pub fn check_latest(history: &History, snapshot: &Snapshot, state: &State) {
+    // Quantiles are in thousandths.
     const MEDIAN: Part = Part::Quantile(500);
     let expected = expected::for_state(state);
     let mut actual = Samples::default();
@@ -29,7 +30,8 @@ pub fn check_latest(history: &History, snapshot: &Snapshot, state: &State) {
             let text = format!("histogram_quantile(0.5, {})", metric.name);
             for sample in query(history, snapshot, &text) {
                 let (series, _) = identify(metric.name, labels(&sample)).unwrap();
-                // Where the model has no median, the result is only an estimate from the bounds.
+                // If the model has no median, the query only estimates one from the bucket bounds,
+                // so its result is not compared.
                 if expected.contains_key(&(series, MEDIAN)) {
                     actual.add(series, MEDIAN, sample.value.as_float().unwrap());
                 }

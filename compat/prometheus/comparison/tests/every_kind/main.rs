@@ -1,6 +1,9 @@
-//! Applies seeded random operations to every kind of metric, through the native API, the
-//! `prometheus` package and the `metrics` adapter, and compares snapshots, deltas, sums, the
-//! history and each decoded export with a plain model.
+//! Applies seeded random operations to every kind of metric, and compares the results with a model
+//! that simply lists the values of each series.
+//!
+//! The operations use tachometer's native API, its replacement for the `prometheus` crate, and its
+//! adapter for the `metrics` crate. The results are snapshots, deltas between snapshots, sums over
+//! a label, the history, and the decoded output of each export format.
 //!
 //! Values are multiples of 1/8, so all sums are exact. A failure prints its seed and operations.
 //! `EVERY_KIND_SEEDS=17..18` selects other seeds.
@@ -40,8 +43,8 @@ fn every_reader_agrees_with_the_model() {
         let mut random = Random::new(seed);
         let operations = operations::generate(&mut random);
         let mut run = Run::new(random);
-        for (at, operation) in operations.iter().enumerate() {
-            let _report = ReportOnPanic { seed, operations: &operations[..=at] };
+        for (index, operation) in operations.iter().enumerate() {
+            let _report = ReportOnPanic { seed, operations: &operations[..=index] };
             run.apply(*operation);
         }
     }
@@ -53,6 +56,7 @@ fn seeds() -> Range<u64> {
     text.split_once("..").and_then(parse).expect("EVERY_KIND_SEEDS is a range, such as 17..18")
 }
 
+/// Prints the operations so far and the seed, if it is dropped during a panic.
 struct ReportOnPanic<'a> {
     seed: u64,
     operations: &'a [Operation],
@@ -93,7 +97,8 @@ impl Run {
         let mut sum_over = SumOver::new();
         sum_over.add("key", "*");
         let sums = LabelSums::new(&engine.handle(), &sum_over).unwrap();
-        let (model, receivers) = (Model::default(), exports::receivers());
+        let model = Model::default();
+        let receivers = exports::receivers();
         let snapshots_taken = vec![(engine.refresh(), State::new())];
         Run { random, clock, engine, program, model, history, sums, receivers, snapshots_taken }
     }
@@ -113,9 +118,10 @@ impl Run {
                 self.model.remove(series);
             }
             Operation::Snapshot { seconds, is_delivered } => {
-                // Always deliver final values, because an encoder alone does not resend them.
+                // Always deliver the final values of removed series. They appear in only one
+                // snapshot, and an encoder does not resend them after a loss.
                 let is_delivered = is_delivered || self.model.has_removed_series();
-                self.check(self.refresh_after(seconds), is_delivered);
+                self.check_readers(self.refresh_after(seconds), is_delivered);
             }
             Operation::Expire => self.expire(),
             Operation::RegisterAgain { series, snapshots } => {
@@ -129,9 +135,12 @@ impl Run {
         self.engine.refresh()
     }
 
+    /// Unregisters the metric of `series`, takes `snapshots` snapshots, updates the series, and
+    /// registers the metric again.
     fn register_again(&mut self, series: Series, snapshots: u64) {
         const SNAPSHOT: Operation = Operation::Snapshot { seconds: 1, is_delivered: true };
-        // Create the series while it is registered. Otherwise a histogram has no HDR buckets.
+        // Create the series while its metric is registered. Otherwise a histogram would have no HDR
+        // buckets, from which its quantiles are computed.
         self.apply(Operation::Update(series, Update::Record(2.0)));
         self.apply(SNAPSHOT);
         self.program.set_registered(series.0, false);
@@ -145,19 +154,21 @@ impl Run {
         self.apply(SNAPSHOT);
     }
 
-    /// Lets the adapter's series expire. The snapshot in which each one disappears is not
-    /// specified.
+    /// Lets the adapter's series expire. The snapshot in which a series disappears is not
+    /// specified, so the model drops each series when the snapshot does, or at the last snapshot.
     fn expire(&mut self) {
         self.apply(Operation::Snapshot { seconds: 1, is_delivered: true });
         self.clock.advance(IDLE_TIMEOUT);
         for remaining in (0..EXPIRY_SNAPSHOTS).rev() {
             let snapshot = self.refresh_after(1);
             self.model.expire(|series| remaining == 0 || !snapshots::contains(&snapshot, series));
-            self.check(snapshot, true);
+            self.check_readers(snapshot, true);
         }
     }
 
-    fn check(&mut self, snapshot: Arc<Snapshot>, is_delivered: bool) {
+    /// Compares `snapshot`, and everything derived from it, with the model. `is_delivered` is
+    /// whether its exports reach their receivers.
+    fn check_readers(&mut self, snapshot: Arc<Snapshot>, is_delivered: bool) {
         let state = self.model.snapshot();
         snapshots::check(&snapshot, &state);
         for receiver in &mut self.receivers {
@@ -165,6 +176,7 @@ impl Run {
         }
         history::check_latest(&self.history, &snapshot, &state);
 
+        // Check a delta and a history window that start a random number of snapshots ago.
         let span =
             1 + self.random.below(self.snapshots_taken.len().min(LONGEST_SPAN) as u64) as usize;
         let start = self.snapshots_taken.len() - span;

@@ -1,4 +1,5 @@
-//! The plain model: the list of values that each series has received.
+//! The model that the real metrics are compared with: the list of values that each series has
+//! received.
 
 use crate::catalogue::{Api, Kind, Metric, Series};
 use crate::operations::Update;
@@ -20,6 +21,7 @@ pub type State = BTreeMap<Series, SeriesValues>;
 
 #[derive(Default)]
 pub struct Model {
+    /// The series that currently exist.
     live: State,
     /// The series that appear with their final values in the next snapshot.
     removed: State,
@@ -27,13 +29,15 @@ pub struct Model {
     last_published: State,
     /// The metric that is currently unregistered.
     absent: Option<Metric>,
+    /// The most recently assigned `SeriesValues::id`.
     last_id: usize,
 }
 
 impl Model {
     pub fn update(&mut self, series: Series, update: Update) {
         let (metric, _) = series;
-        // A new gauge replaces a removed one at once. Other kinds appear one snapshot later.
+        // A recreated gauge replaces the removed one at once. For other kinds, the next snapshot
+        // has the final values of the removed series, and the new series appears after that.
         if metric.kind.is_gauge() {
             self.removed.remove(&series);
         }
@@ -67,8 +71,9 @@ impl Model {
             .extend(values);
     }
 
-    /// As in Prometheus, a counter that was reset is a new series only if it is lower than in its
-    /// last snapshot.
+    /// Gives a counter a new ID if it is lower than in its last snapshot. As in Prometheus, a reset
+    /// is visible only in that case. Otherwise, the counter's values become those of the last
+    /// snapshot followed by the net increase.
     fn detect_reset(&mut self, series: Series) {
         let Some((current, last_published)) =
             self.live.get_mut(&series).zip(self.last_published.get(&series))
@@ -89,7 +94,8 @@ impl Model {
         }
     }
 
-    /// Leaves a metric that was unregistered out of snapshots. Its series keep their values.
+    /// Sets the metric that is unregistered, and so is left out of snapshots. Its series keep their
+    /// values.
     pub fn set_absent(&mut self, metric: Option<Metric>) {
         self.absent = metric;
         for (series, current) in self.live.iter_mut().filter(|(series, _)| Some(series.0) == metric)
@@ -136,10 +142,9 @@ pub type Increases = BTreeMap<Series, Increase>;
 /// counters are left out.
 pub fn increases(earlier: &State, later: &State) -> Increases {
     let increase = |(series, current): (&Series, &SeriesValues)| {
-        let previous = earlier.get(series).filter(|before| before.id == current.id);
-        let (old, new) = current
-            .values
-            .split_at(previous.map(|before| before.values.len()).or(current.baseline).unwrap_or(0));
+        let previous = earlier.get(series).filter(|previous| previous.id == current.id);
+        let old_count = previous.map(|previous| previous.values.len()).or(current.baseline);
+        let (old, new) = current.values.split_at(old_count.unwrap_or(0));
         (
             *series,
             Increase { values: new.to_vec(), follows_nan: old.iter().any(|value| value.is_nan()) },
@@ -152,15 +157,17 @@ pub fn increases(earlier: &State, later: &State) -> Increases {
 /// that have since ended.
 pub fn totals(states: &[&State]) -> Increases {
     let mut totals = Increases::new();
-    for at in 1..states.len() {
-        let all = increases(states[at - 1], states[at]).into_iter();
-        for (series, increase) in all.filter(|(series, _)| series.0.kind.is_cumulative()) {
-            let (current, total) = (&states[at][&series], totals.entry(series).or_default());
-            // If the period starts while a metric is unregistered, its updates may be older than
-            // the period.
+    for index in 1..states.len() {
+        let step_increases = increases(states[index - 1], states[index]).into_iter();
+        for (series, increase) in step_increases.filter(|(series, _)| series.0.kind.is_cumulative())
+        {
+            let current = &states[index][&series];
+            let total = totals.entry(series).or_default();
+            // If the period starts while a metric is unregistered, the updates that appear when it
+            // is registered again may be older than the period, so they are not counted.
             let has_series =
                 |state: &&State| state.get(&series).is_some_and(|other| other.id == current.id);
-            if current.baseline.is_none() || states[..at].iter().any(has_series) {
+            if current.baseline.is_none() || states[..index].iter().any(has_series) {
                 total.values.extend(increase.values);
             } else {
                 total.follows_nan |= current.values.iter().any(|value| value.is_nan());

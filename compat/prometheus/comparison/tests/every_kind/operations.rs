@@ -1,4 +1,6 @@
-//! Generates the operations of a run.
+//! Generates the random operations of one test run.
+//!
+//! "The adapter" is tachometer's adapter for the `metrics` crate, whose series expire when idle.
 
 use crate::catalogue::{Api, KEYS, Kind, METRICS, Metric, Series};
 use crate::program::IDLE_TIMEOUT;
@@ -33,26 +35,26 @@ pub enum Update {
 }
 
 pub fn generate(random: &mut Random) -> Vec<Operation> {
-    // A negative value or NaN makes a histogram's quantiles unknown, so such values are rare in
-    // some runs.
+    // A negative value or NaN makes a histogram's quantiles unknown, so some runs make such values
+    // rare: one in 40 instead of one in 4.
     let unusual_one_in = [4, 40][random.below(2) as usize];
-    let (mut operations, mut elapsed) = (Vec::new(), 0);
+    let (mut operations, mut elapsed_seconds) = (Vec::new(), 0);
     let mut series = (METRICS[0], KEYS[0]);
     while operations.len() < OPERATIONS {
         // Reusing the previous series makes sequences such as remove, update, remove likely.
         if random.below(2) == 0 {
             series = (pick(random, &METRICS), pick(random, &KEYS));
         }
-        // Expire explicitly before the idle timeout is reached, so that no series expires
-        // unexpectedly.
-        if random.below(300) == 0 || elapsed > IDLE_TIMEOUT.as_secs() - 15 {
+        // Expire explicitly when the idle timeout is less than 15 s away, so that no series expires
+        // during another operation.
+        if random.below(300) == 0 || elapsed_seconds > IDLE_TIMEOUT.as_secs() - 15 {
             operations.push(Operation::Expire);
-            elapsed = 0;
+            elapsed_seconds = 0;
         }
         operations.push(match random.below(100) {
             0..6 => {
                 let seconds = 1 + random.below(3);
-                elapsed += seconds;
+                elapsed_seconds += seconds;
                 Operation::Snapshot { seconds, is_delivered: random.below(4) > 0 }
             }
             6..18 if series.0.api != Api::Adapter => Operation::Remove(series),
@@ -61,7 +63,8 @@ pub fn generate(random: &mut Random) -> Vec<Operation> {
             }
             24..28 if series.0.api == Api::DropIn => {
                 let snapshots = random.below(4);
-                elapsed += snapshots + 2;
+                // Each snapshot advances the clock by a second, and the operation takes two more.
+                elapsed_seconds += snapshots + 2;
                 Operation::RegisterAgain { series, snapshots }
             }
             _ => Operation::Update(series, random_update(random, series.0, unusual_one_in)),
@@ -71,11 +74,12 @@ pub fn generate(random: &mut Random) -> Vec<Operation> {
     operations
 }
 
-fn pick<T: Copy>(random: &mut Random, all: &[T]) -> T {
-    all[random.below(all.len() as u64) as usize]
+fn pick<T: Copy>(random: &mut Random, choices: &[T]) -> T {
+    choices[random.below(choices.len() as u64) as usize]
 }
 
-/// An update that the API of `metric` accepts without a panic.
+/// Returns an update that the metric's API accepts without a panic. Where the API allows it, one
+/// value in `unusual_one_in` is negative or NaN, or one in two for a gauge.
 fn random_update(
     random: &mut Random,
     Metric { api, kind, .. }: Metric,
@@ -88,6 +92,7 @@ fn random_update(
         || matches!((api, kind), (Api::Native, Kind::Hdr) | (Api::DropIn, Kind::FloatCounter));
     let is_integer = matches!(kind, Kind::Counter | Kind::UpDownCounter | Kind::IntGauge)
         || (api, kind) == (Api::Native, Kind::Hdr);
+    // Values are multiples of 1/8, so that their sums are exact.
     let mut value = random.magnitude(16) as f64 / if is_integer { 1.0 } else { 8.0 };
     let one_in = if kind.is_gauge() { 2 } else { unusual_one_in };
     if !is_unsigned && random.below(one_in) == 0 {

@@ -11,10 +11,11 @@ use tachometer::{
     RegistrySettings, Summary, SummarySettings, UpDownCounter,
 };
 
-/// The idle timeout of the adapter.
+/// The time without updates after which a series of the `metrics` adapter expires.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(50);
 const HELP: &str = "Help.";
 
+/// The metrics under test, grouped by the API that records them.
 pub struct Program {
     native: Native,
     drop_in: DropIn,
@@ -72,6 +73,7 @@ fn summary_settings() -> SummarySettings {
     SummarySettings::new().quantiles(&SUMMARY_QUANTILES).window(Duration::from_secs(1 << 20))
 }
 
+/// The metrics of tachometer's own API.
 struct Native {
     registry: Registry,
     counters: Family<Counter, 1>,
@@ -80,13 +82,14 @@ struct Native {
     gauges: Family<Gauge, 1>,
     hdr: Family<Histogram, 1>,
     explicit: FloatFamily<FloatHistogram>,
-    /// Each summary with its scope.
+    /// The summary for each value of `key`, with the scope whose unregistration removes it.
     summaries: BTreeMap<&'static str, (Registry, Summary)>,
 }
 
 impl Native {
     fn new(registry: &Registry) -> Native {
-        let (metric, keys) = (|name| registry.metric(name, HELP), ["key"]);
+        let metric = |name| registry.metric(name, HELP);
+        let keys = ["key"];
         let explicit =
             metric("native_explicit").float_histogram_family(&keys, Api::Native.bounds());
         Native {
@@ -142,8 +145,8 @@ impl Native {
     }
 }
 
+/// The metrics of tachometer's replacement for the `prometheus` crate, here named `ours14`.
 struct DropIn {
-    /// Kept alive, because dropping the registry would end its series.
     registry: ours14::Registry,
     counters: IntCounterVec,
     float_counters: CounterVec,
@@ -154,7 +157,8 @@ struct DropIn {
 
 impl DropIn {
     fn new(target: &Registry) -> DropIn {
-        let (opts, keys) = (|name| Opts::new(name, HELP), &["key"]);
+        let opts = |name| Opts::new(name, HELP);
+        let keys = &["key"];
         let buckets =
             HistogramOpts::from(opts("dropin_explicit")).buckets(Api::DropIn.bounds().into());
         let counters = IntCounterVec::new(opts("dropin_int_total"), keys).unwrap();
@@ -201,6 +205,7 @@ impl DropIn {
     }
 }
 
+/// The recorders of tachometer's adapter for the `metrics` crate.
 struct Adapter {
     default: Recorder,
     /// The recorder for the explicit-bucket histogram and the summary.
@@ -218,7 +223,8 @@ impl Adapter {
 
     fn update(&self, (metric, key): Series, update: Update) {
         let is_compat = matches!(metric.kind, Kind::Explicit | Kind::Summary);
-        let (recorder, name) = (if is_compat { &self.compat } else { &self.default }, metric.name);
+        let recorder = if is_compat { &self.compat } else { &self.default };
+        let name = metric.name;
         metrics::with_local_recorder(recorder, || match (metric.kind, update) {
             (Kind::Counter, Record(n)) => metrics::counter!(name, "key" => key).increment(n as u64),
             (Kind::Gauge, Record(n)) => metrics::gauge!(name, "key" => key).increment(n),

@@ -1,4 +1,5 @@
-//! The form to which the output of every reader is reduced.
+//! The common form to which snapshots, query results and decoded exports are converted, so that
+//! they can be compared with the model.
 
 use crate::catalogue::{HISTOGRAM_QUANTILES, KEYS, Kind, Series, split_name};
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,7 +55,7 @@ impl Samples {
         } else if series.0.kind == Kind::Explicit {
             assert!(histogram.is_empty(), "{series:?} has lost its explicit buckets");
         }
-        // Without extremes, quantiles are only estimates.
+        // A histogram without a minimum and maximum has only estimated quantiles, so skip them.
         let Some((min, max)) = histogram.min().zip(histogram.max()) else { return };
         let exported = |value: u64| value as f64 / histogram.unit().divisor() as f64;
         self.add(series, Part::Min, exported(min));
@@ -65,8 +66,8 @@ impl Samples {
     }
 }
 
-/// Identifies a sample by its name and labels in Prometheus. Returns `None` for the adapter's own
-/// metrics.
+/// Returns the series and part that a sample's Prometheus name and labels stand for. Returns `None`
+/// for the metrics that the `metrics` adapter reports about itself.
 pub fn identify<K: AsRef<str>, V: AsRef<str>>(
     name: &str,
     labels: impl IntoIterator<Item = impl std::borrow::Borrow<(K, V)>>,

@@ -17,11 +17,13 @@ pub fn contains(snapshot: &Snapshot, (metric, key): Series) -> bool {
     snapshot.select(metric.name, &[("key", key)]).next().is_some()
 }
 
+/// Asserts that `snapshot` contains exactly the series and values of the model's `state`.
 pub fn check(snapshot: &Snapshot, state: &State) {
     assert!(snapshot.is_complete());
     compare("the snapshot", &read(snapshot), expected::for_state(state), has_part);
 }
 
+/// Asserts that the delta from `earlier` to `later` matches the model's `increases`.
 pub fn check_delta(earlier: &Snapshot, later: &Snapshot, increases: &Increases) {
     let delta = later.since(earlier);
     let seconds = (later.unix_time() - earlier.unix_time()).as_secs_f64();
@@ -46,6 +48,8 @@ pub fn check_delta(earlier: &Snapshot, later: &Snapshot, increases: &Increases) 
     }
 }
 
+/// Checks a snapshot that was summed over the label `key`.
+///
 /// A summed counter or histogram contains every value ever recorded, which `totals` lists. Other
 /// kinds are not summed and keep their label.
 pub fn check_sums(summed: &Snapshot, state: &State, totals: Increases) {

@@ -1,4 +1,5 @@
-//! Code that must compile with the original crate and with ours, and give the same result.
+//! Code that must compile with the original `prometheus` crate and with tachometer's replacement,
+//! and must give the same result with both.
 
 /// Defines a module with the test programs for one crate. `real13` and `real14` are versions 0.13
 /// and 0.14 of the original, and `ours13` and `ours14` are their replacements.
@@ -10,6 +11,7 @@ macro_rules! programs {
             use $prometheus::local::*;
             use $prometheus::*;
 
+            /// Registers metrics through the macros, and returns them in the text format.
             pub(super) fn macros() -> String {
                 let registry = Registry::new();
                 let constant = labels! {"a" => "1", "b" => "2",};
@@ -44,7 +46,7 @@ macro_rules! programs {
                 String::from_utf8(text).unwrap() + &Vec::from_iter(default).join("\n")
             }
 
-            /// The count of a histogram after each way of timing.
+            /// Returns the count of a histogram after each way of timing.
             pub(super) fn timers() -> Vec<u64> {
                 let histogram = Histogram::with_opts(histogram_opts!("t", "Help.")).unwrap();
                 let local = histogram.local();
@@ -63,7 +65,8 @@ macro_rules! programs {
                 called.map(|_| histogram.get_sample_count()).collect()
             }
 
-            /// A local counter that flushes with every third update.
+            /// A local counter that flushes with every third update, and the time of its last
+            /// flush.
             struct Root(LocalIntCounter, Cell<u64>);
             static SHARED: std::sync::LazyLock<IntCounter> =
                 std::sync::LazyLock::new(|| IntCounter::new("shared", "Help.").unwrap());
@@ -77,6 +80,7 @@ macro_rules! programs {
 
             impl MayFlush for Root {
                 fn may_flush(&self) {
+                    // An interval of zero always flushes, and a huge interval never does.
                     self.try_flush(&self.1, if self.0.get() == 3 { 0 } else { 1 << 60 });
                 }
             }
@@ -93,6 +97,8 @@ macro_rules! programs {
                 }
             }
 
+            /// Increments four times and then flushes. Returns the local and the shared value after
+            /// each step.
             pub(super) fn auto_flush() -> Vec<(u64, u64)> {
                 let counter = AFLocalCounter::new(Delegator);
                 let step = |step| if step == 4 { counter.flush() } else { counter.inc() };
@@ -126,12 +132,12 @@ fn local_counters_flush_themselves_at_the_same_moments() {
 
 #[test]
 fn each_version_takes_its_own_types_of_label_values() {
-    let old = ours13::IntCounterVec::new(ours13::opts!("c", "Help."), &[]).unwrap();
-    old.with_label_values(&[]).inc();
-    assert_eq!(old.with_label_values(&[]).get(), 1);
-    let new = ours14::IntCounterVec::new(ours14::opts!("c", "Help."), &["k"]).unwrap();
-    new.with_label_values(&[7.to_string()]).inc();
-    assert_eq!(new.with_label_values(&["7"]).get(), 1);
+    let vector_13 = ours13::IntCounterVec::new(ours13::opts!("c", "Help."), &[]).unwrap();
+    vector_13.with_label_values(&[]).inc();
+    assert_eq!(vector_13.with_label_values(&[]).get(), 1);
+    let vector_14 = ours14::IntCounterVec::new(ours14::opts!("c", "Help."), &["k"]).unwrap();
+    vector_14.with_label_values(&[7.to_string()]).inc();
+    assert_eq!(vector_14.with_label_values(&["7"]).get(), 1);
 }
 
 #[test]
@@ -155,9 +161,9 @@ fn constant_labels_are_converted_with_into_or_else_to_string() {
     assert_eq!(ours13::opts!("c", "Help.", role).const_labels, expected);
     assert_eq!(ours14::opts!("c", "Help.", role).const_labels, expected);
 
-    // The original accepts neither of these.
-    let (owned, number) =
-        (ours14::labels! {"a".to_owned() => "1".to_owned()}, ours14::labels! {"b" => 2});
+    // The original's `opts!` accepts neither owned strings nor numbers.
+    let owned = ours14::labels! {"a".to_owned() => "1".to_owned()};
+    let number = ours14::labels! {"b" => 2};
     let labels = ours14::opts!("c", "Help.", owned, number).const_labels;
     assert_eq!([&labels["a"], &labels["b"]], ["1", "2"]);
 }

@@ -1,5 +1,5 @@
-//! Applies the same random operations to the original crate and to ours, and compares everything
-//! that can be observed.
+//! Applies the same random operations to the original `prometheus` crate (`real13`, `real14`) and
+//! to tachometer's replacement (`ours13`, `ours14`), and compares everything that can be observed.
 
 /// The SplitMix64 generator.
 struct Random {
@@ -9,7 +9,9 @@ struct Random {
 }
 
 const LABEL_VALUES: [&str; 6] = ["a", "b", "", "quote\" and \\", "line\nbreak", "größe"];
+/// Metric names. `g-h` is invalid, and `9` would be invalid without a prefix.
 const NAMES: [&str; 7] = ["a", "b_total", "c_count", "d:e", "f_seconds", "9", "g-h"];
+/// Help texts. The usual one is repeated, so that escapes and the invalid empty text are rare.
 const HELP: [&str; 8] = ["Help.", "Help.", "Help.", "Help.", "Help.", "Help.", "A \"\\\n.", ""];
 
 impl Random {
@@ -20,8 +22,8 @@ impl Random {
         ((mixed ^ (mixed >> 31)) % limit as u64) as usize
     }
 
-    fn pick<T: Copy>(&mut self, all: &[T]) -> T {
-        all[self.below(all.len())]
+    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len())]
     }
 
     fn value(&mut self) -> f64 {
@@ -75,7 +77,7 @@ macro_rules! runner {
 
             fn create(random: &mut Random) -> Result<Metric> {
                 let mut opts = Opts::new(random.pick(&NAMES), random.pick(&HELP));
-                // One type for each name, as Prometheus requires.
+                // The kind is part of the name, because Prometheus requires one type per name.
                 let kind = random.below(9);
                 opts = opts.namespace(random.pick(&["", "ns"])).subsystem(format!("k{kind}"));
                 if random.below(2) == 0 {
@@ -115,7 +117,8 @@ macro_rules! runner {
                 }
             }
 
-            /// Makes one update, and returns a value that it has read.
+            /// Applies one random operation. Returns the value that the operation read, or zero if
+            /// it read nothing.
             fn update(metric: &mut Metric, random: &mut Random) -> Result<f64> {
                 let (value, integer) = (random.value(), random.below(1000) as u64);
                 let amount = if value.is_nan() { 1.0 } else { value.abs() };
@@ -186,6 +189,8 @@ macro_rules! runner {
                 Ok(0.0)
             }
 
+            /// Describes a result for the log. The text of `Error::Msg` is left out, because it
+            /// differs between the crates.
             fn outcome(result: Result<f64>) -> String {
                 match result {
                     Ok(value) => format!("read {value}"),
@@ -201,7 +206,8 @@ macro_rules! runner {
             let registry = Registry::new_custom(prefix, labels).unwrap();
             let (mut metrics, mut log) = (Vec::new(), Vec::new());
             for step in 0..1_500 {
-                let (choice, at) = (random.below(100), random.below(metrics.len().max(1)));
+                let choice = random.below(100);
+                let index = random.below(metrics.len().max(1));
                 let result = match choice {
                     _ if choice < 4 || step < 30 || metrics.is_empty() => {
                         create(random).and_then(|new| {
@@ -209,9 +215,9 @@ macro_rules! runner {
                             registry.register(collector(&metrics[metrics.len() - 1])).map(|()| 0.0)
                         })
                     }
-                    4 => registry.unregister(collector(&metrics[at])).map(|()| 0.0),
-                    5..7 => registry.register(collector(&metrics[at])).map(|()| 0.0),
-                    _ => update(&mut metrics[at], random),
+                    4 => registry.unregister(collector(&metrics[index])).map(|()| 0.0),
+                    5..7 => registry.register(collector(&metrics[index])).map(|()| 0.0),
+                    _ => update(&mut metrics[index], random),
                 };
                 log.push(outcome(result));
                 if step % 150 == 149 {
@@ -241,8 +247,9 @@ fn differs_only_by_rounding(ours: &str, real: &str) -> bool {
         let (start, number) = line.rsplit_once(' ')?;
         Some((start.to_owned(), number.parse::<f64>().ok()?))
     };
-    let (Some((start, a)), Some((other, b))) = (split(ours), split(real)) else { return false };
-    start == other && (a - b).abs() <= 1e-9
+    let Some((our_start, our_number)) = split(ours) else { return false };
+    let Some((real_start, real_number)) = split(real) else { return false };
+    our_start == real_start && (our_number - real_number).abs() <= 1e-9
 }
 
 fn compare(ours: fn(u64, bool) -> Vec<String>, real: fn(u64, bool) -> Vec<String>) {
@@ -250,9 +257,9 @@ fn compare(ours: fn(u64, bool) -> Vec<String>, real: fn(u64, bool) -> Vec<String
     for seed in 0..12 {
         let is_exact = seed % 2 == 0;
         let (ours, real) = (ours(seed, is_exact), real(seed, is_exact));
-        for (at, (ours, real)) in ours.iter().zip(&real).enumerate() {
+        for (index, (ours, real)) in ours.iter().zip(&real).enumerate() {
             let agree = ours == real || !is_exact && differs_only_by_rounding(ours, real);
-            assert!(agree, "seed {seed}, line {at}:\nours: {ours}\nreal: {real}");
+            assert!(agree, "seed {seed}, line {index}:\nours: {ours}\nreal: {real}");
         }
         assert_eq!(ours.len(), real.len(), "seed {seed}");
         buckets += real.iter().filter(|line| line.contains("_bucket{")).count();

@@ -1,4 +1,5 @@
-//! Tests how a registry appears in an engine's snapshots.
+//! Tests how a registry of the `prometheus` replacement (`ours13`, `ours14`) appears in the
+//! snapshots of tachometer's engine.
 
 use crate::{assert_has_lines, manual_engine, scrape};
 use ours14::core::{Collector, Desc, Describer};
@@ -52,6 +53,7 @@ fn names_types_and_buckets_are_kept() {
 
     sizes.remove_label_values(&["x"]).unwrap();
     registry.unregister(Box::new(spent)).unwrap();
+    // This snapshot has the final values of the removed series.
     engine.refresh();
     assert_eq!(scrape(&engine), "");
 }
@@ -89,8 +91,9 @@ impl Collector for Custom {
 }
 
 fn summary() -> Vec<MetricFamily> {
-    let (mut family, mut metric, mut median) =
-        (MetricFamily::default(), Metric::default(), Quantile::default());
+    let mut family = MetricFamily::default();
+    let mut metric = Metric::default();
+    let mut median = Quantile::default();
     median.set_quantile(0.5);
     median.set_value(7.0);
     metric.mut_summary().set_quantile(vec![median]);
@@ -120,12 +123,14 @@ fn values_that_are_observed_while_an_engine_runs_have_precise_quantiles() {
     let engine = manual_engine(&target);
     let first = engine.refresh();
     let early = first.histogram("commit_seconds").unwrap();
+    // The value was observed before the engine started, so only its bucket and sum are known.
     assert_eq!((early.count(), early.sum_exported(), early.max()), (1, 7.0, None));
     for n in 0..100 {
         commits.observe(if n < 95 { 0.26 } else { 0.49 });
     }
     let added = engine.refresh().since(&first).histogram("commit_seconds").unwrap();
     assert_eq!(added.count(), 100);
+    // Quantiles are in nanoseconds, and accurate to 1 %.
     assert!(added.quantile(0.99).unwrap().abs_diff(490_000_000) <= 4_900_000);
     assert_eq!(added.max(), Some(490_000_000));
 }
@@ -156,6 +161,8 @@ fn a_reset_or_removed_counter_never_counts_an_update_twice() {
             step();
         }
     }
+    // `x` adds 5 and then 3. The three removed `y` series add 7 in one snapshot if their handles
+    // were dropped, and 1, 2 and 4 in successive snapshots if their handles were kept.
     assert_eq!(increases, [5, 3, 7, 0, 0, 0, 1, 2, 4, 0]);
     assert_eq!(Vec::from_iter(old_handles.iter().map(IntCounter::get)), [1, 2, 4]);
 }
@@ -182,8 +189,8 @@ fn a_metric_can_be_included_under_two_names() {
     let labels = [("zone".to_owned(), "a".to_owned())].into();
     let custom = Registry::new_custom(Some("app".to_owned()), Some(labels)).unwrap();
     custom.include_in(engine.registry());
-    let (jobs, level) =
-        (IntCounter::new("jobs", "Help.").unwrap(), IntGauge::new("level", "Help.").unwrap());
+    let jobs = IntCounter::new("jobs", "Help.").unwrap();
+    let level = IntGauge::new("level", "Help.").unwrap();
     for registry in [&plain, &custom] {
         registry.register(Box::new(jobs.clone())).unwrap();
         registry.register(Box::new(level.clone())).unwrap();
@@ -241,7 +248,7 @@ fn a_blocked_collector_affects_only_its_own_series_and_is_named() {
     registry.register(pulling("log_bytes", Box::new(|| *STATE.lock().unwrap()))).unwrap();
     registry.register(pulling("free", Box::new(|| 3.0))).unwrap();
     register_int_gauge_with_registry!("has_leader", "Help.", registry).unwrap().set(1);
-    // On a busy machine, the other collector can miss a snapshot too.
+    // On a busy machine, the collector of `free` can miss a snapshot too, so retry.
     let scrape =
         std::iter::repeat_with(|| scrape(&engine)).take(100).find(|text| text.contains("free 3"));
     assert_has_lines(&scrape.unwrap(), &["has_leader 1"]);
@@ -284,16 +291,20 @@ fn local_histograms_have_precise_quantiles_and_exact_extremes() {
     let local = commits.local();
     local.observe(9.0);
     local.clear();
+    // The values are 0.4901 s to 0.59 s in steps of 0.0001 s. Snapshots report nanoseconds.
     for half in [1..=500, 501..=1_000] {
         for n in half {
             local.observe(f64::from(490_000 + n * 100) / 1e6);
         }
         local.flush();
     }
-    let all = engine.refresh().histogram("commit_seconds").unwrap();
-    assert_eq!((all.count(), all.min(), all.max()), (1_000, Some(490_100_000), Some(590_000_000)));
+    let histogram = engine.refresh().histogram("commit_seconds").unwrap();
+    assert_eq!(
+        (histogram.count(), histogram.min(), histogram.max()),
+        (1_000, Some(490_100_000), Some(590_000_000))
+    );
     for (q, exact) in [(0.1, 500_000_000), (0.5, 540_000_000), (0.99, 589_000_000)] {
-        assert!(all.quantile(q).unwrap().abs_diff(exact) <= exact / 100, "{q}");
+        assert!(histogram.quantile(q).unwrap().abs_diff(exact) <= exact / 100, "{q}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! The features `process`, `push` and `nightly`.
+//! Tests the features `process`, `push` and `nightly` of the replacement for `prometheus` 0.13.
 
 use ours13::*;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -38,6 +38,7 @@ fn gateway(status: u16) -> (String, JoinHandle<(String, Vec<u8>)>) {
     let address = listener.local_addr().unwrap().to_string();
     let server = thread::spawn(move || {
         let (mut stream, mut head) = (BufReader::new(listener.accept().unwrap().0), String::new());
+        // The head ends with an empty line, which is two bytes long.
         while stream.read_line(&mut head).unwrap() > 2 {}
         let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")).unwrap();
         let mut body = vec![0; length.parse().unwrap()];
@@ -59,6 +60,7 @@ fn metrics_are_pushed_to_their_group() {
     push_metrics("batch", grouping(), &address, registry.gather(), Some(credentials)).unwrap();
     let (head, body) = server.join().unwrap();
     assert!(head.starts_with("PUT /metrics/job/batch/instance/a%20b HTTP/1.1"), "{head}");
+    // `dTpw` is `u:p` in Base64.
     assert!(head.contains("authorization: Basic dTpw") && head.contains(PROTOBUF_FORMAT), "{head}");
     let mut expected = Vec::new();
     ProtobufEncoder::new().encode(&registry.gather(), &mut expected).unwrap();

@@ -1,4 +1,7 @@
-//! Tests of the `prometheus` packages.
+//! Tests of tachometer's replacements for versions 0.13 and 0.14 of the `prometheus` crate.
+//!
+//! The replacements are imported as `ours13` and `ours14`, and the originals as `real13` and
+//! `real14`.
 
 mod api;
 mod differential;
@@ -13,12 +16,12 @@ mod threads;
 use std::time::Duration;
 use tachometer_engine::{Engine, ManualClock, Registry};
 
-/// An engine that takes snapshots only on `refresh`.
+/// Returns an engine that takes snapshots only on `refresh`.
 fn manual_engine(registry: &Registry) -> Engine {
     Engine::builder().registry(registry).manual(&ManualClock::at(Duration::ZERO)).start().unwrap()
 }
 
-/// A new snapshot in the text format.
+/// Takes a snapshot, and returns it in the Prometheus text format.
 fn scrape(engine: &Engine) -> String {
     let mut body = Vec::new();
     tachometer_export::TextEncoder::new().encode(&engine.refresh(), &mut body);

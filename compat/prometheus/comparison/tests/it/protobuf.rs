@@ -1,5 +1,9 @@
 //! Tests that the data model interoperates with the `protobuf` crate.
+//!
+//! `real13` and `real14` are versions 0.13 and 0.14 of the original `prometheus` crate, and
+//! `ours13` and `ours14` are their replacements.
 
+/// Defines a test that sends a message from `$ours` to `$real` and back, as protobuf bytes.
 macro_rules! round_trip {
     ($name:ident, $ours:ident, $real:ident, $protobuf:ident) => {
         #[test]
@@ -16,8 +20,8 @@ macro_rules! round_trip {
             let real = $real::proto::MetricFamily::parse_from_bytes(&bytes).unwrap();
             assert_eq!(real.get_metric()[0].get_histogram().get_sample_sum(), 0.5);
             let bytes = real.write_to_bytes().unwrap();
-            let again = $ours::proto::MetricFamily::parse_from_bytes(&bytes).unwrap();
-            assert_eq!(again, family);
+            let returned = $ours::proto::MetricFamily::parse_from_bytes(&bytes).unwrap();
+            assert_eq!(returned, family);
             assert!(
                 $ours::proto::MetricFamily::parse_from_bytes(&bytes[..bytes.len() - 1]).is_err()
             );
@@ -29,14 +33,14 @@ round_trip!(version_0_14_exchanges_messages_with_the_original, ours14, real14, p
 
 #[test]
 fn fields_have_the_types_of_the_protobuf_crate() {
-    let mut old = ours13::proto::MetricFamily::new();
-    old.set_metric(protobuf2::RepeatedField::from_vec(vec![ours13::proto::Metric::new()]));
-    assert_eq!(old.take_metric().into_vec().len(), 1);
+    let mut family_13 = ours13::proto::MetricFamily::new();
+    family_13.set_metric(protobuf2::RepeatedField::from_vec(vec![ours13::proto::Metric::new()]));
+    assert_eq!(family_13.take_metric().into_vec().len(), 1);
 
     let gauge = ours14::proto::Gauge { value: Some(2.0), ..Default::default() };
     let gauge = protobuf3::MessageField::some(gauge);
-    let new = ours14::proto::Metric { gauge, ..Default::default() };
-    assert_eq!((new.gauge.value(), new.get_counter().is_none()), (2.0, true));
+    let metric_14 = ours14::proto::Metric { gauge, ..Default::default() };
+    assert_eq!((metric_14.gauge.value(), metric_14.get_counter().is_none()), (2.0, true));
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! Metrics that are reset, refilled or registered again.
+//! Tests how snapshots show metrics of the `prometheus` replacement (`ours14`) that are reset,
+//! refilled or registered again.
 
 use crate::engine::included_registry;
 use ours14::*;
@@ -18,6 +19,8 @@ fn a_total_that_is_mirrored_by_resetting_increases_only_by_its_growth() {
     let vector = register_counter_vec_with_registry!("many", "Help.", &["k"], registry).unwrap();
     let sizes = register_histogram_vec_with_registry!("sizes", "Help.", &["k"], registry).unwrap();
     let mut handles = Vec::new();
+    // Copies an external total the way many exporters do, by resetting each metric and adding the
+    // whole total. Does so one to three times, and then takes a snapshot.
     let mut mirror = |total: u64| {
         for _ in 0..1 + total % 3 {
             single.reset();
@@ -33,13 +36,13 @@ fn a_total_that_is_mirrored_by_resetting_increases_only_by_its_growth() {
         clock.advance(Duration::from_secs(1));
         engine.refresh()
     };
-    let (first, mut cursor) = (mirror(100), Cursor::new(Tracked::Values));
+    let first = mirror(100);
+    let mut cursor = Cursor::new(Tracked::Values);
     cursor.advance(&first);
     for total in 101..110 {
         let now = mirror(total);
-        let (since, window) = (now.since(&first), |name| {
-            history.between(name, &[], first.unix_time(), now.unix_time()).unwrap()
-        });
+        let since = now.since(&first);
+        let window = |name| history.between(name, &[], first.unix_time(), now.unix_time()).unwrap();
         for name in ["one", "many"] {
             assert_eq!((now.counter(name), since.counter(name)), (Ok(total), Ok(total - 100)));
             assert_eq!(window(name).increase(), Ok(total - 100));
@@ -52,7 +55,9 @@ fn a_total_that_is_mirrored_by_resetting_increases_only_by_its_growth() {
                 .eq(first.series().map(|series| series.created))
         );
 
-        let (diff, families) = (cursor.diff(&now), &now.columns().layout.families);
+        // A delta export sees the first family, `many`, grow by one, and sees no series end.
+        let diff = cursor.diff(&now);
+        let families = &now.columns().layout.families;
         assert_eq!(
             (diff.float_counter(families[0].series[0].value).amount(), diff.ended()),
             (1.0, &[][..])
@@ -76,7 +81,7 @@ fn a_vector_refilled_with_a_lower_total_restarts_without_losing_updates() {
 }
 
 #[test]
-fn counters_stay_in_the_cut_after_a_reset() {
+fn reset_counters_are_still_read_at_the_instant_of_the_snapshot() {
     let (registry, engine) = included_registry();
     let single = register_int_counter_with_registry!("one", "Help.", registry).unwrap();
     let vector =
@@ -87,7 +92,8 @@ fn counters_stay_in_the_cut_after_a_reset() {
     single.reset();
     vector.reset();
     let both = [single, vector.with_label_values(&["x"])];
-    // This runs after the collectors that were added before it, and before the cut.
+    // This callback runs after all earlier collectors, and just before the engine reads its
+    // storage. A counter that a collector had copied would therefore miss the increment.
     engine.registry().before_snapshots(move || both.iter().for_each(IntCounter::inc));
     for total in 1..4 {
         let now = engine.refresh();
@@ -100,6 +106,7 @@ fn a_counter_that_is_registered_again_continues_unless_it_was_reset() {
     // `None`: never reset. `Some(false)`: reset while unregistered. `Some(true)`: reset after it is
     // registered again.
     for reset in [None, Some(false), Some(true)] {
+        // `gap` is the number of snapshots that are taken while the counter is unregistered.
         for gap in 0..4 {
             let (registry, engine) = included_registry();
             let jobs = register_int_counter_with_registry!("jobs", "Help.", registry).unwrap();

@@ -1,4 +1,5 @@
-//! Reading while other threads record.
+//! Tests the per-thread storage of the `prometheus` replacement, mainly by reading while other
+//! threads record.
 
 use ours14::core::Metric;
 use ours14::*;
@@ -50,6 +51,8 @@ fn threads_that_race_to_create_a_series_share_it() {
 
 #[test]
 fn a_series_starts_from_zero_in_storage_that_another_type_has_used() {
+    // Each counter is dropped at the end of its round, so the integer counters of the second half
+    // can reuse the storage of the float counters of the first half.
     for round in 0..40_000u64 {
         if round / 20_000 == 0 {
             let counter = Counter::new("f", "Help.").unwrap();
@@ -64,7 +67,7 @@ fn a_series_starts_from_zero_in_storage_that_another_type_has_used() {
 }
 
 #[test]
-fn a_histogram_that_does_not_fit_the_shards_is_still_exact() {
+fn a_histogram_too_large_for_per_thread_storage_is_still_exact() {
     let bounds = linear_buckets(0.0, 1.0, 70_000).unwrap();
     let histogram = Histogram::with_opts(histogram_opts!("h", "Help.", bounds)).unwrap();
     histogram.observe(69_000.0);
@@ -77,13 +80,14 @@ fn a_histogram_that_does_not_fit_the_shards_is_still_exact() {
 
 #[test]
 fn no_scrape_shows_more_jobs_finished_than_started() {
-    // Only the first slots get per-thread storage immediately. This histogram uses them up, so the
-    // other series begin in the shared buffers.
+    // Only a limited number of values get per-thread storage immediately. This histogram's buckets
+    // use up that allowance, so the other series begin in storage that all threads share.
     let wide = linear_buckets(0.0, 1.0, 20_000).unwrap();
     let _wide = Histogram::with_opts(histogram_opts!("wide", "Help.", wide)).unwrap();
     let registry = Registry::new();
-    // Families are read in the order of their hashes, so with several names, an inconsistent read
-    // would see at least one of them too early.
+    // Families are read in the order of their hashes, which the test does not control. With three
+    // `started` families, one is likely to be read before `finished`, which exposes an inconsistent
+    // read.
     let started = ["a", "b", "c"].map(|name| {
         register_int_counter_vec_with_registry!(
             format!("started_{name}"),
@@ -129,6 +133,8 @@ fn no_scrape_shows_more_jobs_finished_than_started() {
         scrapes
     });
     for totals in scrapes {
+        // Families are sorted by name. A job updates `a`, `b`, `c`, `newest`, `work` and `finished`
+        // in that order, so no total may exceed the total that is updated before it.
         let [finished, newest, a, b, c, work] = totals[..] else { panic!("{totals:?}") };
         assert!([finished, work, newest, c, b, a].is_sorted(), "{totals:?}");
     }

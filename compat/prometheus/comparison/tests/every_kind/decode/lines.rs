@@ -1,13 +1,14 @@
-//! The line formats. No name or label value of this test needs escaping.
+//! Decodes the line-based formats. No name or label value of this test needs escaping.
 
 use crate::catalogue::Kind;
 use crate::samples::{Part, Samples, identify};
 
-/// The lines of a response body, without those of the adapter's own metrics.
+/// Returns the lines of `body`, except for the `metrics` adapter's metrics about itself.
 fn lines(body: &[u8]) -> impl Iterator<Item = &str> {
     std::str::from_utf8(body).unwrap().lines().filter(|line| !line.contains("tachometer_facade_"))
 }
 
+/// Splits text such as `a=1,b=2` into names and values.
 fn pairs(text: &str, separator: char, assignment: char) -> impl Iterator<Item = (&str, &str)> {
     text.split(separator).map(move |pair| pair.split_once(assignment).unwrap())
 }
@@ -29,22 +30,22 @@ fn field_part(name: &str, part: Part) -> Part {
     }
 }
 
-/// Prometheus text and OpenMetrics.
+/// Decodes Prometheus text and OpenMetrics.
 pub fn text(body: &[u8]) -> Samples {
-    let (mut samples, mut declared, mut types) = (Samples::default(), "", Vec::new());
+    let (mut samples, mut declared_type, mut types) = (Samples::default(), "", Vec::new());
     for line in lines(body) {
         if let Some(declaration) = line.strip_prefix("# TYPE ") {
-            declared = declaration.split_once(' ').unwrap().1;
+            declared_type = declaration.split_once(' ').unwrap().1;
         } else if !line.starts_with('#') && !line.contains("_created{") {
             let (name, rest) = line.split_once('{').unwrap();
             let (labels, value) = rest.split_once("} ").unwrap();
             let (series, part) = identify(name, pairs(labels, ',', '=')).unwrap();
             samples.add(series, part, value.parse().unwrap());
-            types.push((series.0, declared));
+            types.push((series.0, declared_type));
         }
     }
-    // OpenMetrics forbids negative numbers and NaN in a histogram or summary, which then gets
-    // another type.
+    // OpenMetrics, whose body ends with `# EOF`, forbids negative numbers and NaN in a histogram or
+    // summary. A metric that has such a number must be declared with another type.
     let is_forbidden = |metric| {
         let mut metric_samples =
             samples.values.iter().filter(|(((owner, _), _), _)| *owner == metric);
@@ -56,12 +57,12 @@ pub fn text(body: &[u8]) -> Samples {
         })
     };
     types.dedup();
-    for (metric, declared) in types {
+    for (metric, declared_type) in types {
         let has_usual_type = !(body.ends_with(b"# EOF\n") && is_forbidden(metric));
         assert_eq!(
-            declared == metric.kind.prometheus_type(),
+            declared_type == metric.kind.prometheus_type(),
             has_usual_type,
-            "{metric:?} is {declared}"
+            "{metric:?} is {declared_type}"
         );
     }
     samples
@@ -75,7 +76,8 @@ pub fn influx(body: &[u8]) -> Samples {
         let (series, part) = identify(name, pairs(tags, ',', '=')).unwrap();
         for (name, value) in pairs(fields, ',', '=') {
             let part = field_part(name, part);
-            // InfluxDB rejects a field whose type changes.
+            // InfluxDB rejects a field whose type changes, so check that exactly the integer fields
+            // have the suffix `i`.
             let is_integer = matches!(series.0.kind, Kind::Counter | Kind::UpDownCounter)
                 || matches!(part, Part::Count | Part::Bucket(_));
             assert_eq!(value.ends_with('i'), is_integer, "{line}");
@@ -111,7 +113,7 @@ pub fn csv(body: &[u8]) -> Samples {
     samples
 }
 
-/// DogStatsD. Of the histogram lines, only the number of values in an HDR histogram is read.
+/// Decodes DogStatsD. From histogram lines, this reads only the count of each HDR histogram.
 pub fn statsd(body: &[u8]) -> Samples {
     let mut samples = Samples::default();
     for line in lines(body) {
@@ -122,12 +124,13 @@ pub fn statsd(body: &[u8]) -> Samples {
         let value: f64 = fields[0].parse().unwrap();
         match fields[1] {
             "c" => samples.add(series, part, value),
-            // A signed value is a relative change.
+            // In StatsD, a gauge value with a sign is added to the previous value.
             "g" if rest.starts_with('-') => {
                 *samples.values.get_mut(&(series, part)).unwrap() += value
             }
             "g" => samples.add(series, part, value),
             "h" if series.0.kind == Kind::Hdr => {
+                // A line with the sample rate `@0.25` stands for four values.
                 let rate: f64 = fields.get(2).map_or(1.0, |rate| rate[1..].parse().unwrap());
                 *samples.values.entry((series, Part::Count)).or_default() += rate.recip().round();
             }

@@ -1,4 +1,4 @@
-//! Prometheus protobuf, remote write and JSON.
+//! Decodes Prometheus protobuf, remote write and JSON.
 
 use crate::catalogue::{Kind, Series};
 use crate::samples::{Part, Samples, identify};
@@ -11,8 +11,9 @@ pub fn protobuf(body: &[u8]) -> Samples {
     for family in protobuf::families(body).unwrap() {
         for metric in family.metrics {
             let Some((series, part)) = identify(&family.name, &metric.labels) else { continue };
-            let declared = ["counter", "gauge", "summary", "untyped", "histogram"];
-            assert_eq!(declared[family.kind as usize], series.0.kind.prometheus_type());
+            // Indexed by the number of the protobuf enum `MetricType`.
+            let type_names = ["counter", "gauge", "summary", "untyped", "histogram"];
+            assert_eq!(type_names[family.kind as usize], series.0.kind.prometheus_type());
             if let Some(histogram) = metric.histogram {
                 add_histogram(&mut samples, series, &histogram);
             } else if let Some(summary) = metric.summary {
@@ -36,6 +37,7 @@ pub fn remote_write(version: RemoteWriteVersion, message: &[u8], samples: &mut S
     for sent in request.unwrap().series {
         let Some((series, part)) = identify(sent.name(), &sent.labels) else { continue };
         match (&sent.samples[..], &sent.histograms[..]) {
+            // A stale marker, which is a special NaN, marks the series as ended.
             ([(value, ..)], []) | ([], [Histogram { sum: value, .. }])
                 if value.to_bits() == STALE_BITS =>
             {
@@ -53,6 +55,7 @@ fn add_histogram(samples: &mut Samples, series: Series, histogram: &Histogram) {
     for (bound, count) in &histogram.classic {
         samples.add(series, Part::bucket(*bound), *count as f64);
     }
+    // Only an HDR histogram has native (exponential) buckets, which must hold all of its values.
     let native =
         histogram.zero_count + histogram.native.iter().map(|(_, count)| count).sum::<u64>();
     let expected = if series.0.kind == Kind::Hdr { histogram.count } else { 0 };

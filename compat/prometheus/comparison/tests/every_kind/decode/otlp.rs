@@ -1,4 +1,4 @@
-//! OTLP, as protobuf and as JSON.
+//! Decodes OTLP, as protobuf and as JSON.
 
 use crate::catalogue::{Kind, Series};
 use crate::samples::{Part, Samples, identify};
@@ -83,6 +83,7 @@ fn add_point(samples: &mut Samples, series: Series, point: &Json) {
     }
 }
 
+/// Returns the elements of an array, or nothing if the field is missing.
 fn list(json: &Json) -> impl Iterator<Item = &Json> {
     json.as_array().into_iter().flatten()
 }
