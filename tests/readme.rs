@@ -1,5 +1,5 @@
-//! Checks the README and the pages under docs/: uncompiled snippets must come from examples, links
-//! must resolve, and the chart must match the raw results.
+//! Checks the README and the pages under docs/. Snippets marked `rust,ignore` must come from code
+//! that is compiled, links must resolve, and the benchmark chart must match the raw results.
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
@@ -19,12 +19,12 @@ fn ignored_snippets_are_copied_from_examples() {
     examples.push(read(root.join("crates/monitor/src/lib.rs")).replace("///", ""));
     let example_lines: HashSet<&str> =
         examples.iter().flat_map(|text| text.lines()).map(str::trim).collect();
-    let (mut snippet_lines, mut ignored) = (0, false);
+    let (mut snippet_lines, mut is_in_ignored_block) = (0, false);
     for (page, text) in pages(root) {
         for line in text.lines() {
             if let Some(language) = line.strip_prefix("```") {
-                ignored = language == "rust,ignore";
-            } else if ignored && !line.trim().is_empty() {
+                is_in_ignored_block = language == "rust,ignore";
+            } else if is_in_ignored_block && !line.trim().is_empty() {
                 let page = page.display();
                 assert!(
                     example_lines.contains(line.trim()),
@@ -49,12 +49,13 @@ fn relative_links_resolve() {
             }
             let file = if path.is_empty() { page.clone() } else { folder.join(path) };
             assert!(file.exists(), "{} links to {target}, which does not exist", page.display());
-            let heading = |line: &str| {
+            // Converts a heading to its link fragment: `## Where to add` becomes `where-to-add`.
+            let anchor = |line: &str| {
                 let words = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
                 words.replace(|letter: char| !letter.is_alphanumeric() && letter != '-', "")
             };
             let found =
-                fragment.is_empty() || read(&file).lines().any(|line| heading(line) == fragment);
+                fragment.is_empty() || read(&file).lines().any(|line| anchor(line) == fragment);
             assert!(found, "{} links to {target}, a heading that does not exist", page.display());
             link_count += 1;
         }
@@ -62,13 +63,15 @@ fn relative_links_resolve() {
     assert!(link_count > 40, "{link_count} links");
 }
 
-/// The median time of a step in nanoseconds, without the timing overhead, from a file of raw results.
+/// Reads the median time of one step of the application benchmark, in nanoseconds, from a file of
+/// raw results. Subtracts the row `nothing`, which is the overhead of timing.
 fn median_step(file: &str, scenario: &str, library: &str) -> u64 {
     let results = read(Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/results").join(file));
     let median = |library: &str| {
         let row = results.lines().find_map(|line| {
             line.strip_prefix(scenario)?.trim_start().strip_prefix(&format!("{library}  "))
         });
+        // The columns after the library are `first_ns` and `p50_ns`.
         row.unwrap().split_whitespace().nth(1).unwrap().parse::<u64>().unwrap()
     };
     median(library) - median("nothing")
@@ -76,6 +79,7 @@ fn median_step(file: &str, scenario: &str, library: &str) -> u64 {
 
 #[test]
 fn the_chart_shows_the_raw_results() {
+    /// The label of each bar, the file with its results, and its name in that file.
     const LIBRARIES: [(&str, &str, &str); 4] = [
         ("tachometer", "application.txt", "tachometer"),
         ("prometheus", "application.txt", "prometheus"),
@@ -93,9 +97,10 @@ fn the_chart_shows_the_raw_results() {
     for (top, (title, bars)) in [24, 168].into_iter().zip(scenarios) {
         lines.push(format!(r#"<text x="12" y="{top}" font-weight="bold">{title}: median time per step (lower is better)</text>"#));
         for (y, (name, nanoseconds)) in (top + 12..).step_by(26).zip(bars) {
-            let (width, baseline) = (nanoseconds * 460 / longest, y + 15);
-            let (color, end) =
-                (if name == "tachometer" { "#1f6feb" } else { "#9aa4b1" }, width + 136);
+            // All positions are in pixels. Bars start at 130, and the longest is 460 wide.
+            let width = nanoseconds * 460 / longest;
+            let (baseline, end) = (y + 15, width + 136);
+            let color = if name == "tachometer" { "#1f6feb" } else { "#9aa4b1" };
             lines.push(format!(r#"<text x="120" y="{baseline}" text-anchor="end">{name}</text>"#));
             lines.push(format!(
                 r#"<rect x="130" y="{y}" width="{width}" height="20" fill="{color}"/>"#

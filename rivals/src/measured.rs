@@ -1,7 +1,8 @@
-//! `measured`: typed label groups over dense or sharded tables of atomics.
+//! Benchmarks the `measured` crate, which has typed label sets and stores its series in dense or
+//! sharded tables of atomics. See [`Rival`] for the workloads.
 //!
-//! Label values that are known only at run time are interned by `paracord`, as in the crate's own
-//! benchmarks.
+//! Label values that are known only at run time are interned by `paracord`, as in the benchmarks
+//! of `measured` itself.
 
 use std::rc::Rc;
 
@@ -104,6 +105,7 @@ impl Rival for Measured {
     }
 }
 
+/// Returns the number of values that `histogram` has recorded.
 fn observations(histogram: &Histogram<BUCKETS>) -> u64 {
     let state = histogram.get_metric();
     let state = state.inner.read();
@@ -115,15 +117,17 @@ fn count_of(counter: &Counter) -> u64 {
     counter.get_metric().count.load(std::sync::atomic::Ordering::Relaxed)
 }
 
+/// Builds a text scrape of `families`, each with its name. `update` records a value in a series.
 fn scrape<M>(families: Rc<[(String, M)]>, update: impl Fn(&M, Call<'_>, u64) + 'static) -> Scrape
 where
     M: MetricFamilyEncoding<BufferedTextEncoder> + 'static,
 {
-    let (updated, mut encoder) = (families.clone(), BufferedTextEncoder::new());
+    let families_to_update = families.clone();
+    let mut encoder = BufferedTextEncoder::new();
     Scrape {
         update: Box::new(move |family, pair, value| {
             let (rpc, peer) = label_pair(pair);
-            update(&updated[family].1, Call { rpc, peer }, value);
+            update(&families_to_update[family].1, Call { rpc, peer }, value);
         }),
         render: Box::new(move |deliver| {
             for (name, metric) in &*families {

@@ -1,13 +1,14 @@
-//! `metrics` with `metrics-exporter-prometheus`.
+//! Benchmarks the `metrics` crate with `metrics-exporter-prometheus`. See [`Rival`] for the
+//! workloads.
 //!
-//! Counters and histograms use handles that the caller keeps, which is the crate's faster way.
-//! Borrowed labels cannot be kept in a handle, so they go through the `counter!` macro and a global
-//! recorder, as in an application.
+//! The counter and histogram workloads keep their handles, which is the faster way to use the
+//! crate. The label workload looks up its series on every call, so it uses the `counter!` macro and
+//! a global recorder, as an application would.
 //!
 //! The exporter keeps every histogram sample until its periodic maintenance, called upkeep, runs.
-//! No upkeep runs during a lap, so the recording columns omit that cost, which an application pays
-//! elsewhere. Each scrape assigns to buckets the samples that were recorded since the previous
-//! scrape.
+//! No upkeep runs during a timed loop, so the recording times omit that cost, although an
+//! application would pay it. The scrape times include sorting the samples recorded since the
+//! previous scrape into buckets.
 
 use std::sync::OnceLock;
 
@@ -27,8 +28,9 @@ fn recorder() -> PrometheusRecorder {
     builder.expect("there are bounds").build_recorder()
 }
 
-/// Returns the global recorder, which is installed once and used only by the label lookup workload.
-fn global() -> &'static PrometheusHandle {
+/// Returns a handle to the global recorder, which is installed once and used only by the label
+/// lookup workload.
+fn global_handle() -> &'static PrometheusHandle {
     static HANDLE: OnceLock<PrometheusHandle> = OnceLock::new();
     HANDLE.get_or_init(|| {
         let recorder = recorder();
@@ -71,7 +73,7 @@ impl Rival for Metrics {
 
     fn labels(&self) -> Option<Recording> {
         Some(Recording::new(
-            global(),
+            global_handle(),
             |_, lap| {
                 lap.label_pairs(|rpc, peer| {
                     counter!("calls_total", "rpc" => rpc.to_owned(), "peer" => peer.to_owned())
@@ -118,6 +120,7 @@ fn labels(pair: usize) -> [(&'static str, String); 2] {
     [(LABEL_NAMES[0], rpc.to_owned()), (LABEL_NAMES[1], peer.to_owned())]
 }
 
+/// Builds a text scrape of `recorder`. `update` takes a family, a label pair's index and a value.
 fn scrape(recorder: PrometheusRecorder, update: impl Fn(usize, usize, u64) + 'static) -> Scrape {
     let (handle, mut body) = (recorder.handle(), Vec::new());
     Scrape {

@@ -1,11 +1,13 @@
-//! `metriken` with `metriken-exposition`.
+//! Benchmarks the `metriken` crate with `metriken-exposition`. See [`Rival`] for the workloads.
 //!
-//! The tight loops and scrapes use the sharded types, which the crate provides for many threads.
-//! The histogram of the recording workloads has buckets 0.8 % wide, as in the crate's examples, and
-//! no sum. The scraped histograms have 16 power-of-two buckets in microseconds, and sums that the
-//! exposition estimates.
+//! The recording and scrape workloads use the sharded types, which the crate provides for many
+//! threads. Its histograms store no sum, so `metriken-exposition` estimates the sum in a scrape.
 //!
-//! A family's member is created from labels and then kept, so there is no lookup by labels.
+//! A histogram is configured by two exponents. The recording workloads use `(7, 64)`, as in the
+//! crate's examples: 2^7 buckets per power of two, each at most 0.8 % wide, for values below 2^64.
+//! The scrapes use `(0, 15)`, which gives 16 power-of-two buckets of microseconds.
+//!
+//! The label lookup workload is missing, because the crate cannot look up a series by its labels.
 
 use std::collections::HashMap;
 
@@ -86,6 +88,7 @@ impl Rival for Metriken {
     }
 }
 
+/// Returns the number of values that `histogram` has recorded.
 fn observations(histogram: &ShardedCounterHistogram) -> u64 {
     histogram.load().map_or(0, |loaded| loaded.as_slice().iter().sum())
 }

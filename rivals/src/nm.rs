@@ -1,8 +1,10 @@
-//! `nm`: events that belong to one thread, read by a report over all threads.
+//! Benchmarks the `nm` crate. Its metrics are called *events*. Each event belongs to one thread,
+//! and a report combines the events of all threads. See [`Rival`] for the workloads.
 //!
 //! A pull event can be read at any time. A push event is cheaper, but invisible until the thread
 //! publishes it explicitly. Both keep a count and a sum, so they do more than a plain counter. An
-//! event is normally a `thread_local!`, but here the lap owns its events, which saves that lookup.
+//! event is normally a `thread_local!`, but here each thread's timed loop owns its events, which
+//! saves that lookup.
 //!
 //! The crate has no labels, and prints a report for terminals instead of Prometheus text.
 
@@ -13,10 +15,13 @@ use nm::{Event, Magnitude, MetricsPusher, Report};
 use crate::harness::workload::{BOUNDS_NS, BUCKETS};
 use crate::harness::{Recording, Rival};
 
+/// Measures pull events.
 pub struct Pull;
 
+/// Measures push events, which are published only after the timed calls.
 pub struct Push;
 
+/// [`BOUNDS_NS`], converted to the crate's integer type.
 static BOUNDS: [Magnitude; BUCKETS] = {
     let mut bounds = [0; BUCKETS];
     let mut bucket = 0;
@@ -34,7 +39,7 @@ fn fresh_name() -> String {
 }
 
 /// Returns the total count of all events whose name starts with `name`.
-fn observed(name: &str) -> u64 {
+fn total_count(name: &str) -> u64 {
     let report = Report::collect();
     report.events().filter(|event| event.name().starts_with(name)).map(|event| event.count()).sum()
 }
@@ -56,7 +61,7 @@ impl Rival for Pull {
                 let events: Vec<Event> = (0..count).map(event).collect();
                 lap.in_turn(&events, Event::observe_once);
             },
-            |name| observed(name),
+            |name| total_count(name),
         ))
     }
 
@@ -67,7 +72,7 @@ impl Rival for Pull {
                 let event = Event::builder().name(name.clone()).histogram(&BOUNDS).build();
                 lap.latencies(&event, |event, ns| event.observe(ns as Magnitude));
             },
-            |name| observed(name),
+            |name| total_count(name),
         ))
     }
 }
@@ -92,7 +97,7 @@ impl Rival for Push {
                 lap.in_turn(&events, Event::observe_once);
                 pusher.push();
             },
-            |name| observed(name),
+            |name| total_count(name),
         ))
     }
 
@@ -106,7 +111,7 @@ impl Rival for Push {
                 lap.latencies(&event, |event, ns| event.observe(ns as Magnitude));
                 pusher.push();
             },
-            |name| observed(name),
+            |name| total_count(name),
         ))
     }
 }

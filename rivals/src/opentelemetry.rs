@@ -1,11 +1,11 @@
-//! `opentelemetry_sdk`, scraped as text through `opentelemetry-prometheus`. For OTLP, it is encoded
-//! with `opentelemetry-proto`, as the OpenTelemetry exporters do.
+//! Benchmarks `opentelemetry_sdk`. See [`Rival`] for the workloads.
 //!
-//! Two rows: instruments bound to their attributes beforehand (an experimental feature, and the
-//! fastest way), and plain instruments that are given their attributes at each call.
+//! Text scrapes go through `opentelemetry-prometheus`. They omit the label with the meter's name,
+//! because the other crates have no such label. OTLP is encoded with `opentelemetry-proto`, as in
+//! the OpenTelemetry exporters.
 //!
-//! Borrowed attribute values each need an owned copy, and cannot be bound. The scrape omits the
-//! label with the meter's name, which the other crates do not have.
+//! The results have two rows, [`Bound`] and [`Plain`]. Only `Plain` runs the label lookup workload,
+//! whose attributes change with each call. It must copy the borrowed attribute values.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -30,8 +30,11 @@ use crate::harness::workload::{
 };
 use crate::harness::{Format, Recording, Rival, Scrape, Update, exposition};
 
+/// Measures instruments that are bound to their attributes in advance. This is an experimental
+/// feature, and the fastest way to record.
 pub struct Bound;
 
+/// Measures instruments that are given their attributes in each call.
 pub struct Plain;
 
 /// A provider with a Prometheus reader, and the registry that the reader fills.
@@ -68,6 +71,7 @@ impl PrometheusPipeline {
         TextEncoder::new().encode_utf8(&families, body).expect("valid families");
     }
 
+    /// Returns the sum of all series whose name ends with `suffix`.
     fn sum_of(&self, suffix: &str) -> u64 {
         let mut body = String::new();
         self.render(&mut body);
@@ -122,9 +126,9 @@ impl MetricReader for Reader {
     }
 }
 
-/// Renders the series as an exporter does: collects them, converts them to messages and encodes
-/// those.
-fn otlp(create_series: fn(&Meter) -> Update) -> Scrape {
+/// Builds a scrape that does the work of an OTLP exporter: it collects the series, converts them to
+/// protobuf messages, and encodes the messages.
+fn otlp_scrape(create_series: fn(&Meter) -> Update) -> Scrape {
     let reader = Reader(Arc::new(ManualReader::default()));
     let provider = SdkMeterProvider::builder().with_reader(reader.clone()).build();
     let (mut collected, mut body) = (ResourceMetrics::default(), Vec::new());
@@ -142,6 +146,7 @@ fn otlp(create_series: fn(&Meter) -> Update) -> Scrape {
     }
 }
 
+/// Creates the families of the counter scrape, and returns the function that updates them.
 fn counter_series(meter: &Meter) -> Update {
     let family = |family| counter(meter, workload::counter_family(family));
     let families: Vec<_> = (0..COUNTER_FAMILIES).map(family).collect();
@@ -151,6 +156,7 @@ fn counter_series(meter: &Meter) -> Update {
     })
 }
 
+/// Creates the families of the histogram scrape, and returns the function that updates them.
 fn histogram_series(meter: &Meter) -> Update {
     let family = |family| histogram(meter, workload::histogram_family(family));
     let families: Vec<_> = (0..HISTOGRAM_FAMILIES).map(family).collect();
@@ -248,11 +254,11 @@ impl Rival for Plain {
     }
 
     fn encode_counters(&self, format: Format) -> Option<Scrape> {
-        (format == Format::Otlp).then(|| otlp(counter_series))
+        (format == Format::Otlp).then(|| otlp_scrape(counter_series))
     }
 
     fn encode_histograms(&self, format: Format) -> Option<Scrape> {
-        (format == Format::Otlp).then(|| otlp(histogram_series))
+        (format == Format::Otlp).then(|| otlp_scrape(histogram_series))
     }
 }
 

@@ -1,4 +1,4 @@
-//! The lower bound for a scrape: everything except the numbers is rendered in advance.
+//! A lower bound for the time of a scrape: everything except the numbers is rendered in advance.
 //!
 //! The values are read with relaxed loads, as in the measured crates.
 
@@ -24,21 +24,23 @@ impl Rival for Prerendered {
     }
 
     fn scrape_counters(&self) -> Option<Scrape> {
+        // Each counter, with the text that precedes its value.
         let mut lines: Vec<(String, AtomicU64)> = Vec::new();
         for family in 0..COUNTER_FAMILIES {
             let name = workload::counter_family(family);
             let mut heading = heading(&name, "counter");
             for (rpc, peer) in label_pairs() {
+                // Only the family's first series gets the heading.
                 let heading = std::mem::take(&mut heading);
                 let prefix = format!("{heading}{name}_total{{rpc=\"{rpc}\",peer=\"{peer}\"}} ");
                 lines.push((prefix, AtomicU64::new(0)));
             }
         }
         let lines: Rc<[_]> = lines.into();
-        let (updated, mut body) = (lines.clone(), Vec::new());
+        let (to_update, mut body) = (lines.clone(), Vec::new());
         Some(Scrape {
             update: Box::new(move |family, pair, value| {
-                updated[family * LABEL_PAIRS + pair].1.fetch_add(value, Relaxed);
+                to_update[family * LABEL_PAIRS + pair].1.fetch_add(value, Relaxed);
             }),
             render: Box::new(move |deliver| {
                 body.clear();
@@ -56,15 +58,16 @@ impl Rival for Prerendered {
             let name = format!("{}_seconds", workload::histogram_family(family));
             let mut heading = heading(&name, "histogram");
             for pair in 0..LABEL_PAIRS {
+                // Only the family's first series gets the heading.
                 let heading = std::mem::take(&mut heading);
                 histograms.push(PrerenderedHistogram::new(&heading, &name, pair));
             }
         }
         let histograms: Rc<[_]> = histograms.into();
-        let (updated, mut body) = (histograms.clone(), Vec::new());
+        let (to_update, mut body) = (histograms.clone(), Vec::new());
         Some(Scrape {
             update: Box::new(move |family, pair, ns| {
-                updated[family * LABEL_PAIRS + pair].record(ns)
+                to_update[family * LABEL_PAIRS + pair].record(ns)
             }),
             render: Box::new(move |deliver| {
                 body.clear();
@@ -77,6 +80,7 @@ impl Rival for Prerendered {
     }
 }
 
+/// Returns the `# HELP` and `# TYPE` lines of a family.
 fn heading(name: &str, kind: &str) -> String {
     format!("# HELP {name} {}\n# TYPE {name} {kind}\n", workload::HELP)
 }
@@ -90,8 +94,9 @@ fn append(body: &mut Vec<u8>, prefix: &str, value: u64) {
 /// A histogram's values, each with the text that precedes it.
 struct PrerenderedHistogram {
     buckets: [(String, AtomicU64); BUCKETS + 1],
+    /// The sum is in nanoseconds.
     sum: (String, AtomicU64),
-    /// Only the text, because the count is the total of the buckets.
+    /// The text before the count. The count itself is not stored, but added up from the buckets.
     count_prefix: String,
 }
 
@@ -124,7 +129,8 @@ impl PrerenderedHistogram {
             count += value.load(Relaxed);
             append(body, prefix, count);
         }
-        // Write nanoseconds as seconds with a decimal exponent, which avoids formatting a float.
+        // Write nanoseconds as seconds by inserting `e-9` before the newline, as in `1500e-9`. This
+        // avoids formatting a float.
         append(body, &self.sum.0, self.sum.1.load(Relaxed));
         body.pop();
         body.extend_from_slice(b"e-9\n");

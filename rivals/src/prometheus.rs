@@ -1,8 +1,5 @@
-//! `prometheus` (tikv/rust-prometheus), with its default feature `protobuf`.
-//!
-//! There are two rows: shared metrics, and `local()` ones. A thread buffers its updates to local
-//! metrics, and no scrape sees them until the thread flushes. The local row flushes once, after the
-//! timed calls.
+//! Benchmarks the `prometheus` crate (tikv/rust-prometheus), with its default feature `protobuf`.
+//! See [`Rival`] for the workloads. The results have two rows, [`Shared`] and [`Local`].
 
 use std::sync::Arc;
 
@@ -19,8 +16,11 @@ use crate::harness::workload::{
 };
 use crate::harness::{Format, Recording, Rival, Scrape, Update};
 
+/// Measures the ordinary metrics, which all threads share.
 pub struct Shared;
 
+/// Measures `local()` metrics. A thread buffers its updates to them, and no scrape sees the updates
+/// until the thread flushes. Each thread flushes once, after the timed calls.
 pub struct Local;
 
 fn counters(count: usize) -> Vec<IntCounter> {
@@ -86,19 +86,19 @@ impl Rival for Shared {
     }
 
     fn scrape_counters(&self) -> Option<Scrape> {
-        Some(scrape(counter_series()))
+        Some(text_scrape(counter_series()))
     }
 
     fn scrape_histograms(&self) -> Option<Scrape> {
-        Some(scrape(histogram_series()))
+        Some(text_scrape(histogram_series()))
     }
 
     fn encode_counters(&self, format: Format) -> Option<Scrape> {
-        (format == Format::Protobuf).then(|| protobuf(counter_series()))
+        (format == Format::Protobuf).then(|| protobuf_scrape(counter_series()))
     }
 
     fn encode_histograms(&self, format: Format) -> Option<Scrape> {
-        (format == Format::Protobuf).then(|| protobuf(histogram_series()))
+        (format == Format::Protobuf).then(|| protobuf_scrape(histogram_series()))
     }
 
     fn application(&self) -> Option<Register> {
@@ -110,7 +110,7 @@ impl Rival for Shared {
     }
 }
 
-/// The labelled metrics of the `shapes` workloads.
+/// The labelled metrics of the [`shapes`] workloads, which model different kinds of application.
 struct Vectors(Handles<IntCounterVec, HistogramVec, IntGaugeVec>);
 
 impl shapes::Library for Vectors {
@@ -137,24 +137,24 @@ impl shapes::Library for Vectors {
     }
 
     #[inline]
-    fn record((counters, histograms, gauge): &Self::Handles, [first, second]: [u64; 2]) {
+    fn record((counters, histograms, gauge): &Self::Handles, [first_ns, second_ns]: [u64; 2]) {
         for counter in counters {
             counter.inc();
         }
-        histograms[0].observe(first as f64 * 1e-9);
-        histograms[1].observe(second as f64 * 1e-9);
-        gauge.set(first as i64);
+        histograms[0].observe(first_ns as f64 * 1e-9);
+        histograms[1].observe(second_ns as f64 * 1e-9);
+        gauge.set(first_ns as i64);
     }
 
     #[inline]
-    fn look_up_and_record(&self, labels: [&'static str; 2], [first, second]: [u64; 2]) {
+    fn look_up_and_record(&self, labels: [&'static str; 2], [first_ns, second_ns]: [u64; 2]) {
         let (counters, histograms, gauge) = &self.0;
         for counter in counters {
             counter.with_label_values(&labels).inc();
         }
-        histograms[0].with_label_values(&labels).observe(first as f64 * 1e-9);
-        histograms[1].with_label_values(&labels).observe(second as f64 * 1e-9);
-        gauge.with_label_values(&labels).set(first as i64);
+        histograms[0].with_label_values(&labels).observe(first_ns as f64 * 1e-9);
+        histograms[1].with_label_values(&labels).observe(second_ns as f64 * 1e-9);
+        gauge.with_label_values(&labels).set(first_ns as i64);
     }
 
     fn observations(&self, groups: &[Self::Handles]) -> u64 {
@@ -162,6 +162,7 @@ impl shapes::Library for Vectors {
     }
 }
 
+/// Registers the families of the counter scrape, and returns the function that updates them.
 fn counter_series() -> (Registry, Update) {
     let registry = Registry::new();
     let family = |family| {
@@ -177,6 +178,7 @@ fn counter_series() -> (Registry, Update) {
     (registry, Box::new(update))
 }
 
+/// Registers the families of the histogram scrape, and returns the function that updates them.
 fn histogram_series() -> (Registry, Update) {
     let registry = Registry::new();
     let family = |family| {
@@ -193,7 +195,7 @@ fn histogram_series() -> (Registry, Update) {
     (registry, Box::new(update))
 }
 
-fn protobuf((registry, update): (Registry, Update)) -> Scrape {
+fn protobuf_scrape((registry, update): (Registry, Update)) -> Scrape {
     let mut body = Vec::new();
     Scrape {
         update,
@@ -205,7 +207,7 @@ fn protobuf((registry, update): (Registry, Update)) -> Scrape {
     }
 }
 
-fn scrape((registry, update): (Registry, Update)) -> Scrape {
+fn text_scrape((registry, update): (Registry, Update)) -> Scrape {
     let mut body = String::new();
     Scrape {
         update,

@@ -1,4 +1,5 @@
-//! `prometheus-client` (prometheus/client_rust).
+//! Benchmarks the `prometheus-client` crate (prometheus/client_rust). See [`Rival`] for the
+//! workloads.
 //!
 //! Label sets are typed, as the crate recommends for speed. Looking up a series takes a reference
 //! to the family's own label set type, so borrowed label values are first copied into such a set.
@@ -116,7 +117,8 @@ impl Rival for PrometheusClient {
         Some(scrape(registry, Box::new(update)))
     }
 
-    /// The crate's text format is OpenMetrics, which parsers of Prometheus text also accept.
+    /// Reuses the text scrape, because the crate's text format is OpenMetrics. Parsers of
+    /// Prometheus text also accept that format.
     fn encode_counters(&self, format: Format) -> Option<Scrape> {
         (format == Format::OpenMetrics).then(|| self.scrape_counters()).flatten()
     }
@@ -179,6 +181,7 @@ impl Library for PrometheusClient {
     }
 
     fn observations(&self, groups: &[Group<Self>]) -> u64 {
+        // Count the observations by rendering the histograms.
         let mut registry = Registry::default();
         for histogram in Group::histograms(groups) {
             registry.register("h", workload::HELP, histogram.clone());

@@ -1,6 +1,7 @@
-//! `tachometer`, this repository's engine, without optional Cargo features.
+//! Benchmarks `tachometer` itself, without optional Cargo features. See [`Rival`] for the
+//! workloads.
 //!
-//! Handles are kept as the documentation recommends, and families are looked up by borrowed
+//! Handles are kept as the documentation recommends, and labelled series are looked up by borrowed
 //! strings. Each read takes a fresh snapshot, which is consistent across all threads. Scrape times
 //! include that snapshot.
 
@@ -86,11 +87,11 @@ impl Rival for Tachometer {
     }
 
     fn encode_counters(&self, format: Format) -> Option<Scrape> {
-        Some(encode(counter_series(), format))
+        Some(scrape_in_format(counter_series(), format))
     }
 
     fn encode_histograms(&self, format: Format) -> Option<Scrape> {
-        Some(encode(histogram_series(), format))
+        Some(scrape_in_format(histogram_series(), format))
     }
 
     fn application(&self) -> Option<Register> {
@@ -102,6 +103,7 @@ impl Rival for Tachometer {
     }
 }
 
+/// Registers the families of the counter scrape, and returns the function that updates them.
 fn counter_series() -> (Registry, Update) {
     let registry = Registry::new();
     let family = |family| {
@@ -116,6 +118,7 @@ fn counter_series() -> (Registry, Update) {
     (registry, Box::new(update))
 }
 
+/// Registers the families of the histogram scrape, and returns the function that updates them.
 fn histogram_series() -> (Registry, Update) {
     let registry = Registry::new();
     let bounds: &'static [f64] = bounds_seconds().to_vec().leak();
@@ -132,7 +135,7 @@ fn histogram_series() -> (Registry, Update) {
     (registry, Box::new(update))
 }
 
-fn encode(series: (Registry, Update), format: Format) -> Scrape {
+fn scrape_in_format(series: (Registry, Update), format: Format) -> Scrape {
     match format {
         // Omit `_created`, as the other crates do.
         Format::OpenMetrics => scrape(series, OpenMetricsEncoder::new().created(false)),

@@ -1,4 +1,10 @@
 //! Tests that need access to the store's internals, such as its accounting of bytes and chunks.
+//!
+//! The [crate documentation](crate) defines *tier*, *row*, *block* and *column*. A *chunk* is the
+//! column of a closed block. *Staged* scalars and *held* histograms are values that are buffered
+//! before they are *flushed* to their columns; see [`crate::store::staged`].
+//!
+//! `Store::new` takes the step and the span of each tier, in milliseconds.
 
 use crate::History;
 use crate::column::Origin;
@@ -39,7 +45,8 @@ impl Fixture {
         self.registry.metric(name, "Of a test.").expire_after(Duration::from_secs(seconds))
     }
 
-    /// Advances the clock by a second, and appends a snapshot.
+    /// Advances the clock by a second, appends a snapshot to `store`, and checks the store's counts
+    /// of bytes and chunks against a recount.
     fn append(&self, store: &mut Store) -> Arc<Snapshot> {
         self.clock.advance(Duration::from_secs(1));
         let snapshot = self.engine.refresh();
@@ -56,7 +63,7 @@ fn fill_store(max_bytes: usize, snapshot_count: u64, gauge_count: usize) -> Stor
     let sizes: Family<Histogram, 1> = fixture.expiring("size", 7).family(["key"]).unwrap();
     fixture.metric("still", 0).gauge().unwrap().set(1.0);
     let gauge = |index: usize| fixture.metric("level", index).gauge().unwrap();
-    let moving: Vec<Gauge> = (0..gauge_count).map(gauge).collect();
+    let changing_gauges: Vec<Gauge> = (0..gauge_count).map(gauge).collect();
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 3_600_000)], max_bytes);
     let (mut chunk_drops, mut previous_chunks) = (0, 0);
     for index in 0..snapshot_count {
@@ -65,14 +72,15 @@ fn fill_store(max_bytes: usize, snapshot_count: u64, gauge_count: usize) -> Stor
         for more in 0..index % 4 {
             sizes.at([&key]).record(index * 1_003 + more);
         }
-        for (handle, by) in moving.iter().zip(1..) {
-            handle.set((index * index * by % 1_013) as f64 / 4.0);
+        for (gauge, factor) in changing_gauges.iter().zip(1..) {
+            gauge.set((index * index * factor % 1_013) as f64 / 4.0);
         }
         fixture.append(&mut store);
         assert!(store.bytes() <= max_bytes, "{} of {max_bytes} bytes", store.bytes());
         chunk_drops += u64::from(store.chunks() < previous_chunks);
         previous_chunks = store.chunks();
     }
+    // If chunks disappeared, the store must have counted the cause: their age or the memory limit.
     assert!(chunk_drops == 0 || store.counts.expired + store.counts.displaced > 0);
     store
 }
@@ -90,7 +98,8 @@ fn byte_accounting_matches_a_recount() {
 
 #[test]
 fn byte_accounting_matches_a_recount_while_rows_are_staged() {
-    // One limit leaves only open blocks to drop; the other may also leave closed ones.
+    // At 88 KiB, the store is full before a block closes, so it has to drop open blocks. At
+    // 104 KiB, it may have closed blocks to drop.
     let displaced = [88, 104].map(|kib| fill_store(kib << 10, 1_500, 40).counts.displaced);
     assert!(displaced[0] > 0);
     let store = fill_store(64 << 20, 1_500, 40);
@@ -99,7 +108,7 @@ fn byte_accounting_matches_a_recount_while_rows_are_staged() {
 }
 
 #[test]
-fn an_evicted_series_counts_as_its_chunks() {
+fn evicting_an_ended_series_counts_each_of_its_chunks_as_dropped() {
     let fixture = Fixture::new();
     let level = fixture.metric("level", 0).gauge().unwrap();
     let mut store = Store::new(&[(1_000, 86_400_000)], 64 << 20);
@@ -112,6 +121,7 @@ fn an_evicted_series_counts_as_its_chunks() {
     for _ in 0..3 {
         fixture.append(&mut store);
     }
+    // A target of 0 bytes evicts every series that has ended.
     store.evict(0, Eviction::Ended);
     assert_eq!((store.counts.displaced_chunks, store.counts.displaced), (4, 0));
 }
@@ -126,7 +136,8 @@ fn staged_scalars_are_read_like_flushed_ones() {
     let mut store = Store::new(&[(1_000, 600_000), (15_000, 3_600_000)], 64 << 20);
     // The expected time and values of each snapshot.
     let mut snapshots: Vec<(i64, Vec<f64>)> = Vec::new();
-    let (mut staged_snapshots, mut unclosed) = (0, 0);
+    // These count the snapshots after which the store is in a state that this test must cover.
+    let (mut staged_snapshots, mut unclosed_snapshots) = (0, 0);
     for step in 0..1_000u64 {
         let number = |index: u64| match index % 5 {
             4 => index as f64,
@@ -142,7 +153,7 @@ fn staged_scalars_are_read_like_flushed_ones() {
         }
         fixture.append(&mut store);
         snapshots.push((store.axis.last().unwrap(), numbers));
-        let all = || {
+        let all_columns = || {
             store
                 .series
                 .iter()
@@ -155,14 +166,16 @@ fn staged_scalars_are_read_like_flushed_ones() {
         });
         staged_snapshots += u64::from(is_behind && store.tiers[0].staged.slots() > 0);
         let open = store.tiers[0].open_block();
-        let mut heads = all().map(|columns| &columns.head);
-        unclosed += u64::from(heads.any(|head| !head.is_empty() && head.block < open));
+        let mut heads = all_columns().map(|columns| &columns.head);
+        unclosed_snapshots += u64::from(heads.any(|head| !head.is_empty() && head.block < open));
+        // Reading is slow, so check only some steps, including all those near the end of a block of
+        // 240 rows.
         if step % 23 != 0 && !(238..252).contains(&(step % 240)) {
             continue;
         }
         // The finest tier retains at least 300 rows.
-        let last = &snapshots[snapshots.len().saturating_sub(300)..];
-        let rows = store.rows(last[0].0 - 1, i64::MAX);
+        let recent = &snapshots[snapshots.len().saturating_sub(300)..];
+        let rows = store.rows(recent[0].0 - 1, i64::MAX);
         for series in store.series.iter().flatten() {
             let Some(index) = series.key.label("at") else { continue };
             let index: usize = index.parse().unwrap();
@@ -170,13 +183,13 @@ fn staged_scalars_are_read_like_flushed_ones() {
             store.read(series, &rows).expect("the series is stored").scalars(|time, value| {
                 found.push((time, series.key.number(value.expect("in each row"))));
             });
-            found.retain(|(time, _)| *time >= last[0].0);
-            let expected: Vec<_> = last.iter().map(|(time, row)| (*time, row[index])).collect();
+            found.retain(|(time, _)| *time >= recent[0].0);
+            let expected: Vec<_> = recent.iter().map(|(time, row)| (*time, row[index])).collect();
             assert_eq!(found, expected, "series {index} in step {step}");
         }
     }
     assert!(staged_snapshots > 500, "{staged_snapshots} snapshots left staged rows");
-    assert!(unclosed > 5, "{unclosed} snapshots left an open column in a closed block");
+    assert!(unclosed_snapshots > 5, "{unclosed_snapshots} snapshots left a column unclosed");
 }
 
 #[test]
@@ -189,13 +202,14 @@ fn held_histograms_are_read_like_flushed_ones() {
     let (mut snapshots, mut staged_snapshots) = (Vec::new(), 0);
     for step in 0..4_000u64 {
         for (histogram, index) in sizes.iter().zip(0..) {
-            // Some histograms start late and then stay constant.
+            // Every fifth histogram records a single value, at a step that depends on its index.
             let count = if index % 5 == 4 { u64::from(step == 40 * index) } else { step % 4 };
             for more in 0..count {
                 histogram.record((step * 7_919 + more * 104_729 * index) % 60_000);
             }
         }
-        // Add a series that expires while histograms are held, at every offset within a step.
+        // Add a series that expires while histograms are held. 97 is coprime to the coarse tier's
+        // step of 15 seconds, so this happens at every offset within that step.
         if step % 97 == 0 {
             late.at(["a"]).inc();
         }
@@ -203,25 +217,26 @@ fn held_histograms_are_read_like_flushed_ones() {
         let histogram_at =
             |index: usize| snapshot.histogram_with("size", &[("at", &index.to_string())]).ok();
         snapshots.push((store.axis.last().unwrap(), (0..10).map(histogram_at).collect::<Vec<_>>()));
-        let holds = store.tiers[1].staged.held_ids().next().is_some();
-        staged_snapshots += u64::from(holds);
-        if !holds && step % 29 != 0 {
+        let has_held_histograms = store.tiers[1].staged.held_ids().next().is_some();
+        staged_snapshots += u64::from(has_held_histograms);
+        if !has_held_histograms && step % 29 != 0 {
             continue;
         }
+        // Read all rows of the coarse tier, which is the only tier that holds histograms.
         let mut parts = Vec::new();
         store.tiers[1].parts(1, 0, i64::MAX, true, &mut parts);
         parts.reverse();
         let rows = Rows { parts: parts.into(), after: 0, start: None };
         let Some(newest) = store.tiers[1].newest() else { continue };
-        let (_, last) =
+        let (_, published) =
             snapshots.iter().find(|(time, _)| *time == newest).expect("the row matches a snapshot");
         for series in store.series.iter().flatten().filter(|series| series.key.is_histogram()) {
             let index: usize = series.key.label("at").unwrap().parse().unwrap();
             let read = store.read(series, &rows).expect("the series is stored").gained(0, i64::MAX);
             let read = read.histogram(&series.key.definition);
-            let last = last[index].as_ref().expect("the snapshot has the histogram");
-            assert!(read.buckets().eq(last.buckets()), "series {index} in step {step}");
-            assert_eq!(read.sum(), last.sum(), "series {index} in step {step}");
+            let published = published[index].as_ref().expect("the snapshot has the histogram");
+            assert!(read.buckets().eq(published.buckets()), "series {index} in step {step}");
+            assert_eq!(read.sum(), published.sum(), "series {index} in step {step}");
         }
     }
     assert!(staged_snapshots > 800, "{staged_snapshots} snapshots left held histograms");
@@ -248,7 +263,7 @@ fn a_partly_compressed_column_is_readable_and_accounted_for() {
             for series in store.series.iter().flatten().filter(|series| series.key.is_histogram()) {
                 let reading = store.read(series, &rows).expect("the series is stored");
                 let all = reading.gained(0, i64::MAX);
-                // The histogram began with the first row.
+                // The history has all of the histogram's rows, and each row adds 60 values.
                 assert_eq!(all.histogram(&series.key.definition).count(), 60 * (step + 1));
             }
         }
@@ -258,13 +273,13 @@ fn a_partly_compressed_column_is_readable_and_accounted_for() {
 }
 
 #[test]
-fn a_row_visits_only_the_series_that_changed() {
+fn appending_a_row_writes_only_to_the_series_that_changed() {
     let fixture = Fixture::new();
     let gauges: Vec<Gauge> =
         (0..100).map(|index| fixture.metric("level", index).gauge().unwrap()).collect();
     let _size = fixture.metric("size", 0).histogram().unwrap();
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 3_600_000)], 64 << 20);
-    // The series whose columns have grown since their first row.
+    // Returns the `at` label of each series that has been written to after the store's first row.
     let visited = |store: &Store| {
         let all = store
             .series
@@ -312,6 +327,7 @@ fn scalars_are_correct_after_the_block_of_their_staged_rows_is_dropped() {
     {
         let mut found = Vec::new();
         store.read(series, &rows).unwrap().scalars(|_, value| found.push(value));
+        // The gauges keep their last value in all 70 new rows.
         assert_eq!(found, [Some(239f64.to_bits()); 70]);
     }
 }
@@ -320,6 +336,7 @@ fn scalars_are_correct_after_the_block_of_their_staged_rows_is_dropped() {
 #[test]
 fn a_directory_that_is_opened_late_does_not_continue_the_previous_process() {
     let path = std::env::temp_dir().join(format!("tachometer-history-late-{}", std::process::id()));
+    // Simulate two processes, which start a minute apart.
     for (start, increment) in [(0, 100), (60, 1)] {
         let fixture = Fixture::new();
         fixture.clock.advance(Duration::from_secs(start));
@@ -340,7 +357,7 @@ fn a_directory_that_is_opened_late_does_not_continue_the_previous_process() {
     }
     let history = History::builder().directory(&path).open().unwrap();
     std::fs::remove_dir_all(&path).unwrap();
-    // The first row of each process is only a baseline.
+    // Each process logs three rows. The first is only a baseline, so two increments count.
     let window = history.window("work_total", &[], Duration::from_secs(300)).unwrap();
     assert_eq!(window.increase().unwrap(), 2 * 100 + 2);
 }
@@ -352,7 +369,8 @@ fn a_series_has_columns_only_while_a_tier_retains_a_change() {
     let size = fixture.metric("size", 0).histogram().unwrap();
     level.set(3.0);
     let mut store = Store::new(&[(1_000, 60_000), (2_000, 600_000)], 64 << 20);
-    // Returns, for each of the two series, the number of tiers in which it has columns.
+    // Appends a snapshot for each second. Then returns the number of tiers in which `level` has
+    // columns, and the same number for `size`.
     let mut run = |seconds: u64| {
         for _ in 0..seconds {
             fixture.append(&mut store);
@@ -366,12 +384,13 @@ fn a_series_has_columns_only_while_a_tier_retains_a_change() {
     level.set(4.0);
     size.record(1);
     assert_eq!(run(4), [2, 2]);
+    // The gauge loses its columns when a tier drops the change. The histogram keeps its columns.
     assert_eq!(run(600), [1, 2]);
     assert_eq!(run(1_200), [0, 2]);
 }
 
-/// Only closed blocks can be dropped, so a large open block of a coarser tier would displace the
-/// rows of the finest tier, which are loaded later.
+/// The memory limit can drop only closed blocks one at a time. If loading left a large block of a
+/// coarser tier open, that block would displace the rows of the finest tier, which load later.
 #[test]
 fn loading_closes_a_block_filled_by_the_final_pending_changes() {
     let path = std::env::temp_dir().join(format!("tachometer-history-full-{}", std::process::id()));
@@ -382,8 +401,9 @@ fn loading_closes_a_block_filled_by_the_final_pending_changes() {
     let builder = builder.tier(seconds(1), seconds(600)).tier(seconds(2), seconds(3_600));
     let history = builder.clone().start(&fixture.engine).unwrap();
     let mut random = test_support::random::Random::new(1);
-    // When the loader has read the whole tier, the changes of its last rows are still pending.
-    // Flushing them makes the block exceed 1 MiB.
+    // When the loader has read the whole coarse tier, it still buffers the changes of the last
+    // rows. Flushing these changes makes the block exceed 1 MiB, the size at which a block of at
+    // least 60 rows can close early.
     for _ in 0..63 {
         gauges.iter().for_each(|gauge| gauge.set(f64::from_bits(random.next() >> 2)));
         fixture.clock.advance(seconds(2));

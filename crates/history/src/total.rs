@@ -1,7 +1,8 @@
 //! Sums of histogram increases (*gains*), and their conversion to the histograms that readers see.
 //!
 //! A bucket is identified by its *ordinal*: its position among all buckets of the histogram. In a
-//! float histogram, the explicit buckets come before the HDR buckets.
+//! float histogram, the *explicit* buckets, whose bounds are in the metric's definition, come
+//! before the fine-grained HDR (high dynamic range) buckets. See [`explicit`].
 
 use crate::explicit::{self, Split};
 use crate::packing::plain::ShortGain;
@@ -32,7 +33,7 @@ impl Total {
         self.sum = self.sum.wrapping_sub(gain.sum);
     }
 
-    /// Like [`Total::add`], but reads the encoded form directly.
+    /// Like [`Total::add`], for a gain that is still encoded.
     #[inline]
     pub(crate) fn add_short(&mut self, gain: &ShortGain<'_>) {
         let first = gain.first.0 as usize;
@@ -48,7 +49,8 @@ impl Total {
         self.sum = self.sum.wrapping_add(gain.sum.into());
     }
 
-    /// Grows `counts` to hold the ordinals below `end`.
+    /// Grows `counts` to hold the ordinals below `end`, but not beyond the largest ordinal that any
+    /// histogram can have.
     #[inline]
     fn grow(&mut self, end: usize) {
         if self.counts.len() < end {
@@ -57,12 +59,14 @@ impl Total {
         }
     }
 
+    /// Extends `used` to include `ordinals`.
     #[inline]
     fn mark_used(&mut self, ordinals: Range<usize>) {
         let start = if self.used.is_empty() { usize::MAX } else { self.used.start };
         self.used = start.min(ordinals.start)..self.used.end.max(ordinals.end);
     }
 
+    /// For each bucket of `gain`, sets the total's count to `operation(total count, gain count)`.
     fn combine(&mut self, gain: &Gain, operation: impl Fn(u64, u64) -> u64) {
         let Some((first, last)) = gain.buckets.first().zip(gain.buckets.last()) else { return };
         self.grow(last.0 as usize + 1);
@@ -81,8 +85,8 @@ impl Total {
             .step_by(GROUP_SIZE)
             .zip(self.counts[self.used.clone()].chunks(GROUP_SIZE));
         let groups = groups.filter(|(_, counts)| counts.iter().fold(0, |all, one| all | one) > 0);
-        let all = groups.flat_map(|(at, counts)| (at..).zip(counts.iter().copied()));
-        all.filter(|(_, count)| *count > 0)
+        let buckets = groups.flat_map(|(first, counts)| (first..).zip(counts.iter().copied()));
+        buckets.filter(|(_, count)| *count > 0)
     }
 
     /// Converts the total to a sparse [`Gain`], which has only the populated buckets.
@@ -106,22 +110,26 @@ impl Total {
         gain.sum = std::mem::take(&mut self.sum);
     }
 
-    /// Converts the total from the definition `from` to a histogram of the definition `to`. Values
-    /// shift by no more than the coarser of the two precisions.
+    /// Converts the total from the definition `from` to a histogram of the definition `to`. The
+    /// error that this adds to a value is within the coarser of the two precisions.
     ///
     /// If `from` is a float histogram, `to` must be one too, and its bounds must be a subset of
     /// those of `from`.
     pub(crate) fn converted(&self, from: &Definition, to: &Definition) -> HistogramSnapshot {
         let [from_divisor, to_divisor] = [from, to].map(|definition| definition.unit.divisor());
         let Some(explicit_len) = explicit::buckets(to) else {
-            let (whole, rest) =
-                (self.sum / u128::from(from_divisor), self.sum % u128::from(from_divisor));
+            // `to` is an integer histogram. Convert the whole exported units of the sum separately
+            // from the rest, so that multiplying by `to_divisor` does not overflow needlessly.
+            let whole = self.sum / u128::from(from_divisor);
+            let rest = self.sum % u128::from(from_divisor);
             let rest = rest * u128::from(to_divisor) / u128::from(from_divisor);
             let sums = Sums::Total(whole.saturating_mul(to_divisor.into()).saturating_add(rest));
             let buckets = &convert_buckets(self.populated().collect(), from, to);
             let (precision, unit) = (to.precision, to.unit);
             return Parts { precision, unit, buckets, sums, extremes: None }.assemble();
         };
+        // `to` is a float histogram. `counts` are its explicit buckets, and `detail` its HDR
+        // buckets.
         let mut counts = vec![0_u64; explicit_len];
         let mut add =
             |index: usize, count: u64| counts[index] = counts[index].saturating_add(count);
@@ -136,9 +144,12 @@ impl Total {
                 (split.detail, explicit::float(self.sum))
             }
             None => {
-                // As in a scrape, the count at an explicit bound includes the whole HDR bucket that
-                // contains the bound.
+                // `from` is an integer histogram, so derive the explicit counts from its HDR
+                // buckets. As in a scrape, the count at an explicit bound includes the whole HDR
+                // bucket that contains the bound.
                 let bounds = recorded_bounds(&Definition { unit: from.unit, ..to.clone() });
+                // Integer histograms have no negative values, so the buckets of negative bounds
+                // stay empty.
                 let negative_bounds =
                     to.buckets.bounds(to.unit).partition_point(|bound| *bound < 0.0);
                 for (ordinal, count) in self.populated() {
@@ -148,7 +159,7 @@ impl Total {
                 (self.populated().collect(), self.sum as f64 / from_divisor as f64)
             }
         };
-        // A range without values has a sum of 0, even if the cumulative sum has become NaN.
+        // A time range without values has a sum of 0, even if the cumulative sum has become NaN.
         let sum = if counts.iter().all(|count| *count == 0) && sum.is_nan() { 0.0 } else { sum };
         Split { counts, detail: convert_buckets(detail, from, to) }.histogram(to, sum)
     }
@@ -163,7 +174,7 @@ impl Total {
     }
 }
 
-/// Moves HDR buckets to another precision and unit.
+/// Converts HDR buckets, given as `(ordinal, count)`, to the precision and unit of `to`.
 fn convert_buckets(
     buckets: Vec<(usize, u64)>,
     from: &Definition,

@@ -10,14 +10,16 @@ use tachometer_engine::{Buckets, Definition, Error, HistogramSnapshot, Kind};
 
 /// The series of one metric over a time range.
 ///
-/// A window holds on to the data that it covers, while the history continues to change. Its bounds
-/// are aligned to snapshots: it contains everything recorded after the last snapshot at or before
-/// the requested start, up to the last snapshot at or before the requested end. Where only a
-/// coarser tier reaches back far enough, the bounds are aligned to that tier's steps instead.
-/// [`Window::bounds`] returns the actual bounds.
+/// A window keeps the data that it covers, even while the history continues to change.
+///
+/// The requested start and end are each moved back to the last snapshot at or before that time. The
+/// window contains everything recorded after the first of these two snapshots, up to and including
+/// the second. Where only a coarser tier (resolution) of the history reaches back far enough, the
+/// bounds are aligned to that tier's steps instead. [`Window::bounds`] returns the actual bounds.
 #[derive(Clone, Debug)]
 pub struct Window {
-    /// The metric's current definition. An upgrade may have changed its precision and unit.
+    /// The metric's latest definition, adjusted by [`Window::new`] to fit all of `series`. Older
+    /// series can have another precision or unit, if the application has been upgraded.
     definition: Arc<Definition>,
     rows: Rows,
     series: Vec<SeriesData>,
@@ -29,7 +31,7 @@ pub struct WindowSeries<'a>(&'a SeriesData);
 
 /// Whether a series of the kind `earlier` belongs in a window of a metric that is now of the kind
 /// `current`.
-fn continues(earlier: Kind, current: Kind) -> bool {
+fn is_compatible_kind(earlier: Kind, current: Kind) -> bool {
     match (earlier, current) {
         // Version 1 of the log format stored these kinds as gauges.
         (Kind::Gauge, Kind::Summary | Kind::FloatCounter) => true,
@@ -46,11 +48,12 @@ impl Window {
         rows: Rows,
         mut series: Vec<SeriesData>,
     ) -> Window {
-        series.retain(|data| continues(data.key.definition.kind, definition.kind));
+        series.retain(|data| is_compatible_kind(data.key.definition.kind, definition.kind));
         let definitions = || series.iter().map(|data| &*data.key.definition);
-        // The series can differ in their unit, and then the window uses a finer one. A histogram is
-        // in whole units until it records its first duration. In version 1 of the log format, a
-        // counter was in whole units until its first fractional value.
+        // If a series has a finer unit than `definition`, the window uses that unit. Units can
+        // differ for two reasons. A histogram changes to nanoseconds when it records its first
+        // duration. In version 1 of the log format, a counter changed to billionths with its first
+        // fractional value.
         let finer = definitions().find(|other| other.unit.divisor() > definition.unit.divisor());
         if let Some(finer) = finer
             && (definition.kind == Kind::Counter || is_histogram(definition.kind))
@@ -60,10 +63,10 @@ impl Window {
         // Float histograms can differ in their bucket bounds. A merged count is known only at the
         // bounds that all of them share.
         let floats = definitions().filter(|stored| stored.kind == Kind::FloatHistogram);
-        let mut lists = floats.map(|stored| stored.buckets.bounds(stored.unit));
-        if let Some(first) = lists.next() {
+        let mut bound_lists = floats.map(|stored| stored.buckets.bounds(stored.unit));
+        if let Some(first) = bound_lists.next() {
             let mut shared = first.to_vec();
-            for list in lists.filter(|list| *list != first) {
+            for list in bound_lists.filter(|list| *list != first) {
                 shared.retain(|bound| list.contains(bound));
             }
             let definition = Arc::make_mut(&mut definition);
@@ -83,6 +86,7 @@ impl Window {
         (since_epoch(self.times().next()), since_epoch(self.times().last()))
     }
 
+    /// The times of the window's rows (stored snapshots), in milliseconds since the Unix epoch.
     fn times(&self) -> impl Iterator<Item = i64> {
         self.rows.parts.iter().flat_map(|part| part.times[part.lo..part.hi].iter().copied())
     }
@@ -166,9 +170,11 @@ impl Window {
     }
 
     /// Returns the counter's increase over the window, summed across all series. A series that was
-    /// reset counts from zero. An external series can increase while its source cannot be read.
-    /// That increase is included if the window starts before the interruption and the process has
-    /// not restarted since.
+    /// reset counts from zero.
+    ///
+    /// A series that is counted elsewhere, such as in a scraped process, can increase while its
+    /// source cannot be read. That increase is included if the window starts before the
+    /// interruption and this process has not restarted since.
     ///
     /// For a float counter this is the whole part of [`Window::float_increase`].
     ///
@@ -182,8 +188,8 @@ impl Window {
         self.increase_after(self.rows.after)
     }
 
-    /// Like [`Window::increase`], but returns a float in the exported unit, for a counter of either
-    /// kind.
+    /// Like [`Window::increase`], but returns a float in the exported unit. This accepts both
+    /// integer and float counters.
     ///
     /// # Errors
     ///
@@ -196,6 +202,7 @@ impl Window {
         self.series().any(|series| series.definition().kind == Kind::FloatCounter)
     }
 
+    /// Like [`Window::float_increase`], for the rows later than `after`, in Unix milliseconds.
     fn float_increase_after(&self, after: i64) -> Result<f64, Error> {
         if !self.has_floats() {
             return Ok(self.increase_after(after)? as f64 / self.definition.unit.divisor() as f64);
@@ -206,9 +213,11 @@ impl Window {
         Ok(self.series.iter().map(increase).sum())
     }
 
+    /// Returns the increase of integer counters over the rows later than `after`, in the window's
+    /// recorded unit.
     fn increase_after(&self, after: i64) -> Result<u64, Error> {
         self.series().try_fold(0u64, |sum, series| {
-            series.check("counter", is_counter)?;
+            series.check_kind("counter", is_counter)?;
             let divisor = self.definition.unit.divisor();
             let factor = divisor / series.definition().unit.divisor();
             let in_series = series.0.increase(after).saturating_mul(factor);
@@ -220,8 +229,10 @@ impl Window {
 
     /// Returns a counter's increase in the row in which its unit changed, in the exported unit.
     ///
-    /// In version 1 of the log format, a counter's first fractional value moved it from the series
-    /// `whole` to a series of billionths. Neither series contains the increase in that row.
+    /// In version 1 of the log format, a counter was stored as a series of whole numbers until its
+    /// first fractional value, and as a separate series of billionths from then on. Neither series
+    /// contains the increase between the two. The result is 0 unless `whole` is such a series of
+    /// whole numbers, and the change is later than `after`.
     fn increase_across_unit_change(&self, whole: &SeriesData, after: i64) -> f64 {
         let divisor = |data: &SeriesData| {
             (data.key.definition.kind == Kind::Counter).then(|| data.key.definition.unit.divisor())
@@ -239,9 +250,11 @@ impl Window {
         whole.scalars(|_, value| whole_values.push(value));
         let (mut row, mut gained) = (0usize, 0u64);
         finer.scalars(|time, value| {
-            // A coarser tier can have both series in one row.
+            // Find the last whole value. It is usually in the previous row, but a coarser tier can
+            // have both series in one row.
             let before =
                 whole_values[row].or(whole_values[row.saturating_sub(1)]).filter(|_| time > after);
+            // The unit changed in this row if the finer series starts here without earlier values.
             let has_unknown_origin = |stretch: &Stretch<_>| stretch.origin == Origin::Unknown;
             if let Some((before, value)) = before.zip(value)
                 && finer.stretches(time - 1, time).first().is_some_and(has_unknown_origin)
@@ -302,7 +315,9 @@ impl<'a> WindowSeries<'a> {
         self.0.key.label(name)
     }
 
-    fn check(&self, wanted: &str, accepts: impl Fn(Kind) -> bool) -> Result<(), Error> {
+    /// Returns an error unless `accepts` returns `true` for the series' kind. `wanted` names the
+    /// accepted kinds in the error message.
+    fn check_kind(&self, wanted: &str, accepts: impl Fn(Kind) -> bool) -> Result<(), Error> {
         let Definition { name, kind, .. } = self.definition();
         if accepts(*kind) {
             return Ok(());
@@ -320,12 +335,14 @@ impl<'a> WindowSeries<'a> {
         self.histogram_of(self.definition())
     }
 
+    /// Like [`WindowSeries::histogram`], converted to the precision, unit and bounds of
+    /// `definition`.
     fn histogram_of(&self, definition: &Definition) -> Result<HistogramSnapshot, Error> {
-        self.check("histogram", is_histogram)?;
-        let (stored, gained) = (self.definition(), self.0.gained(self.0.rows.after, i64::MAX));
-        let mut histogram = gained.converted(stored, definition);
-        for more in self.0.gained_in_gaps(self.0.rows.after, definition) {
-            histogram.merge(&more)?;
+        self.check_kind("histogram", is_histogram)?;
+        let gained = self.0.gained(self.0.rows.after, i64::MAX);
+        let mut histogram = gained.converted(self.definition(), definition);
+        for gained_in_gap in self.0.gained_in_gaps(self.0.rows.after, definition) {
+            histogram.merge(&gained_in_gap)?;
         }
         histogram.set_time_unit(&definition.name);
         Ok(histogram)
@@ -349,7 +366,7 @@ impl<'a> WindowSeries<'a> {
     ///
     /// Returns an error if the metric is not a counter.
     pub fn float_increase(&self) -> Result<f64, Error> {
-        self.check("counter", is_counter)?;
+        self.check_kind("counter", is_counter)?;
         Ok(self.0.float_increase(self.0.rows.after))
     }
 
@@ -359,10 +376,11 @@ impl<'a> WindowSeries<'a> {
     ///
     /// Returns an error if the metric is a counter or a histogram.
     pub fn delta(&self) -> Result<f64, Error> {
-        self.check("gauge or up-down counter", |kind| !is_cumulative(kind))?;
+        self.check_kind("gauge or up-down counter", |kind| !is_cumulative(kind))?;
         let stretches = self.0.stretches(self.0.rows.after, i64::MAX);
         let Some((first, last)) = stretches.first().zip(stretches.last()) else { return Ok(0.0) };
         let number = |cell: Cell<_>| self.0.key.number(cell.value());
+        // Start from the series' last value before the window, or else from its first value in it.
         Ok(number(last.last) - number(first.before.unwrap_or(first.first)))
     }
 
@@ -370,7 +388,7 @@ impl<'a> WindowSeries<'a> {
     /// and values are in the recorded unit.
     ///
     /// A value of `None` marks the end of the series, and appears once, at the first snapshot that
-    /// lacks it. The result is empty for a histogram.
+    /// lacks the series. The result is empty for a histogram.
     pub fn points(&self) -> Vec<(Duration, Option<f64>)> {
         let mut points = Vec::new();
         if self.0.key.is_histogram() {

@@ -51,7 +51,8 @@ impl LogFile {
         self.is_synced
     }
 
-    /// Appends complete records in one write. They then survive a crash of the process.
+    /// Appends complete records in one write. The records then survive a crash of the process, but
+    /// need [`LogFile::sync`] to survive a power failure.
     ///
     /// # Errors
     /// Returns the operating system's error. The file is then unchanged.
@@ -60,8 +61,9 @@ impl LogFile {
         let result = system::write_at(&self.file, records, self.length);
         match result {
             Ok(()) => self.length += records.len() as u64,
-            // A scan stops at a partial record, and would miss all later ones. If truncating also
-            // fails, the next write overwrites the partial record.
+            // Remove what was written, because a scan would stop at a partial record and miss all
+            // later records. If truncating also fails, the next write overwrites the partial
+            // record.
             Err(_) => drop(self.file.set_len(self.length)),
         }
         result
@@ -81,15 +83,15 @@ impl LogFile {
     /// Syncs the file to disk, so that it survives a power failure.
     ///
     /// # Errors
-    /// Returns the operating system's error. The operating system does not retry failed writes, so
-    /// syncing again would not help, and the file is marked as synced anyway.
+    /// Returns the operating system's error. The file is marked as synced even then: the operating
+    /// system does not retry failed writes, so syncing again would not help.
     pub fn sync(&mut self) -> io::Result<()> {
         if std::mem::replace(&mut self.is_synced, true) { Ok(()) } else { self.file.sync_data() }
     }
 }
 
-/// Returns the directory that contains `path`. The parent of a bare file name is the empty path,
-/// which cannot be opened.
+/// Returns the directory that contains `path`. For a bare file name this returns `.`, because
+/// `Path::parent` returns the empty path, which cannot be opened.
 fn directory_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
@@ -107,7 +109,7 @@ pub fn open_or_create(path: &Path) -> io::Result<File> {
 pub struct LockedFile {
     file: File,
     /// The ID of the process that took the lock.
-    process: u32,
+    process_id: u32,
 }
 
 impl LockedFile {
@@ -118,22 +120,23 @@ impl LockedFile {
     /// operating system's error.
     pub fn new(file: File) -> io::Result<LockedFile> {
         system::try_lock(&file)?;
-        Ok(LockedFile { file, process: std::process::id() })
+        Ok(LockedFile { file, process_id: std::process::id() })
     }
 
     /// Returns `true` if this process took the lock, rather than inheriting it through a fork.
     pub fn is_own(&self) -> bool {
-        self.process == std::process::id()
+        self.process_id == std::process::id()
     }
 
     /// Replaces the contents of the file with this process's ID, for [`lock_owner`].
     pub fn write_owner(&self) {
         // Ignore a failure, such as a full disk: the ID is only used in an error message.
-        let _ = self.set_len(0).and_then(|()| writeln!(&self.file, "{}", self.process));
+        let _ = self.set_len(0).and_then(|()| writeln!(&self.file, "{}", self.process_id));
     }
 }
 
-/// Names the process that holds the lock file at `path`, for an error message.
+/// Describes the process that holds the lock file at `path`, for an error message. The result is
+/// like `process 123`, or `another process` if the file has no process ID.
 pub fn lock_owner(path: &Path) -> String {
     let mut text = String::new();
     // 32 bytes are enough for any process ID.
@@ -151,8 +154,8 @@ impl Deref for LockedFile {
 
 impl Drop for LockedFile {
     fn drop(&mut self) {
-        // Closing is not enough: a child process that has been forked but has not yet called `exec`
-        // shares the descriptor, and would keep the lock.
+        // Unlock explicitly instead of only closing the file. A child process that has been forked
+        // but has not yet called `exec` shares the descriptor, and would keep the lock.
         if self.is_own() {
             system::unlock(&self.file);
         }

@@ -1,7 +1,8 @@
 //! Append-only files of framed, checksummed records, and their recovery.
 //!
-//! History segments, push spools and `tacho`'s Raft log use this format. Each defines its own
-//! header, record contents and sync policy.
+//! The history's files, the on-disk queues of push targets and `tacho`'s Raft log use this format.
+//! Each of them defines its own file header, record contents and sync policy. After the file
+//! header, every record has this layout, where LE means little-endian:
 //!
 //! ```text
 //! length of the payload: u32 LE │ CRC-32: u32 LE │ payload, never empty
@@ -9,8 +10,8 @@
 //!
 //! A crash or power failure can interrupt a write, so a file is valid only up to its first
 //! incomplete or corrupt record. [`scan`] finds that position, and [`LogFile::open`] truncates the
-//! file there and resumes. Nothing after the damage is read, because its record boundaries are
-//! unknown.
+//! file there and resumes. Nothing after the damage is read, because the boundaries of later
+//! records are unknown.
 //!
 //! Files that are replaced as a whole are written through a [`StagedFile`].
 

@@ -16,7 +16,7 @@ use tachometer_support::sync::Mutex;
 /// ID.
 ///
 /// The lock is released when the process exits, or when this value is dropped, which also removes
-/// the lock file. A copy of the files is not locked.
+/// the lock file. The lock file alone does not hold the lock, so a copy of it locks nothing.
 #[derive(Debug)]
 pub struct WriteLock {
     lock: LockedFile,
@@ -40,8 +40,9 @@ impl WriteLock {
             }
             locked => locked?,
         };
-        // The previous owner may have removed the lock file after this process opened it, in which
-        // case the lock is on a stale file. The next attempt opens the path again.
+        // The previous owner may have removed the lock file after this process opened it. The lock
+        // is then on a deleted file and excludes nobody, so report the file as busy. The caller's
+        // next attempt opens the path again.
         if !crate::system::is_same_file(&lock, &lock_path)? {
             return Err(busy("another process"));
         }
@@ -75,9 +76,11 @@ pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
 /// Tracks whether a file can be written. While writes fail, monitoring is reported as degraded.
 #[derive(Debug)]
 pub struct WriteStatus {
+    /// Describes the file's contents, for messages.
     what: &'static str,
     path: PathBuf,
     last_error: Mutex<Option<String>>,
+    /// Marks monitoring as degraded while writes fail.
     condition: Condition,
 }
 
@@ -85,16 +88,17 @@ pub struct WriteStatus {
 static TRACKERS: Mutex<Vec<Weak<WriteStatus>>> = Mutex::new(Vec::new());
 
 impl WriteStatus {
-    /// Tracks the file at `path`. `what` describes its contents, and failures are reported under
-    /// `part` of `engine`.
+    /// Tracks the file at `path`. `what` describes the file's contents. Failures are reported to
+    /// `engine` as a problem of the component `part`.
     pub fn new(
         what: &'static str,
         path: &Path,
         engine: &EngineHandle,
         part: Part,
     ) -> Arc<WriteStatus> {
-        let recovery = format!("{what} ({}) can be written again", path.display());
-        let (path, condition) = (path.to_owned(), engine.condition(part, recovery));
+        let recovery_message = format!("{what} ({}) can be written again", path.display());
+        let path = path.to_owned();
+        let condition = engine.condition(part, recovery_message);
         let tracker = Arc::new(WriteStatus { what, path, last_error: Mutex::default(), condition });
         let mut trackers = TRACKERS.lock();
         trackers.retain(|tracker| tracker.strong_count() > 0);

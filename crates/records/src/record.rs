@@ -4,7 +4,7 @@ use std::fmt;
 use std::io::{self, ErrorKind, Read};
 use std::ops::Range;
 
-/// The size of the header that precedes each payload, in bytes.
+/// The size in bytes of the header that precedes each payload: a length and a checksum.
 pub const FRAME: usize = 8;
 
 /// The data that each record's checksum covers.
@@ -12,8 +12,8 @@ pub const FRAME: usize = 8;
 pub enum Checksum {
     /// Only the record's payload.
     Payload,
-    /// The record's length and payload, and all preceding data. The variant holds the checksum of
-    /// that data. A record is therefore valid only at the position where it was written.
+    /// The record's length and payload, and all preceding data, so that a record is valid only at
+    /// the position where it was written. The field is the checksum of the preceding data.
     Chained(u32),
 }
 
@@ -23,7 +23,8 @@ impl Checksum {
         Checksum::Chained(crc32fast::hash(header))
     }
 
-    /// Returns the checksum of the next record, and advances the chain.
+    /// Returns the checksum of the next record, and advances the chain. `length` is the encoded
+    /// length from the record's header.
     fn next(&mut self, length: &[u8], payload: &[u8]) -> [u8; 4] {
         let checksum = match self {
             Checksum::Payload => crc32fast::hash(payload),
@@ -49,6 +50,7 @@ pub fn seal(record: &mut [u8], checksum: &mut Checksum) {
 }
 
 /// Appends a record to `out`, calling `write` to append the payload. Uses [`Checksum::Payload`].
+/// Returns the result of `write`.
 pub fn push<R>(out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>) -> R) -> R {
     let start = out.len();
     out.extend_from_slice(&[0; FRAME]);
@@ -123,7 +125,7 @@ pub fn scan(
     };
     while end < bytes.end {
         match read_record(bytes.end - end) {
-            Ok(read) => end += read,
+            Ok(record_len) => end += record_len,
             Err(stopped) => return Scanned { end, stopped: Some(stopped) },
         }
     }

@@ -2,8 +2,8 @@
 //! it.
 //!
 //! Readers see either the old file or the complete new one. A failure removes the temporary file.
-//! The temporary name is fixed, so the next attempt reuses a file that a killed process left
-//! behind. A lock excludes concurrent writers.
+//! The temporary file always has the same name, so if a killed process leaves it behind, the next
+//! attempt reuses it. A lock on the temporary file excludes concurrent writers.
 
 use crate::{LockedFile, system, with_suffix};
 use std::fs::{self, File, Permissions};
@@ -24,6 +24,7 @@ pub struct StagedFile(Target);
 
 #[derive(Debug)]
 enum Target {
+    /// The destination itself, because it cannot be replaced by a rename.
     Direct(File),
     Staged(TemporaryFile),
 }
@@ -33,13 +34,14 @@ struct TemporaryFile {
     file: LockedFile,
     path: PathBuf,
     destination: PathBuf,
-    /// The permissions of the file being replaced.
+    /// The permissions of the file being replaced, if there is one.
     permissions: Option<Permissions>,
     is_renamed: bool,
 }
 
 impl StagedFile {
-    /// Starts to write `path`. The temporary file's name ends with `suffix`.
+    /// Starts to write `path`. The temporary file's name is the destination's name followed by
+    /// `suffix`.
     ///
     /// # Errors
     /// Returns [`ErrorKind::ResourceBusy`] if another writer has the same file open, or the
@@ -53,11 +55,13 @@ impl StagedFile {
         let old = fs::metadata(&destination).ok();
         let permissions = old.as_ref().map(fs::Metadata::permissions);
         let temporary = TemporaryFile { file, path, destination, permissions, is_renamed: false };
+        // Discard what an earlier attempt left in the temporary file.
         if temporary.file.metadata()?.len() > 0 {
             temporary.file.set_len(0)?;
         }
         if let Some(old) = old.filter(|_| temporary.is_regular()) {
-            // The file stays writable until it is committed, so that the next attempt can reuse it.
+            // Copy the old file's owner and mode. The temporary file stays writable until it is
+            // committed, so that the next attempt can reuse it if this process is killed.
             system::inherit_access(&temporary.file, &old);
         }
         Ok(StagedFile(Target::Staged(temporary)))
@@ -89,6 +93,8 @@ impl StagedFile {
     /// Returns [`ErrorKind::AlreadyExists`], or another error of the operating system.
     pub fn commit_new(self) -> io::Result<()> {
         let Target::Staged(mut temporary) = self.0 else { return Ok(()) };
+        // Unlike a rename, creating a hard link fails if the destination exists. Dropping
+        // `temporary` then removes the temporary name.
         match fs::hard_link(&temporary.path, &temporary.destination) {
             // Fall back to a rename on file systems without hard links.
             Err(_) if temporary.destination.symlink_metadata().is_err() => temporary.rename(),
@@ -111,10 +117,12 @@ impl Write for StagedFile {
 }
 
 impl TemporaryFile {
+    /// Returns `true` if the temporary path is a regular file, and not a symbolic link or a device.
     fn is_regular(&self) -> bool {
         self.path.symlink_metadata().is_ok_and(|metadata| metadata.is_file())
     }
 
+    /// Applies the old file's permissions, and moves the temporary file to the destination.
     fn rename(&mut self) -> io::Result<()> {
         if let Some(permissions) = self.permissions.take().filter(|_| self.is_regular()) {
             let _ = self.file.set_permissions(permissions);
@@ -127,15 +135,16 @@ impl TemporaryFile {
 
 impl Drop for TemporaryFile {
     fn drop(&mut self) {
-        // The lock is still held, so the file at this path is not another writer's.
+        // Remove the temporary file. The lock is still held, so the file at this path cannot belong
+        // to another writer. A forked child does not own the lock, and leaves the file alone.
         if !self.is_renamed && self.file.is_own() && self.is_regular() {
             let _ = fs::remove_file(&self.path);
         }
     }
 }
 
-/// Follows symbolic links to the path that a rename has to replace. Returns `None` if that path
-/// exists and is not a regular file.
+/// Follows symbolic links to the path that a rename has to replace. Returns `None` if the
+/// destination must be written directly instead, for example because it is not a regular file.
 fn resolve_destination(path: &Path) -> io::Result<Option<PathBuf>> {
     let mut path = path.to_owned();
     for _ in 0..MAX_LINKS {
@@ -146,8 +155,8 @@ fn resolve_destination(path: &Path) -> io::Result<Option<PathBuf>> {
             Err(error) => return Err(error),
         }
         let directory = path.parent().unwrap_or(Path::new(""));
-        // A link in /proc/PID/fd refers to an open descriptor, which would still point to the old
-        // file after a rename.
+        // Write directly through a link in /proc/PID/fd. Such a link refers to an open descriptor,
+        // which would still point to the old file after a rename.
         if directory.canonicalize().is_ok_and(|real| real.starts_with("/proc")) {
             return Ok(None);
         }

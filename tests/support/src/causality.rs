@@ -1,9 +1,13 @@
 //! Two workloads that check that each snapshot is a *causal cut*: if it includes an update, it
-//! includes every update that happened before that one.
+//! includes every update that happened before that update.
 //!
-//! In [`tokens`], `started` is incremented before a token is handed over and `finished` after it is
-//! taken, so a causal cut never has `finished` above `started`. In [`groups`], counters and a
-//! histogram that are only updated in groups must agree.
+//! In [`tokens`], one thread increments `started` and then hands a token to a second thread, which
+//! increments `finished`. A causal cut therefore never has `finished` above `started`. In
+//! [`groups`], counters and a histogram must agree, because they are only updated together in a
+//! [`group()`], which a snapshot includes entirely or not at all.
+//!
+//! These guarantees hold only for *complete* snapshots. A snapshot is incomplete if the engine
+//! timed out while waiting for a thread.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -17,7 +21,7 @@ use tachometer::{
 pub struct CheckCounts {
     pub complete: u64,
     pub incomplete: u64,
-    /// Tokens or groups that were finished.
+    /// The number of tokens or groups that were finished.
     pub finished: u64,
 }
 
@@ -56,15 +60,16 @@ pub fn tokens(engine: &Engine, registry: &Registry, time: Duration) -> CheckCoun
         in_flight: registry.up_down_counter("in_flight", "Tokens between the two.").unwrap(),
         sizes: registry.histogram("token_size", "What tokens carry.").unwrap(),
     };
-    let (token, taken) = (AtomicU64::new(0), AtomicU64::new(0));
+    // The numbers of tokens that have been handed over, and taken.
+    let (given, taken) = (AtomicU64::new(0), AtomicU64::new(0));
     let (stop, is_giver_done) = (AtomicBool::new(false), AtomicBool::new(false));
     let mut checked = CheckCounts::default();
     std::thread::scope(|scope| {
         let signal_giver_done = SetOnDrop(&is_giver_done);
-        let giver = scope.spawn(|| give(&metrics, &token, &taken, &stop));
-        scope.spawn(|| take(&metrics, &token, &taken, &is_giver_done));
+        let giver = scope.spawn(|| give_tokens(&metrics, &given, &taken, &stop));
+        scope.spawn(|| take_tokens(&metrics, &given, &taken, &is_giver_done));
         let signal_stop = SetOnDrop(&stop);
-        checked = watch(engine, time, check_tokens);
+        checked = watch_snapshots(engine, time, check_tokens);
         drop(signal_stop);
         giver.join().expect("the thread does not panic");
         drop(signal_giver_done);
@@ -79,7 +84,8 @@ pub fn tokens(engine: &Engine, registry: &Registry, time: Duration) -> CheckCoun
     checked
 }
 
-fn give(metrics: &TokenMetrics, token: &AtomicU64, taken: &AtomicU64, stop: &AtomicBool) {
+/// Hands over tokens numbered from 1 until `stop` is set.
+fn give_tokens(metrics: &TokenMetrics, given: &AtomicU64, taken: &AtomicU64, stop: &AtomicBool) {
     for number in 1.. {
         let mut spins = 0;
         // Stay one to eight tokens ahead: close enough for ordering to matter, and far enough to
@@ -93,22 +99,28 @@ fn give(metrics: &TokenMetrics, token: &AtomicU64, taken: &AtomicU64, stop: &Ato
         metrics.started.inc();
         metrics.in_flight.inc();
         metrics.sizes.record(number & 0xFFF);
-        token.store(number, Ordering::Release);
+        given.store(number, Ordering::Release);
         if stop.load(Ordering::Relaxed) {
             return;
         }
     }
 }
 
-fn take(metrics: &TokenMetrics, token: &AtomicU64, taken: &AtomicU64, is_giver_done: &AtomicBool) {
-    let (mut done, mut spins) = (0, 0);
+/// Takes tokens until the giver is done and no token is left.
+fn take_tokens(
+    metrics: &TokenMetrics,
+    given: &AtomicU64,
+    taken: &AtomicU64,
+    is_giver_done: &AtomicBool,
+) {
+    let (mut taken_count, mut spins) = (0, 0);
     loop {
         let was_giver_done = is_giver_done.load(Ordering::Acquire);
-        if token.load(Ordering::Acquire) > done {
+        if given.load(Ordering::Acquire) > taken_count {
             metrics.finished.inc();
             metrics.in_flight.dec();
-            done += 1;
-            taken.store(done, Ordering::Release);
+            taken_count += 1;
+            taken.store(taken_count, Ordering::Release);
             spins = 0;
         } else if was_giver_done {
             return;
@@ -118,16 +130,18 @@ fn take(metrics: &TokenMetrics, token: &AtomicU64, taken: &AtomicU64, is_giver_d
     }
 }
 
-fn check_tokens(now: &Snapshot) -> [u64; 3] {
-    let count = |name| now.counter(name).unwrap();
+/// Checks a snapshot of [`tokens`], and returns the counts that must never decrease.
+fn check_tokens(snapshot: &Snapshot) -> [u64; 3] {
+    let count = |name| snapshot.counter(name).unwrap();
     let (started, finished) = (count("started_total"), count("finished_total"));
-    let sizes = now.histogram("token_size").unwrap();
-    if now.is_complete() {
+    let sizes = snapshot.histogram("token_size").unwrap();
+    if snapshot.is_complete() {
         assert!(finished <= started, "{finished} finished of {started} started");
         // Each thread updates its metrics before the store that lets the other thread continue, so
         // the giver's lead of at most eight tokens also holds in the snapshot.
-        let in_flight = now.up_down_counter("in_flight").unwrap();
+        let in_flight = snapshot.up_down_counter("in_flight").unwrap();
         assert!((0..=8).contains(&in_flight), "{in_flight} in flight");
+        // The giver increments `started` before it records in `sizes`.
         assert!(sizes.count() <= started && started <= sizes.count() + 1, "program order");
         check_histogram(&sizes);
     }
@@ -152,25 +166,30 @@ pub fn check_histogram(histogram: &HistogramSnapshot) {
     }
 }
 
-/// Takes snapshots for `time`. `check` returns counts that must never decrease.
-fn watch<const N: usize>(
+/// Takes snapshots for `time`, and calls `check` with each. Asserts that the counts that `check`
+/// returns never decrease.
+fn watch_snapshots<const N: usize>(
     engine: &Engine,
     time: Duration,
     check: impl Fn(&Snapshot) -> [u64; N],
 ) -> CheckCounts {
-    let (mut checked, mut before) = (CheckCounts::default(), [0; N]);
+    let (mut checked, mut previous_counts) = (CheckCounts::default(), [0; N]);
     let mut generation = engine.snapshot().generation();
     let began = Instant::now();
     // On an overloaded machine, continue until at least one snapshot is complete.
     while began.elapsed() < time || checked.complete == 0 && began.elapsed() < 20 * time {
-        let now: Arc<Snapshot> = engine.refresh();
-        assert!(now.generation() > generation, "each refresh takes a new snapshot");
-        generation = now.generation();
-        let counts = check(&now);
-        let has_decreased = counts.iter().zip(&before).any(|(now, before)| now < before);
-        assert!(!has_decreased, "{counts:?} after {before:?}");
-        before = counts;
-        *(if now.is_complete() { &mut checked.complete } else { &mut checked.incomplete }) += 1;
+        let snapshot: Arc<Snapshot> = engine.refresh();
+        assert!(snapshot.generation() > generation, "each refresh takes a new snapshot");
+        generation = snapshot.generation();
+        let counts = check(&snapshot);
+        let has_decreased = counts.iter().zip(&previous_counts).any(|(new, old)| new < old);
+        assert!(!has_decreased, "{counts:?} after {previous_counts:?}");
+        previous_counts = counts;
+        if snapshot.is_complete() {
+            checked.complete += 1;
+        } else {
+            checked.incomplete += 1;
+        }
     }
     checked
 }
@@ -178,7 +197,8 @@ fn watch<const N: usize>(
 struct GroupMetrics {
     ones: Counter,
     sevens: Counter,
-    /// Recorded directly while a group is open, which makes it part of the group.
+    /// Updated through its own handle while a group is open, which also makes the update part of
+    /// the group.
     plain: Counter,
     balance: UpDownCounter,
     values: Histogram,
@@ -209,7 +229,7 @@ pub fn groups(engine: &Engine, registry: &Registry, threads: usize, time: Durati
                     record_group(&metrics, group_count % 4 == 0);
                     group_count += 1;
                     // Spend some time outside groups, as a real program does. Otherwise, with more
-                    // threads than cores, no cut could ever be complete.
+                    // threads than cores, no snapshot could ever be complete.
                     for _ in 0..group_count % 16 {
                         std::hint::spin_loop();
                     }
@@ -217,7 +237,7 @@ pub fn groups(engine: &Engine, registry: &Registry, threads: usize, time: Durati
                 total_groups.fetch_add(group_count, Ordering::Relaxed);
             });
         }
-        checked = watch(engine, time, check_groups);
+        checked = watch_snapshots(engine, time, check_groups);
     });
     checked.finished = total_groups.load(Ordering::Relaxed);
     assert!(checked.complete > 0, "{checked:?}");
@@ -244,13 +264,14 @@ fn record_group(metrics: &GroupMetrics, nested: bool) {
     outer.add_signed(&metrics.balance, -5);
 }
 
-fn check_groups(now: &Snapshot) -> [u64; 4] {
-    let count = |name| now.counter(name).unwrap();
+/// Checks a snapshot of [`groups`], and returns the counts that must never decrease.
+fn check_groups(snapshot: &Snapshot) -> [u64; 4] {
+    let count = |name| snapshot.counter(name).unwrap();
     let (ones, sevens, plain) = (count("ones_total"), count("sevens_total"), count("plain_total"));
-    let values = now.histogram("value").unwrap();
-    if now.is_complete() {
+    let values = snapshot.histogram("value").unwrap();
+    if snapshot.is_complete() {
         assert_eq!((sevens, plain), (7 * ones, ones), "counters of a group");
-        assert_eq!(now.up_down_counter("balance").unwrap(), 0, "both halves of a group");
+        assert_eq!(snapshot.up_down_counter("balance").unwrap(), 0, "both halves of a group");
         assert_eq!((values.count(), values.sum()), (ones, 7 * u128::from(ones)), "histogram");
         check_histogram(&values);
         if ones > 0 {

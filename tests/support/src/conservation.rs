@@ -1,4 +1,5 @@
-//! Many threads record random values and keep their own totals, which the last snapshot must match.
+//! Checks that no update is lost or counted twice. Many threads record random values and keep their
+//! own totals, which the last snapshot must match.
 
 use super::causality::{SetOnDrop, check_histogram};
 use super::random::Random;
@@ -21,10 +22,11 @@ labels! {
 
 const SIDES: [Side; 2] = [Side::Left, Side::Right];
 const SIZES: [Size; 3] = [Size::Small, Size::Medium, Size::Large];
+/// The number of values of the label `peer`.
 const PEERS: usize = 24;
 /// The maximum bit length of most values. Larger values are rare, so that sums stay exact (see
 /// [`HistogramSnapshot::sum`]).
-const BITS: u32 = 40;
+const VALUE_BITS: u32 = 40;
 
 /// The metrics that all threads record in.
 pub struct Metrics {
@@ -108,62 +110,64 @@ impl Totals {
         for (total, n) in self.up_down.iter_mut().zip(other.up_down) {
             *total += n;
         }
-        for (total, d) in self.histograms.iter_mut().zip(other.histograms) {
-            total.add(d);
+        for (total, distribution) in self.histograms.iter_mut().zip(other.histograms) {
+            total.add(distribution);
         }
-        for (k, n) in other.sides {
-            *self.sides.entry(k).or_default() += n;
+        for (key, n) in other.sides {
+            *self.sides.entry(key).or_default() += n;
         }
-        for (k, d) in other.side_sizes {
-            self.side_sizes.entry(k).or_default().add(d);
+        for (key, distribution) in other.side_sizes {
+            self.side_sizes.entry(key).or_default().add(distribution);
         }
-        for (k, n) in other.peers {
-            *self.peers.entry(k).or_default() += n;
+        for (key, n) in other.peers {
+            *self.peers.entry(key).or_default() += n;
         }
-        for (k, d) in other.peer_sizes {
-            self.peer_sizes.entry(k).or_default().add(d);
+        for (key, distribution) in other.peer_sizes {
+            self.peer_sizes.entry(key).or_default().add(distribution);
         }
     }
 
-    /// Compares the totals with a snapshot, exactly.
+    /// Asserts that a snapshot has exactly these totals.
     ///
     /// # Panics
     ///
     /// Panics if they differ.
-    pub fn check(&self, now: &Snapshot) {
+    pub fn check(&self, snapshot: &Snapshot) {
         for (name, count) in COUNTERS.iter().zip(self.counters) {
-            assert_eq!(now.counter(name).unwrap(), count, "{name}");
+            assert_eq!(snapshot.counter(name).unwrap(), count, "{name}");
         }
         for (name, value) in UP_DOWN.iter().zip(self.up_down) {
-            assert_eq!(now.up_down_counter(name).unwrap(), value, "{name}");
+            assert_eq!(snapshot.up_down_counter(name).unwrap(), value, "{name}");
         }
-        for (name, totals) in HISTOGRAMS.iter().zip(self.histograms) {
-            check_distribution(name, &now.histogram(name).unwrap(), totals);
+        for (name, expected) in HISTOGRAMS.iter().zip(self.histograms) {
+            check_distribution(name, &snapshot.histogram(name).unwrap(), expected);
         }
         for side in SIDES {
             for size in SIZES {
                 let labels = [("side", side.text()), ("size", size.text())];
-                let totals = self.sides.get(&(side, size)).copied().unwrap_or(0);
-                let actual = now.counter_with("sides_total", &labels).unwrap();
-                assert_eq!(actual, totals, "{labels:?}");
+                let expected = self.sides.get(&(side, size)).copied().unwrap_or(0);
+                let actual = snapshot.counter_with("sides_total", &labels).unwrap();
+                assert_eq!(actual, expected, "{labels:?}");
             }
-            let actual = now.histogram_with("side_sizes", &[("side", side.text())]).unwrap();
-            let totals = self.side_sizes.get(&side).copied().unwrap_or_default();
-            check_distribution("side_sizes", &actual, totals);
+            let actual = snapshot.histogram_with("side_sizes", &[("side", side.text())]).unwrap();
+            let expected = self.side_sizes.get(&side).copied().unwrap_or_default();
+            check_distribution("side_sizes", &actual, expected);
         }
-        for ((peer, kind), totals) in &self.peers {
+        for ((peer, kind), expected) in &self.peers {
             let labels = [("peer", peer.as_str()), ("kind", kind.as_str())];
-            assert_eq!(now.counter_with("peers_total", &labels).unwrap(), *totals, "{labels:?}");
+            let actual = snapshot.counter_with("peers_total", &labels).unwrap();
+            assert_eq!(actual, *expected, "{labels:?}");
         }
         let all: u64 = self.peers.values().sum();
-        assert_eq!(now.counter("peers_total").unwrap_or(0), all);
-        for (peer, totals) in &self.peer_sizes {
-            let actual = now.histogram_with("peer_sizes", &[("peer", peer)]).unwrap();
-            check_distribution(peer, &actual, *totals);
+        assert_eq!(snapshot.counter("peers_total").unwrap_or(0), all);
+        for (peer, expected) in &self.peer_sizes {
+            let actual = snapshot.histogram_with("peer_sizes", &[("peer", peer)]).unwrap();
+            check_distribution(peer, &actual, *expected);
         }
     }
 }
 
+/// Gives the value of an enum label as text.
 trait Text {
     fn text(self) -> &'static str;
 }
@@ -174,8 +178,8 @@ impl<L: tachometer::LabelEnum> Text for L {
     }
 }
 
-fn check_distribution(name: &str, actual: &HistogramSnapshot, totals: Distribution) {
-    let Distribution { count, sum, min, max } = totals;
+fn check_distribution(name: &str, actual: &HistogramSnapshot, expected: Distribution) {
+    let Distribution { count, sum, min, max } = expected;
     let extremes = (count > 0).then_some((min, max));
     assert_eq!((actual.count(), actual.sum()), (count, sum), "{name}");
     assert_eq!(actual.min().zip(actual.max()), extremes, "{name}");
@@ -197,35 +201,35 @@ pub fn record(metrics: &Metrics, random: &mut Random, rounds: usize) -> Totals {
 }
 
 fn record_scalars(metrics: &Metrics, random: &mut Random, totals: &mut Totals) {
-    let (at, n) = (random.below(3) as usize, random.magnitude(32));
-    metrics.counters[at].add(n);
-    totals.counters[at] += n;
-    let (at, n) = (random.below(2) as usize, random.magnitude(32) as i64 - (1 << 20));
-    metrics.up_down[at].add(n);
-    totals.up_down[at] += n;
+    let (index, n) = (random.below(3) as usize, random.magnitude(32));
+    metrics.counters[index].add(n);
+    totals.counters[index] += n;
+    let (index, n) = (random.below(2) as usize, random.magnitude(32) as i64 - (1 << 20));
+    metrics.up_down[index].add(n);
+    totals.up_down[index] += n;
 }
 
 fn record_values(metrics: &Metrics, random: &mut Random, totals: &mut Totals) {
-    let at = random.below(3) as usize;
-    // Occasionally record repeated values, and the ends of the range.
+    let index = random.below(3) as usize;
+    // Occasionally record a value `n` times at once, and rarely the largest or the smallest value.
     let (value, n) = match random.below(1 << 16) {
-        0 if at == 2 => (u64::MAX, 1),
+        0 if index == 2 => (u64::MAX, 1),
         1 => (0, 1),
         2..=5000 => (random.magnitude(20), 1 + random.below(100)),
-        _ => (random.magnitude(BITS), 1),
+        _ => (random.magnitude(VALUE_BITS), 1),
     };
     match n {
-        1 => metrics.histograms[at].record(value),
-        _ => metrics.histograms[at].record_n(value, n),
+        1 => metrics.histograms[index].record(value),
+        _ => metrics.histograms[index].record_n(value, n),
     }
-    totals.histograms[at].record(value, n);
+    totals.histograms[index].record(value, n);
 }
 
 fn record_families(metrics: &Metrics, random: &mut Random, totals: &mut Totals) {
     let (side, size) = (SIDES[random.below(2) as usize], SIZES[random.below(3) as usize]);
     metrics.sides.at((side, size)).add(3);
     *totals.sides.entry((side, size)).or_default() += 3;
-    let value = random.magnitude(BITS);
+    let value = random.magnitude(VALUE_BITS);
     metrics.side_sizes.at(side).record(value);
     totals.side_sizes.entry(side).or_default().record(value, 1);
     let (peer, kind) = (format!("peer-{}", random.below(PEERS as u64)), size.text());
@@ -236,7 +240,7 @@ fn record_families(metrics: &Metrics, random: &mut Random, totals: &mut Totals) 
 }
 
 fn record_group(metrics: &Metrics, random: &mut Random, totals: &mut Totals) {
-    let (value, side) = (random.magnitude(BITS), SIDES[random.below(2) as usize]);
+    let (value, side) = (random.magnitude(VALUE_BITS), SIDES[random.below(2) as usize]);
     let peer = format!("peer-{}", random.below(PEERS as u64));
     let group = group();
     group.add(&metrics.counters[0], value);
@@ -267,7 +271,7 @@ pub fn run(
 ) {
     let metrics = Metrics::new(registry);
     let done = AtomicBool::new(false);
-    let mut all = Totals::default();
+    let mut grand_totals = Totals::default();
     std::thread::scope(|scope| {
         let _done = SetOnDrop(&done);
         scope.spawn(|| watch_snapshots(engine, &done));
@@ -290,22 +294,22 @@ pub fn run(
             .map(|sequence| scope.spawn(run_threads_in_sequence(sequence)))
             .collect();
         for sequence in sequences {
-            all.add(sequence.join().expect("the thread does not panic"));
+            grand_totals.add(sequence.join().expect("the thread does not panic"));
         }
     });
     let last = engine.refresh();
     assert!(last.is_complete(), "all threads have exited");
-    all.check(&last);
+    grand_totals.check(&last);
 }
 
 /// Takes snapshots and checks that no count decreases.
 fn watch_snapshots(engine: &Engine, done: &AtomicBool) {
-    let mut before = [0; 8];
+    let mut previous_counts = [0; 8];
     while !done.load(Ordering::Relaxed) {
-        let now = engine.refresh();
-        let count = |name| now.counter(name).unwrap_or(0);
-        let values = |name| now.histogram(name).unwrap();
-        if now.is_complete() {
+        let snapshot = engine.refresh();
+        let count = |name| snapshot.counter(name).unwrap_or(0);
+        let values = |name| snapshot.histogram(name).unwrap();
+        if snapshot.is_complete() {
             for name in HISTOGRAMS {
                 check_histogram(&values(name));
             }
@@ -320,9 +324,9 @@ fn watch_snapshots(engine: &Engine, done: &AtomicBool) {
             values(HISTOGRAMS[1]).count(),
             values(HISTOGRAMS[2]).count(),
         ];
-        let has_decreased = counts.iter().zip(&before).any(|(now, before)| now < before);
-        assert!(!has_decreased, "{counts:?} after {before:?}");
-        before = counts;
+        let has_decreased = counts.iter().zip(&previous_counts).any(|(new, old)| new < old);
+        assert!(!has_decreased, "{counts:?} after {previous_counts:?}");
+        previous_counts = counts;
         std::thread::sleep(Duration::from_micros(200));
     }
 }

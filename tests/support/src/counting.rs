@@ -55,6 +55,7 @@ pub fn count() -> u64 {
 /// # Panics
 /// Panics if [`Counting`] is not the global allocator, because the result would always be zero.
 pub fn allocations(work: impl FnOnce()) -> u64 {
+    // Allocate once, so that the count cannot be zero if the allocator is installed.
     drop(std::hint::black_box(Box::new(0)));
     assert!(count() > 0, "`Counting` is not the global allocator");
     let before = count();

@@ -3,14 +3,17 @@
 use crate::process::{run_in, this_test};
 use std::process::Command;
 
-/// Runs `body` in a child process with new user and mount namespaces, and passes it a function that
-/// calls `mount`. Returns what the child wrote to standard error, or `None` in the child itself.
+/// Runs `body` in a child process with new user and mount namespaces. `body` receives a function
+/// that runs `mount` with the given arguments.
+///
+/// Returns what the child wrote to standard error, or `None` in the child itself.
 pub fn with_disks(body: impl FnOnce(&dyn Fn(&[&str]))) -> Option<String> {
     let mount = |arguments: &[&str]| {
-        let done = Command::new("mount").args(arguments).output().expect("there is `mount`");
-        assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+        let output = Command::new("mount").args(arguments).output().expect("there is `mount`");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     };
     let (test, mut unshare) = (this_test(), Command::new("unshare"));
+    // `-U` and `-m` create the namespaces. `-r` makes the user root there, as `mount` requires.
     unshare.arg("-Urm").arg(test.get_program()).args(test.get_args());
     run_in(unshare, || body(&mount))
 }

@@ -3,7 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
-/// The time after which a child counts as hung. This only ends a stuck test; it measures nothing.
+/// The time after which a child counts as hung. It is long, so that a slow machine fails no test.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How a child ended.
@@ -15,7 +15,7 @@ pub enum End {
     Panicked,
     /// The child was killed by a signal, or ended in another way. Holds the status from `waitpid`.
     Otherwise(i32),
-    /// It timed out and was killed.
+    /// The child timed out and was killed.
     Hung,
 }
 

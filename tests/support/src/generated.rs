@@ -3,7 +3,7 @@
 use std::path::Path;
 
 /// Asserts that the contents of the file at `path`, relative to the repository's root, equal
-/// `text`. With `TACHOMETER_BLESS=1`, writes the file first.
+/// `text`. If the environment variable `TACHOMETER_BLESS` is set, writes `text` to the file first.
 #[track_caller]
 pub fn assert_current(path: &str, text: &str) {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path);

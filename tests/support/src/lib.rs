@@ -49,7 +49,8 @@ pub fn stress_time() -> Duration {
 /// because a busy machine may preempt another test's thread in the middle of an update.
 const CUT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Starts an engine with no thread and no self-monitoring, which only takes snapshots on `refresh`.
+/// Starts an engine that takes snapshots only on `refresh`. It has no thread and no self-monitoring
+/// metrics.
 pub fn manual_engine(registry: &Registry) -> Engine {
     manual_engine_with_clock(registry, &ManualClock::at(Duration::from_secs(1_700_000_000)))
 }
@@ -67,7 +68,7 @@ pub fn manual_engine_with_own_metrics(registry: &Registry) -> Engine {
     builder.own_metrics(true).start().expect("a registry of its own")
 }
 
-/// Takes a snapshot and encodes it in the text format.
+/// Takes a snapshot and encodes it in the Prometheus text format.
 pub fn page_of(engine: &Engine) -> String {
     let mut page = Vec::new();
     tachometer::TextEncoder::new().encode(&engine.refresh(), &mut page);

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// How long a test waits for a condition before it fails. This only ends a hung test; it measures
-/// nothing.
+/// How long a test waits for a condition before it fails. It is long, so that a slow machine fails
+/// no test.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Polls `probe` until it succeeds. On timeout, panics with its last error.
@@ -36,7 +36,8 @@ pub fn hang() {
     }
 }
 
-/// A timeout that no test reaches: a test that sets it hangs if the code under test waits for it.
+/// A timeout that is far longer than any test. A test uses it to show that the code under test does
+/// not wait for a timeout, because the test would hang otherwise.
 pub const NEVER: Duration = Duration::from_secs(3_600);
 
 /// Returns an address that refuses connections until the test starts a server there.
@@ -50,8 +51,8 @@ pub fn free_address() -> SocketAddr {
         assert!(result >= 0, "cannot reserve a port: {}", std::io::Error::last_os_error());
         result
     };
-    // The socket is never closed. While it is bound, the kernel does not assign its port to another
-    // socket, even though it never listens.
+    // Reserve the port with a socket that is bound, but never listens and is never closed. The
+    // kernel does not assign a bound port to another socket.
     let kind = libc::SOCK_STREAM | libc::SOCK_CLOEXEC;
     // SAFETY: takes no pointers.
     let socket = check(unsafe { libc::socket(libc::AF_INET, kind, 0) });

@@ -9,11 +9,13 @@ pub type Samples = BTreeMap<(String, Vec<(String, String)>), String>;
 ///
 /// # Panics
 ///
-/// Panics on an invalid line, a sample before its `TYPE`, a split family, a duplicate series, or a
-/// histogram whose buckets decrease or do not end at its count.
+/// Panics on an invalid line, a sample before its `TYPE`, a family whose samples are not
+/// consecutive, or a duplicate series. Also panics on a histogram whose cumulative bucket counts
+/// decrease or do not end at its count.
 pub fn parse(page: &str) -> Samples {
     assert!(page.is_empty() || page.ends_with('\n'), "the last line is not ended");
     let (mut samples, mut declared) = (Samples::new(), BTreeSet::new());
+    // The name and type of the family that is being read.
     let mut family: Option<(String, String)> = None;
     let mut help_name: Option<String> = None;
     for line in page.lines() {
@@ -28,9 +30,10 @@ pub fn parse(page: &str) -> Samples {
             assert!(declared.insert(name.to_owned()), "{name} has two headers");
             family = Some((name.to_owned(), kind.to_owned()));
         } else {
-            let (name, labels, value) = sample(line);
-            let (owner, kind) = family.as_ref().expect("a header before the first sample");
-            let suffix = name.strip_prefix(owner.as_str()).unwrap_or_else(|| panic!("{line}"));
+            let (name, labels, value) = parse_sample(line);
+            let (family_name, kind) = family.as_ref().expect("a header before the first sample");
+            let suffix =
+                name.strip_prefix(family_name.as_str()).unwrap_or_else(|| panic!("{line}"));
             match kind.as_str() {
                 "histogram" => assert!(["_bucket", "_sum", "_count"].contains(&suffix), "{line}"),
                 _ => assert_eq!(suffix, "", "{line}"),
@@ -64,9 +67,11 @@ fn check_escapes(text: &str, allowed: &str) {
     }
 }
 
-fn sample(line: &str) -> (String, Vec<(String, String)>, String) {
+/// Parses a sample line into its name, labels and value.
+fn parse_sample(line: &str) -> (String, Vec<(String, String)>, String) {
     let end = line.find(['{', ' ']).unwrap_or_else(|| panic!("no value: {line:?}"));
     let (name, mut rest) = line.split_at(end);
+    // Colons are allowed in metric names, but not in label names.
     check_name(name, true);
     let mut labels = Vec::new();
     if let Some(inner) = rest.strip_prefix('{') {
@@ -85,6 +90,7 @@ fn sample(line: &str) -> (String, Vec<(String, String)>, String) {
     }
     let value = rest.strip_prefix(' ').unwrap_or_else(|| panic!("{line:?}"));
     let is_number = matches!(value, "NaN" | "+Inf" | "-Inf") || value.parse::<f64>().is_ok();
+    // Rust also parses exponents and `inf`, which the encoder must not write.
     assert!(is_number && !value.contains(['e', 'E']) && !value.contains("inf"), "value: {line:?}");
     (name.to_owned(), labels, value.to_owned())
 }
@@ -117,15 +123,17 @@ fn check_name(name: &str, allow_colons: bool) {
     assert!(!name.is_empty() && name.char_indices().all(is_allowed), "name {name:?}");
 }
 
+/// Asserts that each histogram has a sum, and cumulative buckets that end at `+Inf` with its count.
 fn check_histograms(samples: &Samples) {
+    // The bound and count of each bucket, by histogram name and labels.
     let mut buckets: BTreeMap<_, Vec<(f64, f64)>> = BTreeMap::new();
     for ((name, labels), value) in samples {
         let Some(stem) = name.strip_suffix("_bucket") else { continue };
         let Some((_, le)) = labels.iter().find(|(key, _)| key == "le") else { continue };
         let bound = if le == "+Inf" { f64::INFINITY } else { le.parse().expect("a bound") };
-        let others: Vec<_> = labels.iter().filter(|(key, _)| key != "le").cloned().collect();
+        let series_labels: Vec<_> = labels.iter().filter(|(key, _)| key != "le").cloned().collect();
         let count = value.parse().expect("a count");
-        buckets.entry((stem.to_owned(), others)).or_default().push((bound, count));
+        buckets.entry((stem.to_owned(), series_labels)).or_default().push((bound, count));
     }
     for ((stem, labels), mut bounds) in buckets {
         bounds.sort_by(|a, b| a.0.total_cmp(&b.0));

@@ -4,8 +4,8 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// The environment variable that is set in the child process of [`own_process`]. It has no
-/// `TACHOMETER_` prefix, because that would make it a configuration setting.
-const VARIABLE: &str = "TEST_SUPPORT_CHILD";
+/// `TACHOMETER_` prefix, because tachometer reads such variables as configuration settings.
+const CHILD_VARIABLE: &str = "TEST_SUPPORT_CHILD";
 /// A child process that runs longer than this counts as hung.
 const TIMEOUT: Duration = Duration::from_secs(240);
 
@@ -21,6 +21,8 @@ pub fn this_test() -> Command {
 
 /// Runs `body` in a process that runs no other test.
 ///
+/// This starts the calling test again in a child process. There, the same call runs `body`.
+///
 /// # Panics
 /// Panics if the process fails or hangs. The message includes its standard error.
 pub fn own_process(body: impl FnOnce()) {
@@ -35,12 +37,12 @@ pub fn stderr_of(body: impl FnOnce()) -> Option<String> {
 
 /// Like [`stderr_of`], with a `command` that wraps or extends [`this_test`].
 pub fn run_in(mut command: Command, body: impl FnOnce()) -> Option<String> {
-    if std::env::var_os(VARIABLE).is_some() {
+    if std::env::var_os(CHILD_VARIABLE).is_some() {
         body();
         return None;
     }
     let mut process = command
-        .env(VARIABLE, "1")
+        .env(CHILD_VARIABLE, "1")
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -64,9 +66,9 @@ pub fn run_in(mut command: Command, body: impl FnOnce()) -> Option<String> {
     };
     let errors = errors.join().expect("reading does not panic");
     let output = output.join().expect("reading does not panic");
-    let ran = output.contains("1 passed");
+    let has_run_one_test = output.contains("1 passed");
     match status {
-        Some(status) if status.success() && ran => Some(errors),
+        Some(status) if status.success() && has_run_one_test => Some(errors),
         Some(status) if status.success() => panic!("{command:?} ran no test:\n{output}"),
         Some(status) => panic!("the test's process ended with {status}:\n{errors}"),
         None => panic!("the test's process hung:\n{errors}"),
@@ -86,17 +88,18 @@ fn read_text(from: &mut impl std::io::Read) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// Limits the size of this process's files. A write beyond `bytes` fails without a signal.
+/// Limits the size of this process's files. A write beyond `bytes` then returns an error, instead
+/// of ending the process with `SIGXFSZ`.
 #[cfg(target_os = "linux")]
 pub fn limit_files(bytes: libc::rlim_t) {
     // SAFETY: no handler is installed.
     unsafe { libc::signal(libc::SIGXFSZ, libc::SIG_IGN) };
-    let mut now = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: `now` is valid for writes.
-    assert_eq!(unsafe { libc::getrlimit(libc::RLIMIT_FSIZE, &mut now) }, 0);
-    now.rlim_cur = bytes.min(now.rlim_max);
-    // SAFETY: reads the value.
-    assert_eq!(unsafe { libc::setrlimit(libc::RLIMIT_FSIZE, &now) }, 0);
+    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: `limit` is valid for writes.
+    assert_eq!(unsafe { libc::getrlimit(libc::RLIMIT_FSIZE, &mut limit) }, 0);
+    limit.rlim_cur = bytes.min(limit.rlim_max);
+    // SAFETY: the call only reads `limit`.
+    assert_eq!(unsafe { libc::setrlimit(libc::RLIMIT_FSIZE, &limit) }, 0);
 }
 
 /// Returns the resident memory of this process, in bytes.
@@ -111,17 +114,17 @@ pub fn virtual_bytes() -> u64 {
     statm_bytes(0)
 }
 
-/// Returns field `at` of `/proc/self/statm`, converted to bytes.
+/// Returns the field at `index` in `/proc/self/statm`, converted to bytes.
 #[cfg(target_os = "linux")]
-fn statm_bytes(at: usize) -> u64 {
+fn statm_bytes(index: usize) -> u64 {
     let statm = std::fs::read_to_string("/proc/self/statm").expect("/proc is mounted");
-    let pages: u64 = statm.split(' ').nth(at).and_then(|s| s.parse().ok()).expect("a number");
+    let pages: u64 = statm.split(' ').nth(index).and_then(|s| s.parse().ok()).expect("a number");
     // SAFETY: `sysconf` takes no pointers.
     pages * unsafe { libc::sysconf(libc::_SC_PAGESIZE) as u64 }
 }
 
-/// Configures small arenas that quickly run out of slots, and returns the capacity for counters and
-/// gauges.
+/// Makes each thread's storage (its *arena*) small, so that a test quickly reaches the process's
+/// limit on series. Returns that limit for counters and gauges.
 pub fn configure_small_arenas() -> usize {
     let bytes = tachometer::ProcessSettings::MIN_ARENA_BYTES + (8 << 20);
     tachometer::ProcessSettings::new()
@@ -144,6 +147,7 @@ pub fn thread_id() -> libc::pid_t {
 pub fn wait_until_blocked(thread: libc::pid_t) {
     crate::loopback::wait_until("the thread to block", || {
         let stat = std::fs::read_to_string(format!("/proc/self/task/{thread}/stat"));
+        // The thread's state follows its name, which is in parentheses. `S` means sleeping.
         stat.expect("the thread runs").contains(") S ")
     });
 }
@@ -151,7 +155,7 @@ pub fn wait_until_blocked(thread: libc::pid_t) {
 /// Returns the CPU time that this process has used.
 pub fn cpu_time() -> Duration {
     let mut clock = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: writes the struct.
+    // SAFETY: `clock` is valid for writes.
     assert_eq!(unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &mut clock) }, 0);
     Duration::new(clock.tv_sec as u64, clock.tv_nsec as u32)
 }

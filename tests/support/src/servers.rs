@@ -40,7 +40,8 @@ impl Running {
                 Err(format!("{command:?} is not ready"))
             }
         })?;
-        // If the server has exited, another process took the address and accepted the connections.
+        // Check again that the server is running. If it has exited, the connections above were
+        // accepted by another process that took the address.
         (!running.has_ended()).then_some(running)
     }
 
@@ -67,28 +68,28 @@ impl Drop for Running {
 /// A running server with a private directory. It is killed on drop.
 pub struct Server {
     running: Option<Running>,
-    /// The addresses that it listens on.
+    /// The addresses that the server listens on.
     pub addresses: Vec<SocketAddr>,
-    /// The first of them.
+    /// The first of `addresses`.
     pub address: SocketAddr,
     pub folder: PathBuf,
 }
 
 impl Server {
-    /// Calls `command` with a private directory and free ports, runs the result, and waits until
-    /// all the ports accept connections.
+    /// Calls `command` with a private directory and `port_count` free addresses. Runs the command
+    /// that it returns, and waits until all of the addresses accept connections.
     pub fn start(
         name: &str,
-        ports: usize,
+        port_count: usize,
         command: impl Fn(&Path, &[SocketAddr]) -> Command,
     ) -> Server {
-        Server::start_with(name, ports, "", command)
+        Server::start_with(name, port_count, "", command)
     }
 
     /// Like [`Server::start`], but also waits until the first port responds to `path` with 200.
     pub fn start_with(
         name: &str,
-        ports: usize,
+        port_count: usize,
         path: &str,
         command: impl Fn(&Path, &[SocketAddr]) -> Command,
     ) -> Server {
@@ -100,7 +101,7 @@ impl Server {
         for _ in 0..5 {
             let _ = fs::remove_dir_all(&folder);
             fs::create_dir_all(&folder).unwrap();
-            let addresses = free_addresses(ports);
+            let addresses = free_addresses(port_count);
             let mut command = command(&folder, &addresses);
             let file = |name: &str| File::create(folder.join(name)).unwrap();
             command.stdout(file("output")).stderr(file("errors"));
@@ -113,7 +114,7 @@ impl Server {
         panic!("{name} does not start:\n{}", logs.concat());
     }
 
-    /// Returns its standard output so far.
+    /// Returns the server's standard output so far.
     pub fn output(&self) -> String {
         fs::read_to_string(self.folder.join("output")).unwrap()
     }
@@ -134,13 +135,14 @@ impl Drop for Server {
     fn drop(&mut self) {
         drop(self.running.take());
         let _ = fs::remove_dir_all(self.folder.join("data"));
+        // If the test failed, keep the server's logs for inspection.
         if !std::thread::panicking() {
             let _ = fs::remove_dir_all(&self.folder);
         }
     }
 }
 
-/// A real VictoriaMetrics.
+/// Starts a real VictoriaMetrics server.
 pub fn victoria_metrics() -> Server {
     Server::start("victoria-metrics", 1, |folder, ports| {
         let mut command = Command::new("victoria-metrics");
@@ -152,7 +154,8 @@ pub fn victoria_metrics() -> Server {
     })
 }
 
-/// Sends a request on a new connection, and returns the status and body of the response.
+/// Sends a request on a new connection, and returns the status and body of the response. Each line
+/// of `headers` must end with `\r\n`.
 pub fn http_request(
     address: SocketAddr,
     method: &str,
@@ -176,7 +179,8 @@ pub fn http_request(
     Ok((status, body.to_owned()))
 }
 
-/// Returns the data of the first server-sent event. Panics on any other response.
+/// Requests the path `target`, and returns the data of the first server-sent event. Panics if the
+/// response is not a successful event stream.
 pub fn first_event(address: SocketAddr, target: &str) -> String {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -223,7 +227,7 @@ pub fn odd_registry() -> Registry {
         let metric = registry.metric("odd_total", "Odd labels.").label("odd", *value);
         metric.counter().unwrap().add(index as u64 + 1);
     }
-    // An empty label and a missing label: one series, with the value 201.
+    // An empty label is equivalent to a missing label, so these form one series with the value 201.
     registry.metric("odd_total", "Odd labels.").label("odd", "").counter().unwrap().add(100);
     registry.metric("odd_total", "Odd labels.").counter().unwrap().add(101);
     registry

@@ -1,4 +1,4 @@
-//! Encodes and decodes the spool files of push targets.
+//! Encodes and decodes spool files, in which a push target queues its payloads on disk.
 
 use tachometer_push::{Payload, spool_format};
 
@@ -15,8 +15,8 @@ pub fn write(payloads: &[(u64, Payload)], settled: &[u64]) -> Vec<u8> {
     out
 }
 
-/// Returns the queued payloads and the length of the valid prefix, or `None` if `bytes` is not a
-/// spool file.
+/// Returns the queued payloads with their numbers, and the length in bytes of the file's valid
+/// prefix. Returns `None` if `bytes` is not a spool file.
 pub fn read(bytes: &[u8]) -> Option<(Vec<(u64, Payload)>, usize)> {
     let contents = spool_format::read(bytes)?;
     Some((contents.waiting.into_iter().collect(), contents.valid_len))

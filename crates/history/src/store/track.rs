@@ -1,8 +1,9 @@
-//! The *track* of a series holds its rows in one tier, as either a [constant](super::constant) or
-//! [columns](super::columns).
+//! The *track* of a series holds its rows (stored snapshots) in one tier (resolution), as either a
+//! [constant](super::constant) or [columns](super::columns). The newest rows may be missing from
+//! the track, because they are still [staged](super::staged) in a buffer of the tier.
 //!
 //! A series starts as a constant, and gets columns with its first change. It becomes a constant
-//! again when the tier has dropped all rows in which it changed.
+//! again when the tier has dropped all rows in which the series changed.
 
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
@@ -37,7 +38,7 @@ impl Class {
         }
     }
 
-    /// Returns `value`, unless this is the class of histograms.
+    /// Returns `value`, or `None` for [`Class::Histogram`], which has no scalar value.
     pub(super) fn scalar(self, value: u64) -> Option<u64> {
         (self != Class::Histogram).then_some(value)
     }
@@ -47,13 +48,14 @@ impl Class {
     }
 }
 
-/// How the next row of a series relates to its last one.
+/// How the next row of a series relates to the series' last row.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NextOrigin {
-    /// The origin of the next row, if it does not continue the last one.
+    /// The origin that the next row must have. If this is `None`, the next row continues the series
+    /// when it directly follows the series' last row, and otherwise starts the series from zero.
     origin: Option<Origin>,
-    /// Whether `origin` is set only because all rows were dropped from memory. The log still has
-    /// those rows, so it must not record this origin.
+    /// Whether `origin` is set only because all rows were dropped from memory. The log on disk
+    /// still has the dropped rows, so the log must not record this origin.
     cleared: bool,
 }
 
@@ -65,7 +67,8 @@ impl NextOrigin {
 
 #[derive(Debug)]
 pub(super) enum Track {
-    /// `value` is 0 for a histogram. `presence` is an ID in [`Tracks::presences`].
+    /// A series that has the same `value` in all of its rows. `value` is 0 for a histogram.
+    /// `presence` is an ID in [`Tracks::presences`], and identifies the rows that have the series.
     Constant {
         value: u64,
         presence: u32,
@@ -86,12 +89,13 @@ impl Track {
         Track::without_rows(NextOrigin::restart(Origin::New))
     }
 
-    fn next(&mut self) -> &mut NextOrigin {
+    fn next_origin_mut(&mut self) -> &mut NextOrigin {
         let (Track::Constant { next, .. } | Track::Columns { next, .. }) = self;
         next
     }
 
-    /// The number of chunks. A growing column counts as one, and so do the rows of a constant.
+    /// The number of [`Chunk`]s. A column that is still growing counts as one chunk, and so do all
+    /// rows of a constant together.
     fn chunks(&self) -> u64 {
         match self {
             Track::Constant { presence, .. } => u64::from(*presence != ABSENT),
@@ -105,8 +109,9 @@ impl Track {
 /// The tracks of all series in one tier.
 #[derive(Debug, Default)]
 pub(crate) struct Tracks {
-    /// By ID.
+    /// The tracks, indexed by series ID.
     all: Vec<Track>,
+    /// The *presence* of each constant series: the set of rows that contain the series.
     pub(super) presences: Presences,
     /// The number of series that have columns.
     pub(super) with_columns: usize,
@@ -114,7 +119,7 @@ pub(crate) struct Tracks {
     pub(super) bytes: usize,
     /// The number of chunks in all columns.
     pub(super) chunks: usize,
-    /// Whether there is a finer tier.
+    /// Whether the store has a finer tier than this one.
     pub(super) is_coarse: bool,
 }
 
@@ -130,7 +135,7 @@ impl Tracks {
         &self.all[id as usize]
     }
 
-    /// The columns of a series, unless it is constant.
+    /// The columns of a series, or `None` if the series is constant.
     #[inline]
     pub(crate) fn columns(&self, id: u32) -> Option<&Columns> {
         match self.get(id) {
@@ -154,7 +159,7 @@ impl Tracks {
 
     /// Restarts a series in its next row, with the given `origin`.
     pub(crate) fn restart(&mut self, id: u32, origin: Origin) {
-        *self.all[id as usize].next() = NextOrigin::restart(origin);
+        *self.all[id as usize].next_origin_mut() = NextOrigin::restart(origin);
     }
 
     /// Returns the origin of row `number`, which must be the series' next row, and whether the log
@@ -162,18 +167,21 @@ impl Tracks {
     pub(super) fn take_origin(&mut self, id: u32, number: u64) -> (Origin, bool) {
         let is_adjacent = number > 0 && self.end(id) == number;
         let default_origin = if is_adjacent { Origin::Continues } else { Origin::New };
-        let next = self.all[id as usize].next();
-        (next.origin.take().unwrap_or(default_origin), !std::mem::take(&mut next.cleared))
+        let next = self.all[id as usize].next_origin_mut();
+        let should_log = !std::mem::take(&mut next.cleared);
+        (next.origin.take().unwrap_or(default_origin), should_log)
     }
 
-    /// Like [`Tracks::take_origin`], for a row that was loaded from the log with `origin`.
+    /// Like [`Tracks::take_origin`], for a row that was loaded from the log with `origin`. A
+    /// pending restart replaces the logged `origin` only if that is [`Origin::Continues`].
     pub(crate) fn take_logged_origin(&mut self, id: u32, origin: Origin) -> Origin {
-        let next = self.all[id as usize].next();
+        let next = self.all[id as usize].next_origin_mut();
         next.cleared = false;
         next.origin.take().filter(|_| origin == Origin::Continues).unwrap_or(origin)
     }
 
-    /// Replaces the track of a series, and removes the old one from the totals.
+    /// Replaces the track of a series, and returns the old track. This subtracts the old track from
+    /// the totals (`with_columns`, `bytes` and `chunks`), but does not add the new track.
     fn replace(&mut self, id: u32, track: Track) -> Track {
         let old = std::mem::replace(&mut self.all[id as usize], track);
         match &old {
@@ -199,17 +207,18 @@ impl Tracks {
         self.chunks -= columns.chunks.len();
     }
 
-    /// Drops the rows of a series, so that its ID can be reused. Returns the number of chunks.
+    /// Drops the rows of a series, so that its ID can be reused. Returns the number of chunks
+    /// that were dropped.
     pub(super) fn remove(&mut self, id: u32) -> u64 {
         self.replace(id, Track::unused()).chunks()
     }
 
-    /// Drops the rows of all series, and returns the number of chunks. The next rows have an
-    /// unknown origin.
+    /// Drops the rows of all series, and returns the number of dropped chunks. The next row of each
+    /// series gets [`Origin::Unknown`], unless the series already has a pending restart.
     pub(super) fn clear(&mut self) -> u64 {
         let mut chunks = 0;
         for id in 0..self.all.len() as u32 {
-            let NextOrigin { origin, cleared } = *self.all[id as usize].next();
+            let NextOrigin { origin, cleared } = *self.all[id as usize].next_origin_mut();
             let cleared = cleared || origin.is_none();
             let next = NextOrigin { origin: origin.or(Some(Origin::Unknown)), cleared };
             chunks += self.replace(id, Track::without_rows(next)).chunks();
@@ -221,8 +230,8 @@ impl Tracks {
     /// Checks the totals and the reference counts of the presences against the tracks.
     #[cfg(test)]
     pub(super) fn check_counts(&self) {
-        let (mut recount, mut users) =
-            (Tracks { is_coarse: self.is_coarse, ..Tracks::default() }, 0);
+        let mut recount = Tracks { is_coarse: self.is_coarse, ..Tracks::default() };
+        let mut users = 0;
         for track in &self.all {
             match track {
                 Track::Constant { presence, .. } => users += usize::from(*presence != ABSENT),
@@ -242,11 +251,11 @@ impl Tracks {
 }
 
 impl Tier {
-    /// Calls `edit` with the columns of a series, unless it is constant, and accounts for their new
-    /// size.
+    /// Calls `edit` with the columns of a series, and accounts for their new size. Does nothing if
+    /// the series is constant.
     #[inline]
     pub(crate) fn edit_columns(&mut self, id: u32, edit: impl FnOnce(&mut Columns, &Tier)) {
-        // The track is taken out of the tier, so that `edit` can borrow both.
+        // The track is taken out of the tier, so that `edit` can borrow the columns and the tier.
         let mut track = std::mem::replace(&mut self.tracks.all[id as usize], Track::unused());
         if let Track::Columns { columns, .. } = &mut track {
             self.tracks.subtract(columns);
@@ -260,9 +269,9 @@ impl Tier {
     #[inline]
     pub(crate) fn append(&mut self, id: u32, class: Class, add: impl FnOnce(&mut Columns, &Tier)) {
         self.create_columns(id, class);
-        let before = self.tracks.bytes;
+        let bytes_before = self.tracks.bytes;
         self.edit_columns(id, add);
-        self.open_bytes += self.tracks.bytes as isize - before as isize;
+        self.open_bytes += self.tracks.bytes as isize - bytes_before as isize;
     }
 
     /// Gives a series columns, unless it has them already.
@@ -274,13 +283,14 @@ impl Tier {
         self.tracks.replace(id, Track::Columns { columns: Box::new(columns), next });
     }
 
-    /// Adds the last row to a constant series, which must have no staged rows. `value` is 0 for an
-    /// empty histogram. Returns `false`, and adds nothing, if the series needs columns for the row.
+    /// Adds the tier's last row to a constant series, which must have no staged rows. `value` is 0
+    /// for an empty histogram. Returns `false`, and adds nothing, if the series needs columns for
+    /// the row.
     pub(crate) fn push_constant(&mut self, id: u32, origin: Origin, value: u64) -> bool {
         self.append_constant(id, TierRun { start: self.rows - 1, end: self.rows, origin }, value)
     }
 
-    /// Adds the last row to a scalar series, which must have no staged rows.
+    /// Adds the tier's last row to a scalar series, which must have no staged rows.
     pub(crate) fn push_scalar(&mut self, id: u32, class: Class, origin: Origin, value: u64) {
         if !self.push_constant(id, origin, value) {
             self.append(id, class, |columns, tier| {
@@ -291,22 +301,22 @@ impl Tier {
         }
     }
 
-    /// Adds the staged rows of a constant series to its *presence*: the set of rows that contain
-    /// it.
+    /// Adds the staged rows of a constant series to its presence (the rows that have the series).
     pub(super) fn catch_up_constant(&mut self, id: u32) {
         if let Track::Constant { value, .. } = *self.tracks.get(id)
             && self.staged.state(id) == State::Idle
         {
             let (start, end) = (self.tracks.end(id), self.staged.end);
             if start < end {
-                // This extends or replaces the last run, so it cannot fail.
+                // The new run extends or replaces the last run of the presence. The number of runs
+                // does not grow, so the call cannot fail.
                 self.append_constant(id, TierRun { start, end, origin: Origin::Continues }, value);
             }
         }
     }
 
-    /// Adds `run` to a constant series. Returns `false` if the series has columns, or needs them
-    /// because its value differs or it has too many runs.
+    /// Adds the rows of `run` to a constant series. Returns `false` if the series has columns, or
+    /// needs columns because `new_value` differs from its value or it would have too many runs.
     fn append_constant(&mut self, id: u32, run: TierRun, new_value: u64) -> bool {
         let first_row = self.first_row();
         let Tracks { all, presences, .. } = &mut self.tracks;
@@ -320,13 +330,14 @@ impl Tier {
         true
     }
 
-    /// Replaces the columns of a series by a constant, if it is a scalar that has been idle in all
-    /// retained rows, or if it has ended and has no rows left. The columns must be up to date.
+    /// Replaces the columns of a series by a constant in two cases: the series has ended and has no
+    /// rows left, or it is a scalar that has not changed in any retained row. The staged rows of
+    /// the series must have been written to the columns.
     pub(super) fn drop_unneeded_columns(&mut self, id: u32, class: Class) {
         let start = self.first_row();
         let &Track::Columns { ref columns, next } = self.tracks.get(id) else { return };
         if self.staged.state(id) == State::Stopped {
-            // A series that is in the last row can still continue.
+            // A series that is in the tier's last row can still continue, so it keeps its columns.
             if columns.end < self.rows && columns.last_histogram.is_none() && columns.is_empty() {
                 self.tracks.replace(id, Track::without_rows(next));
             }
@@ -335,6 +346,8 @@ impl Tier {
             && self.staged.is_idle_before(id, start)
         {
             let value = columns.value;
+            // A run of one row is enough, because the last run of an idle series extends implicitly
+            // to the tier's newest row.
             let run = TierRun { start, end: start + 1, origin: Origin::Continues };
             let presence = self.tracks.presences.acquire(&[run]);
             self.tracks.replace(id, Track::Constant { value, presence, next });
@@ -350,7 +363,8 @@ impl Tier {
         }
     }
 
-    /// The column of a series in a block.
+    /// Returns a copy of the column of a series in `block`, including its staged rows. Returns
+    /// `None` if the series has no rows in that block.
     pub(crate) fn column(&self, id: u32, class: Class, block: u32) -> Option<Chunk> {
         let (mut head, state) = (Head::EMPTY, self.staged.state(id));
         let columns = match self.tracks.get(id) {
@@ -370,11 +384,14 @@ impl Tier {
             head = open.clone();
         }
         if let Some(span) = self.span_in(block, columns.end..staged_end(self, class, state)) {
-            columns.extend(&mut head, self, &span, (class, state), true);
+            let is_read_only = true;
+            columns.extend(&mut head, self, &span, (class, state), is_read_only);
         }
-        if let Some(now) = self.staged.held(id).filter(|_| block == self.open_block()) {
+        // A *held* histogram has a cumulative value for the last row, but its increase in that row
+        // has not been computed yet. Compute the increase for this copy.
+        if let Some(held) = self.staged.held(id).filter(|_| block == self.open_block()) {
             let mut gain = Gain::default();
-            let origin = columns.gained(Origin::Continues, now, &mut gain, None);
+            let origin = columns.gained(Origin::Continues, held, &mut gain, None);
             let base = || Base::of(columns.last_histogram.clone());
             head.push_histogram(self.last_row(), id, &gain, origin, base);
         }

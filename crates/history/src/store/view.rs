@@ -1,4 +1,9 @@
-//! Views, which read a column in place instead of copying it. The store stays locked meanwhile.
+//! Views, which read a column in place instead of copying it. The store stays locked while a view
+//! exists.
+//!
+//! A *row* is one stored snapshot, a *block* is a group of consecutive rows, and a *column* holds
+//! the values of one series in one block. The newest rows are [staged](super::staged): they are
+//! buffered by the tier, and written to the columns later.
 
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
@@ -14,15 +19,18 @@ use crate::store::track::Track;
 /// The values of one series in one block.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum View<'a> {
+    /// The immutable column of a block that receives no more rows.
     Closed(&'a Chunk),
-    /// A growing column, and the staged rows that have not been written to it.
+    /// A growing column, and the staged rows that have not been written to it. The column is `None`
+    /// if all of the series' rows in the block are staged.
     Open(Option<&'a Head>, PendingRows<'a>),
     /// The column of a [constant](super::constant) series.
     Constant {
         value: u64,
+        /// The rows that contain the series.
         presence: &'a Presence,
         tier: &'a Tier,
-        /// Whether the series [follows](super::staged) the tier, and so is in its newest rows too.
+        /// Whether the series is also in the tier's staged rows, which `presence` leaves out.
         follows: bool,
     },
 }
@@ -33,13 +41,16 @@ pub(crate) struct PendingRows<'a> {
     values: Values<'a>,
     /// The index of the first row in the block.
     start: u16,
+    /// The number of rows.
     rows: u16,
 }
 
+/// The source of the values of [`PendingRows`].
 #[derive(Clone, Copy, Debug)]
 enum Values<'a> {
     /// All rows repeat this value.
     Same(u64),
+    /// The values are in the series' `slot` in `staged`, from the tier's row number `first_row` on.
     Staged {
         staged: &'a Staged,
         slot: usize,
@@ -48,14 +59,17 @@ enum Values<'a> {
 }
 
 impl Series {
-    /// The column of a block in `tier`. The view excludes the row of a held histogram.
+    /// Returns this series' column in a block of `tier`, or `None` if it has no rows there.
+    ///
+    /// If the series is a [held](super::staged) histogram, whose increase in the tier's last row
+    /// has not been computed yet, the view leaves out that row.
     pub(crate) fn view<'a>(&self, block: u32, tier: &'a Tier) -> Option<View<'a>> {
         let (staged, state) = (&tier.staged, tier.staged.state(self.id));
         let columns = match *tier.tracks.get(self.id) {
             Track::Columns { ref columns, .. } => columns,
             Track::Constant { value, presence, .. } => {
-                let (presence, follows) =
-                    (tier.tracks.presences.get(presence), state == State::Idle);
+                let presence = tier.tracks.presences.get(presence);
+                let follows = state == State::Idle;
                 let has_rows = presence.in_block(tier, block, follows).next().is_some();
                 return has_rows.then_some(View::Constant { value, presence, tier, follows });
             }
@@ -103,12 +117,13 @@ impl Column for View<'_> {
         match self {
             View::Closed(chunk) => chunk.value(index),
             View::Constant { value, .. } => value,
+            // `runs.len()` is the number of rows in all runs, not the number of runs.
             View::Open(Some(head), _) if index < head.runs.len() => head.value(index),
             View::Open(head, pending) => match pending.values {
                 Values::Same(value) => value,
                 Values::Staged { staged, slot, first_row } => {
-                    let written = head.map_or(0, |head| head.runs.len());
-                    staged.value(slot, first_row + (index - written) as u64)
+                    let written_rows = head.map_or(0, |head| head.runs.len());
+                    staged.value(slot, first_row + (index - written_rows) as u64)
                 }
             },
         }

@@ -7,9 +7,11 @@ use tachometer::{History, ManualClock, Registry};
 use test_support::loopback::PATIENCE;
 use test_support::manual_engine_with_clock;
 
-/// Records 3 s as an integer in each of `integers` snapshots, then 250 ms in each of eight. Returns
-/// the count and the sum in seconds of a window over all of that, and the latest sum that PromQL
-/// sees.
+/// Records the integer 3 (seconds) in each of `integers` snapshots, and then a duration of 250 ms
+/// in each of eight more snapshots.
+///
+/// Returns the count of a window over all snapshots, the window's sum in seconds, and the
+/// histogram's latest sum according to PromQL.
 fn totals_after_integers(integers: u64) -> (u64, f64, f64) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
     let engine = manual_engine_with_clock(&registry, &clock);
@@ -48,7 +50,8 @@ fn durations_are_stored_with_their_fractions() {
     assert_eq!(totals_after_integers(0), (8, 2.0, 2.0));
 }
 
-/// The snapshot that changes the unit is the baseline for later ones, so windows omit its increase.
+/// The snapshot that changes the unit is only a baseline for later snapshots, so the window has
+/// seven of the eight durations.
 #[test]
 fn earlier_integers_are_not_counted_twice() {
     assert_eq!(totals_after_integers(4), (4 + 7, 12.0 + 1.75, 12.0 + 2.0));
@@ -73,6 +76,7 @@ fn stored_durations_keep_their_length_after_a_restart() {
             clock.advance(Duration::from_secs(1));
             engine.refresh();
         }
+        // Only the first process records: ten times 250 ms, in the unit of each metric's name.
         for (name, sum) in names.into_iter().zip([2.5, 2_500.0]) {
             let window = history.window(name, &[], Duration::from_secs(60)).unwrap();
             let all = window.histogram().unwrap();

@@ -1,8 +1,8 @@
 //! Checks that a query does not discard heap memory without going through the application's
 //! allocator.
 //!
-//! The functions below replace the C library's for this test binary. They count the calls that Rust
-//! code makes, not those inside the C library.
+//! In this test binary, the functions below replace the C library's `madvise` and `malloc_trim`.
+//! They count the calls that Rust code makes, but not the calls inside the C library.
 #![cfg(all(target_os = "linux", target_env = "gnu"))]
 
 use std::ffi::{c_int, c_void};
@@ -13,9 +13,9 @@ use tachometer::{History, ManualClock, Registry};
 use test_support::manual_engine_with_clock;
 use test_support::own_process;
 
-/// All calls of `madvise`.
+/// The number of calls of `madvise`.
 static MADVISE_CALLS: AtomicUsize = AtomicUsize::new(0);
-/// Calls that discard memory.
+/// The number of calls of `madvise` or `malloc_trim` that discard memory.
 static DISCARDS: AtomicUsize = AtomicUsize::new(0);
 
 #[unsafe(no_mangle)]
@@ -34,8 +34,8 @@ extern "C" fn malloc_trim(_pad: usize) -> c_int {
     0
 }
 
-/// Linux rounds the length of `madvise` up to its page size, so advice on a heap block can zero the
-/// next block.
+/// Linux rounds the length passed to `madvise` up to whole pages, so discarding one heap block can
+/// also zero the next block.
 #[test]
 fn a_large_query_discards_no_heap_memory() {
     own_process(|| {
@@ -51,7 +51,7 @@ fn a_large_query_discards_no_heap_memory() {
             clock.advance(Duration::from_secs(50));
             engine.refresh();
         }
-        // 1.2 million points: more than 16 MiB.
+        // 120 series at 10,001 steps give 1.2 million points, which take more than 16 MiB.
         let now = tachometer_history::rules::now_ms(&history).unwrap();
         let query = Query::parse("depth").unwrap();
         let answer = query.range(&history, (now - 100_000, now), 10, &Settings::default()).unwrap();

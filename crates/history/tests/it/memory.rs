@@ -6,14 +6,15 @@ use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry, Unit};
 
-/// Whether allocations are counted. The other tests of this binary would contend for the counts.
+/// Whether allocations are counted. Counting is off by default, so that the other tests of this
+/// binary do not contend for the counters.
 static IS_COUNTING: AtomicBool = AtomicBool::new(false);
 
 /// The number of bytes allocated, minus those freed, since counting began.
-static LIVE: AtomicIsize = AtomicIsize::new(0);
+static LIVE_BYTES: AtomicIsize = AtomicIsize::new(0);
 
-/// The highest value of [`LIVE`].
-static PEAK: AtomicIsize = AtomicIsize::new(0);
+/// The highest value of [`LIVE_BYTES`].
+static PEAK_BYTES: AtomicIsize = AtomicIsize::new(0);
 
 /// Wraps the system allocator to count bytes.
 struct CountingAllocator;
@@ -23,7 +24,8 @@ unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let size = layout.size() as isize;
         if IS_COUNTING.load(Ordering::Relaxed) {
-            PEAK.fetch_max(LIVE.fetch_add(size, Ordering::Relaxed) + size, Ordering::Relaxed);
+            let live_bytes = LIVE_BYTES.fetch_add(size, Ordering::Relaxed) + size;
+            PEAK_BYTES.fetch_max(live_bytes, Ordering::Relaxed);
         }
         // SAFETY: the caller upholds the same contract.
         unsafe { System.alloc(layout) }
@@ -31,7 +33,7 @@ unsafe impl GlobalAlloc for CountingAllocator {
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
         if IS_COUNTING.load(Ordering::Relaxed) {
-            LIVE.fetch_sub(layout.size() as isize, Ordering::Relaxed);
+            LIVE_BYTES.fetch_sub(layout.size() as isize, Ordering::Relaxed);
         }
         // SAFETY: as above.
         unsafe { System.dealloc(pointer, layout) }
@@ -49,8 +51,8 @@ fn count_allocations(body: impl FnOnce()) {
     });
 }
 
-/// Fills a history. Returns its reported size, and the bytes that dropping it frees.
-fn measure(max_bytes: usize, generations: u64) -> (usize, usize) {
+/// Fills a history with snapshots. Returns its reported size, and the bytes that dropping it frees.
+fn reported_and_freed_bytes(max_bytes: usize, snapshot_count: u64) -> (usize, usize) {
     let registry = Registry::new();
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
@@ -62,7 +64,7 @@ fn measure(max_bytes: usize, generations: u64) -> (usize, usize) {
     let wait = |at| metric("wait_seconds", at).unit(Unit::Nanoseconds).histogram().unwrap();
     let histograms: Vec<Histogram> = (0..10).map(wait).collect();
     let history = History::builder().max_bytes(max_bytes).start(&engine).unwrap();
-    for step in 0..generations {
+    for step in 0..snapshot_count {
         for (series, at) in counters.iter().zip(0..) {
             series.add(step * step % 1_009 * at);
         }
@@ -79,13 +81,16 @@ fn measure(max_bytes: usize, generations: u64) -> (usize, usize) {
         assert!(history.bytes() <= max_bytes, "{} of {max_bytes}", history.bytes());
     }
     let reported = history.bytes();
-    let before = LIVE.load(Ordering::Relaxed);
+    let before = LIVE_BYTES.load(Ordering::Relaxed);
     drop(history);
-    (reported, (before - LIVE.load(Ordering::Relaxed)) as usize)
+    (reported, (before - LIVE_BYTES.load(Ordering::Relaxed)) as usize)
 }
 
 /// The bytes per series after a day of snapshots 15 s apart, including both tiers, names and
-/// labels. This is the peak while the day's last two blocks grow and are compressed.
+/// labels.
+///
+/// The size fluctuates, because each block of 240 snapshots grows and is then compressed. This
+/// function therefore returns the peak during the day's last two blocks.
 fn bytes_per_series_after_a_day<T>(
     series_count: usize,
     register: impl Fn(tachometer::MetricBuilder<'_>) -> T,
@@ -95,15 +100,15 @@ fn bytes_per_series_after_a_day<T>(
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
     let builder = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
     let engine = builder.start().unwrap();
-    let named =
+    let labelled =
         |at: usize| registry.metric("test_seconds", "Of a test.").label("at", at.to_string());
-    let all: Vec<T> = (0..series_count).map(|at| register(named(at))).collect();
+    let all_series: Vec<T> = (0..series_count).map(|at| register(labelled(at))).collect();
     let history = History::builder().start(&engine).unwrap();
     let random = &mut Random(88_172_645_463_325_252);
     let mut peak_bytes = 0;
     // A day has 5,760 steps of 15 s, and two blocks have 480.
     for step in 0..5_760 {
-        for series in &all {
+        for series in &all_series {
             update(series, random);
         }
         clock.advance(Duration::from_secs(15));
@@ -113,10 +118,11 @@ fn bytes_per_series_after_a_day<T>(
     peak_bytes / series_count
 }
 
-/// A deterministic random number generator.
+/// A deterministic (xorshift) random number generator.
 struct Random(u64);
 
 impl Random {
+    /// Returns a uniformly distributed value in `0.0..1.0`.
     fn next(&mut self) -> f64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -158,8 +164,8 @@ fn a_day_of_history_stays_within_the_size_per_series() {
                 }
             },
         );
-        // At the peak, a block awaits compression and one of the ten columns is being compressed,
-        // which needs extra memory.
+        // The limit allows for the peak, at which a block awaits compression. Compressing one of
+        // the ten histograms needs extra memory at that moment.
         assert!(histogram <= 106 << 10, "{histogram} bytes per histogram of ten latencies in 15 s");
     });
 }
@@ -167,8 +173,8 @@ fn a_day_of_history_stays_within_the_size_per_series() {
 #[test]
 fn the_reported_size_matches_the_allocator() {
     count_allocations(|| {
-        for (max_bytes, generations) in [(256 << 20, 3_000), (400 << 10, 3_000)] {
-            let (reported, freed) = measure(max_bytes, generations);
+        for (max_bytes, snapshot_count) in [(256 << 20, 3_000), (400 << 10, 3_000)] {
+            let (reported, freed) = reported_and_freed_bytes(max_bytes, snapshot_count);
             // The freed bytes exclude the allocator's overhead and memory shared with the registry
             // or the engine.
             assert!(freed <= reported, "{freed} bytes were freed, {reported} counted");
@@ -177,9 +183,11 @@ fn the_reported_size_matches_the_allocator() {
     });
 }
 
-/// Returns the reported size per series of a history whose series never change, after checking it
-/// against the allocator. If `ends` is set, the series end and only the history keeps their labels.
-fn bytes_per_constant_series(seconds: u64, ends: bool) -> usize {
+/// Runs a history of unchanging series for `seconds`. Checks its reported size against the
+/// allocator, and returns that size per series.
+///
+/// If `series_end` is set, the series end halfway, after which only the history keeps their labels.
+fn bytes_per_constant_series(seconds: u64, series_end: bool) -> usize {
     let (groups, metrics) = (100, 10);
     let registry = Registry::new();
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
@@ -198,20 +206,21 @@ fn bytes_per_constant_series(seconds: u64, ends: bool) -> usize {
     let scopes: Vec<_> = (0..groups).map(register).collect();
     let history = History::builder().start(&engine).unwrap();
     for second in 0..seconds {
-        if ends && second == seconds / 2 {
+        if series_end && second == seconds / 2 {
             scopes.iter().for_each(|scope| scope.unregister());
         }
         clock.advance(Duration::from_secs(1));
         engine.refresh();
     }
     assert_eq!(history.series(), 3 * groups * metrics);
-    let (reported, with_history) = (history.bytes(), LIVE.load(Ordering::Relaxed));
+    let reported = history.bytes();
+    let with_history = LIVE_BYTES.load(Ordering::Relaxed);
     drop(history);
     // The registry frees unused labels over several snapshots.
     for _ in 0..100 {
         engine.refresh();
     }
-    let freed = (with_history - LIVE.load(Ordering::Relaxed)) as usize;
+    let freed = (with_history - LIVE_BYTES.load(Ordering::Relaxed)) as usize;
     assert!((reported / 2..=reported).contains(&freed), "{freed} bytes freed, {reported} counted");
     reported / (3 * groups * metrics)
 }
@@ -223,6 +232,7 @@ fn constant_series_take_little_memory_however_long_they_live() {
             let bytes = bytes_per_constant_series(seconds, false);
             assert!(bytes <= 160, "{bytes} bytes per series after {seconds} s");
         }
+        // Series that have ended are larger, because the history pays for their labels.
         let bytes = bytes_per_constant_series(200, true);
         assert!(bytes <= 240, "{bytes} bytes per ended series");
     });
@@ -239,14 +249,15 @@ fn a_refused_query_allocates_little() {
         let history = History::builder().start(&engine).unwrap();
         let now = engine.refresh().unix_time().as_millis() as i64;
         let (query, settings) = (Query::parse("level").unwrap(), Settings::default());
-        let before = LIVE.load(Ordering::Relaxed);
-        PEAK.store(before, Ordering::Relaxed);
-        let lower = Settings { max_points: 800_000, ..Settings::default() };
-        let error = query.range(&history, (now, now + 2_099), 1, &lower).unwrap_err();
+        let before = LIVE_BYTES.load(Ordering::Relaxed);
+        PEAK_BYTES.store(before, Ordering::Relaxed);
+        // The result would have 400 series of 2,100 points, which is 840,000 points.
+        let limited = Settings { max_points: 800_000, ..Settings::default() };
+        let error = query.range(&history, (now, now + 2_099), 1, &limited).unwrap_err();
         assert!(error.to_string().contains("points"), "{error}");
-        let peak = PEAK.load(Ordering::Relaxed) - before;
+        let peak = PEAK_BYTES.load(Ordering::Relaxed) - before;
         assert!(peak < 8 << 20, "{peak} bytes");
-        // A large result that fits is complete.
+        // With the default limit, the same query returns all points.
         let result = query.range(&history, (now, now + 2_099), 1, &settings);
         let Ok(Answer::Matrix(ranges)) = result else { panic!("the result must fit") };
         assert_eq!(ranges.iter().map(|range| range.floats.len()).sum::<usize>(), 400 * 2_100);
@@ -290,9 +301,10 @@ fn the_heap_stays_within_the_limit_after_many_constant_series_change_or_end() {
             }
             // The history must not meet its limit by storing nothing.
             assert!(longest_retention >= Duration::from_secs(5), "{longest_retention:?}");
-            let before = LIVE.load(Ordering::Relaxed);
+            let before = LIVE_BYTES.load(Ordering::Relaxed);
             drop(history);
-            let heap = (before - LIVE.load(Ordering::Relaxed)) as usize;
+            let heap = (before - LIVE_BYTES.load(Ordering::Relaxed)) as usize;
+            // The history only estimates its size, so allow 10% more than the limit.
             assert!(heap <= LIMIT / 10 * 11, "{heap} bytes; series end: {series_end}");
         }
     });

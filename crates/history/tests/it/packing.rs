@@ -1,5 +1,11 @@
 //! Column encodings: values round-trip, regular data compresses well, and arbitrary input is
 //! harmless.
+//!
+//! A *column* holds the values of one series in up to 240 *rows* (stored snapshots). A histogram's
+//! column has a *base*, which is its value before the first row, and its increase in each row. Both
+//! are a [`Part`]: the `(ordinal, count)` of each populated bucket, and the sum. A column has
+//! either the *plain* encoding or the smaller *dense* one. A `precision` of 0, 1 or 2 stands for
+//! one, two or three significant figures.
 
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
@@ -22,18 +28,18 @@ fn part() -> impl Strategy<Value = Part> {
 }
 
 /// Maps the ordinals into the valid range, and caps each count at `max_count`.
-fn normalize(figures: u8, (found, sum): Part, max_count: u64) -> Part {
-    let place = |(ordinal, count): (u32, u64)| (ordinal % buckets(figures), count.min(max_count));
-    let found: BTreeMap<_, _> = found.into_iter().map(place).collect();
-    (found.into_iter().collect(), sum)
+fn normalize(precision: u8, (counts, sum): Part, max_count: u64) -> Part {
+    let limit = |(ordinal, count): (u32, u64)| (ordinal % buckets(precision), count.min(max_count));
+    let counts: BTreeMap<_, _> = counts.into_iter().map(limit).collect();
+    (counts.into_iter().collect(), sum)
 }
 
-/// The total gain of the rows in a range.
+/// The total increase of the rows whose index is in `range`.
 fn total_gain(rows: &[(u32, Part)], range: &Range<u32>) -> Part {
     let (mut counts, mut sum) = (BTreeMap::new(), 0u128);
     for (_, part) in rows.iter().filter(|row| range.contains(&row.0)) {
-        for (at, count) in &part.0 {
-            *counts.entry(*at).or_insert(0) += count;
+        for (ordinal, count) in &part.0 {
+            *counts.entry(*ordinal).or_insert(0) += count;
         }
         sum = sum.wrapping_add(part.1);
     }
@@ -43,17 +49,17 @@ fn total_gain(rows: &[(u32, Part)], range: &Range<u32>) -> Part {
 /// Asserts that the rows round-trip. Returns the encoded size, or `None` if the counts are too
 /// large for the encoding.
 fn round_trip(
-    figures: u8,
+    precision: u8,
     base: Option<&Part>,
     rows: &[(u32, Part)],
     dense: bool,
 ) -> Option<usize> {
-    let bytes = pack(figures, base, rows, dense)?;
-    assert_eq!(unpack(figures, &bytes, dense), (base.filter(|_| dense).cloned(), rows.to_vec()));
+    let bytes = pack(precision, base, rows, dense)?;
+    assert_eq!(unpack(precision, &bytes, dense), (base.filter(|_| dense).cloned(), rows.to_vec()));
     for range in [0..240, 0..30, 17..18, 59..61, 30..210, 100..240, 239..240, 30..30] {
         if dense {
             assert_eq!(
-                gained(figures, &bytes, range.clone()),
+                gained(precision, &bytes, range.clone()),
                 total_gain(rows, &range),
                 "{range:?}"
             );
@@ -64,30 +70,34 @@ fn round_trip(
 
 #[test]
 fn repetitive_histograms_compress_well() {
-    let all = |times: u64| (vec![(200, 3 * times), (201, 5 * times)], u128::from(times) * 1_605);
-    let rows: Vec<_> = (0..240).map(|row| (row, all(1))).collect();
+    // The same eight values, recorded `n` times.
+    let repeated = |n: u64| (vec![(200, 3 * n), (201, 5 * n)], u128::from(n) * 1_605);
+    let rows: Vec<_> = (0..240).map(|row| (row, repeated(1))).collect();
     let bytes = round_trip(1, None, &rows, true).expect("few values");
     assert!(bytes < 600, "{bytes} bytes");
-    let base_only = round_trip(1, Some(&all(1_000)), &[], true).expect("few values");
+    let base_only = round_trip(1, Some(&repeated(1_000)), &[], true).expect("few values");
     assert!(base_only < 40, "{base_only} bytes");
 }
 
 #[test]
 fn the_dense_encoding_rejects_counts_above_its_limits() {
-    let many = |count: u64| (vec![(3, count)], 3 * u128::from(count));
-    let (rows, base) = (1 << 40, 1 << 44);
-    for figures in 0..3 {
+    let one_bucket = |count: u64| (vec![(3, count)], 3 * u128::from(count));
+    // The dense encoding's limits on the number of values in all rows, and in the base.
+    let (max_rows, max_base) = (1 << 40, 1 << 44);
+    for precision in 0..3 {
         let packs = |base: u64, row: u64| {
-            let (base, rows) = (many(base), [(0, many(row))]);
-            round_trip(figures, Some(&base), &rows, true).is_some()
+            let (base, rows) = (one_bucket(base), [(0, one_bucket(row))]);
+            round_trip(precision, Some(&base), &rows, true).is_some()
         };
-        assert!(packs(1, rows) && !packs(1, rows + 1));
-        assert!(packs(base, 1) && !packs(base + 1, 1));
-        let both = (vec![(3, u64::MAX), (4, u64::MAX)], 0);
-        assert_eq!(round_trip(figures, Some(&both), &[], true), None);
+        assert!(packs(1, max_rows) && !packs(1, max_rows + 1));
+        assert!(packs(max_base, 1) && !packs(max_base + 1, 1));
+        let overflowing = (vec![(3, u64::MAX), (4, u64::MAX)], 0);
+        assert_eq!(round_trip(precision, Some(&overflowing), &[], true), None);
     }
 }
 
+/// Asserts that `values` round-trip, and returns the encoded size. Set `floats` if the values are
+/// the bits of floats.
 fn round_trip_numbers(values: &[u64], floats: bool) -> usize {
     let bytes = pack_numbers(values, floats);
     assert_eq!(unpack_numbers(&bytes, values.len()), values, "{floats}");
@@ -97,17 +107,18 @@ fn round_trip_numbers(values: &[u64], floats: bool) -> usize {
 #[test]
 fn regular_numbers_compress_well() {
     assert!(round_trip_numbers(&[u64::MAX; 240], false) < 20);
-    let all = |number: &dyn Fn(u64) -> u64| (0..240).map(number).collect::<Vec<_>>();
-    assert!(round_trip_numbers(&all(&|at| 7 + 15_000 * at), false) < 12);
-    let page_multiples = all(&|at| ((at * at % 16 * 4096) as f64).to_bits());
+    let column = |number: &dyn Fn(u64) -> u64| (0..240).map(number).collect::<Vec<_>>();
+    assert!(round_trip_numbers(&column(&|at| 7 + 15_000 * at), false) < 12);
+    let page_multiples = column(&|at| ((at * at % 16 * 4096) as f64).to_bits());
     assert!(
         round_trip_numbers(&page_multiples, true) <= 240 / 2 + 12,
         "16 distinct values take 4 bits each"
     );
+    // A walk whose steps are between -15 and 15.
     let steps = |at: u64| (0..=at).map(|at| at * at % 31).sum::<u64>() + 1_000_000 - 15 * at;
-    let walk = all(&|at| ((steps(at) * 4096) as f64).to_bits());
+    let walk = column(&|at| ((steps(at) * 4096) as f64).to_bits());
     assert!(round_trip_numbers(&walk, true) <= 240 * 6 / 8 + 16, "steps of a few pages");
-    let percent = all(&|at| ((at * 37 % 256) as f64 / 100.0).to_bits());
+    let percent = column(&|at| ((at * 37 % 256) as f64 / 100.0).to_bits());
     assert!(round_trip_numbers(&percent, true) <= 240 + 12, "256 hundredths take 8 bits each");
 }
 
@@ -129,6 +140,7 @@ fn special_floats_round_trip_exactly() {
     {
         round_trip_numbers(&pair, true);
     }
+    // The NaN that Prometheus uses as a stale marker.
     round_trip_numbers(&[0x7ff0_0000_0000_0002, 1f64.to_bits()], true);
     for floats in [true, false] {
         round_trip_numbers(&[], floats);
@@ -144,21 +156,21 @@ proptest! {
 
     #[test]
     fn histograms_round_trip(
-        figures in 0u8..3,
+        precision in 0u8..3,
         base in proptest::option::of(part()),
         max_gap in prop_oneof![0u32..3, 3u32..20],
         rows in vec((any::<u32>(), part()), 0..40),
         max_count in prop_oneof![Just(1u64 << 24), Just(3)],
         dense in any::<bool>(),
     ) {
-        let base = base.map(|base| normalize(figures, base, 1 << 40));
-        let mut at = 0;
+        let base = base.map(|base| normalize(precision, base, 1 << 40));
+        let mut row_index = 0;
         let rows = rows.into_iter().map(|(gap, part)| {
-            at += 1 + gap % (max_gap + 1);
-            (at, normalize(figures, part, max_count))
+            row_index += 1 + gap % (max_gap + 1);
+            (row_index, normalize(precision, part, max_count))
         });
         let rows: Vec<_> = rows.filter(|row| row.0 < 240).collect();
-        prop_assert!(round_trip(figures, base.as_ref(), &rows, dense).is_some());
+        prop_assert!(round_trip(precision, base.as_ref(), &rows, dense).is_some());
     }
 
     #[test]
@@ -176,11 +188,11 @@ proptest! {
     #[test]
     fn arbitrary_bytes_decode_without_panicking(
         bytes in vec(any::<u8>(), 0..80),
-        figures in 0u8..3,
+        precision in 0u8..3,
         count in 0usize..300,
     ) {
         prop_assert_eq!(unpack_numbers(&bytes, count).len(), count);
-        let (base, rows) = unpack(figures, &bytes, true);
+        let (base, rows) = unpack(precision, &bytes, true);
         let ordered = |part: &Part| {
             part.0.is_sorted_by(|a, b| a.0 < b.0) && part.0.iter().all(|bucket| bucket.1 > 0)
         };

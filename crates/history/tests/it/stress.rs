@@ -1,5 +1,5 @@
 //! Concurrent recording and reading with a background engine: no update is lost, and a window never
-//! splits a group.
+//! splits a group (updates that must appear in the same snapshot).
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ impl Drop for StopOnDrop<'_> {
 }
 
 #[test]
-fn windows_agree_while_threads_record() {
+fn windows_contain_whole_groups_and_lose_no_updates_while_threads_record() {
     let registry = Registry::new();
     let started = registry.counter("started_total", "Started.").unwrap();
     let ended = registry.counter("ended_total", "Ended.").unwrap();
@@ -27,8 +27,8 @@ fn windows_agree_while_threads_record() {
         .map(|at| registry.metric("level", "Level.").label("at", at.to_string()).gauge().unwrap())
         .collect();
     let builder = Engine::builder().registry(&registry).interval(Duration::from_millis(1));
-    // Wait for a thread that is preempted within a group, because the cut would be incomplete
-    // without it.
+    // With a long timeout, a snapshot waits for a thread that is preempted within a group.
+    // Otherwise the snapshot would be incomplete.
     let builder = builder.cut_timeout(Duration::from_secs(20));
     let engine = builder.own_metrics(true).start().unwrap();
     let millis = Duration::from_millis;
@@ -73,13 +73,14 @@ fn windows_agree_while_threads_record() {
             let histogram = window.histogram().unwrap();
             let (low, high) = window.bounds();
             let between = |name| history.between(name, &[], low, high).unwrap().increase().unwrap();
-            // The finer rows may have expired meanwhile, in which case the bounds differ.
-            let again = history.between("started_total", &[], low, high).unwrap();
-            if again.bounds() == (low, high) && history.kept().is_some_and(|kept| low >= kept.0) {
+            // The finest tier may drop rows between these reads, which changes the bounds of a
+            // window. Compare the counts only if all windows have the same bounds.
+            let starts = history.between("started_total", &[], low, high).unwrap();
+            if starts.bounds() == (low, high) && history.kept().is_some_and(|kept| low >= kept.0) {
                 let ended = between("ended_total");
-                let begun = again.increase().unwrap();
-                let check = history.between("ended_total", &[], low, high).unwrap();
-                if check.bounds() == (low, high) {
+                let begun = starts.increase().unwrap();
+                let ends = history.between("ended_total", &[], low, high).unwrap();
+                if ends.bounds() == (low, high) {
                     assert_eq!((begun, ended), (histogram.count(), histogram.count()), "{round}");
                 }
             }
@@ -89,15 +90,15 @@ fn windows_agree_while_threads_record() {
         threads.into_iter().map(|thread| thread.join().unwrap()).sum()
     });
     let last = engine.stop();
-    let complete = last.counter("tachometer_incomplete_cuts_total").unwrap() == 0;
+    let is_complete = last.counter("tachometer_incomplete_cuts_total").unwrap() == 0;
     let total = |name| history.window(name, &[], hour).unwrap().increase().unwrap();
     // The last snapshot has all updates, and so does the history.
-    assert_eq!(last.counter("started_total"), Ok(recorded), "complete: {complete}");
+    assert_eq!(last.counter("started_total"), Ok(recorded), "complete: {is_complete}");
     assert_eq!((total("started_total"), total("ended_total")), (recorded, recorded));
     assert_eq!(
         history.window("size", &[], hour).unwrap().count().unwrap(),
         recorded,
-        "complete: {complete}"
+        "complete: {is_complete}"
     );
     assert_eq!(last.counter("tachometer_callback_panics_total"), Ok(0));
 }
@@ -105,6 +106,8 @@ fn windows_agree_while_threads_record() {
 #[test]
 fn all_updates_after_the_history_starts_are_counted() {
     let millis = Duration::from_millis;
+    // `rows` varies the position within the coarse tier's step of 20 ms. `stall` is a final pause,
+    // in milliseconds, that is longer than the finest tier's span.
     for (rows, stall) in [0, 7, 19].into_iter().flat_map(|rows| [401, 1_000].map(|s| (rows, s))) {
         let registry = Registry::new();
         let clock = tachometer::ManualClock::at(Duration::from_secs(1_700_000_000));

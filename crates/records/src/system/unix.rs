@@ -24,8 +24,8 @@ pub fn create_private_directory(path: &Path) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(path)
 }
 
-/// Makes files that were created in, renamed in or removed from `directory` survive a loss of
-/// power.
+/// Syncs `directory` to disk, so that the creation, renaming or removal of its files survives a
+/// power failure.
 ///
 /// # Errors
 /// Returns the operating system's error.
@@ -37,7 +37,8 @@ pub(crate) fn write_at(file: &File, bytes: &[u8], offset: u64) -> io::Result<()>
     file.write_all_at(bytes, offset)
 }
 
-/// Like `File::try_lock`, which needs Rust 1.89.
+/// Locks `file` exclusively, or fails with `WouldBlock` if it is already locked. This replaces
+/// `File::try_lock`, which needs Rust 1.89.
 pub(crate) fn try_lock(file: &File) -> io::Result<()> {
     Ok(flock(file, FlockOperation::NonBlockingLockExclusive)?)
 }
@@ -57,7 +58,7 @@ pub(crate) fn hard_link_count(file: &File) -> io::Result<u64> {
     Ok(file.metadata()?.nlink())
 }
 
-/// Gives `file` the owner and the mode of `old`, but keeps it writable.
+/// Gives `file` the owner and the mode of `old`, but keeps `file` writable for its owner.
 pub(crate) fn inherit_access(file: &File, old: &Metadata) {
     // Errors are ignored: only root can change the owner, and some file systems have no modes.
     let _ = fchown(file, Some(old.uid()), Some(old.gid()));

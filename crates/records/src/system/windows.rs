@@ -11,11 +11,13 @@ use windows_sys::Win32::Storage::FileSystem::{
     BY_HANDLE_FILE_INFORMATION, GetFileInformationByHandle, LockFile, UnlockFile,
 };
 
-/// A file is locked by locking one byte, and this is the high 32 bits of that byte's offset.
-/// Windows prevents other processes from reading a locked byte, so the byte lies far beyond the end
-/// of any file.
+/// The high 32 bits of the offset of the one byte that [`try_lock`] locks.
+///
+/// Windows prevents other processes from reading a locked byte. This offset is far beyond the end
+/// of any file, so the contents stay readable.
 const LOCK_OFFSET_HIGH: u32 = 0x7fff_ffff;
 
+/// Returns the default options, because a new file inherits the access rights of its directory.
 pub(crate) fn private_file_options() -> OpenOptions {
     OpenOptions::new()
 }
@@ -42,14 +44,15 @@ pub(crate) fn write_at(mut file: &File, bytes: &[u8], offset: u64) -> io::Result
     file.write_all(bytes)
 }
 
+/// Locks `file` exclusively, or fails with `WouldBlock` if it is already locked.
 pub(crate) fn try_lock(file: &File) -> io::Result<()> {
     // SAFETY: the handle is open.
     if unsafe { LockFile(file.as_raw_handle(), 0, LOCK_OFFSET_HIGH, 1, 0) } != 0 {
         return Ok(());
     }
     let error = io::Error::last_os_error();
-    let is_taken = error.raw_os_error() == Some(ERROR_LOCK_VIOLATION as i32);
-    Err(if is_taken { ErrorKind::WouldBlock.into() } else { error })
+    let is_already_locked = error.raw_os_error() == Some(ERROR_LOCK_VIOLATION as i32);
+    Err(if is_already_locked { ErrorKind::WouldBlock.into() } else { error })
 }
 
 pub(crate) fn unlock(file: &File) {

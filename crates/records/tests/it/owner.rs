@@ -14,9 +14,11 @@ fn a_file_has_one_owner_and_a_stale_lock_file_is_ignored() {
         second.to_string(),
         format!("process {} is writing to the file", std::process::id())
     );
-    // A killed process leaves its lock file behind, but not the lock.
+    // A killed process leaves its lock file behind, but releases the lock. Simulate that by copying
+    // the lock file.
     std::fs::copy(directory.join("state.lock"), directory.join("copy.lock")).unwrap();
-    drop((WriteLock::acquire(&directory.join("copy")).unwrap(), owner));
+    drop(WriteLock::acquire(&directory.join("copy")).unwrap());
+    drop(owner);
     drop(WriteLock::acquire(&file).unwrap());
     assert_eq!(std::fs::read_dir(&directory).unwrap().count(), 0, "the lock files are removed");
     std::fs::remove_dir(&directory).unwrap();
@@ -27,7 +29,7 @@ fn dropping_a_lock_releases_it_despite_a_duplicate_descriptor() {
     let path = std::env::temp_dir().join(format!("tachometer-locked-{}", std::process::id()));
     let open = || std::fs::File::create(&path).unwrap();
     let locked = LockedFile::new(open()).unwrap();
-    // A child has such a duplicate between fork and exec.
+    // Duplicate the descriptor, as a child process does between `fork` and `exec`.
     let copy = locked.try_clone().unwrap();
     assert_eq!(LockedFile::new(open()).unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
     drop(locked);

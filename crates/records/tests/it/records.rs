@@ -4,11 +4,13 @@ use tachometer_records::{Checksum, FRAME, Stopped, push, scan, seal};
 
 const HEADER: &[u8] = b"header";
 
+/// Returns the bytes of a file with [`HEADER`] and one record for each payload.
 fn file(payloads: &[&[u8]], mut checksum: Checksum) -> Vec<u8> {
     let mut file = HEADER.to_vec();
     for payload in payloads {
         let start = file.len();
         push(&mut file, |out| out.extend_from_slice(payload));
+        // `push` always uses `Checksum::Payload`, so replace the checksum with the requested kind.
         seal(&mut file[start..], &mut checksum);
     }
     file
@@ -32,10 +34,11 @@ fn checksums() -> [Checksum; 2] {
 #[test]
 fn truncation_at_any_byte_keeps_the_preceding_records() {
     for checksum in checksums() {
-        let whole = file(&[b"one", b"three"], checksum);
-        let ends = [HEADER.len(), HEADER.len() + FRAME + 3, whole.len()];
-        for length in HEADER.len()..=whole.len() {
-            let (found, end, stopped) = read(&whole[..length], checksum);
+        let intact = file(&[b"one", b"three"], checksum);
+        // The offsets at which the header and the two records end.
+        let ends = [HEADER.len(), HEADER.len() + FRAME + 3, intact.len()];
+        for length in HEADER.len()..=intact.len() {
+            let (found, end, stopped) = read(&intact[..length], checksum);
             let complete_records = ends.iter().filter(|end| **end <= length).count() - 1;
             assert_eq!(
                 (found.len(), end),
@@ -51,9 +54,9 @@ fn truncation_at_any_byte_keeps_the_preceding_records() {
 #[test]
 fn every_flipped_bit_is_detected() {
     for checksum in checksums() {
-        let whole = file(&[b"one", b"three"], checksum);
-        for bit in 8 * HEADER.len()..8 * whole.len() {
-            let mut file = whole.clone();
+        let intact = file(&[b"one", b"three"], checksum);
+        for bit in 8 * HEADER.len()..8 * intact.len() {
+            let mut file = intact.clone();
             file[bit / 8] ^= 1 << (bit % 8);
             let (_, end, stopped) = read(&file, checksum);
             assert!(end <= bit / 8 && stopped.is_some(), "bit {bit}");
@@ -66,9 +69,9 @@ fn chained_records_are_invalid_when_reordered() {
     let chained = Checksum::chained(HEADER);
     let both = file(&[b"one", b"two"], chained);
     let (one, two) = both[HEADER.len()..].split_at(FRAME + 3);
-    for (records, valid) in [([one, two], 2), ([two, one], 0), ([one, one], 1)] {
+    for (records, valid_count) in [([one, two], 2), ([two, one], 0), ([one, one], 1)] {
         let file = [HEADER, records[0], records[1]].concat();
-        assert_eq!(read(&file, chained).0.len(), valid);
+        assert_eq!(read(&file, chained).0.len(), valid_count);
     }
 }
 

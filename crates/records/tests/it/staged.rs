@@ -24,6 +24,7 @@ fn file_names(directory: &Path) -> Vec<String> {
     file_names
 }
 
+/// Writes `text` to the temporary file for `path`, without committing it.
 fn stage_file(path: &Path, text: &str) -> StagedFile {
     let mut file = StagedFile::create(path, ".new").unwrap();
     file.write_all(text.as_bytes()).unwrap();
@@ -67,7 +68,8 @@ fn a_leftover_temporary_file_does_not_block_the_retry() {
     fs::write(directory.join("out.new"), "half of a longer file").unwrap();
     stage_file(&out, "whole").commit().unwrap();
     assert_eq!((text(&out), file_names(&directory)), ("whole".into(), vec!["out".into()]));
-    // Simulate a process that was killed between the two steps of `commit_new`.
+    // Simulate a process that was killed in `commit_new`, after it had linked the temporary file to
+    // the destination and before it removed the temporary name.
     fs::hard_link(&out, directory.join("out.new")).unwrap();
     drop(stage_file(&out, "abandoned"));
     assert_eq!((text(&out), file_names(&directory)), ("whole".into(), vec!["out".into()]));

@@ -6,6 +6,7 @@ use crate::protobuf;
 use serde_json::Value as Json;
 use tachometer::{JsonSnapshot, JsonValue, OtlpEncoder, RemoteWriteVersion};
 
+/// What a format sends for one sample.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Point {
     Value(f64),
@@ -24,7 +25,7 @@ fn value(text: &str) -> Point {
     Point::Value(text.trim_end_matches('i').parse().unwrap())
 }
 
-/// The name of a sample with `labels`.
+/// Builds the [`Name`] of a sample of `metric` from its `labels`.
 fn labelled<'a>(metric: &str, labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> Name {
     let (mut key, mut bound) = ("", None);
     for (label, value) in labels {
@@ -38,6 +39,8 @@ fn labelled<'a>(metric: &str, labels: impl IntoIterator<Item = (&'a str, &'a str
     name(metric, key, bound)
 }
 
+/// Splits text such as `a=1,b=2` into pairs. In that example, `separator` is `,` and `assignment`
+/// is `=`.
 fn pairs(text: &str, separator: char, assignment: char) -> impl Iterator<Item = (&str, &str)> {
     text.split(separator).map(move |pair| pair.split_once(assignment).unwrap())
 }
@@ -60,13 +63,14 @@ fn statistic((metric, key, bound): Name, statistic: &str, point: Point) -> Point
     }
 }
 
-/// The samples of a histogram with the given cumulative counts.
+/// The samples of a histogram. `buckets` has each upper bound with its cumulative count.
 fn histogram(series: &Name, buckets: &[(f64, u64)], count: u64, sum: f64) -> Points {
     let buckets = buckets.iter().map(|(bound, count)| (format!("le_{bound}"), *count as f64));
     let all = buckets.chain([("count".to_owned(), count as f64), ("sum".to_owned(), sum)]);
     all.flat_map(|(part, value)| statistic(series.clone(), &part, Point::Value(value))).collect()
 }
 
+/// The samples of a summary. `quantiles` has each quantile with its value.
 fn summary((metric, key, _): &Name, quantiles: &[(f64, f64)], count: u64, sum: f64) -> Points {
     let totals = [("count", count as f64), ("sum", sum)];
     let totals = totals.map(|(part, value)| (name(&format!("{metric}_{part}"), key, None), value));
@@ -143,19 +147,21 @@ pub(super) fn otlp(content_type: &str, body: &[u8]) -> Points {
     for metric in scopes.flat_map(|scope| list(scope, "metrics")) {
         assert_eq!(metric["unit"].as_str().unwrap_or(""), "");
         let metric_name = metric["name"].as_str().unwrap();
-        let data = match metric_name {
+        let data_field = match metric_name {
             "spent_total" => "sum",
             "size" => "histogram",
             "wait" => "summary",
             other => panic!("{other}"),
         };
-        assert_eq!(metric[data]["isMonotonic"] == true, data == "sum");
-        for point in list(&metric[data], "dataPoints") {
+        assert_eq!(metric[data_field]["isMonotonic"] == true, data_field == "sum");
+        for point in list(&metric[data_field], "dataPoints") {
             let key = point["attributes"][0]["value"]["stringValue"].as_str().unwrap();
-            // Flag 1 means that the point has no recorded value.
-            let (series, has_ended) = (name(metric_name, key, None), point["flags"] == 1);
+            let series = name(metric_name, key, None);
+            // Flag 1 means that the point has no recorded value, which marks the end of the series.
+            let has_ended = point["flags"] == 1;
+            // Returns the count and the sum.
             let totals = || (number(&point["count"]) as u64, number(&point["sum"]));
-            let mut points = match data {
+            let mut points = match data_field {
                 "sum" if has_ended => vec![(series.clone(), Point::Ended)],
                 "sum" => vec![(series.clone(), Point::Value(number(&point["asDouble"])))],
                 "summary" => {
@@ -164,13 +170,13 @@ pub(super) fn otlp(content_type: &str, body: &[u8]) -> Points {
                     summary(&series, &quantiles, totals().0, totals().1)
                 }
                 _ => {
-                    let mut below = 0;
+                    let mut cumulative = 0;
                     let counts = Vec::from_iter(list(point, "bucketCounts").map(|count| {
-                        below += number(count) as u64;
-                        below
+                        cumulative += number(count) as u64;
+                        cumulative
                     }));
                     let bounds = Vec::from_iter(list(point, "explicitBounds").map(number));
-                    assert_eq!((counts.len(), below), (bounds.len() + 1, totals().0));
+                    assert_eq!((counts.len(), cumulative), (bounds.len() + 1, totals().0));
                     let buckets = Vec::from_iter(bounds.into_iter().zip(counts));
                     histogram(&series, &buckets, totals().0, totals().1)
                 }
@@ -194,6 +200,8 @@ pub(super) fn statsd(page: &[u8]) -> Points {
         let series = match tags.strip_prefix("|#") {
             Some(tags) => labelled(path, pairs(tags, ',', ':')),
             None => {
+                // Plain StatsD has no tags, so the labels are in the path, as in
+                // `size_bucket.key.k0.le.0_5`.
                 let parts = Vec::from_iter(path.split('.'));
                 let bound = parts.get(4).map(|item| item.replace("_Inf", "Inf").replace('_', "."));
                 name(parts[0], parts[2], bound.map(|bound| bound.parse().unwrap()))
@@ -245,9 +253,9 @@ pub(super) fn csv(page: &[u8]) -> Points {
 pub(super) fn json(page: &[u8]) -> Points {
     let mut points = Points::new();
     for family in JsonSnapshot::parse(page).unwrap().families {
-        for one in family.series {
-            let series = labelled(&family.name, borrowed(&one.labels));
-            match one.value {
+        for entry in family.series {
+            let series = labelled(&family.name, borrowed(&entry.labels));
+            match entry.value {
                 JsonValue::Counter(count) => points.push((series, Point::Value(count as f64))),
                 JsonValue::FloatCounter(value) | JsonValue::Gauge(value) => {
                     points.push((series, Point::Value(value)));

@@ -15,12 +15,15 @@ use tachometer::{ManualClock, Registry, Snapshot, Summary, SummarySettings};
 /// The histogram bucket layouts. Each run uses one of them.
 pub const BOUNDS: [&[f64]; 3] = [&[0.0, 1.0, 10.0], &[-2.5, 0.5], &[]];
 
-/// One step of a run. The first `u8` selects the value of the label `key`. A second field is the
-/// recorded value, in units of 0.25.
+/// One step of a run. The first `u8` selects the value of the label `key`. In the variants with two
+/// fields, the second is the recorded value, in units of 0.25.
 #[derive(Clone, Copy, Debug)]
 pub enum Operation {
+    /// Adds to the counter.
     Add(u8, u8),
+    /// Records in the histogram.
     Observe(u8, i8),
+    /// Records in the summary.
     Summarize(u8, i8),
     /// Removes the series of a key, and delivers a snapshot with their final values.
     Remove(u8),
@@ -48,6 +51,7 @@ struct Model {
 }
 
 impl Model {
+    /// The samples that a receiver should have, if the histogram has the bucket `bounds`.
     fn samples(&self, bounds: &[f64]) -> Samples {
         let mut all = Samples::new();
         let sum = |values: &[f64]| values.iter().sum::<f64>();
@@ -63,6 +67,7 @@ impl Model {
             }
             all.insert(name("size_sum", key, None), sum(values));
             all.insert(name("size_count", key, None), values.len() as f64);
+            // A histogram with a negative value has no minimum or maximum.
             if min(values) >= 0.0 {
                 all.insert(name("size_min", key, None), min(values));
                 all.insert(name("size_max", key, None), max(values));
@@ -88,11 +93,12 @@ pub fn run(bounds: &[f64], operations: &[Operation], mut inspect: impl FnMut(&Sn
     let engine = manual_engine_with_clock(&registry, &clock);
     let spent = registry.metric("spent_total", "Spent.").float_counter_family(&["key"]).unwrap();
     let sizes = registry.metric("size", "Sizes.").float_histogram_family(&["key"], bounds).unwrap();
+    // The quantiles 0 and 1 are exact, and the window is so long that no value expires.
     let settings =
         SummarySettings::new().quantiles(&[0.0, 1.0]).window(Duration::from_secs(1 << 20));
     let mut waits = BTreeMap::<String, (Registry, Summary)>::new();
-    // `live` has the existing series. `total` also has the counters and histograms that were
-    // removed.
+    // `live` has the existing series. `total` has everything that was ever recorded in the counter
+    // and the histogram, even in removed series, as a receiver that adds up deltas does.
     let (mut live, mut total) = (Model::default(), Model::default());
     let mut receivers: Vec<Receiver> = receivers();
     let mut send = |live: &Model, total: &Model, is_delivered: bool| {

@@ -9,14 +9,18 @@ use tachometer::{
     Temporality, TextEncoder,
 };
 
-/// Encodes a snapshot, reports the delivery outcome to the encoder, and decodes the output.
+/// Encodes a snapshot, reports to the encoder whether it was delivered (the `bool`), and decodes
+/// the output.
 type Transport = Box<dyn FnMut(&Arc<Snapshot>, bool) -> Vec<(Name, Point)>>;
 
+/// A simulated receiver of one format.
 pub(super) struct Receiver {
     format: &'static str,
     transport: Transport,
     model: Model,
+    /// Whether the format carries the minimum and maximum of a histogram.
     has_extremes: bool,
+    /// The samples that the receiver has stored so far.
     samples: Samples,
 }
 
@@ -33,6 +37,7 @@ enum Model {
 
 pub(super) fn receivers() -> Vec<Receiver> {
     use RemoteWriteVersion::{V1, V2};
+    // The columns are `format`, `model`, `has_extremes` and `transport`.
     let all: Vec<(_, _, _, Transport)> = vec![
         ("text", Model::Scrape, false, stateless(TextEncoder::new(), decode::text)),
         ("OpenMetrics", Model::Scrape, false, stateless(OpenMetricsEncoder::new(), decode::text)),
@@ -71,8 +76,8 @@ fn remote_write(version: RemoteWriteVersion) -> Transport {
     let mut encoder = RemoteWriteEncoder::new(version);
     Box::new(move |snapshot, is_delivered| {
         let mut points = Vec::new();
-        // Do not encode a request that is lost. The encoder emits each staleness marker only once,
-        // and there is no pusher here to resend it.
+        // Do not encode a request that is lost. The encoder marks the end of a series only once,
+        // and there is no pusher here to resend a lost marker.
         if is_delivered {
             encoder
                 .encode_messages(snapshot, |it| points.extend(decode::remote_write(version, it)));
@@ -120,6 +125,7 @@ impl Receiver {
             return;
         }
         let is_extreme = |name: &Name| ["size_min", "size_max"].contains(&name.0.as_str());
+        // A scrape replaces all samples. Extremes always come from the latest request only.
         self.samples.retain(|name, _| model != Model::Scrape && !is_extreme(name));
         let mut seen = std::collections::BTreeSet::new();
         for (name, point) in points {

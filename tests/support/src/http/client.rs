@@ -4,18 +4,20 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-/// Longer than any listener timeout that a test waits for.
+/// The timeout for reads and writes. It is longer than any server timeout that a test waits for.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
 pub struct Client {
     stream: TcpStream,
+    /// Bytes that have been received, but not yet returned to the test.
     unread: Vec<u8>,
 }
 
 #[derive(Clone, Debug)]
 pub struct Response {
     pub status: u16,
+    /// The status line and the headers.
     pub head: String,
     pub body: String,
 }
@@ -26,7 +28,7 @@ impl Response {
         lines.find(|(n, _)| n.eq_ignore_ascii_case(name)).map(|(_, value)| value)
     }
 
-    /// The generation of the snapshot in this response.
+    /// The sequence number of the snapshot in this scrape response.
     pub fn generation(&self) -> u64 {
         self.header("X-Tachometer-Generation").expect("a page").parse().unwrap()
     }
@@ -45,7 +47,7 @@ impl Client {
         Client { stream, unread: Vec::new() }
     }
 
-    /// Sends bytes and ignores errors. The response shows whether the listener accepted them.
+    /// Sends bytes and ignores errors. The response shows whether the server accepted the bytes.
     pub fn send(&mut self, bytes: impl AsRef<[u8]>) {
         let _ = self.stream.write_all(bytes.as_ref());
     }
@@ -74,7 +76,7 @@ impl Client {
         self.answer_if_whole().expect("the connection ended within the answer")
     }
 
-    /// Reads the next response, or returns `None` if the connection closes before it is complete.
+    /// Reads the next response. Returns `None` if the connection closes before the response ends.
     pub fn answer_if_whole(&mut self) -> Option<Response> {
         let mut answer = self.next_head()?;
         let len = answer.header("Content-Length").expect("a length").parse().unwrap();
@@ -100,6 +102,7 @@ impl Client {
         self.next_head().expect("the connection ended within the head")
     }
 
+    /// Reads the status line and the headers, or returns `None` if the connection closes first.
     fn next_head(&mut self) -> Option<Response> {
         let end = loop {
             match self.unread.windows(4).position(|w| w == b"\r\n\r\n") {
@@ -117,24 +120,24 @@ impl Client {
         assert!(self.read());
     }
 
-    /// Returns whether the listener has closed the connection and no unread bytes remain.
+    /// Returns whether the server has closed the connection and no unread bytes remain.
     pub fn has_ended(&mut self) -> bool {
         self.unread.is_empty() && !self.read()
     }
 
-    /// Reads everything until the listener closes the connection.
+    /// Reads everything until the server closes the connection.
     pub fn drained(&mut self) -> Vec<u8> {
         while self.read() {}
         std::mem::take(&mut self.unread)
     }
 
-    /// Removes the first `len` unread bytes. Unlike `drain`, this is fast without optimization.
+    /// Removes the first `len` unread bytes. Unlike `Vec::drain`, this is fast in debug builds.
     fn take(&mut self, len: usize) -> Vec<u8> {
         let rest = self.unread.split_off(len);
         std::mem::replace(&mut self.unread, rest)
     }
 
-    /// Reads more bytes, and returns `false` at the end of the stream.
+    /// Appends more bytes to `unread`. Returns `false` at the end of the stream.
     fn read(&mut self) -> bool {
         let mut bytes = [0; 64 << 10];
         match self.stream.read(&mut bytes) {

@@ -28,7 +28,8 @@ pub fn folder(name: &str) -> PathBuf {
     folder
 }
 
-/// Creates a self-signed certificate for 127.0.0.1 and its key, as PEM files.
+/// Creates a self-signed certificate for 127.0.0.1 and its key, as PEM files. Returns the path of
+/// the certificate, and then the path of the key.
 pub fn certificate(folder: &Path, name: &str) -> (PathBuf, PathBuf) {
     let certificate = folder.join(format!("{name}.crt"));
     let key = folder.join(format!("{name}.key"));

@@ -1,7 +1,8 @@
 //! An independent OTLP metrics receiver. After each request, its state must match the snapshot.
 //!
-//! It decodes with `opentelemetry-proto`, replaces cumulative values, adds deltas and forgets ended
-//! series. It recomputes the expected buckets from the snapshot's HDR buckets.
+//! The receiver decodes requests with `opentelemetry-proto`. A cumulative value replaces the stored
+//! value, a delta is added to it, and an end marker removes the series. The expected buckets of a
+//! histogram are recomputed from the snapshot's HDR (high dynamic range) buckets.
 
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::common::v1::{KeyValue, any_value};
@@ -18,9 +19,10 @@ mod histogram;
 
 use histogram::{Histogram, check_exemplars, expected};
 
+// The values of OTLP's `AggregationTemporality`.
 const DELTA: i32 = 1;
 const CUMULATIVE: i32 = 2;
-/// `DATA_POINT_FLAGS_NO_RECORDED_VALUE_MASK`
+/// OTLP's `DATA_POINT_FLAGS_NO_RECORDED_VALUE_MASK`, which marks the end of a series.
 const NO_RECORDED_VALUE: u32 = 1;
 
 type Attributes = Vec<(String, String)>;
@@ -33,7 +35,8 @@ pub struct Receiver {
     pub resource: Attributes,
     pub scope: Attributes,
     /// The time of the last request, in Unix nanoseconds.
-    last: Option<u64>,
+    last_time: Option<u64>,
+    /// By metric name and attributes.
     series: BTreeMap<(String, Attributes), SeriesState>,
     /// How many series the last request ended.
     pub ended: usize,
@@ -42,21 +45,25 @@ pub struct Receiver {
 /// The receiver's state of one series.
 #[derive(Clone, Debug)]
 struct SeriesState {
-    value: Series,
+    value: Stored,
     is_delta: bool,
     created: Duration,
 }
 
+/// The accumulated value of a series.
 #[derive(Clone, Debug)]
-enum Series {
+enum Stored {
     Int(i128),
     Double(f64),
     Histogram(Histogram),
 }
 
-/// One data point, with its metric's temporality and monotonicity where they apply.
+/// One data point, with properties of its metric.
 enum Point<'a> {
+    /// For a sum, the second field is its temporality and whether it is monotonic. For a gauge, it
+    /// is `None`.
     Number(&'a NumberDataPoint, Option<(i32, bool)>),
+    /// The second field is the temporality.
     Histogram(&'a ExponentialHistogramDataPoint, i32),
 }
 
@@ -86,7 +93,7 @@ pub fn decode(content_type: &str, body: &[u8]) -> ExportMetricsServiceRequest {
 }
 
 /// Decodes OTLP JSON. `opentelemetry-proto` cannot parse `"NaN"` or infinities as point values, so
-/// they are removed first and restored afterwards.
+/// such values are replaced before parsing and restored afterwards.
 fn from_json(body: &[u8]) -> ExportMetricsServiceRequest {
     let mut json: serde_json::Value = serde_json::from_slice(body).expect("JSON");
     let mut non_finite = Vec::new();
@@ -110,8 +117,8 @@ fn from_json(body: &[u8]) -> ExportMetricsServiceRequest {
     request
 }
 
-/// Replaces non-finite point values with zero. `non_finite` gets one entry per float value in
-/// document order, which is `Some` for those replaced.
+/// Replaces non-finite point values with zero. Appends one entry to `non_finite` for each float
+/// value, in document order: the original value if it was replaced, and otherwise `None`.
 fn take_non_finite(json: &mut serde_json::Value, non_finite: &mut Vec<Option<f64>>) {
     match json {
         serde_json::Value::Array(items) => {
@@ -132,8 +139,8 @@ fn take_non_finite(json: &mut serde_json::Value, non_finite: &mut Vec<Option<f64
                 }
                 non_finite.push(named);
             }
-            // Only sums and gauges have such points, and a metric is never both, so field order is
-            // irrelevant.
+            // The order in which the fields are visited does not matter, because a metric has its
+            // float points in only one field: either `sum` or `gauge`.
             for field in fields.values_mut() {
                 take_non_finite(field, non_finite);
             }
@@ -150,7 +157,7 @@ impl Receiver {
             max_buckets,
             resource: resource.iter().map(owned).collect(),
             scope: Vec::new(),
-            last: None,
+            last_time: None,
             series: BTreeMap::new(),
             ended: 0,
         }
@@ -170,15 +177,15 @@ impl Receiver {
             self.apply_point(&series, metric, &point, time);
         }
         for (metric, point) in &end_markers {
-            self.end(metric, point, time);
+            self.apply_end_marker(metric, point, time);
         }
         self.check_ends(snapshot);
         self.ended = end_markers.len();
-        self.last = Some(time);
+        self.last_time = Some(time);
     }
 
-    /// Applies the end marker of a series, which has no value.
-    fn end(&mut self, metric: &Metric, point: &Point<'_>, time: u64) {
+    /// Checks an end marker, which is a point without a value, and removes its series.
+    fn apply_end_marker(&mut self, metric: &Metric, point: &Point<'_>, time: u64) {
         let key = (metric.name.clone(), point.attributes());
         let previous =
             self.series.remove(&key).unwrap_or_else(|| panic!("{key:?} was never there"));
@@ -187,24 +194,25 @@ impl Receiver {
             Point::Number(point, sum) => {
                 assert_eq!((point.time_unix_nano, point.value), (time, None), "{key:?}");
                 let is_delta = sum.is_some_and(|(temporality, _)| temporality == DELTA);
-                assert!(!is_delta && !matches!(previous, Series::Histogram(_)), "{key:?} ended");
+                assert!(!is_delta && !matches!(previous, Stored::Histogram(_)), "{key:?} ended");
                 let has_start_time = point.start_time_unix_nano > 0;
                 assert_eq!(has_start_time, sum.is_some(), "{key:?} began");
                 assert!(point.start_time_unix_nano <= time && point.exemplars.is_empty());
             }
             Point::Histogram(point, temporality) => {
                 assert_eq!((point.time_unix_nano, *temporality), (time, CUMULATIVE), "{key:?}");
-                assert!(matches!(previous, Series::Histogram(_)), "{key:?} was {previous:?}");
+                assert!(matches!(previous, Stored::Histogram(_)), "{key:?} was {previous:?}");
                 assert_eq!((point.count, point.sum, point.zero_count), (0, None, 0));
                 assert!((1..=time).contains(&point.start_time_unix_nano));
             }
         }
     }
 
-    /// Checks that every series missing from the snapshot was ended. Delta streams just stop.
+    /// Checks that every series missing from the snapshot has received an end marker. A series of
+    /// deltas needs no marker, so it is removed here instead.
     fn check_ends(&mut self, snapshot: &Snapshot) {
         let live: BTreeSet<(&str, &[(String, String)])> =
-            snapshot.series().map(|one| (one.definition.name.as_str(), one.labels)).collect();
+            snapshot.series().map(|view| (view.definition.name.as_str(), view.labels)).collect();
         let is_delta = self.temporality == Temporality::Delta;
         self.series.retain(|(name, labels), series| {
             let is_live = live.contains(&(name.as_str(), &labels[..]));
@@ -213,7 +221,7 @@ impl Receiver {
         });
     }
 
-    /// All points, with their metrics.
+    /// Checks the resource and scope of `request`, and returns all points with their metrics.
     fn points<'a>(&self, request: &'a ExportMetricsServiceRequest) -> Vec<(&'a Metric, Point<'a>)> {
         let mut points = Vec::new();
         for part in &request.resource_metrics {
@@ -226,7 +234,7 @@ impl Receiver {
             assert_eq!(pairs(&scope.attributes), self.scope);
             assert!(!scope_metrics.metrics.is_empty(), "a part without metrics");
             for metric in &scope_metrics.metrics {
-                let before = points.len();
+                let count_before = points.len();
                 match metric.data.as_ref().expect("data") {
                     Data::Gauge(gauge) => {
                         let all = gauge.data_points.iter();
@@ -249,12 +257,14 @@ impl Receiver {
                     }
                     other => panic!("{other:?}"),
                 }
-                assert!(points.len() > before, "{} has no points", metric.name);
+                assert!(points.len() > count_before, "{} has no points", metric.name);
             }
         }
         points
     }
 
+    /// Checks a point's metadata and times, applies the point to the receiver's state, and compares
+    /// the result with `series`. `time` is the time of the snapshot, in Unix nanoseconds.
     fn apply_point(
         &mut self,
         series: &SeriesView<'_>,
@@ -284,13 +294,15 @@ impl Receiver {
         };
         // A series that was removed and added again has the same key, but restarts from zero.
         let known = self.series.get(&key).filter(|known| known.created == series.created);
-        let before = known.filter(|_| temporality_wanted == DELTA).map(|known| known.value.clone());
+        // The value to which a delta is added. A delta starts at the previous request, and any
+        // other point starts when its series was created.
+        let base = known.filter(|_| temporality_wanted == DELTA).map(|known| known.value.clone());
         let created = nanoseconds(series.created).min(time);
-        let start = match (&before, self.last) {
+        let start = match (&base, self.last_time) {
             (Some(_), Some(last)) => last.min(time),
             _ => created,
         };
-        let now = match point {
+        let value = match point {
             Point::Number(point, sum) => {
                 assert_eq!((point.time_unix_nano, point.flags), (time, 0));
                 let sum_wanted = match definition.kind {
@@ -301,46 +313,47 @@ impl Receiver {
                 assert_eq!(*sum, sum_wanted, "{}", metric.name);
                 let start = if sum_wanted.is_some() { start } else { 0 };
                 assert_eq!(point.start_time_unix_nano, start, "{}", metric.name);
-                Series::of_number(point).added_to(before)
+                Stored::of_number(point).added_to(base)
             }
             Point::Histogram(point, temporality) => {
                 assert_eq!(*temporality, temporality_wanted, "{}", metric.name);
                 assert_eq!((point.time_unix_nano, point.start_time_unix_nano), (time, start));
                 let precision = definition.precision;
-                let one = Histogram::of_point(point, precision, self.max_buckets);
-                let after = before.is_some().then_some(start);
+                let histogram = Histogram::of_point(point, precision, self.max_buckets);
+                let after = base.is_some().then_some(start);
                 check_exemplars(&point.exemplars, series, after);
-                Series::Histogram(one).added_to(before)
+                Stored::Histogram(histogram).added_to(base)
             }
         };
-        now.check(series);
+        value.check(series);
         let (is_delta, created) = (temporality_wanted == DELTA, series.created);
-        self.series.insert(key, SeriesState { value: now, is_delta, created });
+        self.series.insert(key, SeriesState { value, is_delta, created });
     }
 }
 
-impl Series {
-    fn of_number(point: &NumberDataPoint) -> Series {
+impl Stored {
+    fn of_number(point: &NumberDataPoint) -> Stored {
         match point.value.expect("a value") {
-            Number::AsInt(value) => Series::Int(value.into()),
-            Number::AsDouble(value) => Series::Double(value),
+            Number::AsInt(value) => Stored::Int(value.into()),
+            Number::AsDouble(value) => Stored::Double(value),
         }
     }
 
-    /// Adds this value to the previous one, if any.
-    fn added_to(self, before: Option<Series>) -> Series {
-        match (before, self) {
-            (None, now) => now,
-            (Some(Series::Int(a)), Series::Int(b)) => Series::Int(a + b),
-            (Some(Series::Double(a)), Series::Double(b)) => Series::Double(a + b),
+    /// Returns `base + self`, or `self` if there is no `base`.
+    fn added_to(self, base: Option<Stored>) -> Stored {
+        match (base, self) {
+            (None, value) => value,
+            (Some(Stored::Int(a)), Stored::Int(b)) => Stored::Int(a + b),
+            (Some(Stored::Double(a)), Stored::Double(b)) => Stored::Double(a + b),
             // Counts beyond `i64::MAX` are sent as doubles.
-            (Some(Series::Int(a)), Series::Double(b)) => Series::Double(a as f64 + b),
-            (Some(Series::Double(a)), Series::Int(b)) => Series::Double(a + b as f64),
-            (Some(Series::Histogram(a)), Series::Histogram(b)) => Series::Histogram(a.plus(b)),
-            (before, now) => panic!("{now:?} after {before:?}"),
+            (Some(Stored::Int(a)), Stored::Double(b)) => Stored::Double(a as f64 + b),
+            (Some(Stored::Double(a)), Stored::Int(b)) => Stored::Double(a + b as f64),
+            (Some(Stored::Histogram(a)), Stored::Histogram(b)) => Stored::Histogram(a.plus(b)),
+            (base, value) => panic!("{value:?} after {base:?}"),
         }
     }
 
+    /// Asserts that this value equals the value of `series` in the snapshot.
     fn check(&self, series: &SeriesView<'_>) {
         let (name, unit) = (&series.definition.name, series.definition.unit);
         let divisor = unit.divisor() as f64;
@@ -349,31 +362,35 @@ impl Series {
             assert!(same || (a - b).abs() <= 1e-9 * b.abs(), "{name} is {a}, not {b}");
         };
         match (self, series.value) {
-            (Series::Int(now), Value::Counter(wanted)) => assert_eq!(*now, i128::from(wanted)),
-            (Series::Int(now), Value::UpDownCounter(wanted)) => {
-                assert_eq!(*now, i128::from(wanted));
+            (Stored::Int(actual), Value::Counter(wanted)) => {
+                assert_eq!(*actual, i128::from(wanted));
             }
-            (Series::Double(now), Value::Counter(wanted)) => {
+            (Stored::Int(actual), Value::UpDownCounter(wanted)) => {
+                assert_eq!(*actual, i128::from(wanted));
+            }
+            (Stored::Double(actual), Value::Counter(wanted)) => {
                 assert!(unit == Unit::Nanoseconds || wanted > i64::MAX as u64, "{name}");
-                assert_near(*now, wanted as f64 / divisor);
+                assert_near(*actual, wanted as f64 / divisor);
             }
-            (Series::Double(now), Value::UpDownCounter(wanted)) => {
+            (Stored::Double(actual), Value::UpDownCounter(wanted)) => {
                 assert_eq!(unit, Unit::Nanoseconds, "{name}");
-                assert_near(*now, wanted as f64 / divisor);
+                assert_near(*actual, wanted as f64 / divisor);
             }
-            (Series::Double(now), Value::Gauge(wanted)) => assert_near(*now, wanted / divisor),
-            (Series::Histogram(now), Value::Histogram(wanted)) => {
-                assert_eq!(now.count, wanted.count(), "{name}");
-                assert_near(now.sum, wanted.sum() as f64 / divisor);
+            (Stored::Double(actual), Value::Gauge(wanted)) => {
+                assert_near(*actual, wanted / divisor);
+            }
+            (Stored::Histogram(actual), Value::Histogram(wanted)) => {
+                assert_eq!(actual.count, wanted.count(), "{name}");
+                assert_near(actual.sum, wanted.sum() as f64 / divisor);
                 let extremes = wanted.min().zip(wanted.max());
                 let extremes =
                     extremes.map(|(min, max)| (min as f64 / divisor, max as f64 / divisor));
-                assert_eq!(now.extremes, extremes, "{name}");
+                assert_eq!(actual.extremes, extremes, "{name}");
                 let zeros = wanted.buckets().find(|bucket| bucket.0 == 0).map_or(0, |b| b.2);
-                assert_eq!(now.zeros, zeros, "{name}");
-                assert_eq!(now.buckets, expected(wanted, now.scale), "{name}");
+                assert_eq!(actual.zeros, zeros, "{name}");
+                assert_eq!(actual.buckets, expected(wanted, actual.scale), "{name}");
             }
-            (now, wanted) => panic!("{name} is {now:?}, not {wanted:?}"),
+            (actual, wanted) => panic!("{name} is {actual:?}, not {wanted:?}"),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Runs `rotel`, an OTLP collector from PyPI, on loopback. Tests read what it decoded from its
-//! debug log.
+//! Runs `rotel`, an OTLP collector from PyPI, on loopback. Tests read its debug log to see what it
+//! has decoded.
 
 use crate::loopback::wait;
 use crate::servers::Server;
@@ -22,14 +22,14 @@ pub struct Rotel {
 impl Rotel {
     pub fn start() -> Rotel {
         let server = Server::start("rotel", 2, |folder, ports| {
-            let at = |name: &str| folder.join(name).display().to_string();
+            let path_of = |name: &str| folder.join(name).display().to_string();
             let mut command = Command::new(program());
             command
                 .args(["start", "--exporter", "blackhole", "--debug-log", "metrics"])
                 .args(["--debug-log-verbosity", "detailed"])
                 .args(["--otlp-http-endpoint", &ports[0].to_string()])
                 .args(["--otlp-grpc-endpoint", &ports[1].to_string()])
-                .args(["--pid-file", &at("pid"), "--log-file", &at("log")]);
+                .args(["--pid-file", &path_of("pid"), "--log-file", &path_of("log")]);
             command
         });
         let (http, grpc) = (server.addresses[0], server.addresses[1]);

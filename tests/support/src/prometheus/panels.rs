@@ -9,9 +9,10 @@ use std::net::{SocketAddr, TcpStream};
 /// `window`.
 pub fn queries(dashboard: &Value, window: &str) -> Vec<String> {
     let rows = dashboard["panels"].as_array().expect("rows");
-    let inner = rows.iter().filter_map(|row| row["panels"].as_array()).flatten();
+    // A top-level panel can be a row that contains further panels.
+    let nested_panels = rows.iter().filter_map(|row| row["panels"].as_array()).flatten();
     let targets =
-        rows.iter().chain(inner).filter_map(|panel| panel["targets"].as_array()).flatten();
+        rows.iter().chain(nested_panels).filter_map(|panel| panel["targets"].as_array()).flatten();
     let expressions = targets.map(|target| target["expr"].as_str().expect("an expression"));
     let expanded = expressions.map(|text| {
         text.replace("$__rate_interval", window).replace("$instance", ".*").replace("$group", ".*")
@@ -39,7 +40,7 @@ pub fn results(address: SocketAddr, query: &str) -> Result<Vec<Value>, String> {
     }
 }
 
-/// The queries that have not returned data yet.
+/// The dashboard queries that are still *open*, which means that they have not returned data yet.
 pub struct Open(BTreeSet<String>);
 
 impl Open {
@@ -59,7 +60,8 @@ impl Open {
         self.0.iter().filter(contains_any).cloned().collect()
     }
 
-    /// Runs the remaining queries and keeps those that are still empty. Panics if one is rejected.
+    /// Runs the remaining queries, removes each query that returns data, and returns the rest.
+    /// Panics if Prometheus rejects a query.
     pub fn poll(&mut self, address: SocketAddr) -> &BTreeSet<String> {
         self.0.retain(|query| match results(address, query) {
             Ok(series) => series.is_empty(),

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use tachometer::{Encoder, Snapshot};
 
-/// Responds to every request with the next snapshot, encoded by `encoder`, until it is dropped.
+/// A server that responds to every request with an encoded snapshot. It stops on drop.
 pub struct ScrapeTarget {
     pub address: SocketAddr,
     stop: Arc<AtomicBool>,
@@ -15,21 +15,23 @@ pub struct ScrapeTarget {
 }
 
 impl ScrapeTarget {
+    /// Starts a server that calls `next_snapshot` for each request, and encodes the result with
+    /// `encoder`.
     pub fn start(
         mut encoder: impl Encoder + 'static,
-        mut next: impl FnMut() -> Arc<Snapshot> + Send + 'static,
+        mut next_snapshot: impl FnMut() -> Arc<Snapshot> + Send + 'static,
     ) -> ScrapeTarget {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         let stop = Arc::new(AtomicBool::new(false));
-        let stopped = stop.clone();
+        let should_stop = stop.clone();
         let thread = std::thread::spawn(move || {
             for stream in listener.incoming() {
-                if stopped.load(Ordering::Relaxed) {
+                if should_stop.load(Ordering::Relaxed) {
                     return;
                 }
                 // A scraper that disconnects is not a test failure.
-                let _ = stream.and_then(|stream| answer(stream, &mut encoder, &mut next));
+                let _ = stream.and_then(|stream| answer(stream, &mut encoder, &mut next_snapshot));
             }
         });
         ScrapeTarget { address, stop, thread: Some(thread) }
@@ -50,16 +52,16 @@ impl Drop for ScrapeTarget {
 fn answer(
     mut stream: TcpStream,
     encoder: &mut impl Encoder,
-    next: &mut impl FnMut() -> Arc<Snapshot>,
+    next_snapshot: &mut impl FnMut() -> Arc<Snapshot>,
 ) -> std::io::Result<()> {
-    let (mut request, mut more) = (Vec::new(), [0; 1024]);
+    let (mut request, mut buffer) = (Vec::new(), [0; 1024]);
     while !request.ends_with(b"\r\n\r\n") {
-        match stream.read(&mut more)? {
+        match stream.read(&mut buffer)? {
             0 => return Ok(()),
-            read => request.extend_from_slice(&more[..read]),
+            read => request.extend_from_slice(&buffer[..read]),
         }
     }
-    let page = encoder.to_vec(&next());
+    let page = encoder.to_vec(&next_snapshot());
     let kind = encoder.content_type();
     let length = page.len();
     write!(

@@ -26,7 +26,8 @@ impl Prometheus {
         Prometheus::scraping_with(target, "")
     }
 
-    /// Like [`Prometheus::scraping`], with extra scrape settings such as `, scheme: https`.
+    /// Like [`Prometheus::scraping`], with extra scrape settings. They are appended to a YAML
+    /// flow mapping, so they start with a comma, as in `, scheme: https`.
     pub fn scraping_with(target: SocketAddr, settings: &str) -> Prometheus {
         Prometheus::configured(Some((target, settings)), None, &[])
     }
@@ -52,13 +53,16 @@ impl Prometheus {
         Prometheus::configured(target.map(|target| (target, "")), None, arguments)
     }
 
+    /// Starts a server. `target` is the address to scrape with its extra scrape settings, and
+    /// `rules` is the text of a rule file.
     fn configured(
         target: Option<(SocketAddr, &str)>,
         rules: Option<&str>,
         arguments: &[&str],
     ) -> Prometheus {
         let mut config = "global: {scrape_interval: 200ms, scrape_timeout: 200ms".to_owned();
-        // Set the interval only with rules, because it is also the default step of subqueries.
+        // Set `evaluation_interval` only if there are rules, because it also changes the default
+        // step of subqueries.
         config += match rules {
             Some(_) => ", evaluation_interval: 200ms}\nrule_files: [rules.yml]\n",
             None => "}\n",
@@ -86,7 +90,7 @@ impl Prometheus {
         }))
     }
 
-    /// Returns the address that it listens on.
+    /// Returns the address that the server listens on.
     pub fn address(&self) -> SocketAddr {
         self.0.address
     }

@@ -1,5 +1,5 @@
-//! The series given to both Prometheus and the evaluator, with the edge cases in which they could
-//! differ.
+//! Test series that are given to both a real Prometheus and tachometer's PromQL evaluator. The
+//! series cover the edge cases in which the two could differ. All times are in Unix milliseconds.
 
 use crate::promql::memory::{Memory, Stored};
 use crate::random::Random;
@@ -15,6 +15,7 @@ const SCRAPE_INTERVAL_MS: i64 = 15_000;
 /// A native histogram in the form that remote write uses.
 #[derive(Clone, Debug)]
 pub struct Native {
+    /// The resolution: each power of two is divided into `2^schema` buckets.
     pub schema: i32,
     pub zero_threshold: f64,
     pub zero_count: u64,
@@ -49,7 +50,8 @@ impl Native {
     }
 }
 
-/// A series as it is sent to Prometheus. A `None` in `natives` is a staleness marker.
+/// A series as it is sent to Prometheus. A `None` in `natives` is a staleness marker, which
+/// ends the series.
 pub struct Sent {
     pub labels: Labels,
     pub floats: Vec<(i64, f64)>,
@@ -72,6 +74,7 @@ pub fn memory(sent: &[Sent]) -> Memory {
     Memory(stored.collect())
 }
 
+/// The times of regular scrapes.
 fn times() -> impl Iterator<Item = i64> {
     (0..=SPAN / SCRAPE_INTERVAL_MS).map(|index| START + index * SCRAPE_INTERVAL_MS)
 }
@@ -82,7 +85,7 @@ struct Builder {
 }
 
 impl Builder {
-    fn floats(&mut self, labels: &[(&str, &str)], floats: Vec<(i64, f64)>) {
+    fn add_floats(&mut self, labels: &[(&str, &str)], floats: Vec<(i64, f64)>) {
         let labels = Labels::new(labels.iter().copied());
         self.sent.push(Sent { labels, floats, natives: Vec::new() });
     }
@@ -97,6 +100,7 @@ impl Builder {
         for (job, instance) in instances {
             for code in ["200", "404", "500"] {
                 let (mut value, mut samples, mut gap) = (0.0, Vec::new(), 0u64);
+                // `phase` offsets the scrapes of each series. `gap` counts down skipped scrapes.
                 let phase = self.random.below(SCRAPE_INTERVAL_MS as u64) as i64;
                 for time in times() {
                     value += self.random.magnitude(6) as f64;
@@ -117,21 +121,21 @@ impl Builder {
                     ("instance", instance),
                     ("code", code),
                 ];
-                self.floats(&labels, samples);
+                self.add_floats(&labels, samples);
             }
         }
     }
 
     /// Gauges with negative, NaN, infinite and integer values, and one with a single sample.
     fn gauges(&mut self) {
-        for (room, special) in
+        for (room, special_values) in
             [("kitchen", ""), ("hall", "nan"), ("attic", "inf"), ("cellar", ""), ("none", "all")]
         {
             let mut value = 20.0 * self.random_fraction() - 5.0;
             let mut samples = Vec::new();
             for time in times() {
                 value += self.random_fraction() - 0.5;
-                let sample_value = match (special, self.random.below(12)) {
+                let sample_value = match (special_values, self.random.below(12)) {
                     ("nan", 0) | ("all", _) => f64::NAN,
                     ("inf", 0) => f64::INFINITY,
                     ("inf", 1) => f64::NEG_INFINITY,
@@ -139,11 +143,11 @@ impl Builder {
                 };
                 samples.push((time, sample_value));
             }
-            self.floats(&[("__name__", "temperature"), ("room", room)], samples);
+            self.add_floats(&[("__name__", "temperature"), ("room", room)], samples);
         }
         for (job, instance) in [("api", "a"), ("api", "b"), ("db", "a"), ("web", "z")] {
             let samples = times().map(|time| (time, self.random.below(7) as f64)).collect();
-            self.floats(
+            self.add_floats(
                 &[("__name__", "queue_length"), ("job", job), ("instance", instance)],
                 samples,
             );
@@ -152,7 +156,7 @@ impl Builder {
             [("zero", 0.0), ("minus_zero", -0.0), ("one", 1.0), ("huge", 1e300), ("tiny", 5e-324)];
         for (kind, value) in constants {
             let samples = times().map(|time| (time, value)).collect();
-            self.floats(&[("__name__", "constant"), ("kind", kind)], samples);
+            self.add_floats(&[("__name__", "constant"), ("kind", kind)], samples);
         }
         for (index, version) in ["1.0", "1.1", "2.0"].iter().enumerate() {
             let job = ["api", "db", "api"][index];
@@ -164,11 +168,11 @@ impl Builder {
                 ("instance", instance),
                 ("version", *version),
             ];
-            self.floats(&labels, samples);
+            self.add_floats(&labels, samples);
         }
         let samples = times().map(|time| (time, (time / 1000) as f64)).collect();
-        self.floats(&[("__name__", "start_time_seconds")], samples);
-        self.floats(&[("__name__", "lonely"), ("a", "b")], vec![(START + 3_000_000, 42.5)]);
+        self.add_floats(&[("__name__", "start_time_seconds")], samples);
+        self.add_floats(&[("__name__", "lonely"), ("a", "b")], vec![(START + 3_000_000, 42.5)]);
     }
 
     /// Series that end and restart, or have sparse or irregular samples.
@@ -187,26 +191,28 @@ impl Builder {
                     samples.push((time, value));
                 }
             }
-            self.floats(&[("__name__", "pod_restarts_total"), ("pod", pod)], samples);
+            self.add_floats(&[("__name__", "pod_restarts_total"), ("pod", pod)], samples);
         }
         let samples = (0..SPAN / 240_000).map(|i| (START + i * 240_000, (i * i) as f64)).collect();
-        self.floats(&[("__name__", "rare")], samples);
+        self.add_floats(&[("__name__", "rare")], samples);
         let (mut time, mut samples) = (START, Vec::new());
         while time < START + SPAN {
             samples.push((time, self.random_fraction() * 1e6));
             time += 1 + self.random.below(40_000) as i64;
         }
-        self.floats(
+        self.add_floats(
             &[("__name__", "irregular"), ("empty", ""), ("text", "ünï \"q\" \\ \n")],
             samples,
         );
     }
 
-    /// Classic histograms, one of them with a bucket missing now and then.
+    /// Classic histograms. The histogram of the path `/x` occasionally lacks a bucket's sample, and
+    /// `negative_bucket` has unusual bounds.
     fn classic(&mut self) {
         let bounds = ["0.1", "0.25", "0.5", "1", "2.5", "+Inf"];
         for (job, path) in [("api", "/"), ("api", "/x"), ("db", "/")] {
             let mut counts = [0u64; 6];
+            // `rows` has the samples of each bucket, and `sums` the samples of the sum.
             let (mut sum, mut rows, mut sums) = (0.0, vec![Vec::new(); 6], Vec::new());
             for time in times() {
                 for _ in 0..self.random.below(30) {
@@ -231,17 +237,19 @@ impl Builder {
                     ("le", bound),
                 ];
                 if *bound == "+Inf" {
+                    // `_count` has the samples of the `+Inf` bucket, without the label `le`.
                     let mut labels = labels;
                     labels[0].1 = "latency_seconds_count";
-                    self.floats(&labels[..3], row.clone());
+                    self.add_floats(&labels[..3], row.clone());
                 }
-                self.floats(&labels, row);
+                self.add_floats(&labels, row);
             }
-            self.floats(&[("__name__", "latency_seconds_sum"), ("job", job), ("path", path)], sums);
+            let labels = [("__name__", "latency_seconds_sum"), ("job", job), ("path", path)];
+            self.add_floats(&labels, sums);
         }
         for (bound, count) in [("-1", 3.0), ("1", 5.0), ("oops", 1.0), ("Inf", 9.0)] {
             let samples = times().map(|time| (time, count)).collect();
-            self.floats(&[("__name__", "negative_bucket"), ("le", bound)], samples);
+            self.add_floats(&[("__name__", "negative_bucket"), ("le", bound)], samples);
         }
     }
 
@@ -249,7 +257,7 @@ impl Builder {
     fn natives(&mut self) {
         for (job, schema, has_edge_cases) in [("api", 3, false), ("db", 3, true), ("web", 0, false)]
         {
-            let fresh = Native {
+            let initial = Native {
                 schema,
                 zero_threshold: 1e-3,
                 zero_count: 0,
@@ -257,7 +265,7 @@ impl Builder {
                 negative: if has_edge_cases { vec![(1, 1), (4, 1)] } else { Vec::new() },
                 sum: 10.0,
             };
-            let (mut native, mut natives) = (fresh.clone(), Vec::new());
+            let (mut native, mut natives) = (initial.clone(), Vec::new());
             for time in times() {
                 for (_, count) in native.positive.iter_mut().chain(&mut native.negative) {
                     *count += self.random.below(4);
@@ -265,7 +273,7 @@ impl Builder {
                 native.zero_count += self.random.below(2);
                 native.sum += self.random_fraction() * 30.0;
                 match self.random.below(60) {
-                    0 if has_edge_cases => native = fresh.clone(),
+                    0 if has_edge_cases => native = initial.clone(),
                     1 if has_edge_cases => {
                         natives.push((time, None));
                         continue;

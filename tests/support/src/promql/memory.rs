@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use tachometer::query::{Content, Distribution, Labels, Matcher, QueryError, Series, Source};
 
-/// A series with all of its samples.
+/// A series with all of its samples. Each has its time in milliseconds, in ascending order.
 #[derive(Clone, Debug, Default)]
 pub struct Stored {
     pub labels: Labels,
@@ -12,10 +12,11 @@ pub struct Stored {
 }
 
 impl Stored {
-    fn within<T>(all: &[(i64, T)], from: i64, to: i64) -> &[(i64, T)] {
-        let first = all.partition_point(|(time, _)| *time < from);
-        let end = all.partition_point(|(time, _)| *time <= to);
-        all.get(first..end).unwrap_or(&[])
+    /// Returns the samples from `from` to `to`, inclusive.
+    fn within<T>(samples: &[(i64, T)], from: i64, to: i64) -> &[(i64, T)] {
+        let first = samples.partition_point(|(time, _)| *time < from);
+        let end = samples.partition_point(|(time, _)| *time <= to);
+        samples.get(first..end).unwrap_or(&[])
     }
 }
 
@@ -37,7 +38,7 @@ impl Series for Stored {
     }
 }
 
-/// Series in memory.
+/// A query source that holds its series in memory.
 #[derive(Clone, Debug, Default)]
 pub struct Memory(pub Vec<Arc<Stored>>);
 

@@ -45,13 +45,15 @@ impl Connection {
             body.resize(length, 0);
             self.stream.read_exact(&mut body).unwrap();
         }
-        while chunked {
+        let mut has_more_chunks = chunked;
+        // A chunked body ends with an empty chunk.
+        while has_more_chunks {
             let size = usize::from_str_radix(&self.line(), 16).unwrap();
-            let at = body.len();
-            body.resize(at + size, 0);
-            self.stream.read_exact(&mut body[at..]).unwrap();
+            let start = body.len();
+            body.resize(start + size, 0);
+            self.stream.read_exact(&mut body[start..]).unwrap();
             assert_eq!(self.line(), "");
-            chunked = size > 0;
+            has_more_chunks = size > 0;
         }
         (status, String::from_utf8(body).unwrap())
     }
@@ -77,7 +79,7 @@ impl Connection {
     }
 
     /// Writes all series in ten-minute batches, because Prometheus rejects samples much older than
-    /// the latest.
+    /// the latest sample that it has received.
     pub fn write(&mut self, series: &[Sent]) {
         let times_of = |sent: &Sent| {
             let floats = sent.floats.iter().map(|sample| sample.0);
@@ -100,7 +102,7 @@ impl Connection {
     }
 }
 
-fn varint(out: &mut Vec<u8>, mut value: u64) {
+fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
         value >>= 7;
@@ -108,49 +110,53 @@ fn varint(out: &mut Vec<u8>, mut value: u64) {
     out.push(value as u8);
 }
 
+/// Maps a signed integer to protobuf's `sint` encoding: 0, -1, 1, -2 become 0, 1, 2, 3.
 fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)) as u64
 }
 
-fn number(out: &mut Vec<u8>, field: u64, value: u64) {
-    varint(out, field << 3);
-    varint(out, value);
+/// Appends a varint field. A field's key is `field << 3 | wire_type`, where the wire type is 0 for
+/// a varint, 1 for 64 bits, and 2 for bytes.
+fn put_number(out: &mut Vec<u8>, field: u64, value: u64) {
+    put_varint(out, field << 3);
+    put_varint(out, value);
 }
 
-fn double(out: &mut Vec<u8>, field: u64, value: f64) {
-    varint(out, field << 3 | 1);
+fn put_double(out: &mut Vec<u8>, field: u64, value: f64) {
+    put_varint(out, field << 3 | 1);
     out.extend_from_slice(&value.to_bits().to_le_bytes());
 }
 
-fn bytes(out: &mut Vec<u8>, field: u64, value: &[u8]) {
-    varint(out, field << 3 | 2);
-    varint(out, value.len() as u64);
+fn put_bytes(out: &mut Vec<u8>, field: u64, value: &[u8]) {
+    put_varint(out, field << 3 | 2);
+    put_varint(out, value.len() as u64);
     out.extend_from_slice(value);
 }
 
-/// Encodes a `WriteRequest` with the samples whose times are in `from..to`.
+/// Encodes a `WriteRequest` with the samples whose times are in `from..to`. The field numbers here
+/// and below are from Prometheus's `remote.proto` and `types.proto`.
 fn message(series: &[Sent], from: i64, to: i64) -> Vec<u8> {
     let mut message = Vec::new();
     for sent in series {
         let mut time_series = Vec::new();
         for (name, value) in sent.labels.iter() {
             let mut label = Vec::new();
-            bytes(&mut label, 1, name.as_bytes());
-            bytes(&mut label, 2, value.as_bytes());
-            bytes(&mut time_series, 1, &label);
+            put_bytes(&mut label, 1, name.as_bytes());
+            put_bytes(&mut label, 2, value.as_bytes());
+            put_bytes(&mut time_series, 1, &label);
         }
         let labels_len = time_series.len();
         for (time, value) in sent.floats.iter().filter(|(time, _)| (from..to).contains(time)) {
             let mut sample = Vec::new();
-            double(&mut sample, 1, *value);
-            number(&mut sample, 2, *time as u64);
-            bytes(&mut time_series, 2, &sample);
+            put_double(&mut sample, 1, *value);
+            put_number(&mut sample, 2, *time as u64);
+            put_bytes(&mut time_series, 2, &sample);
         }
         for (time, native) in sent.natives.iter().filter(|(time, _)| (from..to).contains(time)) {
-            bytes(&mut time_series, 4, &histogram(*time, native.as_ref()));
+            put_bytes(&mut time_series, 4, &histogram(*time, native.as_ref()));
         }
         if time_series.len() > labels_len {
-            bytes(&mut message, 1, &time_series);
+            put_bytes(&mut message, 1, &time_series);
         }
     }
     message
@@ -160,15 +166,15 @@ fn message(series: &[Sent], from: i64, to: i64) -> Vec<u8> {
 fn histogram(time: i64, native: Option<&Native>) -> Vec<u8> {
     let mut out = Vec::new();
     let Some(native) = native else {
-        double(&mut out, 3, STALE);
-        number(&mut out, 15, time as u64);
+        put_double(&mut out, 3, STALE);
+        put_number(&mut out, 15, time as u64);
         return out;
     };
-    number(&mut out, 1, native.count());
-    double(&mut out, 3, native.sum);
-    number(&mut out, 4, zigzag(native.schema.into()));
-    double(&mut out, 5, native.zero_threshold);
-    number(&mut out, 6, native.zero_count);
+    put_number(&mut out, 1, native.count());
+    put_double(&mut out, 3, native.sum);
+    put_number(&mut out, 4, zigzag(native.schema.into()));
+    put_double(&mut out, 5, native.zero_threshold);
+    put_number(&mut out, 6, native.zero_count);
     for (spans_field, deltas_field, buckets) in
         [(8, 9, &native.negative), (11, 12, &native.positive)]
     {
@@ -176,17 +182,17 @@ fn histogram(time: i64, native: Option<&Native>) -> Vec<u8> {
         for &(index, count) in buckets {
             // One span per bucket is the simplest valid encoding.
             let mut span = Vec::new();
-            number(&mut span, 1, zigzag(i64::from(index - next_index)));
-            number(&mut span, 2, 1);
-            bytes(&mut out, spans_field, &span);
-            varint(&mut packed, zigzag(count as i64 - previous_count));
+            put_number(&mut span, 1, zigzag(i64::from(index - next_index)));
+            put_number(&mut span, 2, 1);
+            put_bytes(&mut out, spans_field, &span);
+            put_varint(&mut packed, zigzag(count as i64 - previous_count));
             next_index = index + 1;
             previous_count = count as i64;
         }
         if !packed.is_empty() {
-            bytes(&mut out, deltas_field, &packed);
+            put_bytes(&mut out, deltas_field, &packed);
         }
     }
-    number(&mut out, 15, time as u64);
+    put_number(&mut out, 15, time as u64);
     out
 }

@@ -1,6 +1,6 @@
-//! A strict decoder for the encoders' protobuf messages, written from the published definitions. It
-//! rejects unknown fields, wrong wire types and repeated singular fields. The fuzz targets use it
-//! too.
+//! A strict decoder for Prometheus's protobuf formats, which tests and fuzz targets use to check
+//! tachometer's encoders. It is written from the published `.proto` files, from which all field
+//! numbers come. It rejects unknown fields, wrong wire types and repeated singular fields.
 
 mod remote_write;
 mod scrape;
@@ -19,7 +19,7 @@ pub type Labels = Vec<(String, String)>;
 pub struct Exemplar {
     pub labels: Labels,
     pub value: f64,
-    /// Nanoseconds in a scrape response, and milliseconds in a remote write request.
+    /// The Unix time: in nanoseconds in a scrape response, and in milliseconds in remote write.
     pub time: u64,
 }
 
@@ -30,9 +30,10 @@ pub struct Histogram {
     pub sum: f64,
     /// The bound and cumulative count of each classic bucket, without the optional +Inf.
     pub classic: Vec<(f64, u64)>,
-    /// Bound and exemplar of the buckets that have one.
+    /// The bound and exemplar of each classic bucket that has an exemplar.
     pub classic_exemplars: Vec<(f64, Exemplar)>,
     pub exemplars: Vec<Exemplar>,
+    /// The resolution of the native buckets: each power of two has `2^schema` of them.
     pub schema: i64,
     pub zero_threshold: f64,
     pub zero_count: u64,
@@ -40,7 +41,9 @@ pub struct Histogram {
     pub native: Vec<(i64, u64)>,
     /// The counter reset hint of remote write.
     pub reset: u64,
+    /// The time of the sample in Unix milliseconds. Only set in remote write.
     pub time: u64,
+    /// The start time of the series in Unix milliseconds. Only set in remote write.
     pub created: u64,
 }
 
@@ -71,13 +74,15 @@ fn native(
     histogram.schema = message.sint(fields.schema)?;
     histogram.zero_threshold = message.double(fields.zero_threshold)?.unwrap_or_default();
     histogram.zero_count = message.uint(fields.zero_count)?.unwrap_or_default();
+    // A span is a run of consecutive buckets, at an offset from the previous span. A delta is the
+    // difference between a bucket's count and the previous bucket's count.
     let spans = message.messages(fields.spans, "BucketSpan")?;
     let mut deltas = message.packed(fields.deltas)?.into_iter().map(zigzag);
     let (mut index, mut count) = (0i64, 0i64);
-    for (at, mut span) in spans.into_iter().enumerate() {
+    for (span_number, mut span) in spans.into_iter().enumerate() {
         let (offset, len) = (span.sint(1)?, span.uint(2)?.unwrap_or_default());
         span.end()?;
-        if at > 0 && offset <= 0 || len == 0 {
+        if span_number > 0 && offset <= 0 || len == 0 {
             return Err(format!("a span of {len} buckets, {offset} after the last"));
         }
         index += offset;
@@ -95,7 +100,8 @@ fn native(
     }
 }
 
-/// Formats a bucket bound as the encoders do: like Go, but always with a point or an exponent.
+/// Formats a bucket bound for the label `le`, as the encoders do. The format is Go's, but always
+/// has a decimal point or an exponent: `1.0`, `1e-05`, `1e+06`.
 pub fn le(bound: f64) -> String {
     let text = format!("{bound:e}");
     let (digits, exponent) = text.split_once('e').unwrap_or(("+Inf", "0"));

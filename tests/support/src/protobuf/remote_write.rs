@@ -1,4 +1,5 @@
-//! Decodes remote write requests of versions 1.0 and 2.0.
+//! Decodes remote write requests of versions 1.0 and 2.0. The field numbers are from Prometheus's
+//! `.proto` files, and all times are in Unix milliseconds.
 
 use super::wire::Message;
 use super::{Exemplar, Histogram, Labels, NativeFields, Result, labels, native};
@@ -16,6 +17,7 @@ pub struct Series {
     pub exemplars: Vec<Exemplar>,
     /// The type, help and unit. Only set in version 2.0.
     pub metadata: Option<(u64, String, String)>,
+    /// The start time of the series, or 0 if the field is missing. Only set in version 2.0.
     pub created: u64,
 }
 
@@ -48,7 +50,8 @@ pub fn request_v1(bytes: &[u8]) -> Result<Request> {
             series.exemplars.push(exemplar(nested, labels)?);
         }
         message.end()?;
-        // A native histogram's exemplars follow it in a separate series.
+        // The exemplars of a native histogram follow it in a separate `TimeSeries` with the same
+        // labels. Merge them into the histogram's series.
         let is_exemplars_only = series.samples.is_empty() && series.histograms.is_empty();
         match request.series.last_mut() {
             Some(last)
@@ -74,6 +77,7 @@ pub fn request_v1(bytes: &[u8]) -> Result<Request> {
 /// Reads an `io.prometheus.write.v2.Request`.
 pub fn request_v2(bytes: &[u8]) -> Result<Request> {
     let mut message = Message::read("Request", bytes)?;
+    // Version 2.0 stores each string once, as a *symbol*, and refers to it by its index.
     let symbols = message.texts(4)?;
     if symbols.first().is_none_or(|first| !first.is_empty()) {
         return Err("the first symbol is not empty".to_owned());
@@ -83,9 +87,9 @@ pub fn request_v2(bytes: &[u8]) -> Result<Request> {
     if sorted.windows(2).any(|pair| pair[0] == pair[1]) {
         return Err("a symbol appears twice".to_owned());
     }
-    let symbol = |at: u64| {
-        let found = usize::try_from(at).ok().and_then(|at| symbols.get(at));
-        found.cloned().ok_or(format!("no symbol {at}"))
+    let symbol = |index: u64| {
+        let found = usize::try_from(index).ok().and_then(|index| symbols.get(index));
+        found.cloned().ok_or(format!("no symbol {index}"))
     };
     let mut request = Request::default();
     for mut message in message.messages(5, "TimeSeries")? {

@@ -1,4 +1,5 @@
-//! Decodes scrape responses, whose messages are in the package `io.prometheus.client`.
+//! Decodes scrape responses, whose messages are in the package `io.prometheus.client`. The field
+//! numbers are from Prometheus's `metrics.proto`.
 
 use super::wire::{Message, take, varint};
 use super::{Exemplar, Histogram, Labels, NativeFields, Result, labels, native};
@@ -10,10 +11,11 @@ const NATIVE_FIELDS: NativeFields =
 pub struct Summary {
     pub count: u64,
     pub sum: f64,
+    /// Each quantile, from 0 to 1, with its value.
     pub quantiles: Vec<(f64, f64)>,
 }
 
-/// One metric of a family.
+/// One series of a family, which the format calls a metric.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Metric {
     pub labels: Labels,
@@ -21,7 +23,7 @@ pub struct Metric {
     pub gauge: Option<f64>,
     pub histogram: Option<Histogram>,
     pub summary: Option<Summary>,
-    /// In nanoseconds since 1970.
+    /// The start time of the series, in Unix nanoseconds.
     pub created: Option<u64>,
 }
 
@@ -124,6 +126,7 @@ fn exemplar(mut message: Message<'_>) -> Result<Exemplar> {
     Ok(exemplar)
 }
 
+/// Decodes a `google.protobuf.Timestamp` to Unix nanoseconds.
 fn timestamp(mut message: Message<'_>) -> Result<u64> {
     let (seconds, nanos) = (message.uint(1)?.unwrap_or(0), message.uint(2)?.unwrap_or(0));
     message.end()?;

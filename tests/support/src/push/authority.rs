@@ -12,6 +12,7 @@ pub const CURRENTLY_VALID: [&str; 2] = ["20200101000000Z", "20900101000000Z"];
 /// A validity period that has expired.
 pub const LONG_AGO: [&str; 2] = ["20200101000000Z", "20200102000000Z"];
 
+/// A certificate authority, whose files are in `folder` and start with `name`.
 pub struct Authority {
     folder: PathBuf,
     name: String,
@@ -27,7 +28,7 @@ pub struct Identity {
 
 impl Authority {
     pub fn new(folder: &Path, name: &str) -> Authority {
-        let file = |end: &str| folder.join(format!("{name}{end}"));
+        let file = |suffix: &str| folder.join(format!("{name}{suffix}"));
         let config = format!(
             "[req]\ndistinguished_name = dn\nx509_extensions = ext\nprompt = no\n[dn]\n\
              CN = {name}\n[ext]\nbasicConstraints = critical,CA:TRUE\n[ca]\ndefault_ca = d\n[d]\n\
@@ -48,10 +49,11 @@ impl Authority {
         Authority { folder: folder.to_owned(), name: name.to_owned(), certificate }
     }
 
-    /// A certificate for `subject` (`IP:127.0.0.1`, `DNS:localhost`), and its key.
+    /// Issues a certificate for `subject`, such as `IP:127.0.0.1` or `DNS:localhost`. `name` names
+    /// its files, and `valid` is a validity period such as [`CURRENTLY_VALID`].
     pub fn issue(&self, name: &str, subject: &str, valid: [&str; 2]) -> Identity {
-        let ca_file = |end: &str| self.folder.join(format!("{}{end}", self.name));
-        let file = |end: &str| self.folder.join(format!("{name}{end}"));
+        let ca_file = |suffix: &str| self.folder.join(format!("{}{suffix}", self.name));
+        let file = |suffix: &str| self.folder.join(format!("{name}{suffix}"));
         let (certificate, key, request) = (file(".crt"), file(".key"), file(".csr"));
         let new_key_args =
             ["req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];

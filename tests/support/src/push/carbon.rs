@@ -10,31 +10,32 @@ use std::process::{Command, Stdio};
 /// A Carbon installation that can be started repeatedly. Its files are deleted on drop.
 pub struct Carbon {
     folder: PathBuf,
-    /// The address of the line receiver.
+    /// The address at which Carbon receives Graphite's plain text protocol.
     pub address: SocketAddr,
 }
 
 impl Carbon {
     /// Creates an installation that stores one value per second.
     pub fn new(name: &str) -> Carbon {
-        Carbon::with(name, "[all]\npattern = .*\nretentions = 1s:6h\n")
+        Carbon::with_schemas(name, "[all]\npattern = .*\nretentions = 1s:6h\n")
     }
 
     /// Creates an installation with the default retention of one value per minute.
     pub fn with_default_retention(name: &str) -> Carbon {
-        Carbon::with(name, &installed("storage-schemas.conf"))
+        Carbon::with_schemas(name, &packaged_config("storage-schemas.conf"))
     }
 
-    fn with(name: &str, schemas: &str) -> Carbon {
+    /// Creates an installation whose `storage-schemas.conf` contains `schemas`.
+    fn with_schemas(name: &str, schemas: &str) -> Carbon {
         let folder = crate::folders::scratch();
         let folder = folder.join(format!("{name}-{}", std::process::id()));
         let _ = std::fs::remove_dir_all(&folder);
         std::fs::create_dir_all(folder.join("whisper")).unwrap();
         let addresses = free_addresses(3);
-        let at = folder.display();
+        let root = folder.display();
         let mut overrides = format!(
-            "STORAGE_DIR = {at}\nLOCAL_DATA_DIR = {at}/whisper\nCONF_DIR = {at}\nLOG_DIR = {at}\n\
-             PID_DIR = {at}\nUSER =\n"
+            "STORAGE_DIR = {root}\nLOCAL_DATA_DIR = {root}/whisper\nCONF_DIR = {root}\n\
+             LOG_DIR = {root}\nPID_DIR = {root}\nUSER =\n"
         );
         for (receiver, address) in
             ["LINE_RECEIVER", "PICKLE_RECEIVER", "CACHE_QUERY"].iter().zip(&addresses)
@@ -45,13 +46,14 @@ impl Carbon {
         // Otherwise Carbon would register each tagged series with a Graphite-web on port 80.
         overrides += "ENABLE_TAGS = False\n";
         let keys: Vec<&str> = overrides.lines().filter_map(|line| line.split(' ').next()).collect();
-        let config = installed("carbon.conf");
+        let config = packaged_config("carbon.conf");
         let (_, config) = config.split_once("[cache]\n").unwrap();
         let config = config.lines().take_while(|line| !line.starts_with('['));
         // Keep the packaged defaults for all other keys.
-        let others = config.filter(|line| !keys.contains(&line.split([' ', '=']).next().unwrap()));
-        let others: Vec<&str> = others.collect();
-        let config = format!("[cache]\n{overrides}{}\n", others.join("\n"));
+        let defaults =
+            config.filter(|line| !keys.contains(&line.split([' ', '=']).next().unwrap()));
+        let defaults: Vec<&str> = defaults.collect();
+        let config = format!("[cache]\n{overrides}{}\n", defaults.join("\n"));
         std::fs::write(folder.join("carbon.conf"), config).unwrap();
         std::fs::write(folder.join("storage-schemas.conf"), schemas).unwrap();
         Carbon { folder, address: addresses[0] }
@@ -79,7 +81,8 @@ impl Carbon {
     }
 }
 
-/// Returns the file of a tagged series, `name;tag=value`, which is named after its hash.
+/// Returns the file in which Carbon stores a tagged series such as `name;tag=value`. The path is
+/// derived from the SHA-256 hash of that text.
 pub fn tagged(series: &str) -> PathBuf {
     let mut process = Command::new("sha256sum");
     process.stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -91,7 +94,7 @@ pub fn tagged(series: &str) -> PathBuf {
 }
 
 /// Reads a configuration file from Debian's package.
-fn installed(name: &str) -> String {
+fn packaged_config(name: &str) -> String {
     std::fs::read_to_string(Path::new("/etc/carbon").join(name)).unwrap()
 }
 

@@ -9,13 +9,16 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Instant;
 
-/// One request, with the time at which it was complete.
+/// One received request.
 #[derive(Clone, Debug)]
 pub struct Request {
+    /// The request line and the headers. This is empty if the client sent plain lines, not HTTP.
     pub head: String,
+    /// The body as text, with invalid UTF-8 replaced.
     pub body: String,
     /// The raw body.
     pub bytes: Vec<u8>,
+    /// The time at which the request had been read completely.
     pub at: Instant,
 }
 
@@ -25,13 +28,14 @@ impl Request {
         lines.find(|(n, _)| n.eq_ignore_ascii_case(name)).map(|(_, value)| value)
     }
 
-    /// Returns the value of a series in a body in the text format.
+    /// Returns the value of a series in the body, which must be in the Prometheus text format.
     pub fn value(&self, series: &str) -> Option<u64> {
         let value = |line: &str| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok();
         self.body.lines().find_map(value)
     }
 }
 
+/// The type of `on_connect` in [`FakeServer::start`].
 type ConnectionHook = dyn Fn(usize, &mut TcpStream) -> bool + Send + Sync;
 
 /// A fake server, which stops and releases its port on drop.
@@ -56,11 +60,11 @@ impl FakeServer {
         FakeServer::answering(address, |_, stream| say(stream, "HTTP/1.1 200 OK\r\n\r\n"))
     }
 
-    /// Like [`FakeServer::answering`], but first calls `before` with each connection and its
-    /// number. The request is only read if that returns `true`.
+    /// Like [`FakeServer::answering`], but first calls `on_connect` with each connection and its
+    /// number. The request is read only if `on_connect` returns `true`.
     pub fn start(
         address: &str,
-        before: impl Fn(usize, &mut TcpStream) -> bool + Send + Sync + 'static,
+        on_connect: impl Fn(usize, &mut TcpStream) -> bool + Send + Sync + 'static,
         answer: impl Fn(usize, &mut TcpStream) + Send + Sync + 'static,
     ) -> FakeServer {
         let listener = TcpListener::bind(address).unwrap();
@@ -68,20 +72,21 @@ impl FakeServer {
         let requests: Arc<Mutex<Vec<Request>>> = Arc::default();
         let is_stopping = Arc::new(AtomicBool::new(false));
         let (recorded_requests, should_stop) = (requests.clone(), is_stopping.clone());
-        let (before, answer): (Arc<ConnectionHook>, Arc<_>) = (Arc::new(before), Arc::new(answer));
+        let on_connect: Arc<ConnectionHook> = Arc::new(on_connect);
+        let answer = Arc::new(answer);
         let thread = std::thread::spawn(move || {
             for (number, stream) in listener.incoming().enumerate() {
                 if should_stop.load(Ordering::SeqCst) {
                     return;
                 }
-                let (recorded_requests, before, answer) =
-                    (recorded_requests.clone(), before.clone(), answer.clone());
+                let (recorded_requests, on_connect, answer) =
+                    (recorded_requests.clone(), on_connect.clone(), answer.clone());
                 std::thread::spawn(move || {
                     let mut stream = stream.unwrap();
-                    if !before(number, &mut stream) {
+                    if !on_connect(number, &mut stream) {
                         return;
                     }
-                    if let Some(request) = read(&mut stream) {
+                    if let Some(request) = read_request(&mut stream) {
                         let number = {
                             let mut recorded_requests = recorded_requests.lock().unwrap();
                             recorded_requests.push(request);
@@ -130,7 +135,7 @@ pub fn say(stream: &mut TcpStream, text: &str) {
 
 /// Reads an HTTP request with a content length, or plain lines if there is no HTTP head. Returns
 /// `None` if the request is truncated.
-fn read(stream: &mut TcpStream) -> Option<Request> {
+fn read_request(stream: &mut TcpStream) -> Option<Request> {
     let mut bytes = Vec::new();
     let mut chunk = vec![0; 64 << 10];
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();

@@ -12,15 +12,16 @@ pub const SNAPSHOTS: u64 = 30;
 /// The number of peers. Before each snapshot, the series of the next peer in turn is updated and
 /// then removed.
 pub const PEERS: u64 = 10;
-/// A removed peer may remain in this many further snapshots.
+/// The number of further snapshots in which a peer's series may remain after its removal.
 pub const LEAVING: u64 = 3;
 
-/// Values with their Unix times in milliseconds, in order.
+/// Values with their Unix times in milliseconds, oldest first.
 pub type Samples = Vec<(f64, u64)>;
 /// The expected value of a series, given the snapshot's number.
 type Value = fn(u64) -> f64;
 
-/// A counter, a histogram of 1 ms to 100 ms, a gauge that falls below zero, and a counter by peer.
+/// The metrics of the load: a counter, a histogram of 1 ms to 100 ms, a gauge that falls below
+/// zero, and a counter for each peer. `steps` has the first two.
 pub struct Load {
     pub steps: Steps,
     balance: Gauge,
@@ -43,27 +44,30 @@ impl Load {
         Load { steps, balance, peers }
     }
 
-    /// Records the values for snapshot `at` (one-based), except those that [`Steps::work`] records.
-    pub fn record(&self, at: u64) {
-        self.balance.set(balance(at));
+    /// Records the values for snapshot `number`, which counts from 1. [`Steps::work`] records the
+    /// rest: the counter's increment and the latency of 1 ms.
+    pub fn record(&self, number: u64) {
+        self.balance.set(balance(number));
         for ms in 2..=100 {
             self.steps.latency.record(ms * 1_000_000);
         }
         // The handle is dropped at once, so that the series is removed.
-        self.peers.member([&(at % PEERS).to_string()]).add(at);
+        self.peers.member([&(number % PEERS).to_string()]).add(number);
     }
 
     /// Records and pushes the given snapshots, one payload each.
     pub fn step(&self, pusher: &Pusher, snapshots: std::ops::RangeInclusive<u64>) {
-        for at in snapshots {
-            self.record(at);
+        for number in snapshots {
+            self.record(number);
             self.steps.step(pusher);
         }
     }
 
-    /// Pushes the whole load to `target` and asserts that it arrives. `start` starts the receiver.
-    /// `samples` queries the receiver by metric name and peer. The peer is empty for metrics
-    /// without that label.
+    /// Pushes the whole load to `target`, and asserts that it arrives although the receiver is down
+    /// for a while. Returns the running receiver.
+    ///
+    /// `start` starts the receiver. `samples` queries the receiver by metric name and peer. The
+    /// peer is empty for metrics without that label.
     pub fn assert_delivered_across_restart(
         &self,
         target: Target,
@@ -75,7 +79,8 @@ impl Load {
         let third = SNAPSHOTS / 3;
         self.step(&pusher, 1..=third);
         delivered(&pusher);
-        // Some receivers write asynchronously, and lose unwritten samples when they stop.
+        // Wait until the samples can be queried. Some receivers write asynchronously, and would
+        // lose unwritten samples when they stop.
         wait(|| self.compare(third, &samples));
         drop(server);
         self.step(&pusher, third + 1..=2 * third);
@@ -92,55 +97,57 @@ impl Load {
         server
     }
 
-    /// Checks that `samples` returns exactly the first `upto` snapshots.
+    /// Checks that `samples` returns exactly the first `count` snapshots.
     ///
     /// # Errors
     ///
     /// Describes the first series that differs.
-    fn compare(&self, upto: u64, samples: impl Fn(&str, &str) -> Samples) -> Result<(), String> {
+    fn compare(&self, count: u64, samples: impl Fn(&str, &str) -> Samples) -> Result<(), String> {
         let value_of: [(&str, Value); 4] = [
-            ("raft_commits_total", |at| at as f64),
+            ("raft_commits_total", |number| number as f64),
             ("raft_balance", balance),
-            ("raft_commit_latency_seconds_count", |at| (100 * at) as f64),
+            ("raft_commit_latency_seconds_count", |number| (100 * number) as f64),
             ("raft_commit_latency_seconds_sum", sum),
         ];
         for (name, value) in value_of {
             let found = samples(name, "");
-            let is_same = |(&(found, time), at): (&(f64, u64), u64)| {
-                is_near(found, value(at)) && time == self.steps.time(at)
+            let is_same = |(&(found, time), number): (&(f64, u64), u64)| {
+                is_near(found, value(number)) && time == self.steps.time(number)
             };
-            if found.len() as u64 != upto || !found.iter().zip(1..).all(is_same) {
-                return Err(format!("{name} after {upto} snapshots is {found:?}"));
+            if found.len() as u64 != count || !found.iter().zip(1..).all(is_same) {
+                return Err(format!("{name} after {count} snapshots is {found:?}"));
             }
         }
         for peer in 0..PEERS {
             let found = samples("peers_total", &peer.to_string());
             let mut rest = found.iter().copied().peekable();
-            // A peer's counter restarts from zero each time it is added.
-            let additions = (1..=upto).filter(|at| at % PEERS == peer);
-            let is_same = additions.into_iter().all(|at| {
-                let was_added = rest.next() == Some((at as f64, self.steps.time(at)));
-                let removed_by = self.steps.time(at + LEAVING);
-                while rest.next_if(|last| last.0 == at as f64 && last.1 <= removed_by).is_some() {}
+            // A peer's counter restarts from zero each time it is added. Expect one sample for each
+            // addition, and skip repeats of that sample until the series has been removed.
+            let additions = (1..=count).filter(|number| number % PEERS == peer);
+            let is_same = additions.into_iter().all(|number| {
+                let was_added = rest.next() == Some((number as f64, self.steps.time(number)));
+                let removed_by = self.steps.time(number + LEAVING);
+                let is_repeat = |next: &(f64, u64)| next.0 == number as f64 && next.1 <= removed_by;
+                while rest.next_if(is_repeat).is_some() {}
                 was_added
             });
             if !is_same || rest.next().is_some() {
-                return Err(format!("peer {peer} after {upto} snapshots has {found:?}"));
+                return Err(format!("peer {peer} after {count} snapshots has {found:?}"));
             }
         }
         Ok(())
     }
 }
 
-/// The expected value of the gauge in snapshot `at`.
-pub fn balance(at: u64) -> f64 {
-    1.5 - at as f64
+/// The expected value of the gauge in snapshot `number`.
+pub fn balance(number: u64) -> f64 {
+    1.5 - number as f64
 }
 
-/// The expected sum of the histogram in snapshot `at`, in seconds.
-pub fn sum(at: u64) -> f64 {
+/// The expected sum of the histogram in snapshot `number`, in seconds.
+pub fn sum(number: u64) -> f64 {
     // Each snapshot adds 1 + 2 + … + 100 ms.
-    5.05 * at as f64
+    5.05 * number as f64
 }
 
 /// Compares two floats, allowing for decimal rounding.

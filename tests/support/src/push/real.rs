@@ -1,4 +1,4 @@
-//! Real servers that are stopped and started again at the same address.
+//! Real server processes, which a test can stop and start again at the same address.
 
 use crate::servers::{self, Running};
 use std::net::SocketAddr;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tachometer::push::TargetStatus;
 use tachometer::{Counter, Engine, Histogram, ManualClock, Pusher, Registry, Target, Unit};
 
+/// An engine with a counter of commits and a histogram of their latencies.
 pub struct Steps {
     pub registry: Registry,
     pub clock: ManualClock,
@@ -38,7 +39,8 @@ impl Steps {
         let commits = registry.counter("raft_commits_total", "Log entries committed.").unwrap();
         let latency = registry.metric("raft_commit_latency_seconds", "From proposal to commit.");
         let latency = latency.unit(Unit::Nanoseconds).histogram().unwrap();
-        // Start 600 intervals in the past, to detect samples stamped with the time of sending.
+        // Start 600 intervals in the past, so that tests notice if a sample gets the time of
+        // sending instead of the time of its snapshot.
         let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
         let began = every * ((now.as_secs() / every.as_secs()) as u32 - 600);
         let clock = ManualClock::at(began);
@@ -47,14 +49,15 @@ impl Steps {
         Steps { registry, clock, engine, commits, latency, began, every }
     }
 
-    /// Records one commit, and advances the clock to the next snapshot.
+    /// Records one commit with a latency of 1 ms, and advances the clock to the next snapshot.
     pub fn work(&self) {
         self.commits.inc();
         self.latency.record(1_000_000);
         self.clock.advance(self.every);
     }
 
-    /// Records one commit, takes a snapshot, and waits until every target has its payload.
+    /// Records one commit, takes a snapshot, and waits until `pusher` has created a payload from it
+    /// for every target.
     pub fn step(&self, pusher: &Pusher) {
         let payload_count =
             |status: &TargetStatus| status.waiting as u64 + status.sent + status.dropped;
@@ -70,16 +73,17 @@ impl Steps {
         });
     }
 
-    /// Returns the expected `(commits, Unix milliseconds)` for each of the first `upto` snapshots.
-    pub fn samples(&self, upto: u64) -> Vec<(u64, u64)> {
-        (1..=upto).map(|at| (at, self.time(at))).collect()
+    /// Returns the expected `(commits, Unix milliseconds)` for each of the first `count` snapshots.
+    pub fn samples(&self, count: u64) -> Vec<(u64, u64)> {
+        (1..=count).map(|number| (number, self.time(number))).collect()
     }
 
-    /// Returns the time of snapshot `at`, in Unix milliseconds.
-    pub fn time(&self, at: u64) -> u64 {
-        (self.began + self.every * at as u32).as_millis() as u64
+    /// Returns the time of snapshot `number`, which counts from 1, in Unix milliseconds.
+    pub fn time(&self, number: u64) -> u64 {
+        (self.began + self.every * number as u32).as_millis() as u64
     }
 
+    /// Starts a pusher that sends this engine's snapshots to `target`.
     pub fn push(&self, target: Target) -> Pusher {
         Pusher::builder(&self.engine).target("t", target).flush_within(PATIENCE).start().unwrap()
     }

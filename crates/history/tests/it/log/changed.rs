@@ -6,7 +6,12 @@ use tachometer::{Engine, History, ManualClock, Precision, Registry, Unit};
 use test_support::manual_engine_with_clock;
 
 /// Runs one version of a program for twenty snapshots from `second`, updating every metric once per
-/// snapshot.
+/// snapshot. The upgrade changes the metrics as follows:
+///
+/// - `kind` changes from a gauge to a counter, and `turned` from a gauge to a histogram.
+/// - `help_total` gets another help text, `precise` another precision, and `united_seconds` another
+///   unit.
+/// - `same` does not change.
 fn run_version(dir: &TempDir, second: u64, is_upgraded: bool) -> (History, Engine) {
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + second)));
     let engine = manual_engine_with_clock(&registry, &clock);
@@ -19,15 +24,15 @@ fn run_version(dir: &TempDir, second: u64, is_upgraded: bool) -> (History, Engin
     let gauge = (!is_upgraded).then(|| registry.gauge("kind", "K.").unwrap());
     let counter = is_upgraded.then(|| registry.counter("kind", "K.").unwrap());
     let text = if is_upgraded { "Another text." } else { "A text." };
-    let help = registry.counter("help_total", text).unwrap();
+    let with_help = registry.counter("help_total", text).unwrap();
     let precise = registry.metric("precise", "P.").precision(precision).histogram().unwrap();
     let with_unit = registry.metric("united_seconds", "U.").unit(unit).histogram().unwrap();
     let same = registry.histogram("same", "S.").unwrap();
     let retyped = is_upgraded.then(|| registry.histogram("turned", "T.").unwrap());
-    let number = (!is_upgraded).then(|| registry.gauge("turned", "T.").unwrap());
-    for at in 1..=20 {
-        for handle in gauge.iter().chain(&number) {
-            handle.set(f64::from(at));
+    let gauge_to_retype = (!is_upgraded).then(|| registry.gauge("turned", "T.").unwrap());
+    for step in 1..=20 {
+        for handle in gauge.iter().chain(&gauge_to_retype) {
+            handle.set(f64::from(step));
         }
         if let Some(handle) = &counter {
             handle.inc();
@@ -35,7 +40,7 @@ fn run_version(dir: &TempDir, second: u64, is_upgraded: bool) -> (History, Engin
         if let Some(handle) = &retyped {
             handle.record(7);
         }
-        help.inc();
+        with_help.inc();
         precise.record(1_000);
         same.record(1_000);
         with_unit.record(value);
@@ -48,11 +53,12 @@ fn run_version(dir: &TempDir, second: u64, is_upgraded: bool) -> (History, Engin
 #[test]
 fn queries_span_a_change_of_metric_definition() {
     let dir = TempDir::new();
+    // Run the old version from second 0, and the upgraded version from second 60.
     drop(run_version(&dir, 0, false));
     let (history, _engine) = run_version(&dir, 60, true);
     let evaluate = |query: &str, second: u64| {
-        let at = (START + second) as i64 * 1_000;
-        let result = Query::parse(query).unwrap().instant(&history, at, &Settings::default());
+        let time_ms = (START + second) as i64 * 1_000;
+        let result = Query::parse(query).unwrap().instant(&history, time_ms, &Settings::default());
         match result.unwrap_or_else(|error| panic!("{query}: {error}")) {
             Answer::Vector(found) if found.len() == 1 => match &found[0].value {
                 Sample::Float(value) => *value,

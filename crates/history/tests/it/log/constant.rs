@@ -1,5 +1,7 @@
-//! Compares series that rarely change with a model. They appear, change, end and return, outlive
-//! the blocks and the retention of both tiers, and are loaded from a log.
+//! Checks series that rarely change against a model that remembers every value.
+//!
+//! The series appear, change, end and return. They live longer than both tiers retain their rows
+//! (stored snapshots), and they are loaded from disk after restarts.
 
 use crate::log::fixture::{START, TempDir, flush, seconds};
 use std::collections::BTreeMap;
@@ -11,13 +13,15 @@ use test_support::loopback::PATIENCE;
 use test_support::manual_engine_with_clock;
 use test_support::random::Random;
 
+// The steps and spans of the two tiers, in seconds. The fine tier's step is one second.
 const FINE_SPAN: u64 = 100;
 const COARSE_STEP: u64 = 2;
 const COARSE_SPAN: u64 = 500;
 
-/// The mean number of seconds between the events of a key.
+/// The choices for the mean number of seconds between two events of a series.
 const INTERVALS: [u64; 4] = [10, 150, 900, u64::MAX];
-/// Each key has its own combination of intervals for changing, and for ending or returning.
+/// The number of values of the label `key`. Each key has its own pair of [`INTERVALS`]: one for
+/// changing its value, and one for ending or returning.
 const KEYS: usize = INTERVALS.len() * INTERVALS.len();
 
 #[derive(Default)]
@@ -37,11 +41,12 @@ impl Model {
     fn check(&self, history: &History, now: u64, span: u64) {
         let (from, to) = (seconds(START + now - span), seconds(START + now));
         let is_fine = span < FINE_SPAN;
+        // The gauge `clock` is in every row, so its points give the times of all rows.
         let clock = history.between("clock", &[], from, to).unwrap();
         let rows = clock.series().next().unwrap().points();
         let rows: Vec<u64> = rows.iter().map(|point| second_of(point.0)).collect();
         assert!(rows.len() as u64 >= if is_fine { span } else { span / COARSE_STEP });
-        for (key, ([values, counters, counts], updates)) in
+        for (key, ([gauges, counters, counts], updates)) in
             self.values.iter().zip(&self.updates).enumerate()
         {
             let (key, context) = (key.to_string(), format!("key {key}, {span} s before {now}"));
@@ -53,8 +58,8 @@ impl Model {
             for row in &rows {
                 // A coarse row also has the last value of a series that ended during its step.
                 let earlier =
-                    values.get(&(row - 1)).filter(|_| !is_fine && levels.contains_key(row));
-                let expected = values.get(row).or(earlier).copied();
+                    gauges.get(&(row - 1)).filter(|_| !is_fine && levels.contains_key(row));
+                let expected = gauges.get(row).or(earlier).copied();
                 assert_eq!(levels.get(row).copied(), expected, "{context}: row {row}");
             }
             let (low, high) = (second_of(clock.bounds().0), second_of(clock.bounds().1));
@@ -66,25 +71,27 @@ impl Model {
                 let recent = |values: &BTreeMap<u64, f64>| {
                     Vec::from_iter(values.range(now - span + 1..).map(|entry| *entry.1))
                 };
-                let present = recent(values);
+                let recent_levels = recent(gauges);
                 let query = |function: &str, name: &str| {
                     query(history, &format!("{function}({name}{{key='{key}'}}[{span}s])"), to)
                 };
-                let samples = Some(present.len() as f64).filter(|samples| *samples > 0.0);
+                let samples = Some(recent_levels.len() as f64).filter(|samples| *samples > 0.0);
                 assert_eq!(query("count_over_time", "level"), samples, "{context}");
                 for (name, values) in [("work_total", counters), ("size_count", counts)] {
                     assert_eq!(query("last_over_time", name), recent(values).pop(), "{context}");
                 }
-                // `delta` reads the ends of the window in place.
-                let is_level = present.windows(2).all(|pair| pair[0] == pair[1]);
-                if is_level {
-                    let delta = (present.len() > 1).then_some(0.0);
+                // Check `delta` too, because it has its own code path, which reads only the first
+                // and the last sample.
+                let is_constant = recent_levels.windows(2).all(|pair| pair[0] == pair[1]);
+                if is_constant {
+                    let delta = (recent_levels.len() > 1).then_some(0.0);
                     assert_eq!(query("delta", "level"), delta, "{context}");
                 }
             }
         }
     }
 
+    /// Checks a short span, and nearly the whole span of each tier, if the test has run that long.
     fn check_all(&self, history: &History, now: u64) {
         for span in [7, FINE_SPAN - 10, COARSE_SPAN - 10].into_iter().filter(|span| span + 5 < now)
         {
@@ -92,7 +99,7 @@ impl Model {
         }
     }
 
-    /// Runs a process for these seconds.
+    /// Runs a process that takes a snapshot in each second from `first` to `last`, inclusive.
     fn run(&mut self, builder: &HistoryBuilder, (first, last): (u64, u64), random: &mut Random) {
         let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + first - 1)));
         let engine = manual_engine_with_clock(&registry, &clock);
@@ -102,7 +109,7 @@ impl Model {
         let work: Family<Counter, 1> = metric("work_total").family(["key"]).unwrap();
         let level: Family<Gauge, 1> = metric("level").family(["key"]).unwrap();
         let size: Family<Histogram, 1> = metric("size").family(["key"]).unwrap();
-        let now = metric("clock").gauge().unwrap();
+        let clock_gauge = metric("clock").gauge().unwrap();
         let mut is_present = [false; KEYS];
         for second in first..=last {
             for (index, is_present) in is_present.iter_mut().enumerate() {
@@ -124,7 +131,7 @@ impl Model {
                     self.updates[index].push(second);
                 }
             }
-            now.set(second as f64);
+            clock_gauge.set(second as f64);
             clock.advance(seconds(1));
             for series in engine.refresh().series() {
                 let Some((_, key)) = series.labels.first() else { continue };
@@ -162,6 +169,7 @@ fn rarely_changing_series_match_the_model() {
     }
 }
 
+/// Evaluates the query `text` at `time`, and returns the value of its first sample, if any.
 fn query(history: &History, text: &str, time: Duration) -> Option<f64> {
     let time = time.as_millis() as i64;
     let answer = Query::parse(text).unwrap().instant(history, time, &Settings::default());

@@ -1,13 +1,17 @@
 //! Truncated, corrupted, renamed and partly lost logs: all returned data is correct, and the damage
 //! is reported.
+//!
+//! The *log* is the history's copy on disk. Each of its files is a *segment*, which has a header
+//! and then one record for each *row* (stored snapshot) of one tier.
 
 use crate::log::fixture::{Run, START, TIERS, TempDir, builder, flush, points, seconds, segments};
 use std::path::PathBuf;
 use tachometer::History;
 use test_support::random::Random;
 
-/// The sizes of a segment header and a frame header.
+/// The size of a segment's header.
 const HEADER_BYTES: usize = 53;
+/// The size of the length and checksum that precede each record.
 const FRAME_BYTES: usize = 8;
 
 /// A small log of two runs that start a minute apart, with eleven snapshots each.
@@ -22,14 +26,14 @@ fn small_log() -> Vec<(PathBuf, Vec<u8>)> {
     segments(&dir.log())
 }
 
-/// The expected values of the counter and the gauge at `second`.
+/// The expected values of the counter and the gauge at `second`. A run starts every 60 seconds.
 fn expected_values(second: u64) -> (f64, f64) {
     let generation = (second % 60) as f64;
     (generation * (generation + 1.0) / 2.0, 10.0 * generation)
 }
 
 /// The end offsets of a segment's header and records.
-fn ends(bytes: &[u8]) -> Vec<usize> {
+fn record_ends(bytes: &[u8]) -> Vec<usize> {
     let mut ends = vec![HEADER_BYTES];
     while let Some(length) = bytes[ends[ends.len() - 1]..].first_chunk::<4>() {
         ends.push(ends[ends.len() - 1] + FRAME_BYTES + u32::from_le_bytes(*length) as usize);
@@ -45,11 +49,11 @@ fn is_finest(bytes: &[u8]) -> bool {
 /// Asserts that all values in `history` are correct, and returns the seconds that have a row.
 fn check(history: &History, context: &str) -> Vec<u64> {
     let (work, levels) = (points(history, "work_total"), points(history, "level"));
-    for (at, value) in &work {
-        assert_eq!(*value, expected_values(*at).0, "{context}: work at {at}");
+    for (second, value) in &work {
+        assert_eq!(*value, expected_values(*second).0, "{context}: work at {second}");
     }
-    for (at, value) in &levels {
-        assert_eq!(*value, expected_values(*at).1, "{context}: level at {at}");
+    for (second, value) in &levels {
+        assert_eq!(*value, expected_values(*second).1, "{context}: level at {second}");
     }
     let row_seconds: Vec<u64> = work.iter().map(|point| point.0).collect();
     for pair in row_seconds.windows(2) {
@@ -66,6 +70,7 @@ fn check(history: &History, context: &str) -> Vec<u64> {
     row_seconds
 }
 
+/// Loads `files` into a history. Also returns the number of damaged segments.
 fn load_segments(files: &[Vec<u8>]) -> (History, usize) {
     let files: Vec<&[u8]> = files.iter().map(|file_bytes| &file_bytes[..]).collect();
     tachometer_history::formats::history(&TIERS, 64 << 20, &files)
@@ -84,21 +89,23 @@ fn an_undamaged_log_has_all_rows() {
 #[test]
 fn truncation_at_any_byte_keeps_the_earlier_rows() {
     let files: Vec<_> = small_log().into_iter().map(|segment| segment.1).collect();
-    for (at, file_bytes) in files.iter().enumerate().filter(|(_, bytes)| is_finest(bytes)) {
-        let run = 60
-            * (file_bytes != files.iter().find(|file_bytes| is_finest(file_bytes)).unwrap()) as u64;
-        let ends = ends(file_bytes);
+    for (index, file_bytes) in files.iter().enumerate().filter(|(_, bytes)| is_finest(bytes)) {
+        // The second at which the segment's run started.
+        let first_segment = files.iter().find(|file_bytes| is_finest(file_bytes)).unwrap();
+        let run_start: u64 = if file_bytes == first_segment { 0 } else { 60 };
+        let ends = record_ends(file_bytes);
         for cut in 0..file_bytes.len() {
             let mut files = files.clone();
-            files[at].truncate(cut);
+            files[index].truncate(cut);
             // Leave out the coarse tier, whose rows would also be visible.
             files.retain(|file_bytes| file_bytes.len() < HEADER_BYTES || is_finest(file_bytes));
             let (history, damaged) = load_segments(&files);
-            let row_seconds = check(&history, &format!("segment {at} cut at {cut}"));
+            let row_seconds = check(&history, &format!("segment {index} cut at {cut}"));
             let complete_rows = ends.iter().skip(1).filter(|end| **end <= cut).count() as u64;
             let kept: Vec<u64> =
-                row_seconds.into_iter().filter(|time| time / 60 * 60 == run).collect();
-            assert_eq!(kept, (run + 1..=run + complete_rows).collect::<Vec<_>>(), "cut at {cut}");
+                row_seconds.into_iter().filter(|time| time / 60 * 60 == run_start).collect();
+            let expected: Vec<u64> = (run_start + 1..=run_start + complete_rows).collect();
+            assert_eq!(kept, expected, "cut at {cut}");
             assert_eq!(damaged, usize::from(!ends.contains(&cut)), "cut at {cut}");
         }
     }
@@ -107,21 +114,21 @@ fn truncation_at_any_byte_keeps_the_earlier_rows() {
 #[test]
 fn any_corrupted_byte_is_reported_and_yields_no_wrong_values() {
     let files: Vec<_> = small_log().into_iter().map(|segment| segment.1).collect();
-    for at in 0..files.len() {
-        for byte in 0..files[at].len() {
+    for index in 0..files.len() {
+        for byte in 0..files[index].len() {
             for flip in [1, 0x80, 0xff] {
                 let mut files = files.clone();
-                files[at][byte] ^= flip;
+                files[index][byte] ^= flip;
                 let (history, damaged) = load_segments(&files);
-                let context = format!("segment {at}, byte {byte}, {flip:#x}");
+                let context = format!("segment {index}, byte {byte}, {flip:#x}");
                 let row_seconds = check(&history, &context);
                 assert_eq!(damaged, 1, "{context}");
-                // The other segments are unaffected.
-                let others = files
+                // An intact segment of the finest tier still provides its eleven rows.
+                let has_intact = files
                     .iter()
                     .enumerate()
-                    .any(|(i, file_bytes)| i != at && is_finest(file_bytes));
-                assert!(!others || row_seconds.len() >= 11, "{context}: {row_seconds:?}");
+                    .any(|(i, file_bytes)| i != index && is_finest(file_bytes));
+                assert!(!has_intact || row_seconds.len() >= 11, "{context}: {row_seconds:?}");
             }
         }
     }
@@ -134,19 +141,21 @@ fn truncated_rows_are_rejected_and_malformed_rows_are_harmless() {
     let file_bytes =
         small_log().into_iter().map(|segment| segment.1).find(|file_bytes| is_finest(file_bytes));
     let rows = payloads(&file_bytes.unwrap());
-    for at in [0, 1, 10] {
-        for byte in 0..rows[at].len() {
-            let mut cut = rows.clone();
-            cut[at].truncate(byte.max(1));
+    // Damage the first, second and last row. `segment` takes a step in milliseconds, whether the
+    // tier is the finest, a sequence number, and the rows.
+    for row in [0, 1, 10] {
+        for byte in 0..rows[row].len() {
+            let mut truncated = rows.clone();
+            truncated[row].truncate(byte.max(1));
             assert_eq!(
-                load_segments(&[segment(1_000, true, 1, &cut)]).1,
+                load_segments(&[segment(1_000, true, 1, &truncated)]).1,
                 1,
-                "row {at} cut at {byte}"
+                "row {row} cut at {byte}"
             );
             for value in [0, 1, 0x7f, 0x80, 0xff] {
-                let mut other = rows.clone();
-                other[at][byte] = value;
-                let (history, _) = load_segments(&[segment(1_000, true, 1, &other)]);
+                let mut malformed = rows.clone();
+                malformed[row][byte] = value;
+                let (history, _) = load_segments(&[segment(1_000, true, 1, &malformed)]);
                 let _ = history.between("level", &[], seconds(0), seconds(1 << 40));
                 assert!(history.bytes() < 1 << 20);
             }
@@ -154,7 +163,7 @@ fn truncated_rows_are_rejected_and_malformed_rows_are_harmless() {
     }
 }
 
-/// If one of a run's segments is partly or wholly lost, the series continue after it.
+/// If one of a run's segments is partly or wholly lost, the series continue in the next segment.
 #[test]
 fn increases_across_a_damaged_segment_are_correct() {
     let dir = TempDir::new();
@@ -171,10 +180,10 @@ fn increases_across_a_damaged_segment_are_correct() {
     assert!(fine.len() >= 6, "a segment is an eighth of the span: {}", fine.len());
     let files: Vec<_> = all.into_iter().map(|segment| segment.1).collect();
     let mut random = Random::new(7);
-    for &at in &fine[..fine.len() - 1] {
+    for &index in &fine[..fine.len() - 1] {
         let mut files: Vec<_> = files.clone();
-        let byte = HEADER_BYTES + random.below((files[at].len() - HEADER_BYTES) as u64) as usize;
-        files[at][byte] ^= 1;
+        let byte = HEADER_BYTES + random.below((files[index].len() - HEADER_BYTES) as u64) as usize;
+        files[index][byte] ^= 1;
         files.retain(|file_bytes| is_finest(file_bytes));
         let (history, damaged) = load_segments(&files);
         assert_eq!(damaged, 1);
@@ -204,9 +213,10 @@ fn damage_is_reported_with_its_offset_and_torn_files_are_repaired() {
     drop((history, run));
     let all = segments(&dir.log());
     let (path, bytes) = all.iter().find(|segment| is_finest(&segment.1)).unwrap();
-    let ends = ends(bytes);
+    let ends = record_ends(bytes);
     // Truncated within the eighth row.
     std::fs::write(path, &bytes[..ends[7] + 3]).unwrap();
+    // Starts a history. Returns the seconds that have a row, and the damage that it reports.
     let open = || {
         let run = Run::begin(1_000);
         let history = builder(&dir.log()).start(&run.engine).unwrap();
@@ -251,7 +261,7 @@ fn damage_is_reported_with_its_offset_and_torn_files_are_repaired() {
     assert!(open().1[0].reason.contains("header is truncated"));
     assert!(!path.exists(), "a file without rows is deleted");
     assert_eq!(open().1, []);
-    // Restored under another segment's name.
+    // An intact segment that is restored under another segment's name.
     std::fs::write(path.with_file_name("000000000999-1000ms.history"), bytes).unwrap();
     assert!(open().1[0].reason.contains("does not match the segment number"));
 }

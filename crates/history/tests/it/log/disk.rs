@@ -14,8 +14,8 @@ fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
     let registry = Registry::new();
     let clock = ManualClock::at(seconds(crate::log::fixture::START));
     let engine = test_support::manual_engine_with_clock(&registry, &clock);
-    let metric = |at: usize| registry.metric("level", "Level.").label("at", at.to_string());
-    let levels: Vec<Gauge> = (0..100).map(|at| metric(at).gauge().unwrap()).collect();
+    let metric = |index: usize| registry.metric("level", "Level.").label("at", index.to_string());
+    let levels: Vec<Gauge> = (0..100).map(|index| metric(index).gauge().unwrap()).collect();
     let limit = MIN_HISTORY_DISK_BYTES;
     let history_builder = || {
         let builder = History::builder().directory(dir.log()).disk_bytes(limit);
@@ -70,9 +70,10 @@ fn a_row_larger_than_the_size_limit_is_reported() {
     let dir = TempDir::new();
     let registry = Registry::new();
     let engine = test_support::manual_engine(&registry);
-    for at in 0..3_000 {
+    // The first row (stored snapshot) includes the labels of all series, about 300 KB.
+    for index in 0..3_000 {
         let long = "x".repeat(100);
-        let metric = registry.metric("level", "Level.").label("at", format!("{long}{at}"));
+        let metric = registry.metric("level", "Level.").label("at", format!("{long}{index}"));
         metric.gauge().unwrap();
     }
     let history = builder(&dir.log()).disk_bytes(MIN_HISTORY_DISK_BYTES);
@@ -93,7 +94,7 @@ fn the_history_survives_write_errors() {
         run.steps(12);
         history.sync(PATIENCE).unwrap();
         let intact = segments(&dir.log());
-        // Make the write fail in the middle of a row.
+        // Limit the size of files so that the next write fails after 7 bytes, within a row.
         limit_files(
             intact.iter().map(|segment| segment.1.len()).max().unwrap() as libc::rlim_t + 7,
         );
@@ -103,8 +104,10 @@ fn the_history_survives_write_errors() {
         limit_files(0);
         run.steps(5);
         let _ = history.flush(PATIENCE);
-        let full = history.persistence().unwrap();
-        assert!(full.dropped_rows >= 5 && full.errors >= 1 && full.failing.is_some(), "{full:?}");
+        // With a size limit of 0, all five new rows fail to be written.
+        let status = history.persistence().unwrap();
+        assert!(status.dropped_rows >= 5 && status.errors >= 1, "{status:?}");
+        assert!(status.failing.is_some(), "{status:?}");
         assert_eq!(points(&history, "work_total").len(), 19, "rows are still stored in memory");
         let problems = run.engine.handle().degradations();
         assert!(
@@ -126,8 +129,8 @@ fn the_history_survives_write_errors() {
         });
         let before_restart = points(&history, "work_total");
         drop(history);
-        let after_restart = Run::begin(100_000);
-        let history = builder(&dir.log()).start(&after_restart.engine).unwrap();
+        let next_run = Run::begin(100_000);
+        let history = builder(&dir.log()).start(&next_run.engine).unwrap();
         assert!(
             history.damage().is_empty(),
             "the partial row was truncated: {:?}",

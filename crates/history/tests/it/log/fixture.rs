@@ -41,7 +41,7 @@ impl Drop for TempDir {
     }
 }
 
-/// The paths and contents of the segments in a directory, sorted by name.
+/// The paths and contents of the segments (the history's files) in a directory, sorted by name.
 pub fn segments(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let entries = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let mut paths: Vec<_> =
@@ -50,13 +50,14 @@ pub fn segments(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     paths.into_iter().map(|path| (path.clone(), std::fs::read(&path).unwrap())).collect()
 }
 
-/// A builder with two tiers: one second for two minutes, and five seconds for an hour.
+/// A builder with two tiers. The first keeps a snapshot per second for two minutes, and the second
+/// keeps a snapshot per five seconds for an hour.
 pub fn builder(directory: &Path) -> HistoryBuilder {
     let builder = History::builder().directory(directory);
     builder.tier(seconds(1), seconds(120)).tier(seconds(5), seconds(3600))
 }
 
-/// The tiers of [`builder`], in milliseconds.
+/// The step and the span of each tier of [`builder`], in milliseconds.
 pub const TIERS: [(i64, i64); 2] = [(1_000, 120_000), (5_000, 3_600_000)];
 
 /// One run of the simulated process.
@@ -66,6 +67,7 @@ pub struct Run {
     pub work: Counter,
     pub level: Gauge,
     pub size: Histogram,
+    /// The number of calls of [`Run::step`] so far.
     generation: u64,
 }
 
@@ -84,8 +86,10 @@ impl Run {
         }
     }
 
-    /// Takes snapshot `n` a second later, after adding `n` to `work`, setting `level` to `10 * n`,
-    /// and recording `n` in `size` `n` times.
+    /// Updates the metrics, advances the clock by a second, and takes a snapshot.
+    ///
+    /// The `n`th call adds `n` to `work`, sets `level` to `10 * n`, and records `n` observations of
+    /// the value `n` in `size`.
     pub fn step(&mut self) {
         self.generation += 1;
         self.work.add(self.generation);

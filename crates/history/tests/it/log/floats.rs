@@ -1,5 +1,8 @@
-//! Float counters and float histograms against a plain model, through resets, restarts and all
-//! tiers.
+//! Checks float counters and float histograms against a model that keeps every value. The test
+//! covers resets, restarts and all tiers.
+//!
+//! A float histogram has *explicit* buckets, whose bounds the application chooses. Values that are
+//! neither negative nor NaN are also counted in fine-grained HDR buckets, called the *detail*.
 
 use crate::log::fixture::{START, TempDir, seconds};
 use std::collections::BTreeMap;
@@ -11,26 +14,29 @@ use test_support::random::Random;
 
 /// The bucket bounds of the histogram. The seed selects one list.
 const BOUNDS: [&[f64]; 3] = [&[0.01, 0.25, 0.5, 2.0], &[-2.0, -0.5, 0.0, 1.0], &[]];
-/// The configurations of tiers, as steps and spans in seconds. A history with a single tier stores
-/// it in the dense encoding.
+/// The configurations of tiers, as steps and spans in seconds. The configuration with a single tier
+/// makes the one-second rows use the dense (smallest) encoding.
 const TIERS: [&[(u64, u64)]; 3] =
     [&[(1, 2_000), (5, 4_000)], &[(1, 2_000)], &[(1, 60), (2, 4_000)]];
 
 /// The state of the series in one snapshot.
 #[derive(Clone, Debug, Default)]
 struct Row {
-    /// All values of the histogram since it started. The counter is the sum of their absolute
-    /// values, excluding NaN.
+    /// All values of the histogram since it started.
     values: Vec<f64>,
     /// The number of `values` that were recorded since the previous snapshot.
     added: usize,
+    /// The histogram's sum.
     sum: f64,
+    /// The counter's value, which is the sum of the absolute `values`, excluding NaN.
     counter: f64,
 }
 
-/// The rows by second. A second without a row is one in which the series do not exist.
+/// The rows by second. There is no row for a second in which the series do not exist.
 type Model = BTreeMap<u64, Row>;
 
+/// Returns a positive value, which is sometimes exactly a bucket bound. If `is_unusual` is set, a
+/// third of the values are negative or NaN instead.
 fn random_value(random: &mut Random, is_unusual: bool) -> f64 {
     match random.below(if is_unusual { 150 } else { 100 }) {
         0..10 => [0.25, 0.5, 1.0][random.below(3) as usize],
@@ -40,7 +46,7 @@ fn random_value(random: &mut Random, is_unusual: bool) -> f64 {
     }
 }
 
-/// Runs a process that writes to `dir`, and returns its history.
+/// Runs a process that writes to `dir` for the 520 seconds after `first`, and returns its history.
 fn run(seed: u64, first: u64, dir: &TempDir, model: &mut Model) -> History {
     let mut random = Random::new(seed * 1_000 + first + 1);
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + first)));
@@ -71,8 +77,8 @@ fn run(seed: u64, first: u64, dir: &TempDir, model: &mut Model) -> History {
         clock.advance(seconds(1));
         let snapshot = engine.refresh();
         if let Some(row) = &mut row {
-            // The rounding of a total depends on the order of its additions, which is up to the
-            // engine.
+            // Copy the totals from the snapshot, because their rounding depends on the order in
+            // which the engine adds the values.
             row.sum = snapshot.histogram("size").unwrap().sum_exported();
             row.counter = snapshot.float_counter("work_total").unwrap();
             model.insert(second, row.clone());
@@ -84,9 +90,9 @@ fn run(seed: u64, first: u64, dir: &TempDir, model: &mut Model) -> History {
 }
 
 fn builder(seed: u64, dir: &TempDir) -> tachometer::history::HistoryBuilder {
-    let all = TIERS[seed as usize / 3 % 3].iter();
+    let tiers = TIERS[seed as usize / 3 % 3].iter();
     let builder = History::builder().directory(dir.log());
-    all.fold(builder, |builder, (step, span)| builder.tier(seconds(*step), seconds(*span)))
+    tiers.fold(builder, |builder, (step, span)| builder.tier(seconds(*step), seconds(*span)))
 }
 
 fn count_up_to(values: &[f64], bound: f64) -> u64 {
@@ -102,7 +108,8 @@ fn recorded(model: &Model, from: u64, to: u64) -> Vec<f64> {
     values
 }
 
-/// Whether the sums are meaningful from `from` to `to`. Once a sum is NaN, so are its differences.
+/// Returns `true` if no row from `from` to `to` has a sum of NaN. After a NaN, the sum of a window
+/// cannot be computed, because it is the difference of two cumulative sums.
 fn has_sums(model: &Model, from: u64, to: u64) -> bool {
     model.range(from..to + 1).all(|(_, row)| !row.sum.is_nan())
 }
@@ -141,11 +148,13 @@ fn check_samples(history: &History, model: &Model, bounds: &[f64], from: u64) {
     }
 }
 
-/// Compares a window with the model. Returns `true` if it is not empty and all of its values are in
-/// HDR buckets.
+/// Compares a window with the model. Returns `true` if the window has values, and all of them are
+/// in HDR buckets.
 fn check_window(history: &History, model: &Model, bounds: &[f64], from: u64, to: u64) -> bool {
     let window = |name| history.between(name, &[], seconds(START + from), seconds(START + to));
     let (Ok(sizes), Ok(work)) = (window("size"), window("work_total")) else {
+        // The window's end may be moved back to a row of the coarse tier, so ignore the last two
+        // seconds.
         assert!(recorded(model, from, to.saturating_sub(2).max(from)).is_empty());
         return false;
     };
@@ -190,15 +199,16 @@ fn interpolated(values: &[f64], bounds: &[f64], q: f64) -> f64 {
     }
 }
 
-/// Checks `rate` over the 20 rows up to `to`, if the series already existed before the first of
-/// them.
+/// Checks `rate` over the 20 rows up to `to`. Does nothing unless the series existed before those
+/// rows.
 fn check_rates(history: &History, model: &Model, bounds: &[f64], to: u64) {
     let values = recorded(model, to - 19, to);
     if !model.contains_key(&(to - 20)) || !model.contains_key(&(to - 19)) || values.is_empty() {
         return;
     }
     if model[&(to - 19)].added == model[&(to - 19)].values.len() {
-        // The series starts in this row, so its zero is in the range.
+        // The series restarts in the first row. `rate` then counts from a synthetic sample of zero,
+        // which the model does not have.
         return;
     }
     let evaluate = |text: &str| {
@@ -213,7 +223,8 @@ fn check_rates(history: &History, model: &Model, bounds: &[f64], to: u64) {
         let mean = values.iter().sum::<f64>() / values.len() as f64;
         assert_near(evaluate("histogram_avg(rate(size[20s]))"), mean, &context);
     }
-    // These quantiles avoid whole ranks, whose result could be on either side of empty buckets.
+    // For these quantiles, the rank `q * count` is not a whole number. A whole rank falls between
+    // two values, so the result could be near either of them.
     for q in [0.101, 0.503, 0.997] {
         let found = evaluate(&format!("histogram_quantile({q}, sum(rate(size[20s])))"));
         if values.iter().all(|value| *value >= 0.0) {
@@ -231,6 +242,7 @@ fn check_rates(history: &History, model: &Model, bounds: &[f64], to: u64) {
             &context,
         );
     }
+    // `rate` limits its extrapolation for a counter near zero, so check only larger values.
     if (to - 19..=to).all(|second| model.get(&second).is_some_and(|row| row.counter > 20.0)) {
         let rise = model[&to].counter - model[&(to - 19)].counter;
         assert_near(evaluate("rate(work_total[20s])"), rise / 19.0, &context);
@@ -239,21 +251,25 @@ fn check_rates(history: &History, model: &Model, bounds: &[f64], to: u64) {
 
 #[test]
 fn samples_windows_and_rates_match_the_model() {
+    // The numbers of checked windows without and with detail.
     let mut windows = [0, 0];
-    // These cover each set of bounds and each set of tiers.
+    // These seeds cover each set of bounds and each set of tiers.
     for seed in [0, 4, 8] {
         let (dir, mut model, mut random) = (TempDir::new(), Model::new(), Random::new(seed + 1));
-        let (bounds, fine) = (BOUNDS[seed as usize % 3], TIERS[seed as usize / 3][0].1);
+        let bounds = BOUNDS[seed as usize % 3];
+        let (_, fine_span) = TIERS[seed as usize / 3][0];
         let mut check = |history: &History, model: &Model, end: u64| {
             check_samples(history, model, bounds, 0);
+            // The last 58 seconds are within the finest tier in every configuration.
             check_samples(history, model, bounds, end - 58);
             for _ in 0..60 {
                 let from = random.below(end - 2);
                 let to = end.min(from + 2 + random.magnitude(10));
                 windows[usize::from(check_window(history, model, bounds, from, to))] += 1;
             }
-            // Consecutive times use the cache of windows.
-            let first = end.saturating_sub(fine.min(330)) + 22;
+            // Query consecutive times, so that the history reuses its cached windows. The first
+            // window of 20 seconds starts just inside the finest tier.
+            let first = end.saturating_sub(fine_span.min(330)) + 22;
             for to in first..=end {
                 check_rates(history, model, bounds, to);
             }

@@ -14,11 +14,13 @@ use test_support::loopback::PATIENCE;
 use test_support::manual_engine_with_clock;
 
 /// Returns the samples of each series of a metric, with times in seconds since [`START`]. A
-/// histogram's value is its count.
+/// histogram's value is its count. A series can appear twice: once for the last 30 seconds, and
+/// once for the whole history.
 fn samples(history: &History, name: &str) -> Vec<(Labels, Vec<(u64, f64)>)> {
     let Some((from, to)) = history.kept() else { return Vec::new() };
     let mut all = Vec::new();
-    // A query reads only the finest tier that covers its range.
+    // A query reads only the finest tier that covers its range, so use two ranges to read both
+    // tiers.
     for span in [seconds(30), to - from + seconds(1)] {
         let query = Query::parse(&format!("{name}[{}s]", span.as_secs())).unwrap();
         let result = query.instant(history, to.as_millis() as i64, &Settings::default());
@@ -45,6 +47,8 @@ fn cumulative_counts_are_correct_after_snapshots_that_the_history_missed() {
     run.steps(2);
     flush(&history);
 
+    // Pairs of a second and a value. Step `n` records the value `n`, `n` times. Seconds 4 and 5 are
+    // missing, and the second history starts with the snapshot of second 6.
     let counts = [(1, 1.0), (2, 3.0), (3, 6.0), (6, 21.0), (7, 28.0), (8, 36.0)];
     let sums = [(1, 1.0), (2, 5.0), (3, 14.0), (6, 91.0), (7, 140.0), (8, 204.0)];
     for history in [history, builder(&dir.log()).open().unwrap()] {
@@ -58,7 +62,7 @@ fn cumulative_counts_are_correct_after_snapshots_that_the_history_missed() {
 }
 
 #[test]
-fn the_definitions_in_a_directory_stay_within_the_limit() {
+fn loading_long_help_texts_stays_within_the_memory_limit() {
     const LIMIT: usize = 64 << 10;
     let dir = TempDir::new();
     let registry = Registry::new();
@@ -89,6 +93,7 @@ fn series_that_rules_record_stay_within_the_limit() {
     const LIMIT: usize = 64 << 10;
     let mut run = Run::begin(0);
     let history = History::builder().max_bytes(LIMIT).start(&run.engine).unwrap();
+    // Fill most of the memory, and then record far more series than fit.
     while history.bytes() < LIMIT / 8 * 7 {
         for at in 0..50 {
             run.size.record(history.bytes() as u64 * at);
@@ -105,10 +110,11 @@ fn series_that_rules_record_stay_within_the_limit() {
         assert!(history.bytes() <= LIMIT, "{} bytes", history.bytes());
         run.step();
     }
+    // The history still stores the engine's series. `level` grows by 10 per second.
     assert_eq!(history.window("level", &[], seconds(2)).unwrap().delta().unwrap(), 20.0);
 }
 
-/// A deterministic random number generator.
+/// A deterministic (linear congruential) random number generator.
 struct Random(u64);
 
 impl Random {
@@ -118,18 +124,21 @@ impl Random {
     }
 }
 
-/// The value of a series in one snapshot. For a histogram, this is its count.
+/// The state of a series in one snapshot.
 #[derive(Clone, Copy)]
 struct Published {
+    /// For a histogram, this is its count.
     value: u64,
+    /// The time at which the series started. It changes when the series is removed and returns.
     created: Duration,
     /// The sum of the series' increases since the test began.
     total: u64,
 }
 
-/// The values in all snapshots, by metric name, key and second.
+/// The values in all snapshots.
 #[derive(Default)]
 struct Model {
+    /// By metric name and value of the label `key`, and then by second.
     series: HashMap<(String, String), BTreeMap<u64, Published>>,
     /// The number of samples that were compared with the model.
     checked: usize,
@@ -148,12 +157,12 @@ impl Model {
             };
             for (suffix, value) in values {
                 let name = format!("{}{suffix}", series.definition.name);
-                let all = self.series.entry((name, series.labels[0].1.clone())).or_default();
-                let (last, created) = (all.values().next_back(), series.created);
-                let before =
+                let by_second = self.series.entry((name, series.labels[0].1.clone())).or_default();
+                let (last, created) = (by_second.values().next_back(), series.created);
+                let baseline =
                     last.filter(|last| last.created == created).map_or(0, |last| last.value);
-                let total = last.map_or(0, |last| last.total) + value - before;
-                all.insert(
+                let total = last.map_or(0, |last| last.total) + value - baseline;
+                by_second.insert(
                     snapshot.unix_time().as_secs() - START,
                     Published { value, created, total },
                 );
@@ -165,6 +174,8 @@ impl Model {
         &self.series[&(name.to_owned(), key.unwrap().to_owned())]
     }
 
+    /// Asserts that `history` is within `limit`, that its samples match the model, and that no
+    /// window has a larger increase than the model.
     fn check(&mut self, history: &History, limit: usize, context: &str) {
         assert!(history.bytes() <= limit, "{context}: {} bytes", history.bytes());
         for name in ["work_total", "level", "size", "size_count", "size_sum"] {
@@ -172,8 +183,8 @@ impl Model {
                 self.checked += points.len();
                 let published = self.values_of(name, labels.get("key"));
                 for (second, value) in points {
-                    // A row of the coarse tier has the last values of the series that ended in its
-                    // step.
+                    // A row of the coarse tier has the last value of a series that ended during the
+                    // row's step of 5 seconds, so search back to the start of that step.
                     let last = published.range(second - second % 5..=second).next_back();
                     let expected = last.map(|(_, published)| published.value as f64);
                     assert_eq!(Some(value), expected, "{context}: {labels} at {second}");
@@ -185,11 +196,13 @@ impl Model {
             let (from, to) = window.bounds();
             let [mut from, to] = [from, to].map(|time| time.as_secs() - START);
             if to - from < span {
-                // The oldest row includes the first values of the series that started in its step.
+                // The window starts at the oldest row. A series that started during that row's step
+                // counts from zero, so allow for one more step.
                 from = from.saturating_sub(5);
             }
             for series in window.series() {
-                let (key, count) = (series.label("key"), |all: HistogramSnapshot| all.count());
+                let key = series.label("key");
+                let count = |histogram: HistogramSnapshot| histogram.count();
                 let found = series.increase().or_else(|_| series.histogram().map(count)).unwrap();
                 let until = |second| self.values_of(name, key).range(..=second).next_back();
                 let [before, after] =
@@ -200,8 +213,8 @@ impl Model {
     }
 }
 
-/// Runs a process from second `start`, and returns its last second. It adds and removes series in
-/// bursts that exceed `limit`.
+/// Runs a process from second `start`, and returns its last second. The process adds and removes
+/// series in bursts that need more than `limit` bytes.
 fn run(directory: &Path, limit: usize, start: u64, random: &mut Random, model: &mut Model) -> u64 {
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + start)));
     let engine = manual_engine_with_clock(&registry, &clock);
@@ -211,6 +224,7 @@ fn run(directory: &Path, limit: usize, start: u64, random: &mut Random, model: &
     let level: Family<Gauge, 1> = registry.metric("level", "Level.").family(["key"]).unwrap();
     let size: Family<Histogram, 1> = registry.metric("size", "Size.").family(["key"]).unwrap();
     let key = |number: u64| format!("{number:0>40}");
+    // Use enough keys that the series of all keys together do not fit in `limit`.
     let (keys, end) = (limit as u64 / 1_200, start + 300);
     for second in start + 1..=end {
         let (updates, key_range) = if random.below(15) == 0 { (keys / 2, keys) } else { (3, 8) };
@@ -224,6 +238,7 @@ fn run(directory: &Path, limit: usize, start: u64, random: &mut Random, model: &
         model.add(&engine.refresh());
         flush(&history);
         assert!(history.bytes() <= limit, "{} of {limit} bytes at {second}", history.bytes());
+        // In 10% of the seconds, remove two thirds of the keys. In 2%, check the history.
         match random.below(100) {
             0..10 => {
                 for key in (0..keys).filter(|_| random.below(3) > 0).map(key) {
@@ -287,6 +302,7 @@ fn a_directory_whose_changing_series_do_not_fit_opens_with_some_of_them() {
         for (labels, points) in all {
             let group: u64 = labels.get("group").unwrap().parse().unwrap();
             for (step, value) in points {
+                // `level_0` of a group is the gauge with the index `50 * group`.
                 assert_eq!(value, (group * 5_000 + step) as f64, "{labels:?}, limit {limit}");
             }
         }

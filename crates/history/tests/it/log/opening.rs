@@ -10,7 +10,8 @@ use tachometer::{Counter, History};
 use test_support::disks::with_disks;
 use test_support::loopback::{PATIENCE, wait_until};
 
-/// Writes a log that is large enough for the first snapshots to arrive while it loads.
+/// Writes a log (a history on disk) that is so large that a new process takes its first snapshots
+/// while the log is still loading.
 fn write_large_log(dir: &TempDir) {
     // Recording takes far longer than copying, so all tests share one recording.
     static SEGMENTS: LazyLock<Vec<(PathBuf, Vec<u8>)>> = LazyLock::new(record_large_log);
@@ -20,6 +21,8 @@ fn write_large_log(dir: &TempDir) {
     }
 }
 
+/// Records 500 counters for 3,000 seconds, and returns the paths and contents of the log's files.
+/// The counter with the label `at="n"` increases by `n + 1` per second.
 fn record_large_log() -> Vec<(PathBuf, Vec<u8>)> {
     let dir = TempDir::new();
     let run = Run::begin(0);
@@ -59,12 +62,13 @@ fn startup_does_not_wait_for_loading_and_loaded_rows_come_first() {
     run.steps(9);
     assert_eq!(history.kept(), Some((seconds(START + 4), seconds(START + 4_010))));
     let work = history.window("work_total", &[], seconds(5_000)).unwrap();
+    // The ten steps of this run add 1 + 2 + ... + 10.
     assert_eq!(work.increase(), Ok(55));
     let many = history.window("many_total", &[("at", "7")], seconds(5_000)).unwrap();
     assert_eq!(many.increase(), Ok(3_000 * 8));
     let new_seconds = |history: &History| {
-        let all = points(history, "level").into_iter().map(|point| point.0);
-        all.filter(|second| *second > 3_000).collect::<Vec<_>>()
+        let times = points(history, "level").into_iter().map(|point| point.0);
+        times.filter(|second| *second > 3_000).collect::<Vec<_>>()
     };
     assert_eq!(new_seconds(&history), (4_001..=4_010).collect::<Vec<_>>());
     history.sync(PATIENCE).unwrap();
@@ -76,8 +80,8 @@ fn startup_does_not_wait_for_loading_and_loaded_rows_come_first() {
     assert_eq!(new_seconds(&history), (4_001..=4_010).collect::<Vec<_>>());
     drop((history, run));
 
-    // Neither the start nor a snapshot waits for the load. Loading may finish first by chance, so
-    // retry until a snapshot precedes it.
+    // Neither the start nor a snapshot waits for loading. Loading may finish first by chance, so
+    // retry until the history is still loading after a snapshot.
     let mut start_second = 5_000;
     test_support::loopback::wait_until("a snapshot while the history is loading", || {
         start_second += 10;
@@ -101,7 +105,7 @@ fn snapshots_taken_during_loading_are_written_at_shutdown() {
 }
 
 #[test]
-fn a_manual_clock_does_not_outrun_the_disk() {
+fn no_rows_are_dropped_when_a_manual_clock_takes_snapshots_faster_than_the_disk() {
     let dir = TempDir::new();
     let (mut run, history) = start_loading(&dir);
     let steps = 20 * MAX_HISTORY_QUEUE_ROWS as u64;
@@ -122,7 +126,7 @@ fn rule_results_recorded_during_loading_are_kept() {
     run.steps(2);
     history.loaded(PATIENCE).unwrap();
     run.step();
-    // A rule's result first appears in the row after the snapshot that it was computed from.
+    // The result was computed from the snapshot of second 4,001, and first appears in the next one.
     let kept = points(&history, "kept");
     assert_eq!(kept, [(4_002, 7.0), (4_003, 7.0), (4_004, 7.0)]);
 }
@@ -133,20 +137,21 @@ fn a_query_that_does_not_wait_for_loading_reports_incomplete_data() {
     let (mut run, history) = start_loading(&dir);
     run.step();
     let count_series = || {
-        let named = [Matcher::new("at", tachometer::query::MatchOp::Equal, "7").unwrap()];
-        history.select(&named, 0, i64::MAX).unwrap().len()
+        let matchers = [Matcher::new("at", tachometer::query::MatchOp::Equal, "7").unwrap()];
+        history.select(&matchers, 0, i64::MAX).unwrap().len()
     };
     let request = tachometer_query::Request::new(Default::default(), usize::MAX, None);
     let _entered = tachometer_query::current::enter(&request.clone().context());
-    let (early, is_incomplete) = request.without_waiting(count_series);
-    // Loading may already have finished.
-    assert_eq!(early, usize::from(!is_incomplete));
+    let (early_count, is_incomplete) = request.without_waiting(count_series);
+    // If loading has already finished, the query finds the series. Otherwise it finds nothing, and
+    // is marked as incomplete.
+    assert_eq!(early_count, usize::from(!is_incomplete));
     assert_eq!(count_series(), 1);
     assert_eq!(request.without_waiting(count_series), (1, false));
 }
 
 #[test]
-fn a_copy_without_its_lock_opens_and_has_one_owner() {
+fn a_copy_without_the_lock_file_opens_and_is_then_locked() {
     let dir = TempDir::new();
     let mut run = Run::begin(0);
     let history = builder(&dir.log()).start(&run.engine).unwrap();
@@ -174,8 +179,9 @@ fn a_disk_that_is_full_at_startup_is_used_once_it_has_space() {
     let output = with_disks(|mount| {
         let dir = TempDir::new();
         mount(&["-t", "tmpfs", "-o", "size=1m,nr_inodes=32", "none", dir.0.to_str().unwrap()]);
+        // Fill the disk by using up its inodes.
         let filler = |at: usize| dir.0.join(at.to_string());
-        let fillers = (0..).find(|at| std::fs::write(filler(*at), "").is_err()).unwrap();
+        let filler_count = (0..).find(|at| std::fs::write(filler(*at), "").is_err()).unwrap();
         let mut run = Run::begin(0);
         let history = builder(&dir.log()).start(&run.engine).unwrap();
         run.steps(10);
@@ -183,7 +189,7 @@ fn a_disk_that_is_full_at_startup_is_used_once_it_has_space() {
         let error = history.sync(PATIENCE).unwrap_err().to_string();
         assert!(error.contains("free some space"), "{error}");
         assert!(history.persistence().unwrap().dropped_rows >= 10);
-        for at in 0..fillers {
+        for at in 0..filler_count {
             std::fs::remove_file(filler(at)).unwrap();
         }
         history.sync(PATIENCE).unwrap();
@@ -219,14 +225,14 @@ fn a_read_only_disk_is_loaded_and_written_to_once_writable() {
         let _ = history.sync(PATIENCE);
         assert!(history.persistence().unwrap().failing.is_some());
         // A new directory cannot be created.
-        let mut second = Run::begin(100);
-        let elsewhere = builder(&dir.0.join("other")).start(&second.engine).unwrap();
-        second.step();
+        let mut other_run = Run::begin(100);
+        let elsewhere = builder(&dir.0.join("other")).start(&other_run.engine).unwrap();
+        other_run.step();
         assert_eq!(points(&elsewhere, "work_total").len(), 1);
         mount(&["-o", "remount,rw", disk]);
         wait_until("the disk is written to", || {
             run.step();
-            second.step();
+            other_run.step();
             [&history, &elsewhere]
                 .iter()
                 .all(|history| history.sync(Duration::from_secs(1)).is_ok())

@@ -1,5 +1,5 @@
-//! Opening a directory read-only does not affect its writer, whether that is running, dead or
-//! panicking.
+//! Opens a history's directory read-only, while the process that writes to it is running, dead or
+//! panicking. Reading must not affect the writer or its files.
 
 use crate::log::fixture::{Run, TempDir, builder, flush, points, seconds, segments};
 use std::path::{Path, PathBuf};
@@ -24,9 +24,9 @@ fn a_running_process_can_be_read_without_changing_its_files() {
         run.step();
     }
     flush(&history);
-    let before = segments(&dir.log());
+    let files_before = segments(&dir.log());
     let reader = open(&dir.log());
-    assert_eq!(segments(&dir.log()), before);
+    assert_eq!(segments(&dir.log()), files_before);
     let end = |history: &History| history.kept().map(|kept| kept.1);
     assert_eq!((work_increase(&reader), end(&reader)), (work_increase(&history), end(&history)));
     assert_eq!((reader.series(), reader.damage().len()), (history.series(), 0));
@@ -45,6 +45,7 @@ fn a_running_process_can_be_read_without_changing_its_files() {
     // The writer continues, but the opened history does not change.
     run.step();
     flush(&history);
+    // Step 301 adds 301 to the counter.
     assert_eq!(work_increase(&reader) + 301, work_increase(&history));
     assert_eq!(work_increase(&open(&dir.log())), work_increase(&history));
 }
@@ -64,12 +65,13 @@ fn a_record_truncated_by_a_kill_is_not_reported_as_damage() {
         std::fs::write(path, bytes).unwrap();
     }
     let reader = open(&dir.log());
+    // Step `n` adds `n` to the counter, and the row of step 18 is lost.
     assert_eq!((work_increase(&reader), reader.damage().len()), ((1..18).sum(), 0));
     assert_eq!(segments(&dir.log()), torn, "the files are unchanged");
 }
 
 #[test]
-fn an_unrelated_file_is_not_reported_as_a_damaged_segment() {
+fn an_unrelated_file_is_skipped_and_reported_as_not_a_segment() {
     let (dir, mut run) = (TempDir::new(), Run::begin(0));
     let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(3);
@@ -78,6 +80,7 @@ fn an_unrelated_file_is_not_reported_as_a_damaged_segment() {
     let reader = open(&dir.log());
     let [damage] = reader.damage() else { panic!("{:?}", reader.damage()) };
     assert!(damage.reason.contains("not a history segment"), "{damage}");
+    // The whole file of 10 bytes is skipped, and the three steps add 1 + 2 + 3.
     assert_eq!((damage.offset, damage.bytes, work_increase(&reader)), (0, 10, 6));
 }
 
@@ -117,6 +120,7 @@ fn a_panic_writes_the_updates_since_the_last_snapshot() {
 fn an_opened_history_keeps_its_memory_limit() {
     let dir = TempDir::new();
     let mut run = Run::begin(0);
+    // Histograms with many populated buckets take a lot of memory.
     for at in 0..40 {
         let wide = run.engine.registry().metric("wide", "W.").label("at", at.to_string());
         let wide = wide.histogram().unwrap();

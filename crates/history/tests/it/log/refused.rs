@@ -11,7 +11,7 @@ fn start_error(directory: &Path) -> String {
 }
 
 #[test]
-fn a_directory_has_one_history() {
+fn a_directory_is_locked_until_the_last_clone_of_its_history_is_dropped() {
     let dir = TempDir::new();
     let mut run = Run::begin(0);
     let history = builder(&dir.log()).start(&run.engine).unwrap();

@@ -7,29 +7,29 @@ use tachometer::{Counter, Family, Gauge, Histogram, History, ManualClock, Regist
 use test_support::loopback::PATIENCE;
 use test_support::manual_engine_with_clock;
 
-/// The counter's total increase over runs with these numbers of snapshots.
-fn total(generations: impl IntoIterator<Item = u64>) -> u64 {
-    generations.into_iter().map(|count| count * (count + 1) / 2).sum()
+/// The counter's total increase over runs with these numbers of steps. Step `n` adds `n`.
+fn total(step_counts: impl IntoIterator<Item = u64>) -> u64 {
+    step_counts.into_iter().map(|count| count * (count + 1) / 2).sum()
 }
 
 #[test]
 fn counts_before_and_after_a_restart_add_up() {
     let dir = TempDir::new();
-    let mut before = Run::begin(0);
-    let history = builder(&dir.log()).start(&before.engine).unwrap();
+    let mut old_run = Run::begin(0);
+    let history = builder(&dir.log()).start(&old_run.engine).unwrap();
     assert_eq!(history.persistence().unwrap().replayed_rows, 0);
-    before.steps(47);
+    old_run.steps(47);
     let stored = (points(&history, "work_total"), points(&history, "level"));
-    drop((history, before));
+    drop((history, old_run));
     // A minute later.
-    let mut after = Run::begin(107);
-    let history = builder(&dir.log()).start(&after.engine).unwrap();
+    let mut new_run = Run::begin(107);
+    let history = builder(&dir.log()).start(&new_run.engine).unwrap();
     assert!(history.damage().is_empty(), "{:?}", history.damage());
     // 47 rows of the finest tier, and nine completed steps of the coarse one.
     assert_eq!(history.persistence().unwrap().replayed_rows, 47 + 9);
     assert_eq!((points(&history, "work_total"), points(&history, "level")), stored);
     assert_eq!(history.kept(), Some((seconds(START + 1), seconds(START + 47))));
-    after.steps(33);
+    new_run.steps(33);
     let window = history.window("work_total", &[], seconds(3600)).unwrap();
     assert_eq!(window.increase().unwrap(), total([47, 33]));
     assert_eq!(window.longest_gap(), seconds(61));
@@ -44,6 +44,7 @@ fn counts_before_and_after_a_restart_add_up() {
         (window.unwrap().increase().unwrap(), sizes.unwrap().count().unwrap())
     };
     for (from, to) in [(1, 47), (20, 50), (40, 108), (47, 108), (50, 108), (30, 140), (106, 130)] {
+        // The increases in the first run (seconds 1 to 47) and in the second (from second 108).
         let first = (from + 1..=to.min(47)).sum::<u64>();
         let second =
             (1..=to.saturating_sub(107)).skip(from.saturating_sub(107) as usize).sum::<u64>();
@@ -61,12 +62,13 @@ fn the_coarse_tier_includes_the_last_partial_step_of_each_run() {
     for run in 0..40 {
         let mut process = Run::begin(1000 * run);
         let history = builder(&dir.log()).start(&process.engine).unwrap();
+        // 13 seconds do not fill a whole number of the coarse tier's steps of 5 seconds.
         process.steps(13);
         runs.push(13);
         let window = history.window("work_total", &[], seconds(60_000)).unwrap();
-        let recent = runs.iter().rev().take(3).copied();
-        let recent = history.window("work_total", &[], seconds(2_900)).map(|w| (w, total(recent)));
-        let (recent_window, expected) = recent.unwrap();
+        // Runs start 1,000 seconds apart, so the last 2,900 seconds contain three runs.
+        let expected = total(runs.iter().rev().take(3).copied());
+        let recent_window = history.window("work_total", &[], seconds(2_900)).unwrap();
         assert_eq!(recent_window.increase().unwrap(), expected, "run {run}");
         counted = window.increase().unwrap();
     }
@@ -76,16 +78,17 @@ fn the_coarse_tier_includes_the_last_partial_step_of_each_run() {
 #[test]
 fn rows_stay_ordered_if_the_clock_is_set_back_between_runs() {
     let dir = TempDir::new();
-    let mut before = Run::begin(1_000);
-    let history = builder(&dir.log()).start(&before.engine).unwrap();
-    before.steps(10);
-    drop((history, before));
-    let mut after = Run::begin(500);
-    let history = builder(&dir.log()).start(&after.engine).unwrap();
-    after.steps(10);
-    let times = history.window("level", &[], seconds(3600)).unwrap();
-    let times: Vec<_> = times.series().next().unwrap().points().iter().map(|p| p.0).collect();
+    let mut old_run = Run::begin(1_000);
+    let history = builder(&dir.log()).start(&old_run.engine).unwrap();
+    old_run.steps(10);
+    drop((history, old_run));
+    let mut new_run = Run::begin(500);
+    let history = builder(&dir.log()).start(&new_run.engine).unwrap();
+    new_run.steps(10);
+    let levels = history.window("level", &[], seconds(3600)).unwrap();
+    let times: Vec<_> = levels.series().next().unwrap().points().iter().map(|p| p.0).collect();
     assert!(times.is_sorted() && times.len() == 20, "{times:?}");
+    // The first run's ten rows are shifted back, so that they end just before the second run's.
     assert_eq!((times[19], times[10] - times[9]), (seconds(START + 510), seconds(1)));
     assert_eq!(times[19] - times[10], seconds(9));
     let window = history.window("work_total", &[], seconds(3600)).unwrap();
@@ -137,6 +140,7 @@ fn series_end_with_their_process() {
         let points = series.points();
         points.iter().map(|p| (p.0.as_secs() - START, p.1)).collect::<Vec<_>>()
     };
+    // The points of a run that starts at `from`, followed by an end marker at `end`, if any.
     let expected = |from: u64, end: Option<u64>| {
         let present = (1..=10).map(move |at| (from + at, Some(at as f64)));
         present.chain(end.map(|end| (end, None))).collect::<Vec<_>>()
@@ -146,34 +150,34 @@ fn series_end_with_their_process() {
         expected(100, Some(201)),
         "the series ends where the next process begins"
     );
-    let again = [expected(0, Some(101)), expected(200, None)].concat();
-    assert_eq!(points("a_total"), again);
+    let both_runs = [expected(0, Some(101)), expected(200, None)].concat();
+    assert_eq!(points("a_total"), both_runs);
     assert_eq!(history.series(), 2);
 }
 
 #[test]
 fn changed_tiers_load_only_their_matching_segments() {
     let dir = TempDir::new();
-    let mut before = Run::begin(0);
-    let history = builder(&dir.log()).start(&before.engine).unwrap();
-    before.steps(60);
-    drop((history, before));
-    // The finest tier matches regardless of its step. The 5 s tier is gone, and the 7 s tier is
-    // new.
+    let mut old_run = Run::begin(0);
+    let history = builder(&dir.log()).start(&old_run.engine).unwrap();
+    old_run.steps(60);
+    drop((history, old_run));
+    // The files of the finest tier are loaded even though its step has changed. The files of the
+    // 5 s tier are not loaded, because a 7 s tier replaces it.
     let tiers = || {
         let builder = History::builder().directory(dir.log());
         builder.tier(Duration::from_millis(500), seconds(140)).tier(seconds(7), seconds(3600))
     };
-    let mut after = Run::begin(100);
-    let history = tiers().start(&after.engine).unwrap();
+    let mut new_run = Run::begin(100);
+    let history = tiers().start(&new_run.engine).unwrap();
     assert_eq!(history.persistence().unwrap().replayed_rows, 60);
-    after.steps(10);
+    new_run.steps(10);
     let window = history.window("work_total", &[], seconds(3600)).unwrap();
     assert_eq!(window.increase().unwrap(), total([60, 10]));
-    drop((history, after));
-    let after = Run::begin(200);
-    let history = builder(&dir.log()).start(&after.engine).unwrap();
-    // The 60 and 10 snapshots of both runs, and the first run's 5 s steps.
+    drop((history, new_run));
+    let new_run = Run::begin(200);
+    let history = builder(&dir.log()).start(&new_run.engine).unwrap();
+    // The original tiers load the 70 snapshots of both runs, and the first run's 12 steps of 5 s.
     assert_eq!(history.persistence().unwrap().replayed_rows, 70 + 12);
     assert!(history.damage().is_empty(), "{:?}", history.damage());
 }
@@ -187,36 +191,36 @@ fn the_log_records_its_own_metrics() {
     engine.refresh();
     history.sync(PATIENCE).unwrap();
     engine.refresh(); // The history updates its metrics after each snapshot.
-    let now = engine.refresh();
+    let snapshot = engine.refresh();
     let persistence = history.persistence().unwrap();
     let bytes: u64 = segments(&dir.log()).iter().map(|segment| segment.1.len() as u64).sum();
     flush(&history);
     assert!(persistence.written_rows >= 1 && persistence.failing.is_none(), "{persistence:?}");
     assert_eq!((persistence.dropped_rows, persistence.errors), (0, 0));
     // A segment's header alone takes 53 bytes.
-    assert!(now.gauge("tachometer_history_log_bytes").unwrap() > 53.0);
-    assert!(now.gauge("tachometer_history_log_segments").unwrap() >= 1.0);
-    let written = now.counter("tachometer_history_log_written_bytes_total").unwrap();
+    assert!(snapshot.gauge("tachometer_history_log_bytes").unwrap() > 53.0);
+    assert!(snapshot.gauge("tachometer_history_log_segments").unwrap() >= 1.0);
+    let written = snapshot.counter("tachometer_history_log_written_bytes_total").unwrap();
     assert!(written > 53 && written <= bytes, "{written} of {bytes}");
     for suffix in ["dropped_rows_total", "deleted_segments_total", "errors_total"] {
         assert_eq!(
-            now.counter(&format!("tachometer_history_log_{suffix}")).unwrap(),
+            snapshot.counter(&format!("tachometer_history_log_{suffix}")).unwrap(),
             0,
             "{suffix}"
         );
     }
     for suffix in ["damaged_segments", "damaged_bytes"] {
         assert_eq!(
-            now.gauge(&format!("tachometer_history_log_{suffix}")).unwrap(),
+            snapshot.gauge(&format!("tachometer_history_log_{suffix}")).unwrap(),
             0.0,
             "{suffix}"
         );
     }
-    assert!(now.gauge("tachometer_history_log_replay_seconds").is_ok());
+    assert!(snapshot.gauge("tachometer_history_log_replay_seconds").is_ok());
 }
 
-/// Loading buffers a histogram's increases, and adds them to its column when the buffer is full and
-/// at the end of a block.
+/// The loader collects a histogram's increases in a buffer. It empties the buffer when that is
+/// full, and at the end of each block of 240 rows. This test covers both cases.
 #[test]
 fn a_busy_histogram_is_loaded_as_it_was_recorded() {
     let dir = TempDir::new();
@@ -237,14 +241,16 @@ fn a_busy_histogram_is_loaded_as_it_was_recorded() {
             let window = history.between("size", &[], seconds(START + from), seconds(START + to));
             window.unwrap().histogram().unwrap()
         });
+        // Step `n` itself adds `n * n` to the sum.
         let sum: u64 = (from + 1..=to).map(|at| at * at + values(at).sum::<u64>()).sum();
         assert_eq!(loaded.sum(), u128::from(sum), "{from} to {to}");
         assert!(loaded.buckets().eq(recorded.buckets()), "{from} to {to}");
     }
 }
 
-/// Adjacent series share the buffer of their changes, which is flushed when it is full, at the end
-/// of a block, and when one of them ends or restarts.
+/// The loader collects the changes of adjacent series in a shared buffer. It empties the buffer
+/// when that is full, at the end of each block of 240 rows, and when one of the series ends or
+/// restarts. This test covers all three cases.
 #[test]
 fn many_series_are_loaded_as_they_were_recorded() {
     let folder = TempDir::new();
@@ -264,7 +270,8 @@ fn many_series_are_loaded_as_they_were_recorded() {
             level.set((second / period * (at + 7) % 1_009) as f64 / 4.0);
         }
         for (size, at) in sizes.iter().zip(0_u64..) {
-            // The gaps between buckets and their counts take one byte or several.
+            // Vary the distances between buckets and the counts, so that some are encoded in one
+            // byte and some in several.
             for more in 0..second % 5 {
                 size.record_n(1_000 + second + (more << (3 * at)), 1 + (second + more) * at % 140);
             }

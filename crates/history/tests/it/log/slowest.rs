@@ -13,17 +13,18 @@ labels! { enum Stage("stage") { Queue = "queue", Disk = "disk" } }
 
 const MS: Duration = Duration::from_millis(1);
 
+/// A simulated process that times one write per second.
 struct Writer {
     engine: Engine,
     clock: ManualClock,
     writes: Stages<Stage>,
-    /// The operations of all snapshots.
+    /// The slowest operations of all snapshots, newest first.
     published: Vec<SlowOperation>,
 }
 
 impl Writer {
-    fn at(second: u64) -> Writer {
-        let (registry, clock) = (Registry::new(), ManualClock::at(seconds(second)));
+    fn at(unix_seconds: u64) -> Writer {
+        let (registry, clock) = (Registry::new(), ManualClock::at(seconds(unix_seconds)));
         let scope = registry.scope([("group", "7")]).unwrap();
         let metric = |name| scope.metric(name, "Writes.").unit(Unit::Nanoseconds);
         let stages: EnumFamily<Counter, Stage> =
@@ -72,7 +73,8 @@ fn operations_are_read_back_by_another_process_and_after_a_restart() {
         assert_eq!(all_operations(&history), writer.published);
         let opened = History::builder().directory(dir.log()).open().unwrap();
         assert_eq!(all_operations(&opened), writer.published);
-        // The range includes the last millisecond of one operation and the start of another.
+        // Operation `id` starts in second `id`. The first range just includes the end of operation
+        // 3 and the start of operation 5. The second range is a millisecond shorter at each end.
         assert_eq!(
             ids(&opened.slowest(seconds(START + 3) + 4 * MS, seconds(START + 5))),
             [5, 4, 3]
@@ -100,7 +102,8 @@ fn a_coarse_tier_keeps_the_slowest_of_each_step() {
         history.flush(PATIENCE).unwrap();
         let opened = History::builder().directory(dir.log()).open().unwrap();
         for history in [history, opened] {
-            // These five snapshots are one step, and older than the finest tier.
+            // These five seconds are one step of the coarse tier, and the finest tier no longer has
+            // them. A step keeps its four slowest operations.
             let step = history.slowest(seconds(START + 9), seconds(START + 14) - MS);
             assert_eq!(ids(&step), [13, 12, 11, 10]);
             assert_eq!(history.slowest(seconds(START + 190), Duration::MAX).len(), 10);

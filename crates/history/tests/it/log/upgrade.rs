@@ -7,7 +7,8 @@ use tachometer::query::{Answer, Query, Settings, Source as _};
 use tachometer::{History, ManualClock, Registry, SummarySettings};
 use test_support::manual_engine_with_clock;
 
-/// A history directory with seconds 1 to 40 of `tests/released/7362652c/programs/kinds.rs`.
+/// A history directory in version 1 of the format. It has the seconds 1 to 40 that
+/// `tests/released/7362652c/programs/kinds.rs` recorded.
 const RELEASED: &str = "../../tests/released/7362652c/data/kinds/history";
 
 /// Evaluates a query `second` seconds after [`START`], and returns the value of each series.
@@ -21,7 +22,8 @@ fn evaluate(history: &History, text: &str, second: u64) -> Vec<f64> {
     }
 }
 
-/// Runs seconds 42 to 81, which repeat the updates of seconds 1 to 40.
+/// Copies [`RELEASED`] to `dir`, and continues that history with the current version. The new
+/// process runs in seconds 42 to 81, and repeats the updates of seconds 1 to 40.
 fn run_next_version(dir: &TempDir) -> History {
     std::fs::create_dir(dir.log()).unwrap();
     for (path, bytes) in segments(&Path::new(env!("CARGO_MANIFEST_DIR")).join(RELEASED)) {
@@ -52,10 +54,10 @@ fn run_next_version(dir: &TempDir) -> History {
     history
 }
 
+/// Checks the history that [`run_next_version`] leaves.
 fn check(history: &History) {
     assert!(history.damage().is_empty(), "{:?}", history.damage());
-    // The totals of one run. The range has seconds 21 to 40 of the first run, and all of the
-    // second.
+    // Each entry has a name, its number of series, and the sum of these series at the end of a run.
     for (name, series, total) in [
         ("orders_total", 1.0, 80.0),
         ("busy_seconds_total", 1.0, 5.0),
@@ -72,11 +74,14 @@ fn check(history: &History) {
         for second in [40, 81] {
             assert_eq!(evaluate(history, &format!("sum({name})"), second), [total], "{name}");
         }
+        // The range has the last 20 samples of the first run, and all 40 of the second run.
         let samples = format!("count_over_time({name}[61s])");
         assert_eq!(evaluate(history, &samples, 81), vec![60.0; series as usize], "{name}");
     }
+    // The summary has seven quantiles.
     assert_eq!(evaluate(history, "count_over_time(pause_seconds[61s])", 81), [60.0; 7]);
-    // From second 21 to 81, extrapolated by one second.
+    // Returns the increase from second 21 to 81, which covers 59 updates. PromQL extrapolates these
+    // 60 seconds to the range of 61, so undo that.
     let increase = |text: &str| {
         let found = evaluate(history, text, 81);
         assert_eq!(found.len(), 1, "{text}");
@@ -125,8 +130,8 @@ fn a_format_1_window_includes_the_first_fractional_increment() {
 
 #[test]
 fn the_mean_of_a_summary_is_correct_from_its_first_value() {
-    // As in Prometheus, a sum that falls is extrapolated beyond its zero, by half a sample
-    // interval.
+    // The negative case needs a wider tolerance. As in Prometheus, `rate` extrapolates a negative
+    // sum to half a sample interval before its start, but does not do that for the count.
     for (value, query_seconds, tolerance) in [(30.0, [10, 30], 1e-9), (-30.0, [25, 30], 1.0)] {
         let (dir, registry) = (TempDir::new(), Registry::new());
         let clock = ManualClock::at(seconds(START));
@@ -175,6 +180,7 @@ fn a_window_over_a_change_of_bounds_keeps_only_the_shared_bounds() {
     let explicit = sizes.explicit().unwrap();
     assert_eq!((explicit.bounds(), explicit.cumulative()), (&[2.0][..], &[4][..]));
     assert_eq!((explicit.count(), explicit.sum()), (8, 13.0));
+    // PromQL still has all buckets of each run. The `+Inf` bucket sorts first.
     assert_eq!(evaluate(&history, "size_bucket", 4), [4.0, 1.0, 2.0]);
     assert_eq!(evaluate(&history, "size_bucket", 14), [4.0, 2.0, 3.0]);
 }

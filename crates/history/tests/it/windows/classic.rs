@@ -1,13 +1,14 @@
-//! Queries of a histogram's `_bucket`, `_sum` and `_count` series.
+//! Queries of a histogram's `_bucket`, `_sum` and `_count` series, its *classic* form.
 
 use std::time::Duration;
 use tachometer::query::{Answer, MatchOp, Matcher, Query, Settings, Source as _};
 use tachometer::{Buckets, Histogram, History, ManualClock, Registry, Unit};
 use test_support::{manual_engine_with_clock, page, page_of};
 
+/// The Unix time, in seconds, at which the clock starts.
 const START: u64 = 1_700_000_000;
 
-/// The value of a query that returns at most one sample.
+/// Evaluates a query that returns at most one sample at the Unix time `seconds`.
 fn single_value(history: &History, query: &str, seconds: u64) -> Option<f64> {
     let result = Query::parse(query).unwrap().instant(
         history,
@@ -50,7 +51,7 @@ fn classic_histogram_series_match_the_scrape_response() {
     }
     let now = START + 60;
     let evaluate = |query: &str| single_value(&history, query, now);
-    // The increase counts from the sample one second before the window.
+    // The last ten waits of peer `a` are 51 to 60 ms, whose mean is 55.5 ms.
     let mean = evaluate(
         "sum(rate(wait_seconds_sum{peer='a'}[10s])) / sum(rate(wait_seconds_count{peer='a'}[10s]))",
     );

@@ -20,6 +20,7 @@ fn expired_series_are_marked_and_restart_from_zero() {
     let builder = History::builder().tier(Duration::from_secs(1), Duration::from_secs(60));
     let history =
         builder.tier(Duration::from_secs(30), Duration::from_secs(3600)).start(&engine).unwrap();
+    // Whether each snapshot has the gauge.
     let mut present = Vec::new();
     for second in 0..40 {
         if second % 20 == 0 {
@@ -40,6 +41,7 @@ fn expired_series_are_marked_and_restart_from_zero() {
         |from: usize| from + present[from..].iter().position(|present| !present).unwrap();
     let time = |generation: usize| START + Duration::from_secs(1 + generation as u64);
     assert_eq!(ends, [time(first_absent(0)), time(first_absent(20))]);
+    // There is a point for each snapshot that has the gauge, and a marker for each of its two ends.
     assert_eq!(points.len(), present.iter().filter(|present| **present).count() + 2);
     // The counter starts from zero twice, and both increases count, in the fine tier and later in
     // the coarse one.
@@ -82,7 +84,8 @@ fn dropping_ended_series_early_is_counted_but_does_not_degrade_monitoring() {
     assert!(dropped.unwrap() > 0);
 }
 
-/// The rows and the ended series both outgrow the memory limit, while the live series fit.
+/// The live series fit in the memory limit. The stored snapshots and the ended series do not, so
+/// the history must keep dropping both.
 #[test]
 fn a_full_history_refuses_no_series_while_groups_are_replaced_for_hours() {
     const GROUPS: usize = 20;
@@ -112,10 +115,11 @@ fn a_full_history_refuses_no_series_while_groups_are_replaced_for_hours() {
         let refused = engine.refresh().counter("tachometer_history_refused_series_total");
         assert_eq!(refused, Ok(0), "in step {step}");
         assert!(history.bytes() <= MAX_BYTES);
-        // With default settings, a history that retains a minute is healthy.
+        // The history must retain at least a minute, which counts as healthy by default.
         let (from, to) = history.kept().unwrap();
         assert!(step < 30 || to - from >= Duration::from_secs(60), "in step {step}");
     }
+    // The last minute has 30 steps, each of which replaces a group.
     let all = history.window("level_0", &[], Duration::from_secs(60)).unwrap();
     assert!(all.series().count() >= GROUPS + 29, "the ended series that the rule reads remain");
 }

@@ -23,8 +23,9 @@ fn fixture() -> Fixture {
 }
 
 impl Fixture {
-    fn step(&self, by: Duration) {
-        self.clock.advance(by);
+    /// Advances the clock by `elapsed`, and takes a snapshot.
+    fn step(&self, elapsed: Duration) {
+        self.clock.advance(elapsed);
         self.engine.refresh();
     }
 }
@@ -53,8 +54,9 @@ fn settings_out_of_range_are_refused() {
         builder().tier(seconds(1), seconds(60)).tier(seconds(31), seconds(600)),
         "too short",
     );
-    let five = (1..=5).fold(builder(), |builder, at| builder.tier(seconds(at), seconds(100 * at)));
-    assert_refused(five, "5 tiers");
+    let five_tiers =
+        (1..=5).fold(builder(), |builder, at| builder.tier(seconds(at), seconds(100 * at)));
+    assert_refused(five_tiers, "5 tiers");
 }
 
 #[test]
@@ -107,7 +109,7 @@ fn a_rate_is_correct_from_the_second_snapshot() {
     let fixture = fixture();
     let counter = fixture.registry.counter("work_total", "Work.").unwrap();
     let history = History::builder().start(&fixture.engine).unwrap();
-    // The time over which the first snapshot's count accumulated is unknown.
+    // The rate leaves out the first snapshot's count, which accumulated over an unknown time.
     counter.add(1_000);
     for generation in 1..=10 {
         counter.add(10);
@@ -134,6 +136,7 @@ fn updates_under_an_earlier_engine_are_in_no_window() {
     counter.add(7);
     clock.advance(seconds(1));
     engine.refresh();
+    // The first snapshot mixes the 100 of the earlier engine with the 5, so it is only a baseline.
     assert_eq!(history.window("work_total", &[], seconds(60)).unwrap().increase(), Ok(7));
 }
 
@@ -143,14 +146,15 @@ fn gaps_are_visible_but_clock_steps_are_not() {
     let level = fixture.registry.gauge("level", "Level.").unwrap();
     let history = History::builder().start(&fixture.engine).unwrap();
     let mut expected = Vec::new();
-    let mut set_and_step = |value: f64, at: u64, by: u64| {
+    // Sets the gauge, takes a snapshot `elapsed_ms` later, and expects a point at `expected_ms`.
+    let mut set_and_step = |value: f64, expected_ms: u64, elapsed_ms: u64| {
         level.set(value);
-        fixture.step(Duration::from_millis(by));
-        expected.push((START + Duration::from_millis(at), Some(value)));
+        fixture.step(Duration::from_millis(elapsed_ms));
+        expected.push((START + Duration::from_millis(expected_ms), Some(value)));
     };
     set_and_step(1.0, 1_000, 1_000);
     set_and_step(2.0, 61_000, 60_000); // stopped for a minute
-    set_and_step(3.0, 61_001, 0);
+    set_and_step(3.0, 61_001, 0); // points are at least a millisecond apart
     fixture.clock.set_wall(START);
     set_and_step(4.0, 62_000, 1_000);
     set_and_step(5.0, 63_000, 1_000);
@@ -169,9 +173,9 @@ fn the_history_records_its_own_metrics() {
     let history = History::builder().max_bytes(80 << 10).start(&engine).unwrap();
     let wait =
         registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds).histogram().unwrap();
-    for at in 0..3_000u64 {
+    for step in 0..3_000u64 {
         for more in 0..10 {
-            wait.record((at * 10 + more) * 1_000_003);
+            wait.record((step * 10 + more) * 1_000_003);
         }
         engine.refresh();
         assert!(history.bytes() <= 80 << 10);
@@ -191,12 +195,12 @@ fn the_history_records_its_own_metrics() {
 fn series_beyond_the_memory_limit_are_refused() {
     let fixture = fixture();
     let level = |at: usize| fixture.registry.metric("level", "Level.").label("at", at.to_string());
-    let many: Vec<_> = (0..300).map(|at| level(at).gauge().unwrap()).collect();
+    let gauges: Vec<_> = (0..300).map(|at| level(at).gauge().unwrap()).collect();
     let history = History::builder().tier(seconds(1), seconds(60)).max_bytes(64 << 10);
     let history = history.start(&fixture.engine).unwrap();
-    for at in 0..1_000u32 {
-        for gauge in &many {
-            gauge.set(f64::from(at));
+    for step in 0..1_000u32 {
+        for gauge in &gauges {
+            gauge.set(f64::from(step));
         }
         fixture.step(seconds(1));
         assert!(history.bytes() <= 64 << 10);
@@ -247,6 +251,7 @@ mod queried {
         assert_near("increase(work_total[50m])", now, 9_000.0);
         assert_near("work_total", now, 10_800.0);
         assert_near("work_total", now - seconds(1_800), 5_400.0);
+        // Each second records two waits: of 1 ms in the first half hour, and of 2 ms in the second.
         for (at, wait) in [(now, 0.002), (now - seconds(2_000), 0.001)] {
             assert_near("histogram_quantile(0.99, rate(wait_seconds[5m]))", at, wait);
             assert_near("histogram_count(rate(wait_seconds[5m]))", at, 2.0);

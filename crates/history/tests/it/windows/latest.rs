@@ -1,4 +1,5 @@
-//! Instant queries use the last snapshot as a shortcut, which must agree with the columns.
+//! As a shortcut, an instant query takes the latest values from the last snapshot. The result must
+//! be the same as reading the stored samples.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,7 +51,7 @@ const QUERIES: [&str; 14] = [
 ];
 
 #[test]
-fn the_latest_values_match_the_columns() {
+fn the_latest_values_match_the_stored_samples() {
     let start = Duration::from_secs(1_700_000_000);
     let (registry, clock) = (Registry::new(), ManualClock::at(start));
     let engine = manual_engine_with_clock(&registry, &clock);
@@ -61,10 +62,12 @@ fn the_latest_values_match_the_columns() {
     let balance: UpDownCounter = registry.up_down_counter("balance", "Of it.").unwrap();
     let size = registry.histogram("size", "Of it.").unwrap();
     let history = History::builder().start(&engine).unwrap();
-    let mut found = [0; QUERIES.len()];
+    // The number of samples that each query has returned.
+    let mut sample_counts = [0; QUERIES.len()];
     for second in 0..80u64 {
         let now_ms = (start.as_millis() as u64 + 1_000 * second) as i64;
-        for (query, found) in QUERIES.into_iter().zip(&mut found) {
+        for (query, sample_count) in QUERIES.into_iter().zip(&mut sample_counts) {
+            // Query at the last snapshot, and just inside and outside the lookback of 20 seconds.
             for at_ms in [now_ms, now_ms + 19_999, now_ms + 20_001] {
                 let result = evaluate(query, &history, at_ms);
                 assert_eq!(
@@ -72,7 +75,7 @@ fn the_latest_values_match_the_columns() {
                     evaluate(query, &SelectOnly(&history), at_ms),
                     "{query} at {at_ms}"
                 );
-                *found += result.len();
+                *sample_count += result.len();
             }
         }
         // Update each key for a few seconds at a time, so that its series expires in between.
@@ -86,6 +89,7 @@ fn the_latest_values_match_the_columns() {
         clock.advance(Duration::from_secs(1));
         engine.refresh();
     }
-    let empty: Vec<_> = QUERIES.iter().zip(found).filter(|(_, found)| *found == 0).collect();
+    // A query without samples proves nothing, so only the query `nothing` may always be empty.
+    let empty: Vec<_> = QUERIES.iter().zip(sample_counts).filter(|(_, n)| *n == 0).collect();
     assert_eq!(empty, [(&"nothing", 0)]);
 }

@@ -1,5 +1,7 @@
 //! Compares windows with a naive store that keeps every snapshot's updates. The random workloads
-//! have series that expire and reappear, clock steps and pauses.
+//! include pauses, jumps of the wall clock, and series that expire and reappear.
+//!
+//! All times are in milliseconds since the Unix epoch.
 
 mod regressions;
 
@@ -14,11 +16,13 @@ use test_support::manual_engine_with_clock;
 use test_support::random::Random;
 
 const START: u64 = 1_700_000_000_000;
+/// The values of the label `key`.
 const KEYS: [&str; 3] = ["a", "b", "c"];
 
 /// A sequence of similar snapshots.
 #[derive(Clone, Copy, Debug)]
 struct Phase {
+    /// The number of snapshots.
     generations: usize,
     /// The interval between snapshots, in milliseconds.
     interval_ms: u64,
@@ -66,14 +70,16 @@ struct SnapshotUpdates {
     /// The counter increments, each with its key. The empty key stands for the metric without
     /// labels.
     counts: Vec<(&'static str, u64)>,
-    /// The histogram values, with the same convention.
+    /// The histogram values, each with its key as in `counts`.
     values: Vec<(&'static str, u64)>,
+    /// The value of the gauge.
     level: f64,
 }
 
 /// The metrics and the history of one process.
 struct Process {
-    /// Dropped before the engine, which takes a final snapshot on drop.
+    /// Declared first, so that it is dropped before the engine. The engine takes a final snapshot
+    /// on drop, which the model does not have.
     history: History,
     engine: Engine,
     plain: Counter,
@@ -83,12 +89,13 @@ struct Process {
     level: Gauge,
 }
 
+/// A restartable process, and the model of what it has recorded.
 struct Fixture {
     clock: ManualClock,
     settings: HistoryBuilder,
     process: Option<Process>,
-    /// In ascending order of time.
-    all: Vec<SnapshotUpdates>,
+    /// The updates of all snapshots, in ascending order of time.
+    snapshots: Vec<SnapshotUpdates>,
 }
 
 impl Process {
@@ -113,7 +120,7 @@ impl Fixture {
     fn new(settings: HistoryBuilder) -> Self {
         let clock = ManualClock::at(Duration::from_millis(START));
         let process = Some(Process::begin(&clock, &settings));
-        Fixture { clock, settings, process, all: Vec::new() }
+        Fixture { clock, settings, process, snapshots: Vec::new() }
     }
 
     fn process(&self) -> &Process {
@@ -126,11 +133,12 @@ impl Fixture {
             Event::Gap(millis) => {
                 self.clock.advance(Duration::from_millis(millis));
             }
-            Event::Wall(by) => {
+            Event::Wall(shift_ms) => {
                 let wall = self.clock.now().unix.as_millis() as u64;
-                let wall = Duration::from_millis(wall.saturating_add_signed(by));
-                // Stay within `CLOCK_SLEW`. Beyond it, the engine's time steps back and readers see
-                // shifted times, which this model does not simulate.
+                let wall = Duration::from_millis(wall.saturating_add_signed(shift_ms));
+                // Keep the wall clock less than `CLOCK_SLEW` behind the engine's time. After a
+                // larger jump, the engine's time steps back and readers see shifted times, which
+                // this model does not simulate.
                 let time = self.process().engine.snapshot().unix_time();
                 self.clock
                     .set_wall(wall.max(time.max(Duration::from_millis(START)) - CLOCK_SLEW / 2));
@@ -152,49 +160,51 @@ impl Fixture {
                 self.process().history.flush(Duration::from_secs(60)).unwrap();
             }
             let process = self.process.as_ref().unwrap();
-            let mut now = SnapshotUpdates::default();
+            let mut updates = SnapshotUpdates::default();
             for _ in 0..random.below(phase.records + 1) {
                 let key = KEYS[random.below(3) as usize];
                 let value = random.below(1 << 40) >> random.below(40);
                 match random.below(4) {
                     0 => {
                         process.plain.add(value);
-                        now.counts.push(("", value));
+                        updates.counts.push(("", value));
                     }
                     1 => {
                         process.keyed.at([key]).add(value);
-                        now.counts.push((key, value));
+                        updates.counts.push((key, value));
                     }
                     2 => {
                         process.size.record(value);
-                        now.values.push(("", value));
+                        updates.values.push(("", value));
                     }
                     _ => {
                         process.keyed_size.at([key]).record(value);
-                        now.values.push((key, value));
+                        updates.values.push((key, value));
                     }
                 }
             }
-            now.level = random.below(1_000) as f64 / 10.0;
-            process.level.set(now.level);
+            updates.level = random.below(1_000) as f64 / 10.0;
+            process.level.set(updates.level);
             self.clock.advance(Duration::from_millis(phase.interval_ms));
             elapsed_ms += phase.interval_ms;
             let time = process.engine.refresh().unix_time().as_millis() as u64;
-            let last = self.all.last().map(|last| last.time);
-            now.time = match last {
+            // Like the history, keep the times increasing even if the engine's time does not.
+            let last = self.snapshots.last().map(|last| last.time);
+            updates.time = match last {
                 Some(last) if time <= last => last + elapsed_ms.max(1),
                 _ => time,
             };
             elapsed_ms = 0;
-            self.all.push(now);
+            self.snapshots.push(updates);
         }
     }
 
     /// The snapshots at or before `time`.
     fn until(&self, time: u64) -> &[SnapshotUpdates] {
-        &self.all[..self.all.partition_point(|row| row.time <= time)]
+        &self.snapshots[..self.snapshots.partition_point(|row| row.time <= time)]
     }
 
+    /// The snapshots after `from`, up to and including `to`.
     fn between(&self, from: u64, to: u64) -> impl Iterator<Item = &SnapshotUpdates> {
         self.until(to).iter().skip(self.until(from).len())
     }
@@ -204,6 +214,7 @@ impl Fixture {
         counts.filter(|count| count.0 == key).map(|count| count.1).sum()
     }
 
+    /// The histogram values recorded for `key` after `from` up to `to`, in ascending order.
     fn values(&self, key: &str, from: u64, to: u64) -> Vec<u64> {
         let values = self.between(from, to).flat_map(|row| &row.values);
         let mut all: Vec<u64> =
@@ -212,16 +223,19 @@ impl Fixture {
         all
     }
 
-    /// Returns the valid baselines of a window. A baseline is the window's lower bound or, if the
-    /// history does not reach the window's start, any snapshot in the step that ends at that bound,
-    /// because a series that starts there counts from zero.
+    /// Returns the times after which a window may start counting. `from` is the requested start,
+    /// and `low` is the window's actual lower bound.
+    ///
+    /// Usually the only such time is `low`. If the history does not reach back to `from`, then
+    /// `low` is its oldest row. A series that began during that row's step (at most a minute)
+    /// counts from zero, so the window may also start just before any snapshot of that step.
     fn possible_starts(&self, low: u64, from: u64) -> impl Iterator<Item = u64> {
         let step = self.between(low.saturating_sub(60_001), low).map(|row| row.time - 1);
         std::iter::once(low).chain(step.filter(move |_| low > from))
     }
 
-    /// Checks all windows from `from` (exclusive) to `to`. If `exact` is set, it also checks their
-    /// bounds.
+    /// Checks the window of each series from `from` (exclusive) to `to`. If `exact` is set, the
+    /// bounds of each window must also be the last snapshots at or before `from` and `to`.
     fn check(
         &self,
         history: &History,
@@ -238,7 +252,7 @@ impl Fixture {
         for key in ["", "a", "b", "c"] {
             let labels = [("key", key)];
             let labels: &[_] = if key.is_empty() { &[] } else { &labels };
-            let (total, size) = if key.is_empty() {
+            let (counter_name, histogram_name) = if key.is_empty() {
                 ("plain_total", "size")
             } else {
                 ("keyed_total", "keyed_size")
@@ -247,7 +261,7 @@ impl Fixture {
                 let (low, high) = window.bounds();
                 (low.as_millis() as u64, high.as_millis() as u64)
             };
-            match evaluate(total, labels) {
+            match evaluate(counter_name, labels) {
                 None if exact => {
                     prop_assert_eq!(self.increase_of(key, row_bounds.0.unwrap_or(0), to), 0)
                 }
@@ -268,7 +282,7 @@ impl Fixture {
                     );
                 }
             }
-            match evaluate(size, labels) {
+            match evaluate(histogram_name, labels) {
                 None if exact => {
                     prop_assert!(self.values(key, row_bounds.0.unwrap_or(0), to).is_empty())
                 }
@@ -294,8 +308,9 @@ impl Fixture {
                     };
                     for q in [0.0, 0.25, 0.5, 0.99, 1.0] {
                         let rank = (q * expected.len() as f64).ceil().max(1.0) as usize;
-                        let near = expected.get(rank - 1).zip(histogram.quantile(q));
-                        if let Some((&expected, found)) = near {
+                        let quantiles = expected.get(rank - 1).zip(histogram.quantile(q));
+                        // At the default precision, a quantile is within 0.8% of the true value.
+                        if let Some((&expected, found)) = quantiles {
                             prop_assert!(
                                 found.abs_diff(expected) as f64 <= 0.008 * expected as f64,
                                 "{found}, not {expected}"
@@ -315,11 +330,12 @@ impl Fixture {
             let points = window.series().next().unwrap().points();
             prop_assert!(points.is_sorted_by_key(|point| point.0));
             prop_assert!(points.iter().all(|(time, value)| *value == level(*time)), "{points:?}");
-            // If the row before the window is older than the finest tier (on disk, after a long
-            // gap), coarser rows are used up to the first row that both tiers have.
-            let last = self.all.last().map_or(0, |row| row.time);
-            let finest = row_bounds.0.is_some_and(|low| last - low <= 120_000);
-            if exact && finest {
+            // Expect a point for every snapshot only if the finest tier has the row before the
+            // window. After a long gap, that row may have expired on disk. The window then uses
+            // coarser rows, up to the first row that both tiers have.
+            let last = self.snapshots.last().map_or(0, |row| row.time);
+            let starts_in_finest_tier = row_bounds.0.is_some_and(|low| last - low <= 120_000);
+            if exact && starts_in_finest_tier {
                 prop_assert_eq!(points.len(), self.between(from, to).count());
             }
         }
@@ -384,8 +400,10 @@ fn settings(max_bytes: usize) -> HistoryBuilder {
     builder.tier(span(1), span(120)).tier(span(15), span(900)).tier(span(60), span(7200))
 }
 
-/// Runs the phases, and checks windows after each one. A range is a pair of fractions: how far back
-/// in the run the window starts, and how much of the remaining time it covers.
+/// Runs the phases, and checks the windows in `ranges` after each phase.
+///
+/// A range is a pair of fractions: how far back in the run the window starts, and how much of the
+/// remaining time it covers. In a run of 100 seconds, `(0.4, 0.5)` is seconds 60 to 80.
 fn run(
     settings: HistoryBuilder,
     phases: Vec<Phase>,
@@ -400,18 +418,20 @@ fn run(
         fixture.run(phase, &mut random);
         let history = &fixture.process().history;
         prop_assert!(history.bytes() <= max_bytes, "{} bytes", history.bytes());
-        let (first, last) = (fixture.all[0].time, fixture.all[fixture.all.len() - 1].time);
+        let first = fixture.snapshots[0].time;
+        let last = fixture.snapshots[fixture.snapshots.len() - 1].time;
         fixture.check(history, 0, last, false)?;
-        for (at, (start_fraction, length_fraction)) in ranges.iter().enumerate() {
+        for (index, (start_fraction, length_fraction)) in ranges.iter().enumerate() {
             let from = last - ((last - first) as f64 * start_fraction).min(last as f64) as u64;
             let to = from + ((last - from.min(last)) as f64 * length_fraction) as u64;
-            let recent = has_ample_memory && from >= first && last - from <= 120_000;
+            // The window is exact if the finest tier has all of its snapshots.
+            let is_exact = has_ample_memory && from >= first && last - from <= 120_000;
             for to in [to, last] {
-                fixture.check(history, from, to, recent)?;
-                // Reading individual samples dominates the test's time.
-                if at % 8 == 0 {
+                fixture.check(history, from, to, is_exact)?;
+                // Reading individual samples is slow, so do that only for every eighth range.
+                if index % 8 == 0 {
                     crate::windows::queried::check(history, (from, to), |key, from, to| {
-                        recent.then(|| fixture.values(key, from, to))
+                        is_exact.then(|| fixture.values(key, from, to))
                     })?;
                 }
             }

@@ -11,6 +11,7 @@ use tachometer::query::{
 /// A history that only provides samples, without any shortcuts.
 struct PlainSource<'a>(&'a History);
 
+/// A series that provides only the required methods of [`Series`], which disables its shortcuts.
 struct PlainSeries(Arc<dyn Series>);
 
 impl Source for PlainSource<'_> {
@@ -43,6 +44,7 @@ impl Series for PlainSeries {
     }
 }
 
+/// In each query, `[_]` is replaced by the length of the window.
 const QUERIES: [&str; 9] = [
     "rate({__name__=~\"plain_total|keyed_total\"}[_])",
     "increase(keyed_total[_])",
@@ -55,9 +57,11 @@ const QUERIES: [&str; 9] = [
     "sum(present_over_time({__name__=~\".*_total|level\"}[_]))",
 ];
 
-/// Evaluates one of the queries from `from` to `to` with and without shortcuts, and checks the
-/// histograms' increases. `recorded` returns the values recorded for a key between two snapshots,
-/// if they are known.
+/// Evaluates one of the queries over the window from `from` to `to` (Unix milliseconds), with and
+/// without shortcuts. Also checks the increases of the histograms in that window.
+///
+/// `recorded` takes a value of the label `key` and the times of two snapshots. It returns the
+/// values recorded between those snapshots, or `None` to skip the comparison.
 pub fn check(
     history: &History,
     (from, to): (u64, u64),
@@ -79,20 +83,21 @@ pub fn check(
     let sizes = Matcher::new("__name__", MatchOp::Regex, "size|keyed_size").unwrap();
     let (from, to) = (from as i64, to as i64);
     for series in history.select(&[sizes], from, to).unwrap() {
-        let mut all = Vec::new();
-        series.histograms(from, to, &mut all);
-        prop_assert_eq!(series.latest_histogram(from, to), all.last().cloned());
-        if let Some((time, first)) = all.first() {
+        let mut points = Vec::new();
+        series.histograms(from, to, &mut points);
+        prop_assert_eq!(series.latest_histogram(from, to), points.last().cloned());
+        if let Some((time, first)) = points.first() {
+            // `values_at` must return the exact count only if that is below its second argument.
             prop_assert_eq!(series.values_at(*time, f64::INFINITY), first.count());
             prop_assert_eq!(series.values_at(*time, 2.0).min(2.0), first.count().min(2.0));
         }
         let key = series.labels().get("key").unwrap_or_default();
         let Some(found) = series.increase(from, to) else {
-            prop_assert!(all.len() < 2);
+            prop_assert!(points.len() < 2);
             continue;
         };
-        prop_assert_eq!(found.samples, all.len() as u64);
-        prop_assert_eq!((found.first_ms, found.last_ms), (all[0].0, all[all.len() - 1].0));
+        prop_assert_eq!(found.samples, points.len() as u64);
+        prop_assert_eq!((found.first_ms, found.last_ms), (points[0].0, points[points.len() - 1].0));
         // These windows have equal lengths, so each is computed from the cached previous window.
         let shifted = [0, 1, 2, 3, 8, 9, 4].map(|part| from + part * (to - from) / 16);
         let shifted = shifted.map(|start| series.increase(start, start + (to - from) / 2));

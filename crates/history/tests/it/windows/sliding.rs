@@ -1,5 +1,5 @@
-//! A histogram's window is updated from its previous evaluation, which must give the same result as
-//! reading all of its rows.
+//! When a query's window moves forward, the history updates a histogram's increase from the
+//! previous evaluation. The result must be the same as reading all snapshots in the window.
 
 use std::time::Duration;
 use tachometer::query::{Context, Query, Settings};
@@ -14,7 +14,8 @@ fn a_sliding_window_equals_one_that_is_read_in_full() {
     let sizes = registry.metric("sizes", "Sizes.").histogram().unwrap();
     let [sliding, fresh] = [(); 2].map(|()| History::builder().start(&engine).unwrap());
     let query = Query::parse("increase(sizes[20s])").unwrap();
-    // This spans several blocks. Buckets empty and refill, and at times the whole window is empty.
+    // The run spans several of the history's blocks of 240 snapshots. Buckets empty and refill, and
+    // at times the whole window is empty.
     for second in 1..=800 {
         let count = if second % 200 > 160 { 0 } else { second % 4 };
         for index in 0..count {
@@ -48,8 +49,8 @@ fn a_quantile_of_rates_does_not_hold_all_of_their_buckets() {
         engine.refresh();
     }
     let span = ((start + 20) as i64 * 1_000, (start + 300) as i64 * 1_000);
-    let evaluate = |text: &str, bytes| {
-        let context = Context::new(Settings::default()).max_bytes(bytes);
+    let evaluate = |text: &str, limit_bytes| {
+        let context = Context::new(Settings::default()).max_bytes(limit_bytes);
         Query::parse(text).unwrap().range_in(&history, span, 1_000, &context)
     };
     for q in ["0", "0.3", "0.99", "1", "2", "NaN", "time() % 10 / 10"] {
@@ -59,6 +60,7 @@ fn a_quantile_of_rates_does_not_hold_all_of_their_buckets() {
         let [whole, direct] = [whole, direct].map(|text| evaluate(&text, usize::MAX).unwrap());
         assert_eq!(format!("{direct:?}"), format!("{whole:?}"), "{q}");
     }
+    // The whole histograms do not fit in 1 MiB, but the direct form does not keep them.
     assert!(evaluate("histogram_quantile(0.9, rate(sizes[10s]) * 1)", 1 << 20).is_err());
     assert!(evaluate("histogram_quantile(0.9, rate(sizes[10s]))", 1 << 20).is_ok());
 }

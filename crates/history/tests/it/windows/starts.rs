@@ -1,4 +1,4 @@
-//! The first increments of a series count for `rate` and `increase` if the series is known to have
+//! `rate` and `increase` include the first increments of a series, if the series is known to have
 //! started at zero.
 
 use std::time::Duration;
@@ -24,10 +24,11 @@ impl Fixture {
         Fixture { registry, clock, engine }
     }
 
-    fn history(&self) -> History {
+    fn start_history(&self) -> History {
         History::builder().start(&self.engine).unwrap()
     }
 
+    /// Takes one snapshot per second for `seconds`.
     fn run(&self, seconds: u64) {
         for _ in 0..seconds {
             self.clock.advance(Duration::from_secs(1));
@@ -56,7 +57,7 @@ impl Fixture {
 fn a_first_increment_counts_until_it_leaves_the_window() {
     let fixture = Fixture::new();
     let errors = fixture.registry.metric("errors_total", "Errors.").family::<Counter, 1>(["kind"]);
-    let (errors, history) = (errors.unwrap(), fixture.history());
+    let (errors, history) = (errors.unwrap(), fixture.start_history());
     fixture.run(100);
     errors.at(["io"]).add(3);
     fixture.run(1);
@@ -79,17 +80,17 @@ fn a_first_increment_counts_until_it_leaves_the_window() {
 #[test]
 fn increments_before_the_first_snapshot_count() {
     let fixture = Fixture::new();
-    let history = fixture.history();
+    let history = fixture.start_history();
     fixture.registry.counter("errors_total", "Errors.").unwrap().add(2);
     fixture.run(1);
     assert_eq!(fixture.evaluate(&history, "increase(errors_total[1m])"), Some(2.0));
 }
 
 #[test]
-fn a_new_histogram_counts_in_both_forms() {
+fn a_new_histogram_counts_from_zero_in_its_native_and_classic_forms() {
     let fixture = Fixture::new();
     let sizes = fixture.registry.metric("size", "Sizes.").family::<Histogram, 1>(["kind"]).unwrap();
-    let history = fixture.history();
+    let history = fixture.start_history();
     fixture.run(5);
     for size in [10, 30] {
         sizes.at(["a"]).record(size);
@@ -109,7 +110,8 @@ fn a_series_that_returns_with_a_larger_value_counts_in_full() {
     let fixture = Fixture::new();
     let errors =
         fixture.registry.metric("errors_total", "Errors.").expire_after(Duration::from_secs(3));
-    let (errors, history) = (errors.family::<Counter, 1>(["kind"]).unwrap(), fixture.history());
+    let errors = errors.family::<Counter, 1>(["kind"]).unwrap();
+    let history = fixture.start_history();
     fixture.run(2);
     errors.at(["io"]).add(2);
     fixture.run(20);
@@ -125,7 +127,7 @@ fn a_history_that_starts_late_shows_no_spike() {
     let requests = fixture.registry.counter("requests_total", "Requests.").unwrap();
     requests.add(1_000_000);
     fixture.run(5);
-    let history = fixture.history();
+    let history = fixture.start_history();
     fixture.run(5);
     assert_eq!(fixture.evaluate(&history, "increase(requests_total[1m])"), Some(0.0));
 }
@@ -133,7 +135,7 @@ fn a_history_that_starts_late_shows_no_spike() {
 #[test]
 fn a_collected_counter_counts_from_zero() {
     let fixture = Fixture::new();
-    let history = fixture.history();
+    let history = fixture.start_history();
     fixture.run(5);
     let mut collected = Collected::new(&fixture.registry);
     let series = vec![(Vec::new(), CollectedValue::Counter(3.0))];
@@ -144,11 +146,11 @@ fn a_collected_counter_counts_from_zero() {
 }
 
 #[test]
-fn a_histogram_with_exact_bounds_counts_from_zero() {
+fn a_float_histogram_counts_from_zero() {
     let fixture = Fixture::new();
     let sizes =
         fixture.registry.metric("size", "Sizes.").float_histogram_family(&["kind"], &[1.0, 5.0]);
-    let (sizes, history) = (sizes.unwrap(), fixture.history());
+    let (sizes, history) = (sizes.unwrap(), fixture.start_history());
     fixture.run(5);
     for size in [0.5, 3.0] {
         sizes.at(&["a"]).record(size);
@@ -165,7 +167,7 @@ fn a_histogram_with_exact_bounds_counts_from_zero() {
 #[test]
 fn a_float_counters_total_is_not_counted_again_after_its_first_fraction() {
     let fixture = Fixture::new();
-    let history = fixture.history();
+    let history = fixture.start_history();
     let work = |part: &str| {
         let scope = fixture.registry.scope([("part", part)]).unwrap();
         scope.metric("work_total", "Work.").float_counter().unwrap()
@@ -186,7 +188,7 @@ fn a_window_includes_the_first_fractional_increment() {
     // After an hour, only the coarser tier has the increments.
     for seconds in [5, 3_600] {
         let fixture = Fixture::new();
-        let history = fixture.history();
+        let history = fixture.start_history();
         let work = fixture.registry.metric("work_total", "Work.").float_counter().unwrap();
         for amount in [2.0, 3.0, 0.5, 1.25] {
             fixture.run(2);
@@ -205,7 +207,7 @@ fn a_window_includes_the_first_fractional_increment() {
 #[test]
 fn a_window_adds_whole_and_fractional_float_counters() {
     let fixture = Fixture::new();
-    let history = fixture.history();
+    let history = fixture.start_history();
     let work = |part: &str| {
         let scope = fixture.registry.scope([("part", part)]).unwrap();
         scope.metric("work_total", "Work.").float_counter().unwrap()
@@ -218,13 +220,14 @@ fn a_window_adds_whole_and_fractional_float_counters() {
     fixture.run(5);
     let window = history.window("work_total", &[], Duration::from_secs(60)).unwrap();
     assert_eq!(window.float_increase().unwrap(), 2.5);
+    // The first and the last snapshot are 10 seconds apart.
     assert_eq!(window.rate().unwrap(), 0.25);
 }
 
 #[test]
 fn a_negative_value_does_not_restart_a_histogram() {
     let fixture = Fixture::new();
-    let history = fixture.history();
+    let history = fixture.start_history();
     let size = fixture.registry.metric("size", "Sizes.").float_histogram(&[1.0, 5.0]).unwrap();
     for _ in 0..100 {
         size.record(2.0);
@@ -240,12 +243,13 @@ fn a_negative_value_does_not_restart_a_histogram() {
 #[test]
 fn collected_values_that_fall_are_resets_and_stay_in_their_buckets() {
     let fixture = Fixture::new();
-    let history = fixture.history();
+    let history = fixture.start_history();
     let mut collected = Collected::new(&fixture.registry);
     let family = |name: &str, value| {
         let (name, series) = (name.to_owned(), vec![(Vec::new(), value)]);
         CollectedFamily { name, help: "Help.".to_owned(), series }
     };
+    // The source restarts after the second update, so the increases are 2.5 + 0.75 and 4 + 4.
     for (work, count) in [(0.0, 0), (2.5, 4), (0.25, 2), (0.75, 4)] {
         let (buckets, sum) = (vec![(0.25, 0), (0.5, count)], 0.49 * count as f64);
         let sizes = family("size", CollectedValue::Histogram { buckets, sum, count });
@@ -257,6 +261,7 @@ fn collected_values_that_fall_are_resets_and_stay_in_their_buckets() {
     assert_eq!(evaluate("resets(work_total[10m])"), Some(1.0));
     assert_eq!(evaluate("increase(work_total[10m])"), Some(3.25));
     assert_eq!(evaluate("histogram_count(increase(size[10m]))"), Some(8.0));
+    // All values are in the bucket from 0.25 to 0.5, within which the quantile is interpolated.
     assert_eq!(evaluate("histogram_quantile(0.99, rate(size[10m]))"), Some(0.4975));
     assert_eq!(evaluate("histogram_quantile(0.99, rate(size_bucket[10m]))"), Some(0.4975));
     let window = |name| history.window(name, &[], Duration::from_secs(600)).unwrap();
@@ -270,7 +275,7 @@ fn a_series_that_loses_and_regains_the_engines_labels_is_not_counted_again() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
     let engine = Engine::builder().registry(&registry).manual(&clock).label("node", "1");
     let fixture = Fixture { engine: engine.start().unwrap(), registry, clock };
-    let history = fixture.history();
+    let history = fixture.start_history();
     let record = |registry: &Registry, count: u64| {
         registry.counter("jobs_total", "Jobs.").unwrap().add(count);
         registry.histogram("size", "Sizes.").unwrap().record_n(7, count);
@@ -285,6 +290,8 @@ fn a_series_that_loses_and_regains_the_engines_labels_is_not_counted_again() {
     record(&fixture.registry, 10);
     assert_total(10);
 
+    // With the engine's label `node`, the first series would be duplicates of this scope's series.
+    // They therefore lose that label while the scope exists.
     let scope = fixture.registry.scope([("node", "1")]).unwrap();
     record(&scope, 100);
     assert_total(110);
@@ -298,7 +305,7 @@ fn a_series_that_loses_and_regains_the_engines_labels_is_not_counted_again() {
 #[test]
 fn an_idle_histogram_that_restarts_stays_empty_in_later_blocks() {
     let fixture = Fixture::new();
-    let history = fixture.history();
+    let history = fixture.start_history();
     let size = fixture.registry.histogram("size", "Sizes.").unwrap();
     size.record_n(7, 3);
     // Blocks have 240 rows. The histogram restarts in the second block, and then stays empty for
@@ -317,7 +324,7 @@ fn an_idle_histogram_that_restarts_stays_empty_in_later_blocks() {
 #[test]
 fn a_scraped_counter_shows_no_spike() {
     let fixture = Fixture::new();
-    let history = fixture.history();
+    let history = fixture.start_history();
     fixture.run(5);
     let definition = Definition {
         name: "requests_total".to_owned(),

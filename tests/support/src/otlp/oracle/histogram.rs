@@ -5,13 +5,18 @@ use opentelemetry_proto::tonic::metrics::v1::{Exemplar, ExponentialHistogramData
 use std::collections::BTreeMap;
 use tachometer::{HistogramSnapshot, Precision, SeriesView, Unit};
 
+/// An OTLP exponential histogram.
 #[derive(Clone, Debug)]
 pub struct Histogram {
+    /// The resolution: each power of two is divided into `2^scale` buckets.
     pub scale: i32,
+    /// The number of values that are zero.
     pub zeros: u64,
+    /// The counts of the non-empty buckets, by index.
     pub buckets: BTreeMap<i32, u64>,
     pub count: u64,
     pub sum: f64,
+    /// The minimum and the maximum.
     pub extremes: Option<(f64, f64)>,
 }
 
@@ -32,13 +37,15 @@ impl Histogram {
         if let (Some(first), Some(last)) = (counts.first(), counts.last()) {
             assert!(*first > 0 && *last > 0, "empty buckets at the ends");
         }
+        // The largest scale that the encoder uses for each precision.
         let finest = match precision {
             Precision::One => 3,
             Precision::Two => 6,
             Precision::Three => 8,
         };
         assert!(point.scale <= finest);
-        // The scale must be the finest that fits. One step finer needs about twice as many buckets.
+        // The scale must be the finest that fits in `limit`. The next finer scale needs about twice
+        // as many buckets, so a coarser scale is valid only if it uses at least half of `limit`.
         if point.scale < finest {
             assert!(counts.len() * 2 >= limit, "{} of {limit} buckets", counts.len());
         }
@@ -54,7 +61,7 @@ impl Histogram {
         }
     }
 
-    /// Merges buckets down to `scale`.
+    /// Merges adjacent buckets to reduce the histogram's scale to `scale`.
     pub fn coarsened(self, scale: i32) -> Histogram {
         let mut buckets = BTreeMap::new();
         for (index, count) in &self.buckets {
@@ -63,24 +70,26 @@ impl Histogram {
         Histogram { scale, buckets, ..self }
     }
 
+    /// Adds two histograms, at the coarser of their scales.
     pub fn plus(self, other: Histogram) -> Histogram {
         let scale = self.scale.min(other.scale);
-        let (mut sum, other) = (self.coarsened(scale), other.coarsened(scale));
+        let (mut total, other) = (self.coarsened(scale), other.coarsened(scale));
         for (index, count) in other.buckets {
-            *sum.buckets.entry(index).or_insert(0) += count;
+            *total.buckets.entry(index).or_insert(0) += count;
         }
-        sum.zeros += other.zeros;
-        sum.count += other.count;
-        sum.sum += other.sum;
-        sum.extremes = match (sum.extremes, other.extremes) {
+        total.zeros += other.zeros;
+        total.count += other.count;
+        total.sum += other.sum;
+        total.extremes = match (total.extremes, other.extremes) {
             (Some(a), Some(b)) => Some((a.0.min(b.0), a.1.max(b.1))),
             (a, b) => a.or(b),
         };
-        sum
+        total
     }
 }
 
-/// Checks that a point has the series' exemplars: for a delta, only those later than `after`.
+/// Checks that `sent` are the exemplars of `series`. For a delta, `after` is its start in Unix
+/// nanoseconds, and only later exemplars are expected.
 pub fn check_exemplars(sent: &[Exemplar], series: &SeriesView<'_>, after: Option<u64>) {
     let unit = series.definition.unit;
     let is_new = |one: &&tachometer::Exemplar| after.is_none_or(|t| nanoseconds(one.unix_time) > t);
@@ -105,8 +114,9 @@ pub fn check_exemplars(sent: &[Exemplar], series: &SeriesView<'_>, after: Option
     }
 }
 
-/// Computes the expected buckets at `scale` from the definition of the index, using each HDR
-/// bucket's lowest value.
+/// Computes the expected OTLP buckets at `scale`. Each bucket of `histogram` counts towards the
+/// OTLP bucket of its lowest value. OTLP defines a value's index as
+/// `ceil(log2(value) * 2^scale) - 1`.
 pub fn expected(histogram: &HistogramSnapshot, scale: i32) -> BTreeMap<i32, u64> {
     let mut buckets = BTreeMap::new();
     for (low, _, count) in histogram.buckets().filter(|bucket| bucket.0 > 0) {

@@ -1,8 +1,9 @@
-//! Fixed workloads that once differed from the model.
+//! Fixed workloads for which the history once differed from the model. See [`run`] for the meaning
+//! of the phases and ranges.
 
 use super::{Event, Phase, run, settings};
 
-/// The finest tier's segments on disk must reach back to the start of its span.
+/// The files of the finest tier must reach back to the start of the tier's span.
 #[test]
 fn a_window_as_long_as_the_finest_tier_is_exact_after_a_restart() {
     let phases = vec![
@@ -18,8 +19,9 @@ fn a_window_as_long_as_the_finest_tier_is_exact_after_a_restart() {
     result.unwrap();
 }
 
-/// The block in which a series is reset is dropped before coarser tiers have a row. The numbers are
-/// a fixed input in the form that `windows_match_the_model` generates.
+/// A series is reset, and the memory limit drops the snapshots around the reset before a coarser
+/// tier has stored one of them. The numbers are a fixed input in the form that
+/// `windows_match_the_model` generates.
 #[test]
 fn windows_match_the_model_at_the_memory_limit() {
     let phases = vec![
@@ -71,8 +73,8 @@ fn windows_match_the_model_at_the_memory_limit() {
     run(settings(98_304), phases, 16_354_953_994_112_794_588, 98_304, &ranges).unwrap();
 }
 
-/// All rows are dropped just before a coarser tier's step ends. The numbers are a fixed input in
-/// the form that `windows_match_the_model` generates.
+/// The memory limit drops all rows (stored snapshots) just before a coarser tier's step ends. The
+/// numbers are a fixed input in the form that `windows_match_the_model` generates.
 #[test]
 fn windows_match_the_model_after_all_rows_are_dropped() {
     let phases = vec![
