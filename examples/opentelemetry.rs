@@ -17,6 +17,8 @@ fn main() -> Result<(), Error> {
         orders.add(1, &[country]);
         latency.record(f64::from(i) / 10.0, &[]);
     }
+    // With a manual clock, the output omits the engine's own metrics. A service would use the
+    // default clock.
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
     let mut page = Vec::new();

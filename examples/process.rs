@@ -6,8 +6,8 @@ use tachometer::{Engine, Error, ManualClock, Registry, TextEncoder, facade::proc
 fn main() -> Result<(), Error> {
     let registry = Registry::new();
     process::register(&registry)?;
-    // With a manual clock, the output contains only the process's metrics. A service would not set
-    // one.
+    // With a manual clock, the output omits the engine's own metrics. A service would use the
+    // default clock.
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
     let mut page = Vec::new();

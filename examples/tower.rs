@@ -21,6 +21,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let response = runtime.block_on(app.clone().oneshot(request))?;
         println!("{path}: {}", response.status());
     }
+    // With a manual clock, the output omits the engine's own metrics. A service would use the
+    // default clock.
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
     let mut page = Vec::new();

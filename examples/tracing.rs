@@ -13,6 +13,7 @@ fn query(table: &str) {
 
 fn main() -> Result<(), Error> {
     let registry = Registry::new();
+    // The span field `table` becomes a label of the span durations.
     let layer = MetricsLayer::builder().field("table").build(&registry)?;
     tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), || {
         for i in 0..100 {

@@ -1,5 +1,6 @@
 //! Installs several adapters, so that code instrumented for other libraries records into one
-//! engine. docs/facades.md shows these lines.
+//! engine. `docs/facades.md` quotes this file.
+//!
 //! `cargo run --example ways_in --features axum,metrics,opentelemetry,process,tokio,tracing`.
 
 use axum::{Router, routing::get};
@@ -33,6 +34,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     facade::process::register(Registry::global())?;
     facade::tokio::register(Registry::global(), &handle)?;
 
+    // Exercise the remaining libraries, and print everything that was recorded.
     tracing::info_span!("start").in_scope(|| tracing::info!("started"));
     opentelemetry::global::meter("shop").u64_counter("orders_total").build().add(1, &[]);
     runtime.block_on(async {

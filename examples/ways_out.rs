@@ -1,6 +1,9 @@
-//! Shows each way to export metrics; the pages under docs/ quote these lines. It prints a snapshot
-//! in every format. With the argument `pull`, `push`, `notify` or `configured`, it runs that part
-//! for ten seconds: `cargo run --example ways_out --all-features -- pull`.
+//! Shows each way to export metrics. The pages under `docs/` quote this file.
+//!
+//! Without arguments, the program prints the size of a snapshot in every format. Otherwise, the
+//! first argument selects a function to run: `pull`, `pull-guarded PASSWORD`, `push TOKEN`,
+//! `notify TOKEN`, `configured FILE` or `thresholds FILE`. For example:
+//! `cargo run --example ways_out --all-features -- pull`.
 
 use std::error::Error;
 use std::time::Duration;
@@ -15,12 +18,13 @@ use tachometer::{
 };
 
 /// Keeps `running` alive for ten seconds.
-fn run<T>(running: T) -> Result<(), Box<dyn Error>> {
+fn keep_running<T>(running: T) -> Result<(), Box<dyn Error>> {
     std::thread::sleep(Duration::from_secs(10));
     drop(running);
     Ok(())
 }
 
+/// Encodes a snapshot in every format, and prints the sizes.
 fn formats(engine: &Engine) -> Result<(), Box<dyn Error>> {
     let snapshot = engine.refresh();
     let mut page = Vec::new(); // reuse the buffer, so that encoding does not allocate
@@ -49,20 +53,23 @@ fn formats(engine: &Engine) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
+/// Serves scrapes over HTTP.
 fn pull(engine: &Engine) -> Result<(), Box<dyn Error>> {
     let listener = Listener::bind(engine, "127.0.0.1:9464")?; // `/metrics`, `/health`, `/stats`
-    run(listener)
+    keep_running(listener)
 }
 
+/// Serves scrapes over HTTPS, only to clients in one network that send the password.
 fn pull_guarded(engine: &Engine, password: &str) -> Result<(), Box<dyn Error>> {
     let listener = Listener::builder()
         .tls_pem_files("tls.crt", "tls.key") // feature `tls`
         .basic_auth("prometheus", password)
         .allow("10.0.0.0/8".parse()?)
         .bind(engine, "[::]:9464")?;
-    run(listener)
+    keep_running(listener)
 }
 
+/// Pushes snapshots to several kinds of target.
 fn push(engine: &Engine, token: &str) -> Result<(), Box<dyn Error>> {
     let otlp = Target::otlp("http://127.0.0.1:4318").resource("service.name", "orders");
     let remote = Target::remote_write("https://store:8428/api/v1/write").ca_file("ca.pem");
@@ -78,9 +85,10 @@ fn push(engine: &Engine, token: &str) -> Result<(), Box<dyn Error>> {
         .target("statsd", Target::statsd("127.0.0.1:8125"))
         .target("telegraf", Target::telegraf("127.0.0.1:8126"))
         .start()?;
-    run(pusher)
+    keep_running(pusher)
 }
 
+/// Starts a notifier, which delivers alerts to its handlers.
 fn notify(engine: &Engine, token: &str) -> Result<(), Box<dyn Error>> {
     let notifier = Notifier::builder(engine)
         .handler("on call", Alertmanager::new(["http://am-1:9093", "http://am-2:9093"]))
@@ -88,9 +96,10 @@ fn notify(engine: &Engine, token: &str) -> Result<(), Box<dyn Error>> {
         .handler("log", Log::new()) // standard error
         .handler("mine", Callback::new(|notice| println!("{} {:?}", notice.rule, notice.to)))
         .start()?;
-    run(notifier)
+    keep_running(notifier)
 }
 
+/// Starts the engine, the listener and the pusher from the configuration file at `path`.
 fn configured(path: &str) -> Result<(), Box<dyn Error>> {
     let (config, shared) = Config::load_all(Some(path.as_ref()))?; // an error names file, line, key and what was expected
     shared.apply()?; // the process-wide sections, such as [budget]
@@ -99,10 +108,11 @@ fn configured(path: &str) -> Result<(), Box<dyn Error>> {
     let engine = config.engine.builder().start()?;
     let listener = config.listener.bind(&engine)?; // `None` if it is disabled
     let pusher = config.pusher(&engine)?.map(|pusher| pusher.start()).transpose()?;
-    run((listener, pusher))
+    keep_running((listener, pusher))
 }
 
-/// Builds a rule file from the configured thresholds and two further recipes.
+/// Prints a rule file with the configured alert thresholds and two further recipes. A recipe is a
+/// builder for a common kind of alerting rule.
 fn thresholds(path: &str) -> Result<(), Box<dyn Error>> {
     let (config, _shared) = Config::load_all(Some(path.as_ref()))?;
     let ten_minutes = Duration::from_secs(600);

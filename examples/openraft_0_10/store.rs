@@ -31,7 +31,9 @@ pub struct Log(Arc<Mutex<Entries>>);
 
 #[derive(Debug, Default)]
 struct Entries {
+    /// The entries, by log index.
     list: BTreeMap<u64, EntryOf<Types>>,
+    /// The ID of the last entry that was purged.
     purged: Option<LogIdOf<Types>>,
     vote: Option<VoteOf<Types>>,
 }
@@ -59,8 +61,7 @@ impl RaftLogStorage<Types> for Log {
     async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
         let entries = locked(&self.0);
         let last = entries.list.values().next_back().map(|entry| entry.log_id);
-        let (last_purged_log_id, last_log_id) = (entries.purged, last.or(entries.purged));
-        Ok(LogState { last_purged_log_id, last_log_id })
+        Ok(LogState { last_purged_log_id: entries.purged, last_log_id: last.or(entries.purged) })
     }
 
     async fn get_log_reader(&mut self) -> Log {
@@ -102,13 +103,15 @@ pub struct Machine(Arc<Mutex<State>>);
 #[derive(Debug, Default)]
 struct State {
     sum: u64,
+    /// The ID of the last entry that was applied.
     applied: Option<LogIdOf<Types>>,
     membership: Membership,
+    /// The latest snapshot. Its data is the sum, in little-endian bytes.
     snapshot: Option<(Meta, Vec<u8>)>,
 }
 
 impl State {
-    fn latest(&self) -> Option<SnapshotOf<Types, Vec<u8>>> {
+    fn latest_snapshot(&self) -> Option<SnapshotOf<Types, Vec<u8>>> {
         let (meta, bytes) = self.snapshot.clone()?;
         Some(Snapshot { meta, snapshot: bytes })
     }
@@ -150,14 +153,15 @@ impl RaftStateMachine<Types> for Machine {
 
     async fn install_snapshot(&mut self, meta: &Meta, bytes: Vec<u8>) -> io::Result<()> {
         let sum = u64::from_le_bytes(bytes.as_slice().try_into().map_err(io::Error::other)?);
-        let (applied, membership) = (meta.last_log_id, meta.last_membership.clone());
+        let applied = meta.last_log_id;
+        let membership = meta.last_membership.clone();
         *locked(&self.0) =
             State { sum, applied, membership, snapshot: Some((meta.clone(), bytes)) };
         Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<Types, Vec<u8>>>> {
-        Ok(locked(&self.0).latest())
+        Ok(locked(&self.0).latest_snapshot())
     }
 }
 

@@ -19,7 +19,7 @@ pub struct Cluster {
     pub nodes: BTreeMap<u64, ProbedNode<MemStorage>>,
     /// The nodes whose messages are lost, in both directions.
     pub isolated: BTreeSet<u64>,
-    /// The probe and the storage of each node, which survive a restart.
+    /// Each node's probe, which records its metrics, and its storage. Both survive a restart.
     persistent: BTreeMap<u64, (Probe, MemStorage)>,
 }
 
@@ -57,7 +57,7 @@ impl Cluster {
     /// The leader that is not isolated, if there is one.
     pub fn leader(&mut self) -> Option<&mut ProbedNode<MemStorage>> {
         let mut reachable =
-            self.nodes.values_mut().filter(|it| !self.isolated.contains(&it.raft.id));
+            self.nodes.values_mut().filter(|node| !self.isolated.contains(&node.raft.id));
         reachable.find(|node| node.raft.state == StateRole::Leader)
     }
 
@@ -76,6 +76,8 @@ impl Cluster {
         Ok(())
     }
 
+    /// Passes `message` to its recipient, and adds the resulting messages to `queue`. If the
+    /// message carries a snapshot, also reports to the sender whether the snapshot arrived.
     fn deliver(&mut self, message: Message, queue: &mut VecDeque<Message>) -> Result {
         let (from, to, kind) = (message.from, message.to, message.get_msg_type());
         let is_lost = self.isolated.contains(&from) || self.isolated.contains(&to);
@@ -83,8 +85,8 @@ impl Cluster {
         match self.nodes.get_mut(&to) {
             _ if is_lost => {}
             Some(node) => {
-                // A node refuses responses from a former member, and proposals while it has no
-                // leader.
+                // Errors are expected, so ignore them: a node rejects responses from a former
+                // member, and rejects proposals while it has no leader.
                 let _ = node.step(message);
                 handle_ready(node, queue)?;
                 status = SnapshotStatus::Finish;
@@ -102,7 +104,8 @@ impl Cluster {
 /// The usual `Ready` loop. The only change for metrics is the type of `node`.
 fn handle_ready(node: &mut ProbedNode<MemStorage>, queue: &mut VecDeque<Message>) -> Result {
     while node.has_ready() {
-        let (storage, mut ready) = (node.store().clone(), node.ready());
+        let storage = node.store().clone();
+        let mut ready = node.ready();
         queue.extend(ready.take_messages());
         if !ready.snapshot().is_empty() {
             storage.wl().apply_snapshot(ready.snapshot().clone())?;
@@ -113,12 +116,12 @@ fn handle_ready(node: &mut ProbedNode<MemStorage>, queue: &mut VecDeque<Message>
         }
         queue.extend(ready.take_persisted_messages());
         let mut committed = ready.take_committed_entries();
-        let mut light = node.advance_append(ready);
-        if let Some(commit) = light.commit_index() {
+        let mut light_ready = node.advance_append(ready);
+        if let Some(commit) = light_ready.commit_index() {
             storage.wl().mut_hard_state().set_commit(commit);
         }
-        queue.extend(light.take_messages());
-        committed.extend(light.take_committed_entries());
+        queue.extend(light_ready.take_messages());
+        committed.extend(light_ready.take_committed_entries());
         committed.iter().try_for_each(|entry| apply(node, entry))?;
         node.advance_apply();
     }

@@ -11,23 +11,23 @@ fn main() -> Result {
     let registry = Registry::new();
     let engine = Engine::builder().registry(&registry).own_metrics(false).start()?;
     let mut cluster = Cluster::of_three(&registry)?;
-    let first = write(&mut cluster, 100)?;
-    cluster.nodes.remove(&first);
-    write(&mut cluster, 100)?;
-    cluster.start(first)?;
+    let first_leader = elect_and_commit(&mut cluster, 100)?;
+    cluster.nodes.remove(&first_leader);
+    elect_and_commit(&mut cluster, 100)?;
+    cluster.start(first_leader)?;
     cluster.run(ELECTION_TICKS)?;
 
-    let now = engine.refresh();
-    assert_eq!(now.counter_with("raft_proposals_total", &[("result", "ok")])?, 200);
-    assert_eq!(now.counter_with("raft_elections_total", &[("result", "won")])?, 2);
+    let snapshot = engine.refresh();
+    assert_eq!(snapshot.counter_with("raft_proposals_total", &[("result", "ok")])?, 200);
+    assert_eq!(snapshot.counter_with("raft_elections_total", &[("result", "won")])?, 2);
     let mut page = Vec::new();
-    TextEncoder::new().encode(&now, &mut page);
+    TextEncoder::new().encode(&snapshot, &mut page);
     print!("{}", String::from_utf8(page)?);
     Ok(())
 }
 
 /// Waits for an election, commits `entries` entries, and returns the leader's id.
-fn write(cluster: &mut Cluster, entries: u64) -> Result<u64> {
+fn elect_and_commit(cluster: &mut Cluster, entries: u64) -> Result<u64> {
     cluster.run(2 * ELECTION_TICKS)?;
     for number in 0..entries {
         cluster.leader().ok_or("no leader")?.propose(Vec::new(), number.to_le_bytes().to_vec())?;

@@ -24,6 +24,8 @@ use std::time::{Duration, Instant};
 use tachometer::rules::RuleFile;
 use tachometer::{Counter, Family, Histogram, Monitor, Registry, Unit, bundle};
 
+// A bundle declares related metrics. Each name starts with the prefix `orders_`, and the part after
+// `=>` describes the metric's panel on the dashboard.
 bundle! {
     /// The service's order metrics.
     pub struct OrderMetrics("orders_", "Orders") {
@@ -63,6 +65,7 @@ impl Orders {
         Ok(Orders { metrics: OrderMetrics::register(registry)? })
     }
 
+    /// Places an order, and returns whether it was accepted. An order of zero pieces is refused.
     fn place(&self, shop: &str, pieces: u32) -> bool {
         let _timer = self.metrics.duration.start();
         if pieces == 0 {
@@ -76,13 +79,13 @@ impl Orders {
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let mut metrics =
+    let mut builder =
         Monitor::builder().label("service", "orders").rules(RuleFile::parse("orders.yml", RULES)?);
     if let Some(path) = std::env::var_os("METRICS_CONFIG") {
-        metrics = metrics.config_file(path);
+        builder = builder.config_file(path);
     }
-    let metrics = metrics.start()?;
-    if let Some(listener) = metrics.listener() {
+    let monitor = builder.start()?;
+    if let Some(listener) = monitor.listener() {
         println!("the dashboard and /metrics are at {}", listener.address());
     }
     let orders = Orders::new(Registry::global())?;
@@ -101,15 +104,16 @@ fn main() -> Result<(), Box<dyn Error>> {
                     if began.elapsed().as_secs() >= seconds {
                         break;
                     }
+                    // Every 50th order has zero pieces, and is refused.
                     orders.place(shop, number % 50);
                 }
             });
         }
     });
-    let now = metrics.engine().refresh();
-    let waited = now.histogram("orders_duration_seconds")?;
-    let p99 = waited.quantile_duration(0.99).unwrap_or_default();
-    println!("{} orders, p99 {p99:?}", waited.count());
+    let snapshot = monitor.engine().refresh();
+    let durations = snapshot.histogram("orders_duration_seconds")?;
+    let p99 = durations.quantile_duration(0.99).unwrap_or_default();
+    println!("{} orders, p99 {p99:?}", durations.count());
     Ok(())
 }
 
@@ -124,6 +128,7 @@ mod tests {
         let orders = Orders::new(test.registry()).unwrap();
         assert!(orders.place("north", 3));
         assert!(!orders.place("north", 0));
+        // `cut` takes a snapshot, and returns what was recorded since the previous call.
         let recorded = test.cut();
         recorded.assert_counter("orders_placed_total", &[("shop", "north")], 1);
         recorded.assert_counter("orders_refused_total", &[], 1);
