@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::alert_config`.
+//! Fuzzes alert thresholds and rule builders.
+//!
+//! The input and the checks are in `tachometer_fuzz::alert_config`.
 
 #![cfg_attr(fuzzing, no_main)]
 

@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::api_parameters`.
+//! Fuzzes the parameters of the query API.
+//!
+//! The input and the checks are in `tachometer_fuzz::api_parameters`.
 
 #![cfg_attr(fuzzing, no_main)]
 

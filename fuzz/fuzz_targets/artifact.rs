@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::artifact`.
+//! Fuzzes the parser for the JSON files that record a test run.
+//!
+//! The input and the checks are in `tachometer_fuzz::artifact`.
 
 #![cfg_attr(fuzzing, no_main)]
 

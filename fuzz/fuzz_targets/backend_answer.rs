@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::backend_answer`.
+//! Fuzzes the parser for the responses of a query backend.
+//!
+//! The input and the checks are in `tachometer_fuzz::backend_answer`.
 
 #![cfg_attr(fuzzing, no_main)]
 

@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::config`.
+//! Fuzzes configuration files and environment variables.
+//!
+//! The input and the checks are in `tachometer_fuzz::config`.
 
 #![cfg_attr(fuzzing, no_main)]
 

@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::exposition`.
+//! Fuzzes the encoder for the Prometheus text format.
+//!
+//! The input and the checks are in `tachometer_fuzz::exposition`.
 
 #![cfg_attr(fuzzing, no_main)]
 

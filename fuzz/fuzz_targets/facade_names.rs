@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::facade_names`.
+//! Fuzzes the `metrics` and OpenTelemetry adapters with arbitrary names.
+//!
+//! The input and the checks are in `tachometer_fuzz::facade_names`.
 
 #![cfg_attr(fuzzing, no_main)]
 

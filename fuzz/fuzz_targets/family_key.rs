@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::family_key`.
+//! Fuzzes the lookup of series by their label values.
+//!
+//! The input and the checks are in `tachometer_fuzz::family_key`.
 
 #![cfg_attr(fuzzing, no_main)]
 

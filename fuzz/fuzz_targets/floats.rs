@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::floats`.
+//! Fuzzes float counters, float histograms and summaries.
+//!
+//! The input and the checks are in `tachometer_fuzz::floats`.
 
 #![cfg_attr(fuzzing, no_main)]
 

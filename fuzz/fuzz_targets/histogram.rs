@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::histogram`.
+//! Fuzzes histograms against the `hdrhistogram` crate.
+//!
+//! The input and the checks are in `tachometer_fuzz::histogram`.
 
 #![cfg_attr(fuzzing, no_main)]
 

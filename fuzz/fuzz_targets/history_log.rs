@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::history_log`.
+//! Fuzzes the loading of a persisted history.
+//!
+//! The input and the checks are in `tachometer_fuzz::history_log`.
 
 #![cfg_attr(fuzzing, no_main)]
 

@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::history_pack`.
+//! Fuzzes the history's compression.
+//!
+//! The input and the checks are in `tachometer_fuzz::history_pack`.
 
 #![cfg_attr(fuzzing, no_main)]
 

@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::http`.
+//! Fuzzes the handling of HTTP requests.
+//!
+//! The input and the checks are in `tachometer_fuzz::http`.
 
 #![cfg_attr(fuzzing, no_main)]
 

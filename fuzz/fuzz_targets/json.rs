@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::json`.
+//! Fuzzes the parsers for JSON snapshots and compressed histograms.
+//!
+//! The input and the checks are in `tachometer_fuzz::json`.
 
 #![cfg_attr(fuzzing, no_main)]
 

@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::lines`.
+//! Fuzzes the Influx, Graphite, StatsD, CSV and JSON encoders.
+//!
+//! The input and the checks are in `tachometer_fuzz::lines`.
 
 #![cfg_attr(fuzzing, no_main)]
 

@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::openmetrics`.
+//! Fuzzes the OpenMetrics encoder.
+//!
+//! The input and the checks are in `tachometer_fuzz::openmetrics`.
 
 #![cfg_attr(fuzzing, no_main)]
 

@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::operations`.
+//! Fuzzes interleavings of engine operations.
+//!
+//! The input and the checks are in `tachometer_fuzz::operations`.
 
 #![cfg_attr(fuzzing, no_main)]
 

@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::otlp`.
+//! Fuzzes the OTLP encoder.
+//!
+//! The input and the checks are in `tachometer_fuzz::otlp`.
 
 #![cfg_attr(fuzzing, no_main)]
 

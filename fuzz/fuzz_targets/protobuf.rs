@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::protobuf`.
+//! Fuzzes the protobuf scrape format and remote write.
+//!
+//! The input and the checks are in `tachometer_fuzz::protobuf`.
 
 #![cfg_attr(fuzzing, no_main)]
 

@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::push_answer`.
+//! Fuzzes OTLP responses and the conversion of remote write requests.
+//!
+//! The input and the checks are in `tachometer_fuzz::push_answer`.
 
 #![cfg_attr(fuzzing, no_main)]
 

@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::push_grpc`.
+//! Fuzzes the parsers for gRPC responses.
+//!
+//! The input and the checks are in `tachometer_fuzz::push_grpc`.
 
 #![cfg_attr(fuzzing, no_main)]
 

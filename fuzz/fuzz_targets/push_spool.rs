@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::push`.
+//! Fuzzes the file that queues unsent payloads.
+//!
+//! The input and the checks are in `tachometer_fuzz::push`.
 
 #![cfg_attr(fuzzing, no_main)]
 

@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::query`.
+//! Fuzzes PromQL queries.
+//!
+//! The input and the checks are in `tachometer_fuzz::query`.
 
 #![cfg_attr(fuzzing, no_main)]
 

@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::rule_file`.
+//! Fuzzes rule files and their templates.
+//!
+//! The input and the checks are in `tachometer_fuzz::rule_file`.
 
 #![cfg_attr(fuzzing, no_main)]
 

@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::source_page`.
+//! Fuzzes the parsers that import metrics from other programs.
+//!
+//! The input and the checks are in `tachometer_fuzz::source_page`.
 
 #![cfg_attr(fuzzing, no_main)]
 

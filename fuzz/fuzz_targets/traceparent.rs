@@ -1,4 +1,6 @@
-//! See `tachometer_fuzz::traceparent`.
+//! Fuzzes the parser for the `traceparent` header.
+//!
+//! The input and the checks are in `tachometer_fuzz::traceparent`.
 
 #![cfg_attr(fuzzing, no_main)]
 

@@ -14,31 +14,37 @@ use tachometer::rules::recipes::{
 #[derive(Arbitrary, Clone, Debug)]
 pub struct Plan {
     thresholds: Thresholds,
+    /// The name of the rule group that holds the recipes.
     group: String,
     recipes: Vec<(RecipeOptions, Kind)>,
 }
 
+/// The fields of an [`AlertConfig`]. `Thresholds::config` assigns each array element to a field.
 #[derive(Arbitrary, Clone, Debug)]
 struct Thresholds {
     is_raft: bool,
     prefix: Option<String>,
-    /// In microseconds.
+    /// Durations, in microseconds.
     spans: [Option<u32>; 3],
     numbers: [Option<f64>; 8],
     counts: [Option<u64>; 2],
 }
 
+/// The settings that every kind of recipe has.
 #[derive(Arbitrary, Clone, Debug)]
 struct RecipeOptions {
     name: Text,
     component: Option<String>,
     label: Option<(String, String)>,
     annotation: Option<(String, String)>,
+    /// How long the condition must hold before the alert fires.
     hold: DurationInput,
     keep_firing: DurationInput,
     interval: Option<DurationInput>,
 }
 
+/// A kind of recipe, with the arguments of its constructor. In the tuple variants, `Text` is the
+/// monitored expression, `DurationInput` is a window or an age, and `f64` is the bound.
 #[derive(Arbitrary, Clone, Debug)]
 enum Kind {
     Threshold(Text, Side, f64),
@@ -48,6 +54,7 @@ enum Kind {
         of: Text,
         window: DurationInput,
         offset: DurationInput,
+        /// The threshold, in standard deviations from the mean.
         z: f64,
         side: Side,
         floor: Option<f64>,
@@ -60,11 +67,13 @@ enum Kind {
         total: Text,
         objective: f64,
         by: Vec<Text>,
+        /// The factor, the long window and the short window of each [`BurnWindows`].
         pairs: Vec<(f64, DurationInput, DurationInput)>,
     },
     StaleData(Text, DurationInput),
 }
 
+/// The side of its bound on which a value triggers the alert.
 #[derive(Arbitrary, Clone, Copy, Debug)]
 enum Side {
     Above,
@@ -80,6 +89,7 @@ enum Text {
     Counter,
     Gauge,
     Rate,
+    /// A selector whose label value needs escaping in YAML and in templates.
     Quoted,
     Any(String),
 }
@@ -118,7 +128,7 @@ impl DurationInput {
 impl Thresholds {
     fn config(&self) -> AlertConfig {
         let span =
-            |at: usize| self.spans[at].map(|micros| Span(Duration::from_micros(micros.into())));
+            |i: usize| self.spans[i].map(|micros| Span(Duration::from_micros(micros.into())));
         let consensus = if self.is_raft { ConsensusKind::Raft } else { ConsensusKind::Hotstuff2 };
         AlertConfig {
             consensus,
@@ -219,26 +229,26 @@ fn recipe(options: &RecipeOptions, kind: &Kind) -> Recipe {
 }
 
 /// Checks that the YAML parses to the same rules and serializes to the same text again.
-fn round_trip(file: &RuleFile) {
+fn check_round_trip(file: &RuleFile) {
     let yaml = file.to_yaml();
-    let read = match RuleFile::parse("fuzz.yml", &yaml) {
-        Ok(read) => read,
+    let parsed = match RuleFile::parse("fuzz.yml", &yaml) {
+        Ok(parsed) => parsed,
         Err(errors) => panic!("{errors}\n{yaml}"),
     };
-    assert_eq!(format!("{:?}", read.groups()), format!("{:?}", file.groups()), "{yaml}");
-    assert_eq!(read.to_yaml(), yaml);
+    assert_eq!(format!("{:?}", parsed.groups()), format!("{:?}", file.groups()), "{yaml}");
+    assert_eq!(parsed.to_yaml(), yaml);
 }
 
-/// Runs one input. A reason for a rejection must be longer than ten bytes to count as an
-/// explanation.
+/// Runs one input. Every rejection must be explained, which is checked by requiring a reason of
+/// more than ten bytes.
 pub fn run(plan: &Plan) {
     let config = plan.thresholds.config();
     match config.rules() {
         Ok(file) => {
             let rules: usize = file.groups().iter().map(|group| group.rules().len()).sum();
             assert_eq!(rules, plan.thresholds.count(), "one alert for each threshold");
-            round_trip(&file);
-            // TOML cannot represent integers of 2^63 or more.
+            check_round_trip(&file);
+            // Serialization may fail, because TOML cannot represent integers of 2^63 or more.
             if let Ok(text) = toml::to_string(&config) {
                 assert_eq!(toml::from_str::<AlertConfig>(&text).as_ref(), Ok(&config), "{text}");
             }
@@ -254,8 +264,10 @@ pub fn run(plan: &Plan) {
     }
     let valid: Vec<_> = recipes.into_iter().filter(|recipe| recipe.rules().is_ok()).collect();
     match RuleFile::of_recipes("fuzz.yml", &plan.group, &valid) {
-        Ok(file) => round_trip(&file),
+        Ok(file) => check_round_trip(&file),
         Err(error) => {
+            // Each recipe is valid by itself, so only an empty group name or a duplicate name can
+            // cause an error.
             let is_empty_group_name = error.setting == "group" && plan.group.is_empty();
             assert!(is_empty_group_name || error.reason.contains("with this name"), "{error}");
         }

@@ -1,6 +1,6 @@
-//! Fuzzes the parameters of the query API. Every request must get a JSON response with a status, a
-//! form must get the same response as a query string, and a timestamp must mean the same in seconds
-//! and in RFC 3339.
+//! Fuzzes the parameters of the query API. Every request must get a JSON response with a status.
+//! Parameters must get the same response in a posted form as in a query string. A timestamp must
+//! mean the same in seconds and in RFC 3339.
 
 use arbitrary::Arbitrary;
 use serde_json::Value;
@@ -15,7 +15,9 @@ use test_support::promql::memory::Memory;
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Input {
+    /// An index into `PATHS`.
     endpoint: u8,
+    /// The name of each parameter, as an index into `NAMES`, and its value.
     parameters: Vec<(u8, Text)>,
     /// Appended to the parameters without encoding.
     raw: String,
@@ -36,8 +38,11 @@ enum Text {
 /// A timestamp in the years 1 to 9999.
 #[derive(Arbitrary, Debug)]
 struct Timestamp {
+    /// The number of days since 0002-01-01.
     days: u32,
+    /// The time of day in UTC.
     milliseconds: u32,
+    /// The offset of the time zone in which the RFC 3339 form is written.
     offset_minutes: i16,
 }
 
@@ -55,6 +60,7 @@ const PATHS: [&str; 10] = [
     "/api/v1/rules",
     "/api/v1/alerts",
 ];
+/// The parameter names.
 const NAMES: [&str; 16] = [
     "query",
     "time",
@@ -89,11 +95,12 @@ const COMMON_VALUES: [&str; 14] = [
     "A",
     "rules.yml",
 ];
-/// The name of each rule, and whether it is an alerting rule.
+/// The name of each rule in `RULE_FILE`, and whether it is an alerting rule.
 const RULES: [(&str, bool); 3] = [("A", true), ("x", false), ("0", true)];
 const RULE_FILE: &str = "groups: [{name: a, rules: [{alert: A, expr: vector(1)}, {record: x, expr: vector(1)}]}, {name: x, rules: [{alert: '0', expr: vector(0) > 1}]}]";
 const UNITS: [&str; 8] = ["ms", "s", "m", "h", "d", "w", "y", ""];
 
+/// Returns the responder that all inputs share, with the engine and the rules that it serves.
 fn responder() -> &'static (Engine, Responder, RuleManager) {
     static RESPONDER: OnceLock<(Engine, Responder, RuleManager)> = OnceLock::new();
     RESPONDER.get_or_init(|| {
@@ -105,8 +112,10 @@ fn responder() -> &'static (Engine, Responder, RuleManager) {
         let manager = RuleManager::builder().file(file).start(&engine, &history);
         let manager = manager.expect("rules");
         engine.refresh();
-        let samples_stale_at = |stale: i64| -> Vec<(i64, f64)> {
-            let value = |i| if i == stale { STALE } else { i as f64 / 3.0 };
+        // Returns 40 samples, 15 seconds apart. The sample at `stale_index`, if there is one, is a
+        // staleness marker.
+        let samples_stale_at = |stale_index: i64| -> Vec<(i64, f64)> {
+            let value = |i| if i == stale_index { STALE } else { i as f64 / 3.0 };
             (0..40).map(|i| ((END - 600 + i * 15) * 1_000, value(i))).collect()
         };
         let memory = Memory::default()
@@ -145,8 +154,8 @@ fn value(text: &Text) -> String {
 /// Sends a request and returns the status and body of the response.
 fn request(method: &str, target: &str, body: Vec<u8>) -> (u16, Vec<u8>) {
     let form = [("Content-Type", &b"application/x-www-form-urlencoded"[..])];
-    let answer = responder().1.respond_with(method, target, form, body);
-    (answer.status(), answer.body().to_vec())
+    let response = responder().1.respond_with(method, target, form, body);
+    (response.status(), response.body().to_vec())
 }
 
 /// Runs one input.
@@ -177,6 +186,7 @@ pub fn run(input: &Input) {
     if path.ends_with("/rules") && input.raw.is_empty() {
         check_rule_filters(input, status, &body);
     }
+    // These endpoints also accept their parameters as a posted form.
     if ["query", "range", "series", "labels"].iter().any(|end| path.ends_with(end)) {
         let posted = request("POST", path, form.into_bytes());
         // Either request may time out while the other succeeds.
@@ -189,8 +199,8 @@ pub fn run(input: &Input) {
 /// Checks the returned rules against an independent implementation of the filters.
 fn check_rule_filters(input: &Input, status: u16, body: &[u8]) {
     let values_of = |name: &str| -> Vec<String> {
-        let named = |(at, _): &&(u8, Text)| NAMES[usize::from(*at) % NAMES.len()] == name;
-        input.parameters.iter().filter(named).map(|(_, text)| value(text)).collect()
+        let has_name = |(index, _): &&(u8, Text)| NAMES[usize::from(*index) % NAMES.len()] == name;
+        input.parameters.iter().filter(has_name).map(|(_, text)| value(text)).collect()
     };
     let kind = values_of("type").first().map(|kind| kind.to_ascii_lowercase()).unwrap_or_default();
     let is_known = ["", "alert", "record"].contains(&kind.as_str());
@@ -209,6 +219,7 @@ fn check_rule_filters(input: &Input, status: u16, body: &[u8]) {
         filter_values.is_empty() || filter_values.iter().any(|a| a == candidate)
     };
     let wanted = RULES.iter().filter(|(name, is_alert)| {
+        // In `RULE_FILE`, the rule `0` is in the group `x`, and the other rules are in `a`.
         let group = if *name == "0" { "x" } else { "a" };
         (kind.is_empty() || (kind == "alert") == *is_alert)
             && is_selected(values_of("rule_name[]"), name)
@@ -219,7 +230,8 @@ fn check_rule_filters(input: &Input, status: u16, body: &[u8]) {
     if values_of("match[]").is_empty() {
         assert_eq!(returned, wanted);
     } else {
-        // `match[]` also filters by label, and these rules have no labels.
+        // `match[]` also filters by label, which this check does not model. It can only remove
+        // rules from the result.
         assert!(returned.iter().all(|name| wanted.contains(name)), "{returned:?} of {wanted:?}");
     }
 }
@@ -231,11 +243,11 @@ fn check_timestamp_formats(timestamp: &Timestamp) {
     let days = i64::from(timestamp.days % 3_650_000) - 718_797;
     let milliseconds = i64::from(timestamp.milliseconds % 86_400_000);
     let offset = i64::from(timestamp.offset_minutes) % (24 * 60);
-    let time = days * 86_400_000 + milliseconds;
+    let unix_ms = days * 86_400_000 + milliseconds;
     // Compute the date by counting off years and months, independently of the parser.
-    let local = time + offset * 60_000;
+    let local_ms = unix_ms + offset * 60_000;
     // 719,162 days lie between 0001-01-01 and 1970-01-01, and 400 years have 146,097 days.
-    let (mut day, rest) = (local.div_euclid(86_400_000) + 719_162, local.rem_euclid(86_400_000));
+    let mut day = local_ms.div_euclid(86_400_000) + 719_162;
     let mut year = 1 + day / 146_097 * 400;
     day %= 146_097;
     let is_leap = |year: i64| (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
@@ -249,16 +261,17 @@ fn check_timestamp_formats(timestamp: &Timestamp) {
         day -= month_lengths[month];
         month += 1;
     }
-    let clock = format!(
+    let ms_of_day = local_ms.rem_euclid(86_400_000);
+    let time_of_day = format!(
         "{:02}:{:02}:{:02}.{:03}",
-        rest / 3_600_000,
-        rest / 60_000 % 60,
-        rest / 1_000 % 60,
-        rest % 1_000
+        ms_of_day / 3_600_000,
+        ms_of_day / 60_000 % 60,
+        ms_of_day / 1_000 % 60,
+        ms_of_day % 1_000
     );
     let sign = if offset < 0 { '-' } else { '+' };
     let zone = format!("{sign}{:02}:{:02}", offset.abs() / 60, offset.abs() % 60);
-    let rfc3339 = format!("{year:04}-{:02}-{:02}T{clock}{zone}", month + 1, day + 1);
+    let rfc3339 = format!("{year:04}-{:02}-{:02}T{time_of_day}{zone}", month + 1, day + 1);
     let query_time = |time: &str| {
         request(
             "GET",
@@ -266,8 +279,8 @@ fn check_timestamp_formats(timestamp: &Timestamp) {
             Vec::new(),
         )
     };
-    let sign = if time < 0 { "-" } else { "" };
-    let seconds = format!("{sign}{}.{:03}", time.abs() / 1_000, time.abs() % 1_000);
+    let sign = if unix_ms < 0 { "-" } else { "" };
+    let seconds = format!("{sign}{}.{:03}", unix_ms.abs() / 1_000, unix_ms.abs() % 1_000);
     let (from_seconds, from_rfc3339) = (query_time(&seconds), query_time(&rfc3339));
     assert!(from_seconds.0 == 200 && from_seconds == from_rfc3339, "{seconds}, {rfc3339}");
 }

@@ -1,5 +1,6 @@
-//! Fuzzes the run artifact parser with arbitrary bytes and with corrupted copies of a valid file.
-//! It must return the contents, or an error with a location.
+//! Fuzzes the parser for run artifacts, the JSON files that record a test run and its metrics. The
+//! inputs are arbitrary bytes and corrupted copies of a valid file. The parser must return the
+//! contents, or an error with a location.
 //!
 //! The oracle reads the same bytes as a JSON tree and must find the same values.
 
@@ -14,9 +15,13 @@ use tachometer_support::input::text::utf8;
 pub enum Plan {
     /// The raw bytes of a file.
     File(Vec<u8>),
-    /// A valid file in which each of `changes`, an offset and a new value, overwrites one byte. The
-    /// last `cut` bytes are then removed.
-    Corrupted { changes: Vec<(u16, u8)>, cut: u8 },
+    /// A valid file that is modified and then truncated.
+    Corrupted {
+        /// The offset and new value of each byte to overwrite.
+        changes: Vec<(u16, u8)>,
+        /// The number of bytes to remove from the end.
+        removed_bytes: u8,
+    },
 }
 
 const VALID: &str = r#"{"format":"tachometer-artifact","version":1,
@@ -31,18 +36,19 @@ const VALID: &str = r#"{"format":"tachometer-artifact","version":1,
 {"labels":{"k":"v"},"created_ns":"0","value":7}]}],"rejected":[]}}
 "#;
 
+/// Runs one input.
 pub fn run(plan: &Plan) {
     match plan {
         Plan::File(bytes) => check(bytes),
-        Plan::Corrupted { changes, cut } => {
+        Plan::Corrupted { changes, removed_bytes } => {
             let mut bytes = VALID.as_bytes().to_vec();
             for (offset, value) in changes {
                 let offset = usize::from(*offset) % bytes.len();
                 bytes[offset] = *value;
             }
-            bytes.truncate(bytes.len() - usize::from(*cut));
+            bytes.truncate(bytes.len() - usize::from(*removed_bytes));
             // Removing one byte removes only the final newline.
-            if changes.is_empty() && *cut <= 1 {
+            if changes.is_empty() && *removed_bytes <= 1 {
                 assert!(Run::parse(&bytes).is_ok(), "the unchanged file is valid");
             }
             check(&bytes);
@@ -59,7 +65,8 @@ fn check(bytes: &[u8]) {
         }
         Err(other) => panic!("{other}"),
     };
-    // The parser also accepts UTF-16 and byte order marks, which `serde_json` rejects.
+    // Convert to plain UTF-8 first, because the parser also accepts UTF-16 and byte order marks,
+    // which `serde_json` rejects.
     let tree: Value =
         serde_json::from_slice(&utf8(bytes)).expect("an accepted artifact is valid JSON");
     assert_eq!(
@@ -86,12 +93,12 @@ fn check(bytes: &[u8]) {
     let texts = events.iter().map(|entry| entry["text"].as_str());
     assert!(texts.eq(run.events.iter().map(|entry| Some(entry.text.as_str()))));
     let metrics = tree.get("metrics").filter(|metrics| !metrics.is_null());
-    let read = metrics.map(|json| {
+    let parsed_metrics = metrics.map(|json| {
         JsonSnapshot::parse(json.to_string().as_bytes())
             .expect("the metrics also parse on their own")
     });
     // Compare the debug output, so that NaNs are equal.
-    assert_eq!(format!("{read:?}"), format!("{:?}", run.metrics));
+    assert_eq!(format!("{parsed_metrics:?}"), format!("{:?}", run.metrics));
 }
 
 /// Reads a JSON number or a string of digits.

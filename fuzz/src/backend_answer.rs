@@ -1,5 +1,5 @@
-//! Fuzzes the parser for query backend responses. It must return the result, or an error with a
-//! reason.
+//! Fuzzes the parser for the responses of a query backend, such as Prometheus. The parser must
+//! return the query's result, or an error with a reason.
 //!
 //! The oracle reads each accepted response as a JSON tree and must find the same result.
 
@@ -8,13 +8,15 @@ use tachometer::backend::parse_answer;
 use tachometer::query::{Answer, Labels, Sample};
 use tachometer_support::input::text::utf8;
 
-/// Per series: the labels, the time and bits of each float, and the number of histograms.
+/// A query result in a form that can be compared. Each series has three parts: its labels, its
+/// float samples as `(time in milliseconds, bits of the value)`, and its number of histograms.
 type FlatSeries = Vec<(Labels, Vec<(i64, u64)>, usize)>;
 
+/// Runs one input.
 pub fn run(text: &str) {
     match parse_answer(text) {
         Ok(answer) => {
-            // The parser also accepts a byte order mark, which `serde_json` rejects.
+            // `utf8` removes a byte order mark, which the parser accepts but `serde_json` rejects.
             let tree: Value = serde_json::from_slice(&utf8(text.as_bytes()))
                 .expect("an accepted response is valid JSON");
             assert_eq!(tree["status"], "success");
@@ -31,8 +33,8 @@ pub fn run(text: &str) {
     }
 }
 
+/// Returns the bits of `value`. All NaNs give the same bits, so that they compare equal.
 fn bits(value: f64) -> u64 {
-    // Treat all NaNs as equal.
     if value.is_nan() { f64::NAN.to_bits() } else { value.to_bits() }
 }
 
@@ -41,6 +43,7 @@ fn flatten_answer(answer: &Answer) -> FlatSeries {
         Answer::Scalar { time_ms, value } => {
             vec![(Labels::empty(), vec![(*time_ms, bits(*value))], 0)]
         }
+        // Only the time of a string is compared. The value 0 is a placeholder.
         Answer::Text { time_ms, .. } => vec![(Labels::empty(), vec![(*time_ms, 0)], 0)],
         Answer::Vector(samples) => samples
             .iter()
@@ -71,7 +74,7 @@ fn point(value: &Value) -> (i64, u64) {
 
 fn flatten_json(data: &Value) -> FlatSeries {
     let result = &data["result"];
-    let all = result.as_array().expect("a list");
+    let entries = result.as_array().expect("a list");
     match data["resultType"].as_str() {
         Some("scalar") => return vec![(Labels::empty(), vec![point(result)], 0)],
         Some("string") => {
@@ -98,7 +101,7 @@ fn flatten_json(data: &Value) -> FlatSeries {
         };
         (labels, floats, histograms)
     };
-    all.iter().map(series).collect()
+    entries.iter().map(series).collect()
 }
 
 #[cfg(test)]

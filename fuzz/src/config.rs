@@ -17,11 +17,11 @@ pub struct Plan {
 
 #[derive(Arbitrary, Debug)]
 enum Line {
-    /// A table header.
+    /// A table header, given as an index into `TABLES`.
     Table(u8),
-    /// A key and a value.
+    /// An index into `KEYS`, and a value.
     Key(u8, Value),
-    /// A key that holds secrets, with a secret as its value.
+    /// An index into `SECRET_KEYS`, and how to write the secret that is the key's value.
     Secret(u8, SecretSyntax),
     /// Arbitrary text.
     Raw(String),
@@ -32,6 +32,7 @@ enum Value {
     Number(i32),
     Bool(bool),
     Text(String),
+    /// An index into `CHOICES`.
     Choice(u8),
     /// A duration: a number and the index of a unit.
     Time(u16, u8),
@@ -46,18 +47,22 @@ enum SecretSyntax {
     List,
     Unquoted,
     /// A string without its closing quote.
-    Open,
+    Unterminated,
     InTable,
     UrlQuery,
     UrlUser,
     /// A string with an invalid escape sequence.
-    Escape,
+    InvalidEscape,
 }
 
+/// An environment variable whose name starts with `TACHOMETER_`.
 #[derive(Arbitrary, Debug)]
 enum Variable {
+    /// A byte that selects both a table and a key, and the value.
     Plain(u8, String),
+    /// A byte that selects the variable's name. The value is `SECRET`.
     Secret(u8),
+    /// The rest of the name, and the value.
     Raw(String, String),
 }
 
@@ -133,6 +138,7 @@ const KEYS: &[&str] = &[
 const SECRET_KEYS: &[&str] =
     &["password", "bearer_token", "token", "bearer_tokens", "headers", "users", "url"];
 
+/// Strings that are valid values of some key.
 const CHOICES: &[&str] = &[
     "http",
     "pushgateway",
@@ -157,11 +163,12 @@ const CHOICES: &[&str] = &[
     "10.0.0.0/8",
 ];
 
-fn pick<'a>(all: &[&'a str], index: u8) -> &'a str {
-    all[usize::from(index) % all.len()]
+fn pick<'a>(list: &[&'a str], index: u8) -> &'a str {
+    list[usize::from(index) % list.len()]
 }
 
-/// Removes the secret marker, and triple quotes that would swallow the following lines.
+/// Removes `SECRET` from `text`. Also removes triple quotes, which would make the following lines
+/// part of a multi-line string.
 fn sanitize(text: &str) -> String {
     text.replace(SECRET, "").replace("\"\"\"", "").replace("'''", "")
 }
@@ -203,16 +210,17 @@ impl SecretSyntax {
             SecretSyntax::Text => format!("\"{SECRET}\""),
             SecretSyntax::List => format!("[\"{SECRET}\"]"),
             SecretSyntax::Unquoted => SECRET.to_owned(),
-            SecretSyntax::Open => format!("\"{SECRET}"),
+            SecretSyntax::Unterminated => format!("\"{SECRET}"),
             SecretSyntax::InTable => format!("{{ a = \"{SECRET}\" }}"),
             SecretSyntax::UrlQuery => format!("\"http://h/p?t={SECRET}\""),
             SecretSyntax::UrlUser => format!("\"http://me:{SECRET}@h/p\""),
-            SecretSyntax::Escape => format!("\"{SECRET}\\q\""),
+            SecretSyntax::InvalidEscape => format!("\"{SECRET}\\q\""),
         }
     }
 }
 
 impl Variable {
+    /// Returns the variable's name and value.
     fn render(&self) -> (String, String) {
         match self {
             Variable::Plain(key, value) => {
@@ -264,22 +272,22 @@ fn has_secret_label(config: &Config) -> bool {
 pub fn run(plan: &Plan) {
     let text: String = plan.lines.iter().map(|line| line.render() + "\n").collect();
     match Config::parse_all(&text) {
-        // Label values are never redacted, whatever the label's name.
+        // Skip this input: label values are never redacted, even in a label named `password`.
         Ok((config, _)) if has_secret_label(&config) => return,
         Ok((config, _)) => {
             let serialized = toml::to_string(&config).expect("a parsed configuration serializes");
             for output in [&serialized, &config.description(), &format!("{config:?}")] {
                 assert_no_secret(output);
             }
-            let (again, _) = Config::parse_all(&serialized).expect(&serialized);
+            let (reparsed, _) = Config::parse_all(&serialized).expect(&serialized);
             assert_eq!(
-                toml::to_string(&again).expect("a parsed configuration serializes"),
+                toml::to_string(&reparsed).expect("a parsed configuration serializes"),
                 serialized
             );
-            // The output omits secrets, including a URL's query and user information. Otherwise the
-            // round trip must lose nothing.
+            // The output omits secrets, including a URL's query (`?`) and user information (`@`).
+            // If the text has neither, the round trip must lose nothing.
             if !text.contains('?') && !text.contains('@') {
-                assert_eq!(format!("{again:?}"), format!("{config:?}"), "nothing was left out");
+                assert_eq!(format!("{reparsed:?}"), format!("{config:?}"), "nothing was left out");
             }
         }
         Err(error) => {

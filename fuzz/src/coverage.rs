@@ -1,9 +1,9 @@
 //! Extra coverage feedback for libFuzzer, based on the order of events.
 //!
 //! Most bugs in a series' life cycle need a rare order of events rather than rarely executed code:
-//! for example recorded, expired, and recorded again before the next snapshot (a "cut"). The last
-//! few events of each series therefore count as a coverage feature, so libFuzzer keeps inputs that
-//! produce a new order.
+//! for example, a series is updated, expires, and is updated again before the next snapshot. The
+//! last few events of each series therefore count as a coverage feature, so libFuzzer keeps inputs
+//! that produce a new order.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 
@@ -15,7 +15,8 @@ const COUNTERS: usize = 1 << 14;
 #[cfg_attr(target_os = "linux", unsafe(link_section = "__libfuzzer_extra_counters"))]
 static REACHED: [AtomicU8; COUNTERS] = [const { AtomicU8::new(0) }; COUNTERS];
 
-/// An event in the life of a series.
+/// An event in the life of a series. The values start at 1, because 0 stands for "no event" in a
+/// [`History`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
     Recorded = 1,
@@ -24,7 +25,9 @@ pub enum Event {
     Retained,
     /// A kept handle was dropped.
     Released,
+    /// A complete snapshot was taken.
     Cut,
+    /// A snapshot was taken while a group of updates was open.
     IncompleteCut,
     Expired,
     EngineRestarted,

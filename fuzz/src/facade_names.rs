@@ -18,14 +18,17 @@ use tachometer::{Engine, ManualClock, Registry, TextEncoder};
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
+    /// The adapter's maximum number of series per metric.
     limit: u8,
     records: Vec<Record>,
 }
 
+/// One update of a metric.
 #[derive(Arbitrary, Debug)]
 struct Record {
     name: Name,
     kind: Kind,
+    /// An index into `UNITS`.
     unit: u8,
     help: Text,
     labels: Vec<(LabelName, Text)>,
@@ -35,11 +38,13 @@ struct Record {
 #[derive(Arbitrary, Clone, Debug)]
 enum Name {
     Any(String),
+    /// A name that is usually valid.
     Likely(MetricName),
     /// One of several names that collide once they are sanitized.
     Colliding(Colliding),
 }
 
+/// The separator between `a` and `b` in a name such as `a.b`, or a name that may be too long.
 #[derive(Arbitrary, Clone, Copy, Debug)]
 enum Colliding {
     Dot,
@@ -62,8 +67,8 @@ const MAX_NAMES: usize = 10;
 /// The maximum number of updates per metric. An update of the nth metric adds 8ⁿ, so with at most
 /// seven updates every total is unique.
 const MAX_RECORDS: u32 = 7;
-/// A unit as the `metrics` crate and as OpenTelemetry name it, and the factor that converts a value
-/// to the exported unit.
+/// Each entry has a unit of the `metrics` crate, the same unit in OpenTelemetry, and the factor
+/// that converts a value to the exported unit.
 const UNITS: [(Option<metrics::Unit>, Option<&str>, f64); 5] = [
     (None, None, 1.0),
     (Some(metrics::Unit::Seconds), Some("s"), 1.0),
@@ -71,6 +76,7 @@ const UNITS: [(Option<metrics::Unit>, Option<&str>, f64); 5] = [
     (Some(metrics::Unit::Bytes), Some("By"), 1.0),
     (Some(metrics::Unit::Count), Some("{request}"), 1.0),
 ];
+/// The counter of updates that an adapter refused.
 const REFUSED: &str = "tachometer_facade_refused_total";
 
 impl Name {
@@ -94,11 +100,13 @@ struct ModelMetric {
     weight: u64,
     /// The factor that converts `weight` to the exported unit.
     scale: f64,
+    /// The number of updates so far.
     records: u32,
 }
 
 /// An adapter under test.
 trait Adapter {
+    /// Adds `weight` to the metric `name`, with the labels of `record`.
     fn record(&self, name: &str, record: &Record, kind: Kind, weight: u64);
     /// Describes a metric before its first update.
     fn describe(&self, _: &str, _: &Record) {}
@@ -121,7 +129,8 @@ impl Adapter for Recorder {
     }
 
     fn describe(&self, name: &str, record: &Record) {
-        let (name, help) = (name.to_owned().into(), record.help.0.clone().into());
+        let name = name.to_owned().into();
+        let help = record.help.0.clone().into();
         let unit = UNITS[usize::from(record.unit) % UNITS.len()].0;
         match record.kind {
             Kind::Counter => self.describe_counter(name, unit, help),
@@ -133,6 +142,7 @@ impl Adapter for Recorder {
 
 impl Adapter for Meter {
     fn key(&self, name: &str) -> String {
+        // OpenTelemetry's instrument names are case-insensitive.
         name.to_ascii_lowercase()
     }
 
@@ -177,6 +187,7 @@ pub fn run(plan: &Plan) {
 
 fn check(plan: &Plan, registry: &Registry, adapter: &dyn Adapter) {
     let mut models: BTreeMap<String, ModelMetric> = BTreeMap::new();
+    // The number of updates that the adapter must count as refused because of a conflict.
     let mut conflicts = 0;
     for record in &plan.records {
         let name = record.name.text();
@@ -220,9 +231,9 @@ fn check(plan: &Plan, registry: &Registry, adapter: &dyn Adapter) {
             refused = family.samples.iter().filter(is_conflict).map(value).sum::<f64>() as u32;
             continue;
         }
-        let sum = format!("{}_sum", family.name);
+        let sum_name = format!("{}_sum", family.name);
         let is_histogram = family.kind.as_deref() == Some("histogram");
-        let is_total = |sample: &&text_parser::Sample| !is_histogram || sample.name == sum;
+        let is_total = |sample: &&text_parser::Sample| !is_histogram || sample.name == sum_name;
         totals.push((family.samples.iter().filter(is_total).map(value).sum(), family.name.clone()));
     }
     // Either a metric is exported with its own total, or all of its updates are counted as refused.
@@ -231,7 +242,7 @@ fn check(plan: &Plan, registry: &Registry, adapter: &dyn Adapter) {
         let is_expected_total =
             |(total, _): &(f64, String)| (total - expected).abs() <= expected * 1e-12;
         match totals.iter().position(is_expected_total) {
-            Some(at) => drop(totals.swap_remove(at)),
+            Some(index) => drop(totals.swap_remove(index)),
             None => {
                 assert!(
                     conflicts + entry.records <= refused,

@@ -15,10 +15,12 @@ use tachometer::{Counter, Engine, Family, ManualClock, Registry, Value, limits};
 /// The fuzz input.
 #[derive(Arbitrary, Clone, Debug)]
 pub struct Plan {
+    /// The maximum number of series in each family, not counting the overflow series.
     limit: u8,
     records: Vec<Record>,
 }
 
+/// One update of a counter in a family.
 #[derive(Arbitrary, Clone, Debug)]
 struct Record {
     /// Selects one of three families, which have one, two and three labels.
@@ -36,10 +38,13 @@ const MAX_RECORDS: usize = 256;
 /// families.
 const INPUTS_PER_THREAD: usize = 512;
 
+/// A thread that checks inputs. A family lookup leaves a table in the calling thread until that
+/// thread exits, so the inputs cannot run on the fuzzer's own thread.
 struct Worker {
     plans: Sender<Plan>,
     done: Receiver<()>,
     thread: JoinHandle<()>,
+    /// The number of inputs that this thread has run.
     inputs: usize,
 }
 
@@ -119,9 +124,9 @@ fn check(plan: &Plan) {
             record.values[..label_count].iter().map(|text| text.0.as_str()).collect();
         let n = record.amount.count();
         families.record(&values, record.by_handle, n);
-        // The second lookup hits the thread's cache.
+        // Record again, so that the second lookup finds the series in the thread's cache.
         families.record(&values, record.by_handle, n);
-        *series(&mut model[label_count - 1], &values, limit) += 2 * n;
+        *expected_count(&mut model[label_count - 1], &values, limit) += 2 * n;
     }
     let snapshot = engine.refresh();
     let expected = model.iter().enumerate().flat_map(|(index, series)| {
@@ -131,7 +136,8 @@ fn check(plan: &Plan) {
         Value::Counter(count) => (series.definition.name.clone(), series.labels, count),
         other => panic!("{other:?} of a counter"),
     });
-    let (expected, actual): (Vec<_>, Vec<_>) = (expected.collect(), actual.collect());
+    let expected: Vec<_> = expected.collect();
+    let actual: Vec<_> = actual.collect();
     assert_eq!(expected.len(), actual.len(), "{expected:?}, not {actual:?}");
     for (expected, actual) in expected.iter().zip(&actual) {
         assert_eq!((&expected.0, &expected.1[..], expected.2), (&actual.0, actual.1, actual.2));
@@ -139,12 +145,16 @@ fn check(plan: &Plan) {
 }
 
 /// Returns the model's count for the series that `values` select, which may be the overflow series.
-fn series<'a>(model: &'a mut BTreeMap<Labels, u64>, values: &[&str], limit: usize) -> &'a mut u64 {
+fn expected_count<'a>(
+    model: &'a mut BTreeMap<Labels, u64>,
+    values: &[&str],
+    limit: usize,
+) -> &'a mut u64 {
     let pairs = KEYS.iter().zip(values).map(|(k, v)| (k.to_string(), v.to_string()));
     let labels: Labels = pairs.filter(|(_, value)| !value.is_empty()).collect();
     let overflow = vec![("overflow".to_owned(), "true".to_owned())];
-    let members = model.len() - usize::from(model.contains_key(&overflow));
+    let member_count = model.len() - usize::from(model.contains_key(&overflow));
     let too_long = values.iter().any(|value| value.len() > limits::MAX_LABEL_VALUE_BYTES);
-    let has_own_series = model.contains_key(&labels) || (!too_long && members < limit);
+    let has_own_series = model.contains_key(&labels) || (!too_long && member_count < limit);
     model.entry(if has_own_series { labels } else { overflow }).or_default()
 }

@@ -14,9 +14,11 @@ use test_support::floats::{self, BOUNDS, Operation};
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
+    /// An index into `BOUNDS`.
     bounds: u8,
     document: Document,
-    /// The operation, the key and the value.
+    /// For each operation: a byte that selects its kind, a byte that selects the series, and the
+    /// value to record, in units of 0.25.
     operations: Vec<(u8, u8, i8)>,
 }
 
@@ -53,12 +55,14 @@ pub fn run(plan: &Plan) {
 }
 
 impl Document {
+    /// Writes the fields into a JSON snapshot, which must parse if and only if they are valid.
     fn check(&self) {
         let (mut bounds, mut counts): (Vec<i8>, Vec<u8>) = self.buckets.iter().copied().unzip();
         if self.is_sorted {
             bounds.sort_unstable();
             counts.sort_unstable();
         }
+        // The format also requires HDR buckets, called the detail. Leave them empty.
         let detail = HistogramSnapshot::empty(Precision::Two, Unit::None).to_hdr_v2();
         let detail = base64::Engine::encode(&base64::prelude::BASE64_STANDARD, detail);
         let sum = if self.sum.is_finite() { self.sum.into() } else { serde_json::json!("NaN") };
@@ -78,17 +82,18 @@ impl Document {
             && bounds.len() <= tachometer::limits::MAX_ADAPTER_BUCKETS
             && counts.iter().map(|count| u64::from(*count)).chain([self.count]).is_sorted()
             && self.count <= tachometer::limits::MAX_JSON_COUNT;
-        let read = JsonSnapshot::parse(document.to_string().as_bytes());
-        assert_eq!(read.is_ok(), is_valid, "{read:?}");
-        let Ok(read) = read else { return };
-        let JsonValue::Histogram(histogram) = &read.families[0].series[0].value else {
-            panic!("{read:?}")
+        let parsed = JsonSnapshot::parse(document.to_string().as_bytes());
+        assert_eq!(parsed.is_ok(), is_valid, "{parsed:?}");
+        let Ok(parsed) = parsed else { return };
+        let JsonValue::Histogram(histogram) = &parsed.families[0].series[0].value else {
+            panic!("{parsed:?}")
         };
         assert_eq!((histogram.count(), histogram.min(), histogram.max()), (self.count, None, None));
-        let mut twice = histogram.clone();
-        twice.merge(histogram).expect("the same bounds");
-        let again = twice.since(histogram).expect("the same bounds");
-        let again = again.explicit().expect("explicit buckets").cumulative();
-        assert!(again.iter().copied().eq(counts.into_iter().map(u64::from)));
+        // Adding the histogram to itself and subtracting it again must restore the counts.
+        let mut doubled = histogram.clone();
+        doubled.merge(histogram).expect("the same bounds");
+        let restored = doubled.since(histogram).expect("the same bounds");
+        let restored = restored.explicit().expect("explicit buckets").cumulative();
+        assert!(restored.iter().copied().eq(counts.into_iter().map(u64::from)));
     }
 }

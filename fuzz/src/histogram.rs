@@ -17,12 +17,15 @@ use tachometer::{
 pub struct Plan {
     /// Selects the precision, in significant figures.
     figures: u8,
+    /// An index into `BOUNDS`.
     bounds: u8,
+    /// Whether the values are nanoseconds, which are exported as seconds.
     nanoseconds: bool,
     /// Values recorded before the first of two snapshots.
     first: Vec<Entry>,
     /// Values recorded between the two snapshots.
     second: Vec<Entry>,
+    /// The quantiles to check, as fractions of `u16::MAX`.
     quantiles: Vec<u16>,
 }
 
@@ -30,6 +33,7 @@ pub struct Plan {
 #[derive(Arbitrary, Debug)]
 struct Entry {
     amount: Amount,
+    /// How often `amount.times` is doubled, modulo 33.
     doublings: u8,
 }
 
@@ -68,19 +72,20 @@ pub fn run(plan: &Plan) {
         let bounds = BOUNDS[usize::from(plan.bounds) % BOUNDS.len()];
         metric.buckets(bounds).histogram().expect("valid")
     };
+    // `all` receives every value. Each of `parts` receives only the values of one interval.
     let all = register(name, unit);
     let parts = [register("first", Unit::None), register("second", Unit::None)];
-    let before = record(&plan.first, [&all, &parts[0]], figures);
+    let expected_first = record(&plan.first, [&all, &parts[0]], figures);
     let early = engine.refresh();
-    let since = record(&plan.second, [&all, &parts[1]], figures);
+    let expected_second = record(&plan.second, [&all, &parts[1]], figures);
     let late = engine.refresh();
 
-    let mut total = before.clone();
-    total.add(&since);
-    before.check(&find(&early, name));
-    check_total(&total, [&before, &since], &find(&late, name));
-    check_parts(&late, name, [&before, &since]);
-    check_since(&early, &late, name, &since);
+    let mut total = expected_first.clone();
+    total.add(&expected_second);
+    expected_first.check(&find(&early, name));
+    check_total(&total, [&expected_first, &expected_second], &find(&late, name));
+    check_parts(&late, name, [&expected_first, &expected_second]);
+    check_since(&early, &late, name, &expected_second);
     check_conversions(&find(&late, name), plan, figures);
     check_text_format(&late, name, &total, plan.nanoseconds);
 }
@@ -89,20 +94,21 @@ fn find(snapshot: &Snapshot, name: &str) -> HistogramSnapshot {
     (*snapshot.histogram(name).expect("registered")).clone()
 }
 
-fn record(entries: &[Entry], into: [&Histogram; 2], figures: u8) -> NaiveHistogram {
+/// Records `entries` in both `histograms`, and returns a reference histogram of the same values.
+fn record(entries: &[Entry], histograms: [&Histogram; 2], figures: u8) -> NaiveHistogram {
     let mut expected = NaiveHistogram::new(figures);
     for entry in entries {
         expected.record(entry.amount.value, entry.times());
-        for histogram in into {
+        for histogram in histograms {
             histogram.record_n(entry.amount.value, entry.times());
         }
     }
     expected
 }
 
-/// Checks the total of two snapshot intervals. The total sum must be exact if the sum of each
-/// interval is exact. This holds even if recording all the values in a single interval would give
-/// an inexact sum.
+/// Checks the total of two snapshot intervals. The engine's sum can become inexact if one interval
+/// has many huge values (see [`NaiveHistogram::is_sum_exact`]). That limit applies to each interval
+/// separately, so the total sum must be exact if the sum of each interval is exact.
 fn check_total(
     total: &NaiveHistogram,
     intervals: [&NaiveHistogram; 2],
@@ -130,14 +136,14 @@ fn check_parts(snapshot: &Snapshot, name: &str, expected_parts: [&NaiveHistogram
 }
 
 /// Subtracting the earlier snapshot must leave the values recorded after it.
-fn check_since(early: &Snapshot, late: &Snapshot, name: &str, since: &NaiveHistogram) {
-    let whole = find(late, name);
-    let difference = whole.since(&find(early, name)).expect("the same precision");
+fn check_since(early: &Snapshot, late: &Snapshot, name: &str, expected: &NaiveHistogram) {
+    let total = find(late, name);
+    let difference = total.since(&find(early, name)).expect("the same precision");
     let second = find(late, "second");
     assert!(difference.buckets().eq(second.buckets()), "the difference's buckets");
-    assert_eq!(difference.count(), since.count);
-    if since.is_sum_exact() {
-        assert_eq!(difference.sum(), since.sum(), "the difference's sum");
+    assert_eq!(difference.count(), expected.count);
+    if expected.is_sum_exact() {
+        assert_eq!(difference.sum(), expected.sum(), "the difference's sum");
     }
     // The extremes of a difference are only accurate to a bucket.
     let extremes = |histogram: &HistogramSnapshot| histogram.min().zip(histogram.max());
@@ -155,11 +161,12 @@ fn check_since(early: &Snapshot, late: &Snapshot, name: &str, since: &NaiveHisto
     assert!(delta.buckets().eq(difference.buckets()), "the delta's buckets");
     assert_eq!(delta.sum(), difference.sum(), "the delta's sum");
     assert!(
-        whole.since(&whole).expect("the same precision").is_empty(),
+        total.since(&total).expect("the same precision").is_empty(),
         "the difference with itself is empty"
     );
 }
 
+/// Checks the conversions to and from the `hdrhistogram` crate, and the quantiles.
 fn check_conversions(actual: &HistogramSnapshot, plan: &Plan, figures: u8) {
     let mut reference = hdr(figures);
     for entry in plan.first.iter().chain(&plan.second) {
@@ -173,15 +180,16 @@ fn check_conversions(actual: &HistogramSnapshot, plan: &Plan, figures: u8) {
     };
     assert_eq!(counts(&actual.to_hdr()), counts(&reference), "to_hdr");
     for hdr in [&reference, &actual.to_hdr()] {
-        let back = HistogramSnapshot::from_hdr(hdr, actual.unit()).expect("a supported precision");
-        assert!(back.buckets().eq(actual.buckets()), "from_hdr");
-        assert_eq!(back.count(), actual.count());
-        assert_eq!(back.is_empty(), actual.is_empty());
+        let converted =
+            HistogramSnapshot::from_hdr(hdr, actual.unit()).expect("a supported precision");
+        assert!(converted.buckets().eq(actual.buckets()), "from_hdr");
+        assert_eq!(converted.count(), actual.count());
+        assert_eq!(converted.is_empty(), actual.is_empty());
         let midpoints = counts(hdr)
             .into_iter()
             .map(|(low, count)| u128::from(hdr.median_equivalent(low)) * u128::from(count));
         assert_eq!(
-            back.sum(),
+            converted.sum(),
             midpoints.sum::<u128>(),
             "each value counts as its bucket's midpoint"
         );
@@ -219,30 +227,33 @@ fn check_text_format(snapshot: &Snapshot, name: &str, total: &NaiveHistogram, na
     let families = text_parser::read(&text).expect("a valid page");
     let family = families.iter().find(|family| family.name == name).expect("on the page");
     let histogram = text_parser::histograms(family).expect("a histogram").remove(0);
-    let unit = if nanoseconds { 1_000_000_000 } else { 1 };
+    let divisor = if nanoseconds { 1_000_000_000 } else { 1 };
     let actual = find(snapshot, name);
     assert_eq!(histogram.count, total.count);
     assert_eq!(
-        text_parser::in_units(&histogram.sum, unit),
+        text_parser::in_units(&histogram.sum, divisor),
         i128::try_from(actual.sum()).ok(),
         "sum"
     );
     for (bound, count) in histogram.buckets {
-        assert_eq!(count, expected_below(total, bound, unit), "up to {bound}");
+        assert_eq!(count, expected_below(total, bound, divisor), "up to {bound}");
     }
 }
 
-/// Returns the number of values up to the end of the bucket that contains `bound`. The bound is in
-/// the exported unit, which equals `unit` recorded units, and is first rounded down to a whole
-/// number of recorded units.
-pub fn expected_below(total: &NaiveHistogram, bound: f64, unit: u64) -> u64 {
+/// Returns the number of values up to the end of the bucket that contains `bound`.
+///
+/// `bound` is in the exported unit, and `divisor` is the number of recorded units in one exported
+/// unit: for example 10⁹ for nanoseconds that are exported as seconds. The bound is first rounded
+/// down to a whole number of recorded units.
+pub fn expected_below(total: &NaiveHistogram, bound: f64, divisor: u64) -> u64 {
     if bound == f64::INFINITY {
         return total.count;
     }
-    // Use the bound's decimal representation, and drop digits below the recorded unit.
+    // Convert the bound to recorded units by moving the decimal point in its text, which avoids
+    // rounding errors. Drop the digits after the new point.
     let printed = format!("{bound}");
-    let (whole, part) = printed.split_once('.').unwrap_or((&printed, ""));
-    let places = unit.ilog10() as usize;
-    let digits = format!("{whole}{:0<places$}", &part[..part.len().min(places)]);
+    let (whole, fraction) = printed.split_once('.').unwrap_or((&printed, ""));
+    let places = divisor.ilog10() as usize;
+    let digits = format!("{whole}{:0<places$}", &fraction[..fraction.len().min(places)]);
     total.up_to(digits.parse().unwrap_or(u64::MAX))
 }

@@ -1,6 +1,9 @@
-//! Fuzzes the persisted history, a log of rows in segment files, with arbitrary segments, arbitrary
-//! rows in valid segments, and a corrupted valid log. The corrupted log must return only recorded
-//! values and report any damage.
+//! Fuzzes the loading of a persisted history. On disk, a history is a log of files, called
+//! *segments*, that consist of checksummed *rows*. Each segment belongs to one *tier*, which stores
+//! the series at one time resolution.
+//!
+//! The inputs are arbitrary segments, valid segments with arbitrary rows, and a valid log that was
+//! then corrupted. The corrupted log must return only recorded values and report any damage.
 
 use arbitrary::Arbitrary;
 use std::collections::BTreeMap;
@@ -27,7 +30,7 @@ pub enum Plan {
     Checksummed(Vec<(bool, Vec<Vec<u8>>)>),
     /// A valid log with modified rows and recomputed checksums.
     Edited(Vec<RowEdit>),
-    /// A valid log with one corrupted segment.
+    /// A valid log with one corrupted segment, which the index selects.
     Corrupted(u8, Corruption),
 }
 
@@ -36,10 +39,11 @@ pub enum Plan {
 pub struct RowEdit {
     segment: u8,
     row: u8,
-    at: u16,
+    /// The offset of the byte in the row.
+    offset: u16,
     /// A mask of the bits to invert.
     flip: u8,
-    /// Bytes to insert at that offset.
+    /// Bytes to insert at `offset`.
     inserted: Vec<u8>,
 }
 
@@ -51,22 +55,24 @@ pub enum Corruption {
     Flip(u16, u8),
     /// Appends these bytes.
     Grow(Vec<u8>),
+    /// The segment is left out.
     Missing,
     /// The segment appears twice.
     Duplicated,
 }
 
-/// The counter and gauge values recorded at each time, in milliseconds.
+/// The values of the counter `work_total` and the gauge `level`, by Unix time in milliseconds.
 type ExpectedSamples = BTreeMap<i64, (f64, f64)>;
 
-/// Returns a valid log written by two consecutive engines, and the values they recorded.
+/// Returns the segments of a valid log that two consecutive engines wrote, and the values that the
+/// engines recorded.
 fn valid_log() -> &'static (Vec<Vec<u8>>, ExpectedSamples) {
     static VALID_LOG: OnceLock<(Vec<Vec<u8>>, ExpectedSamples)> = OnceLock::new();
     VALID_LOG.get_or_init(|| {
         let directory =
             std::env::temp_dir().join(format!("tachometer-fuzz-{}", std::process::id()));
         let _ = std::fs::remove_dir_all(&directory);
-        let mut truth = ExpectedSamples::new();
+        let mut expected = ExpectedSamples::new();
         for restart in 0..2 {
             let registry = Registry::new();
             let clock = ManualClock::at(Duration::from_secs(START + 100 * restart));
@@ -101,9 +107,9 @@ fn valid_log() -> &'static (Vec<Vec<u8>>, ExpectedSamples) {
                 keys.at([["a", "b", "c"][generation as usize / 4 % 3]]).inc();
                 clock.advance(Duration::from_secs(1));
                 engine.refresh();
-                let second = (START + 100 * restart + generation) as i64 * 1_000;
+                let time_ms = (START + 100 * restart + generation) as i64 * 1_000;
                 let counted = (generation * (generation + 1) / 2) as f64;
-                truth.insert(second, (counted, generation as f64 / 4.0));
+                expected.insert(time_ms, (counted, generation as f64 / 4.0));
             }
         }
         let entries = std::fs::read_dir(&directory).expect("the directory exists");
@@ -112,7 +118,7 @@ fn valid_log() -> &'static (Vec<Vec<u8>>, ExpectedSamples) {
         paths.sort();
         let segments = paths.iter().map(|path| std::fs::read(path).expect("a file")).collect();
         let _ = std::fs::remove_dir_all(&directory);
-        (segments, truth)
+        (segments, expected)
     })
 }
 
@@ -124,12 +130,14 @@ fn read(segments: &[Vec<u8>]) -> (History, usize) {
 
 /// Formats every series with its samples, for comparison.
 fn dump(history: &History) -> Vec<String> {
+    // The time range covers every sample, but leaves room for arithmetic without overflow.
     let select = |matchers: &[Matcher]| {
         history
             .select(matchers, i64::MIN / 4, i64::MAX / 4)
             .expect("an in-memory history is readable")
     };
     let mut series = select(&[]);
+    // The buckets and the sum of the float histogram `score` are selected by name.
     for part in ["score_bucket", "score_sum"] {
         series.extend(select(&[Matcher::new("__name__", MatchOp::Equal, part).expect("a name")]));
     }
@@ -161,48 +169,49 @@ fn is_intact(segment: &[u8]) -> bool {
     segment.len() >= 53 && 53 + rows.iter().map(|row| 8 + row.len()).sum::<usize>() == segment.len()
 }
 
-/// Reads the valid log with one segment corrupted.
-fn check_corrupted(at: u8, corruption: &Corruption) {
-    let (valid_log, truth) = valid_log();
-    let at = usize::from(at) % valid_log.len();
+/// Corrupts the segment at `index` of the valid log, and checks what the log then returns.
+fn check_corrupted(index: u8, corruption: &Corruption) {
+    let (valid_log, expected) = valid_log();
+    let index = usize::from(index) % valid_log.len();
     let mut segments = valid_log.clone();
+    // Whether damage must be reported, or `None` if either result is acceptable.
     let mut expect_damage = None;
-    let length = segments[at].len();
+    let length = segments[index].len();
     match corruption {
-        Corruption::Cut(to) => {
-            segments[at].truncate(usize::from(*to) % length);
-            expect_damage = Some(!is_intact(&segments[at]));
+        Corruption::Cut(new_length) => {
+            segments[index].truncate(usize::from(*new_length) % length);
+            expect_damage = Some(!is_intact(&segments[index]));
         }
         Corruption::Flip(byte, flip) => {
-            segments[at][usize::from(*byte) % length] ^= flip;
+            segments[index][usize::from(*byte) % length] ^= flip;
             expect_damage = Some(*flip != 0);
         }
         Corruption::Grow(inserted) => {
-            segments[at].extend_from_slice(inserted);
-            expect_damage = Some(!is_intact(&segments[at]));
+            segments[index].extend_from_slice(inserted);
+            expect_damage = Some(!is_intact(&segments[index]));
         }
-        Corruption::Missing => drop(segments.remove(at)),
+        Corruption::Missing => drop(segments.remove(index)),
         Corruption::Duplicated => {
-            let twice = segments[at].clone();
-            segments.push(twice);
+            let copy = segments[index].clone();
+            segments.push(copy);
         }
     }
     let (history, damaged) = read(&segments);
     if let Some(expect_damage) = expect_damage {
-        assert_eq!(damaged > 0, expect_damage, "{corruption:?} of segment {at}");
+        assert_eq!(damaged > 0, expect_damage, "{corruption:?} of segment {index}");
     }
     // `spent_total` grows by 0.25 per snapshot, so it has the same values as the gauge `level`.
-    for (name, is_work) in [("work_total", true), ("level", false), ("spent_total", false)] {
-        let from_to = (Duration::ZERO, Duration::from_secs(2 * START));
-        let Ok(window) = history.between(name, &[], from_to.0, from_to.1) else { continue };
+    for (name, is_work_total) in [("work_total", true), ("level", false), ("spent_total", false)] {
+        let end = Duration::from_secs(2 * START);
+        let Ok(window) = history.between(name, &[], Duration::ZERO, end) else { continue };
         let points = window.series().next().expect("a series").points();
         for (time, actual) in points.into_iter().filter_map(|(time, actual)| Some((time, actual?)))
         {
-            let truth =
-                truth.get(&(time.as_millis() as i64)).expect("a snapshot was taken at this time");
-            assert_eq!(actual, if is_work { truth.0 } else { truth.1 }, "{name} at {time:?}");
+            let time_ms = time.as_millis() as i64;
+            let &(work, level) = expected.get(&time_ms).expect("a snapshot was taken at this time");
+            assert_eq!(actual, if is_work_total { work } else { level }, "{name} at {time:?}");
         }
-        if is_work {
+        if is_work_total {
             // Each of the two runs adds 1 + 2 + … + 12 = 78. No increment may be counted twice.
             assert!(window.increase().expect("a counter") <= 2 * 78);
         }
@@ -229,34 +238,34 @@ fn check_corrupted(at: u8, corruption: &Corruption) {
 pub fn run(plan: &Plan) {
     match plan {
         Plan::Raw(segments) => check_arbitrary(segments),
-        Plan::Checksummed(tiers) => {
-            let segments = tiers.iter().zip(1..).map(|((finest, rows), number)| {
+        Plan::Checksummed(contents) => {
+            let segments = contents.iter().zip(1..).map(|((finest, rows), number)| {
                 let rows: Vec<_> = rows.iter().filter(|row| !row.is_empty()).cloned().collect();
                 formats::segment(if *finest { 1_000 } else { 5_000 }, *finest, number, &rows)
             });
             check_arbitrary(&segments.collect::<Vec<_>>());
         }
         Plan::Edited(edits) => {
-            let mut logs: Vec<_> =
+            let mut payloads: Vec<_> =
                 valid_log().0.iter().map(|bytes| formats::payloads(bytes)).collect();
-            for RowEdit { segment, row, at, flip, inserted } in edits {
-                let count = logs.len();
-                let rows = &mut logs[usize::from(*segment) % count];
+            for RowEdit { segment, row, offset, flip, inserted } in edits {
+                let count = payloads.len();
+                let rows = &mut payloads[usize::from(*segment) % count];
                 let count = rows.len();
                 let row = &mut rows[usize::from(*row) % count];
-                let at = usize::from(*at) % row.len();
-                row[at] ^= flip;
-                row.splice(at..at, inserted.iter().copied());
+                let offset = usize::from(*offset) % row.len();
+                row[offset] ^= flip;
+                row.splice(offset..offset, inserted.iter().copied());
             }
             let segments =
-                logs.iter().zip(&valid_log().0).zip(1..).map(|((rows, original), number)| {
+                payloads.iter().zip(&valid_log().0).zip(1..).map(|((rows, original), number)| {
                     // Byte 32 of the header says whether the segment belongs to the finest tier.
                     let finest = original[32] == 1;
                     formats::segment(if finest { 1_000 } else { 5_000 }, finest, number, rows)
                 });
             check_arbitrary(&segments.collect::<Vec<_>>());
         }
-        Plan::Corrupted(at, corruption) => check_corrupted(*at, corruption),
+        Plan::Corrupted(index, corruption) => check_corrupted(*index, corruption),
     }
 }
 

@@ -1,5 +1,9 @@
 //! Fuzzes the history's compression. Histograms and numbers must survive a round trip. Arbitrary or
 //! corrupted bytes must decode to ordered rows without a panic.
+//!
+//! The history stores a series in blocks, with one *row* for each point in time. A block of
+//! histograms has either the *plain* encoding, or the smaller *dense* one. A [`Part`] is a list of
+//! `(bucket index, count)` pairs, followed by the sum of the values.
 
 use arbitrary::Arbitrary;
 use std::collections::BTreeMap;
@@ -10,16 +14,18 @@ use tachometer_history::formats::{self, Part};
 #[derive(Arbitrary, Debug)]
 pub struct Increment {
     /// Buckets with small indexes and counts.
-    near: Vec<(u8, u8)>,
+    small_buckets: Vec<(u8, u8)>,
     /// One bucket with any index and count.
-    far: Option<(u32, u64)>,
+    any_bucket: Option<(u32, u64)>,
     sum: u128,
 }
 
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub enum Plan {
+    /// Histograms to encode and decode.
     Histograms {
+        /// Selects the precision, in significant figures.
         figures: u8,
         /// The histogram's value before the first row. Only the dense encoding stores it.
         base: Option<Increment>,
@@ -30,14 +36,18 @@ pub enum Plan {
         /// The offset of a byte to corrupt, and a mask of the bits to invert.
         damage: Option<(u16, u8)>,
     },
+    /// Arbitrary bytes to decode as histograms in the dense encoding.
     Bytes {
         figures: u8,
         bytes: Vec<u8>,
     },
+    /// Numbers to encode and decode.
     Numbers {
         values: Vec<u64>,
+        /// Whether `values` holds the bits of floats instead of integers.
         floats: bool,
     },
+    /// Arbitrary bytes to decode as `count` numbers.
     NumberBytes {
         bytes: Vec<u8>,
         count: u8,
@@ -48,16 +58,17 @@ pub enum Plan {
 pub fn run(plan: &Plan) {
     match plan {
         Plan::Histograms { figures, base, rows, dense, damage } => {
-            let part = |gained: &Increment| part(*figures, gained);
-            let (base, mut next) = (base.as_ref().filter(|_| *dense).map(part), 0);
+            let part = |increment: &Increment| part(*figures, increment);
+            let base = base.as_ref().filter(|_| *dense).map(part);
+            let mut next_row = 0;
             let mut numbered_rows = Vec::new();
-            for (gap, gained) in rows {
-                next += u32::from(gap % 8);
-                if next as usize >= HISTORY_BLOCK_ROWS {
+            for (gap, increment) in rows {
+                next_row += u32::from(gap % 8);
+                if next_row as usize >= HISTORY_BLOCK_ROWS {
                     break;
                 }
-                numbered_rows.push((next, part(gained)));
-                next += 1;
+                numbered_rows.push((next_row, part(increment)));
+                next_row += 1;
             }
             let packed = formats::pack(*figures, base.as_ref(), &numbered_rows, *dense);
             let Some(mut bytes) = packed else {
@@ -71,21 +82,21 @@ pub fn run(plan: &Plan) {
             if *dense {
                 // Check the sums over ranges of rows. The ends of the ranges come from the input,
                 // so that they vary.
-                let edge = |row: Option<&(u32, Part)>| row.map_or(0, |row| row.0);
-                let (lo, hi) =
-                    (edge(numbered_rows.first()), edge(numbered_rows.get(numbered_rows.len() / 2)));
-                for rows in [lo..hi, hi..HISTORY_BLOCK_ROWS as u32, lo + 1..hi + 1] {
+                let row_number = |row: Option<&(u32, Part)>| row.map_or(0, |row| row.0);
+                let first = row_number(numbered_rows.first());
+                let mid = row_number(numbered_rows.get(numbered_rows.len() / 2));
+                for rows in [first..mid, mid..HISTORY_BLOCK_ROWS as u32, first + 1..mid + 1] {
                     let within = numbered_rows.iter().filter(|row| rows.contains(&row.0));
                     assert_eq!(formats::gained(*figures, &bytes, rows.clone()), sum_rows(within));
                 }
             }
             assert_eq!(formats::unpack(*figures, &bytes, *dense), (base, numbered_rows));
-            if let Some((at, flip_mask)) = *damage
+            if let Some((offset, flip_mask)) = *damage
                 && *dense
                 && !bytes.is_empty()
             {
-                let at = usize::from(at) % bytes.len();
-                bytes[at] ^= flip_mask;
+                let offset = usize::from(offset) % bytes.len();
+                bytes[offset] ^= flip_mask;
                 check_decodes(*figures, &bytes);
             }
         }
@@ -106,27 +117,30 @@ pub fn run(plan: &Plan) {
 fn sum_rows<'a>(rows: impl Iterator<Item = &'a (u32, Part)>) -> Part {
     let (mut buckets, mut sum) = (BTreeMap::new(), 0u128);
     for (_, part) in rows {
-        for (at, count) in &part.0 {
-            *buckets.entry(*at).or_insert(0) += count;
+        for (index, count) in &part.0 {
+            *buckets.entry(*index).or_insert(0) += count;
         }
         sum = sum.wrapping_add(part.1);
     }
     (buckets.into_iter().collect(), sum)
 }
 
-/// Converts `gained` to a `Part`, without the buckets that are empty or out of range.
-fn part(figures: u8, gained: &Increment) -> Part {
-    let near = gained.near.iter().map(|&(at, count)| (u32::from(at) * 2, u64::from(count)));
-    let all: BTreeMap<u32, u64> = near.chain(gained.far).collect();
-    let buckets = formats::buckets(figures);
-    let valid = all.into_iter().filter(|&(at, count)| at < buckets && count > 0);
-    (valid.collect(), gained.sum)
+/// Converts `increment` to a `Part`, without the buckets that are empty or out of range.
+fn part(figures: u8, increment: &Increment) -> Part {
+    let small = increment.small_buckets.iter();
+    let small = small.map(|&(index, count)| (u32::from(index) * 2, u64::from(count)));
+    let counts: BTreeMap<u32, u64> = small.chain(increment.any_bucket).collect();
+    let bucket_limit = formats::buckets(figures);
+    let valid = counts.into_iter().filter(|&(index, count)| index < bucket_limit && count > 0);
+    (valid.collect(), increment.sum)
 }
 
+/// Decodes arbitrary `bytes` with the dense encoding, and checks that the rows are in order.
 fn check_decodes(figures: u8, bytes: &[u8]) {
     let (_, rows) = formats::unpack(figures, bytes, true);
     assert!(rows.iter().all(|row| (row.0 as usize) < HISTORY_BLOCK_ROWS));
     assert!(rows.is_sorted_by_key(|row| row.0));
-    // The result for arbitrary bytes is unspecified, but the call must not panic.
+    // Sum a range that starts and ends inside the block. The result for arbitrary bytes is
+    // unspecified, but the call must not panic.
     formats::gained(figures, bytes, 7..HISTORY_BLOCK_ROWS as u32 - 100);
 }

@@ -1,6 +1,6 @@
 //! Fuzzes HTTP requests. No request may cause a panic, and a naive implementation checks the
-//! response's series, format and compression. Whether a network contains an address is checked by
-//! comparing their prefixes bit by bit.
+//! response's series, format and compression. The target also checks `Network::contains`, by
+//! comparing the network's prefix with the address bit by bit.
 
 use arbitrary::Arbitrary;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -14,6 +14,7 @@ use tachometer::{Encoder, Engine, History, Listener, ManualClock, Registry, Sink
 pub struct Input {
     raw: RawRequest,
     filter: Filter,
+    /// The entries of `Accept`.
     ranges: Vec<Range>,
     /// The entries of `Accept-Encoding`: an index into `CODINGS`, and a weight in thousandths.
     codings: Vec<(u8, u16)>,
@@ -21,33 +22,40 @@ pub struct Input {
     networks: Vec<(bool, u128, u8, u128)>,
 }
 
-/// An arbitrary request, which may be malformed.
+/// An arbitrary request, which may be malformed. The method, the path and each header name are
+/// indexes into the lists in `check_raw_request`.
 #[derive(Arbitrary, Debug)]
 struct RawRequest {
     method: u8,
     path: u8,
     query: String,
     headers: Vec<(u8, Vec<u8>)>,
+    /// Text to parse as a [`Network`]. It is not part of the request.
     network: String,
 }
 
 /// The query parameters that select series.
 #[derive(Arbitrary, Debug)]
 struct Filter {
+    /// Indexes into `NAMES`.
     names: Vec<u8>,
+    /// Pairs of indexes into `KEYS` and `VALUES`.
     labels: Vec<(u8, u8)>,
-    /// A bit mask of the bytes to percent-encode unnecessarily.
+    /// A bit mask that selects bytes to percent-encode even though they need no encoding.
     encoded: u64,
 }
 
 /// A media range, and its weight in thousandths.
 #[derive(Arbitrary, Debug)]
 struct Range {
+    /// An index into `RANGES` in `check_content_type`.
     index: u8,
     weight: u16,
 }
 
+/// Metric names. The last one is not registered.
 const NAMES: [&str; 4] = ["a_total", "b_total", "ab_total", "none"];
+/// Label names. No series has the last one.
 const KEYS: [&str; 3] = ["peer", "zone", "none"];
 const VALUES: [&str; 4] = ["", "a b", "ü&=+%", "x"];
 const CUSTOM_TYPE: &str = "application/x-own";
@@ -71,6 +79,7 @@ impl Encoder for CustomEncoder {
     }
 }
 
+/// Returns the responder that all inputs share, with the registry, engine and rules that it serves.
 fn fixture() -> &'static (Registry, Engine, Responder, RuleManager) {
     static FIXTURE: OnceLock<(Registry, Engine, Responder, RuleManager)> = OnceLock::new();
     FIXTURE.get_or_init(|| {
@@ -119,7 +128,7 @@ fn check_raw_request(raw: &RawRequest) {
     let headers = raw.headers.iter().map(|(name, value)| (names[usize::from(name % 4)], &**value));
     let answer = fixture().2.respond(method, &format!("{path}?{}", raw.query), headers);
     assert!([200, 400, 404, 405, 406, 501].contains(&answer.status()), "{}", answer.status());
-    // Event streams need a server that keeps connections open.
+    // Only the event stream may return 501. It needs an open connection, which a `Responder` lacks.
     assert!(answer.status() != 501 || path == "/api/v1/events");
     assert!(answer.headers().all(|(_, value)| !value.contains(['\r', '\n'])));
     if let Ok(network) = raw.network.parse::<Network>() {
@@ -129,28 +138,30 @@ fn check_raw_request(raw: &RawRequest) {
 
 fn check_filter(filter: &Filter) {
     let mut position = 0;
-    let mut encoded = |text: &str| -> String {
-        let encode = |char: u8| {
+    let mut percent_encode = |text: &str| -> String {
+        let encode = |byte: u8| {
             position += 1;
-            let is_unreserved = char.is_ascii_alphanumeric() || b"_[]".contains(&char);
+            let is_unreserved = byte.is_ascii_alphanumeric() || b"_[]".contains(&byte);
             if is_unreserved && filter.encoded >> (position % 64) & 1 == 0 {
-                char::from(char).to_string()
+                char::from(byte).to_string()
             } else {
-                format!("%{char:02X}")
+                format!("%{byte:02X}")
             }
         };
         text.bytes().map(encode).collect()
     };
-    let names: Vec<_> = filter.names.iter().take(20).map(|at| NAMES[usize::from(at % 4)]).collect();
+    let names: Vec<_> = filter.names.iter().take(20).map(|i| NAMES[usize::from(i % 4)]).collect();
     let label =
         |(key, value): &(u8, u8)| (KEYS[usize::from(key % 3)], VALUES[usize::from(value % 4)]);
     let labels: Vec<_> = filter.labels.iter().take(20).map(label).collect();
+    // `refresh=0` selects the latest snapshot, which the expected body is also computed from.
     let mut query = String::from("refresh=0");
     for name in &names {
-        query += &format!("&{}={}", encoded("name[]"), encoded(name));
+        query += &format!("&{}={}", percent_encode("name[]"), percent_encode(name));
     }
     for (key, value) in &labels {
-        query += &format!("&{}={}", encoded(&format!("label[{key}]")), encoded(value));
+        let parameter = format!("label[{key}]");
+        query += &format!("&{}={}", percent_encode(&parameter), percent_encode(value));
     }
     let answer = get(&format!("/metrics?{query}"), &[("accept", CUSTOM_TYPE.as_bytes())]);
     assert_eq!(answer.status(), 200, "{query}");
@@ -161,8 +172,8 @@ fn check_filter(filter: &Filter) {
     let mut expected = String::new();
     for series in fixture().1.snapshot().series() {
         let (name, labels) = (&*series.definition.name, series.labels);
-        let named = names.is_empty() || names.contains(&name);
-        if named && KEYS.iter().all(|key| passes_label_filter(key, series.label(key))) {
+        let is_name_selected = names.is_empty() || names.contains(&name);
+        if is_name_selected && KEYS.iter().all(|key| passes_label_filter(key, series.label(key))) {
             expected += &format!("{name} {labels:?}\n");
         }
     }
@@ -181,7 +192,8 @@ fn check_content_type(ranges: &[Range]) {
     const RANGES: [&str; 6] =
         ["text/plain", CUSTOM_TYPE, "text/*", "application/*", "*/*", "text/plain;version=1"];
     let mut accept = Vec::new();
-    // Per format: the specificity and weight of the best matching range.
+    // Per format: the specificity and weight of the best matching range. A specificity of -1 means
+    // that no range has matched.
     let mut best = [(-1, 0); 2];
     for range in ranges.iter().take(20) {
         let index = usize::from(range.index % 6);
@@ -199,7 +211,6 @@ fn check_content_type(ranges: &[Range]) {
             *best = (*best).max((specificity, weight));
         }
     }
-    // A wildcard can also select one of the other formats.
     let answer = get("/metrics?refresh=0", &[("Accept", accept.join(", ").as_bytes())]);
     let content_type_header =
         answer.headers().find(|(name, _)| *name == "Content-Type").expect("one").1;
@@ -207,6 +218,7 @@ fn check_content_type(ranges: &[Range]) {
     match content_type_header {
         CUSTOM_TYPE => assert!(weights[1] > 0 && weights[1] >= weights[0], "{accept:?}"),
         text if text.starts_with("text/plain") => assert!(weights[0] >= weights[1], "{accept:?}"),
+        // A wildcard can also select a third format, which is not checked.
         _ => {}
     }
 }
@@ -223,11 +235,12 @@ fn check_content_encoding(codings: &[(u8, u16)]) {
         weights[index].get_or_insert(weight);
     }
     let answer = get("/metrics?refresh=0", &[("accept-encoding", accept.join(",").as_bytes())]);
-    let [identity, gzip, zstd, _, others] = weights;
-    // Unlisted encodings are unacceptable, except for `identity`, which is the fallback.
-    let compressed = [gzip, zstd].map(|weight| weight.or(others).unwrap_or(0));
+    let [identity, gzip, zstd, _, wildcard] = weights;
+    // An unlisted encoding gets the weight of `*`. Without `*`, an unlisted compression is
+    // unacceptable, but `identity` remains the fallback.
+    let compressed = [gzip, zstd].map(|weight| weight.or(wildcard).unwrap_or(0));
     let best = compressed.into_iter().max().unwrap_or(0);
-    let identity_weight = identity.or(others);
+    let identity_weight = identity.or(wildcard);
     let coding = answer.headers().find(|(name, _)| *name == "Content-Encoding");
     let is_correct = match (answer.status(), coding.map(|header| header.1)) {
         (406, _) => best == 0 && identity_weight == Some(0),
@@ -243,7 +256,7 @@ fn check_content_encoding(codings: &[(u8, u16)]) {
     assert!(is_correct, "{} {coding:?} for {accept:?}", answer.status());
 }
 
-fn check_network(&(is_ipv6, address, prefix, probe): &(bool, u128, u8, u128)) {
+fn check_network(&(is_ipv6, address, prefix, candidate): &(bool, u128, u8, u128)) {
     let ip = |bits: u128| {
         if is_ipv6 {
             IpAddr::from(Ipv6Addr::from(bits))
@@ -252,9 +265,9 @@ fn check_network(&(is_ipv6, address, prefix, probe): &(bool, u128, u8, u128)) {
         }
     };
     let width = if is_ipv6 { 128 } else { 32 };
-    let (address, probe) = (ip(address), ip(probe));
+    let (address, candidate) = (ip(address), ip(candidate));
     // Skip IPv4-mapped IPv6 addresses, which follow different rules.
-    if address != address.to_canonical() || probe != probe.to_canonical() {
+    if address != address.to_canonical() || candidate != candidate.to_canonical() {
         return;
     }
     let bits = |address: IpAddr| -> Vec<bool> {
@@ -267,12 +280,14 @@ fn check_network(&(is_ipv6, address, prefix, probe): &(bool, u128, u8, u128)) {
     let prefix = usize::from(prefix) % (width + 1);
     let parsed = format!("{address}/{prefix}").parse::<Network>();
     if bits(address)[prefix..].contains(&true) {
-        // The error suggests the intended network.
+        // Bits are set after the prefix, so parsing must fail. The last word of the error suggests
+        // the intended network.
         let error = parsed.expect_err("bits after the prefix").to_string();
         let suggested = error.rsplit(' ').next().expect("a word").parse::<Network>();
         let contained = suggested.expect("the suggestion is a network").contains(address);
         return assert!(contained, "{error}");
     }
-    let contained = bits(probe)[..prefix] == bits(address)[..prefix];
-    assert_eq!(parsed.expect("a network").contains(probe), contained, "{address}/{prefix} {probe}");
+    let contained = bits(candidate)[..prefix] == bits(address)[..prefix];
+    let network = parsed.expect("a network");
+    assert_eq!(network.contains(candidate), contained, "{address}/{prefix} {candidate}");
 }

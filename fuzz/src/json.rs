@@ -24,10 +24,12 @@ pub enum Plan {
 /// The fields of a histogram in a JSON snapshot.
 #[derive(Arbitrary, Debug)]
 pub struct Fields {
+    /// The default is the number of values in `payload`.
     count: Option<u64>,
     sum: u128,
     min: Option<u64>,
     max: Option<u64>,
+    /// The field `octave_sums`: the sum of the values in each power-of-two range.
     sums: Option<Vec<u128>>,
     payload: Payload,
 }
@@ -36,20 +38,22 @@ pub struct Fields {
 #[derive(Arbitrary, Debug)]
 pub struct Payload {
     /// If present, replaces the valid header.
-    odd_header: Option<[u32; 4]>,
+    header_override: Option<[u32; 4]>,
     /// The lowest value that the histogram can distinguish from zero. The default is 1.
     low: Option<u64>,
+    /// Selects the precision, in significant figures.
     figures: u8,
+    /// The encoded bucket counts.
     counts: Vec<u8>,
 }
 
 impl Payload {
     fn compressed(&self) -> Vec<u8> {
         let length = self.counts.len() as u32;
-        // 0x1C84_9313 is the magic number of the V2 encoding, and 0x1C84_9314 of its compressed
-        // form.
+        // The magic number of the V2 encoding, the length of the counts, an index offset of zero,
+        // and the significant figures.
         let header = [0x1C84_9313, length, 0, u32::from(self.figures % 5)];
-        let header = self.odd_header.unwrap_or(header).map(u32::to_be_bytes).concat();
+        let header = self.header_override.unwrap_or(header).map(u32::to_be_bytes).concat();
         // The lowest and highest trackable values, and the ratio for converting integers to floats.
         let bounds = [self.low.unwrap_or(1), u64::MAX, 1f64.to_bits()].map(u64::to_be_bytes);
         let mut zlib = ZlibEncoder::new(Vec::new(), Compression::fast());
@@ -57,6 +61,7 @@ impl Payload {
             zlib.write_all(part).expect("writing to memory cannot fail");
         }
         let zlib = zlib.finish().expect("writing to memory cannot fail");
+        // The magic number of the compressed V2 encoding, and the length of the compressed data.
         let head = [0x1C84_9314u32, zlib.len() as u32].map(u32::to_be_bytes).concat();
         [head, zlib].concat()
     }
@@ -78,7 +83,8 @@ pub fn run(plan: &Plan) {
                 .sums
                 .as_ref()
                 .map(|sums| format!("{:?}", sums.iter().map(u128::to_string).collect::<Vec<_>>()));
-            let (sum, sums) = (fields.sum, sums.unwrap_or("null".to_owned()));
+            let sums = sums.unwrap_or("null".to_owned());
+            let sum = fields.sum;
             let hdr = base64(&compressed);
             check_json(
                 format!(
@@ -123,29 +129,31 @@ fn check_json(json: &[u8]) {
 
 /// Checks that merging, subtraction and quantiles are consistent.
 fn check_operations(histogram: &HistogramSnapshot) {
-    let mut twice = histogram.clone();
-    twice.merge(histogram).expect("the same precision");
-    assert_eq!((twice.count(), twice.sum()), (2 * histogram.count(), 2 * histogram.sum()));
-    assert_eq!((twice.min(), twice.max()), (histogram.min(), histogram.max()));
-    let since = twice.since(histogram).expect("the same precision");
-    assert_eq!((since.count(), since.sum()), (histogram.count(), histogram.sum()));
-    let has_no_bounds = histogram.explicit().is_some_and(|it| it.bounds().is_empty());
-    let is_unknown = histogram.is_empty() || has_no_bounds && histogram.max().is_none();
-    assert_eq!(histogram.quantile(0.5).is_none(), is_unknown);
+    let mut doubled = histogram.clone();
+    doubled.merge(histogram).expect("the same precision");
+    assert_eq!((doubled.count(), doubled.sum()), (2 * histogram.count(), 2 * histogram.sum()));
+    assert_eq!((doubled.min(), doubled.max()), (histogram.min(), histogram.max()));
+    let restored = doubled.since(histogram).expect("the same precision");
+    assert_eq!((restored.count(), restored.sum()), (histogram.count(), histogram.sum()));
+    // A float histogram without bounds or extremes has only a count and a sum, so it has no median.
+    let has_no_bounds = histogram.explicit().is_some_and(|buckets| buckets.bounds().is_empty());
+    let has_no_median = histogram.is_empty() || has_no_bounds && histogram.max().is_none();
+    assert_eq!(histogram.quantile(0.5).is_none(), has_no_median);
     let counted: u64 = histogram.buckets().map(|(_, _, count)| count).sum();
     assert_eq!(counted, histogram.count());
 }
 
 fn check_histogram(bytes: &[u8]) {
-    let Ok(read) = HistogramSnapshot::from_hdr_v2(bytes, Unit::None) else { return };
-    check_operations(&read);
-    let again = HistogramSnapshot::from_hdr_v2(&read.to_hdr_v2(), Unit::None)
+    let Ok(decoded) = HistogramSnapshot::from_hdr_v2(bytes, Unit::None) else { return };
+    check_operations(&decoded);
+    let round_tripped = HistogramSnapshot::from_hdr_v2(&decoded.to_hdr_v2(), Unit::None)
         .expect("our own encoding decodes");
-    assert_eq!(again, read);
-    let reference = Deserializer::new().deserialize::<u64, _>(&mut &read.to_hdr_v2()[..]);
-    assert_eq!(reference.expect("hdrhistogram decodes our encoding"), read.to_hdr());
+    assert_eq!(round_tripped, decoded);
+    let reference = Deserializer::new().deserialize::<u64, _>(&mut &decoded.to_hdr_v2()[..]);
+    assert_eq!(reference.expect("hdrhistogram decodes our encoding"), decoded.to_hdr());
     if let Ok(reference) = Deserializer::new().deserialize::<u64, _>(&mut &bytes[..]) {
-        assert_eq!(read.count(), reference.len());
-        assert!(reference.low() > 1 || read.to_hdr() == reference, "{read:?}");
+        assert_eq!(decoded.count(), reference.len());
+        // Compare the buckets only if the lowest value is 1. Otherwise the bucket layouts differ.
+        assert!(reference.low() > 1 || decoded.to_hdr() == reference, "{decoded:?}");
     }
 }

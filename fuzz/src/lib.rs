@@ -6,7 +6,7 @@
 //! | [`operations`] | interleaved engine operations | a single-threaded model |
 //! | [`histogram`] | values | the `hdrhistogram` crate; exact sums and extremes |
 //! | [`exposition`] | definitions, labels, values | a strict text parser |
-//! | [`openmetrics`] | the same, with exemplars | a strict OpenMetrics parser |
+//! | [`openmetrics`] | definitions, labels, values, exemplars | a strict OpenMetrics parser |
 //! | [`otlp`] | metrics, values, lost requests | an independent decoder and a model receiver |
 //! | [`protobuf`] | metrics in two snapshots | an independent decoder, also for remote write |
 //! | [`family_key`] | label values | one series per label set |
@@ -16,9 +16,9 @@
 //! | [`json`] | JSON snapshots, compressed histograms | the `hdrhistogram` crate |
 //! | [`alert_config`] | alert thresholds and recipes | round trips through YAML and TOML |
 //! | [`config`] | configuration files, environment variables | a round trip; no secret is shown |
-//! | [`api_parameters`] | query API parameters | forms match query strings; a naive calendar |
+//! | [`api_parameters`] | query API parameters | POST and GET agree; naive date arithmetic |
 //! | [`artifact`] | arbitrary and corrupted run artifacts | a walk over the JSON tree |
-//! | [`history_log`] | arbitrary and corrupted segments | the recorded values; damage is reported |
+//! | [`history_log`] | arbitrary and corrupted log files | recorded values; damage is reported |
 //! | [`backend_answer`] | query backend responses | a walk over the JSON tree |
 //! | [`history_pack`] | histograms, numbers, corrupted blocks | a round trip; ordered rows |
 //! | [`http`] | requests, filters, headers, networks | a naive implementation |
@@ -31,8 +31,8 @@
 //! | [`source_page`] | scrape responses, mapped JSON | a round trip; a walk over the JSON tree |
 //! | [`push::url`] | arbitrary and valid URLs | a round trip; no line breaks |
 //!
-//! The targets are library functions, so `cargo test` runs them without libFuzzer. It replays the
-//! named inputs in `seeds/`, the corpus in `kept/` (one base64 line per input, covering every
+//! The targets are library functions, so `cargo test` runs them without libFuzzer. The tests replay
+//! the named inputs in `seeds/`, the corpus in `kept/` (one base64 line per input, covering every
 //! branch found so far), and any failures left in `artifacts/`.
 //!
 //! `./smoke.sh` fuzzes each target for twenty seconds. `cargo fuzz run <target>` runs until it is
@@ -79,8 +79,8 @@ mod text_parser;
 #[cfg(fuzzing)]
 pub use libfuzzer_sys::fuzz_target;
 
-/// Defines a target for builds without libFuzzer, which needs a C++ compiler. Such a target is a
-/// program that runs the input files named on its command line.
+/// Defines a target as a program that runs the input files named on its command line. Ordinary
+/// builds use this macro instead of libFuzzer's, because libFuzzer needs a C++ compiler.
 #[cfg(not(fuzzing))]
 #[macro_export]
 macro_rules! fuzz_target {

@@ -18,15 +18,18 @@ use tachometer::{
 pub struct Plan {
     metrics: Vec<Metric>,
     /// The number of bytes by which the StatsD datagram size exceeds its minimum.
-    datagram: u16,
+    extra_datagram_bytes: u16,
 }
 
 #[derive(Arbitrary, Debug)]
 struct Metric {
     name: MetricName,
     help: Text,
+    /// Selects a counter, an up-down counter, a gauge or a histogram.
     kind: u8,
+    /// An index into `UNITS`.
     unit: u8,
+    /// Selects the precision of a histogram, in significant figures.
     figures: u8,
     labels: Vec<(LabelName, Text)>,
     amounts: Vec<Amount>,
@@ -65,7 +68,7 @@ impl Metric {
             2 => {
                 let gauge = metric.gauge()?;
                 for amount in amounts {
-                    gauge.set(amount.level().1);
+                    gauge.set(amount.gauge_value());
                 }
             }
             _ => {
@@ -96,12 +99,13 @@ pub fn run(plan: &Plan) {
     check_graphite(&snapshot);
     check_csv(&snapshot);
     check_json(&snapshot);
-    let limit = limits::MIN_STATSD_DATAGRAM_BYTES + usize::from(plan.datagram);
+    let limit = limits::MIN_STATSD_DATAGRAM_BYTES + usize::from(plan.extra_datagram_bytes);
     for plain in [false, true] {
         check_statsd(&snapshot, plain, limit);
     }
 }
 
+/// Returns the value of a counter or gauge in its exported unit, or `None` for other types.
 fn scalar(value: Value<'_>, unit: Unit) -> Option<f64> {
     let value = match value {
         Value::Counter(count) => count as f64,
@@ -126,8 +130,10 @@ fn statistics(histogram: &HistogramSnapshot) -> Vec<(&'static str, f64)> {
     all
 }
 
-/// The expected numbers: scalars as `name.value`, and statistics as `name.count` and so on.
-fn numbers(snapshot: &Snapshot, only_finite: bool) -> Numbers {
+/// Returns the numbers that an export must contain. A counter or gauge is named `name.value`, and
+/// a histogram's statistics `name.count` and so on. `only_finite` leaves out NaN and infinite
+/// values, for formats that omit them.
+fn expected_numbers(snapshot: &Snapshot, only_finite: bool) -> Numbers {
     let mut all = Numbers::new();
     for series in snapshot.series() {
         let name = &series.definition.name;
@@ -159,6 +165,7 @@ fn assert_same_numbers(mut found: Numbers, mut expected: Numbers, output: &[u8])
     assert!(is_match, "{found:?}\n{expected:?}\n{}", String::from_utf8_lossy(output));
 }
 
+/// Returns `output` as text, after checking that it ends with a complete line.
 fn text(output: &[u8]) -> &str {
     let text = std::str::from_utf8(output).expect("UTF-8");
     assert!(text.is_empty() || text.ends_with('\n'), "the last line is ended");
@@ -167,7 +174,9 @@ fn text(output: &[u8]) -> &str {
 
 /// Splits at each `separator` that no backslash precedes.
 fn split(text: &str, separator: char) -> Vec<&str> {
-    let (mut parts, mut from, mut escaped) = (Vec::new(), 0, false);
+    let mut parts = Vec::new();
+    let mut from = 0;
+    let mut escaped = false;
     for (at, c) in text.char_indices() {
         if c == separator && !escaped {
             parts.push(&text[from..at]);
@@ -179,6 +188,8 @@ fn split(text: &str, separator: char) -> Vec<&str> {
     parts
 }
 
+/// Checks lines of the form `name,tag=value field=1i,field=2.5 time`. The suffix `i` marks an
+/// integer.
 fn check_influx(snapshot: &Snapshot) {
     let output = InfluxEncoder::new().with_buckets(true).to_vec(snapshot);
     let (mut found, mut keys) = (Numbers::new(), BTreeSet::new());
@@ -191,39 +202,45 @@ fn check_influx(snapshot: &Snapshot) {
         let tags: Vec<_> = key[1..].iter().map(|tag| split(tag, '=')).collect();
         assert!(tags.iter().all(|tag| tag.len() == 2 && tag.iter().all(|part| !part.is_empty())));
         let names: BTreeSet<_> = tags.iter().map(|tag| tag[0]).collect();
+        // InfluxDB reserves the tag name `time`.
         assert!(names.len() == tags.len() && !names.contains("time"), "{line:?}");
         for field in fields.split(',') {
             let (name, value) = field.split_once('=').expect("a field");
-            let (digits, integer) = value.strip_suffix('i').map_or((value, false), |v| (v, true));
-            assert!(!integer || digits.parse::<i64>().is_ok(), "{line:?}");
+            let (digits, is_integer) =
+                value.strip_suffix('i').map_or((value, false), |v| (v, true));
+            assert!(!is_integer || digits.parse::<i64>().is_ok(), "{line:?}");
+            // The bucket counts are not compared.
             if !name.starts_with("le_") {
                 found.push((format!("{}.{name}", key[0]), digits.parse().expect("a number")));
             }
         }
     }
-    assert_same_numbers(found, numbers(snapshot, true), &output);
+    assert_same_numbers(found, expected_numbers(snapshot, true), &output);
 }
 
+/// Checks lines of the form `name;tag=value number time`.
 fn check_graphite(snapshot: &Snapshot) {
     let output = GraphiteEncoder::new().to_vec(snapshot);
     let (mut found, mut paths) = (Numbers::new(), BTreeSet::new());
     for line in text(&output).split_terminator('\n') {
-        // Split at any whitespace, as Carbon does.
+        // Split at any whitespace, as Graphite's receiver, Carbon, does.
         let parts: Vec<_> = line.split_whitespace().collect();
         let [path, value, "1700000000"] = parts[..] else { panic!("{line:?}") };
         assert!(path.is_ascii() && paths.insert(path), "{path} appears twice");
         let mut parts = path.split(';');
         let name = parts.next().expect("a name");
         for (label, value) in parts.map(|part| part.split_once('=').expect("a tag")) {
+            // Graphite reserves the tag name `name`, and forbids `~` at the start of a value.
             assert!(!label.is_empty() && label != "name" && !value.is_empty(), "{line:?}");
             assert!(!value.starts_with('~') && has_valid_escapes(value), "{line:?}");
         }
         let name = if name.contains('.') { name.to_owned() } else { format!("{name}.value") };
         found.push((name, value.parse().expect("a number")));
     }
-    assert_same_numbers(found, numbers(snapshot, true), &output);
+    assert_same_numbers(found, expected_numbers(snapshot, true), &output);
 }
 
+/// Returns whether two hexadecimal digits follow each `%`.
 fn has_valid_escapes(value: &str) -> bool {
     let hex = |part: &str| part.len() >= 2 && part.bytes().take(2).all(|b| b.is_ascii_hexdigit());
     value.split('%').skip(1).all(hex)
@@ -232,7 +249,8 @@ fn has_valid_escapes(value: &str) -> bool {
 /// Parses CSV records according to RFC 4180.
 fn records(output: &str) -> Vec<Vec<String>> {
     let (mut rows, mut row, mut field) = (Vec::new(), Vec::new(), String::new());
-    let (mut chars, mut quoted) = (output.chars().peekable(), false);
+    let mut chars = output.chars().peekable();
+    let mut quoted = false;
     while let Some(c) = chars.next() {
         match c {
             '"' if quoted && chars.peek() == Some(&'"') => field.extend(chars.next()),
@@ -255,39 +273,42 @@ fn records(output: &str) -> Vec<Vec<String>> {
 fn check_csv(snapshot: &Snapshot) {
     let output = CsvEncoder::new().to_vec(snapshot);
     let (mut found, mut keys) = (Numbers::new(), BTreeSet::new());
+    // The first row is the header: `unix_time_ns,name,type,unit,labels,statistic,value`.
     for row in &records(text(&output))[1..] {
         assert_eq!(row.len(), 7);
         assert!(keys.insert(&row[1..6]), "{row:?} appears twice");
         found.push((format!("{}.{}", row[1], row[5]), row[6].parse().expect("a number")));
     }
-    assert_same_numbers(found, numbers(snapshot, false), &output);
+    assert_same_numbers(found, expected_numbers(snapshot, false), &output);
 }
 
 fn check_json(snapshot: &Snapshot) {
     let output = JsonEncoder::new().to_vec(snapshot);
-    let read = JsonSnapshot::parse(&output).expect("our own JSON parses");
-    let series = read.families.iter().flat_map(|f| f.series.iter().map(move |series| (f, series)));
+    let parsed = JsonSnapshot::parse(&output).expect("our own JSON parses");
+    let series =
+        parsed.families.iter().flat_map(|f| f.series.iter().map(move |series| (f, series)));
     assert_eq!(series.clone().count(), snapshot.len());
-    for ((family, read), series) in series.zip(snapshot.series()) {
+    for ((family, parsed), series) in series.zip(snapshot.series()) {
         let definition = series.definition;
         assert_eq!((&family.name, &family.help), (&definition.name, &definition.help));
         assert_eq!((family.kind, family.unit), (definition.kind, definition.unit));
-        assert_eq!((&read.labels[..], read.created), (series.labels, series.created));
-        match (&read.value, series.value) {
-            (JsonValue::Counter(read), Value::Counter(value)) => assert_eq!(*read, value),
-            (JsonValue::UpDownCounter(read), Value::UpDownCounter(value)) => {
-                assert_eq!(*read, value)
+        assert_eq!((&parsed.labels[..], parsed.created), (series.labels, series.created));
+        match (&parsed.value, series.value) {
+            (JsonValue::Counter(parsed), Value::Counter(value)) => assert_eq!(*parsed, value),
+            (JsonValue::UpDownCounter(parsed), Value::UpDownCounter(value)) => {
+                assert_eq!(*parsed, value)
             }
-            (JsonValue::Gauge(read), Value::Gauge(value)) => {
-                assert!(read.to_bits() == value.to_bits() || read.is_nan() && value.is_nan());
+            (JsonValue::Gauge(parsed), Value::Gauge(value)) => {
+                assert!(parsed.to_bits() == value.to_bits() || parsed.is_nan() && value.is_nan());
             }
-            (JsonValue::Histogram(read), Value::Histogram(value)) => assert_eq!(read, &**value),
+            (JsonValue::Histogram(parsed), Value::Histogram(value)) => assert_eq!(parsed, &**value),
             other => panic!("{other:?}"),
         }
     }
 }
 
-/// Parses a StatsD line into its key (name and tags), value, type and sample rate.
+/// Parses a StatsD line, such as `name:0.5|h|@0.1|#tag:value`, into its key (name and tags), value,
+/// type and sample rate.
 fn statsd_line(line: &str) -> (String, f64, &str, f64) {
     let (name, rest) = line.split_once(':').expect("a value");
     let mut parts = rest.split('|');
@@ -305,6 +326,8 @@ fn statsd_line(line: &str) -> (String, f64, &str, f64) {
     (format!("{name}|{tags}"), value, kind, rate)
 }
 
+/// Checks plain StatsD if `plain` is set, and DogStatsD otherwise. `limit` is the maximum size of a
+/// datagram, in bytes.
 fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
     let encoder = if plain { StatsdEncoder::plain() } else { StatsdEncoder::new() };
     let mut encoder = encoder.datagram_bytes(limit).expect("the limit is at least the minimum");
@@ -313,6 +336,7 @@ fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
     assert!(datagrams.iter().all(|datagram| datagram.len() <= limit));
     let mut counters = BTreeMap::new();
     let mut gauges = BTreeMap::<_, f64>::new();
+    // For each histogram: the number of values, and the number of lines.
     let mut histograms = BTreeMap::<_, (u64, usize)>::new();
     for datagram in datagrams {
         for line in std::str::from_utf8(datagram).expect("UTF-8").split('\n') {
@@ -325,14 +349,16 @@ fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
                 "g" => assert!(gauges.insert(key, value).is_none(), "{line:?} appears twice"),
                 _ => {
                     let (count, lines) = histograms.entry(key).or_default();
+                    // A histogram line with the sample rate 1/n stands for n values.
                     *count += (1.0 / rate) as u64;
                     *lines += 1;
                 }
             }
         }
     }
-    let (mut expected_counters, mut expected_gauges, mut expected_counts) =
-        (Vec::new(), Vec::new(), Vec::new());
+    let mut expected_counters = Vec::new();
+    let mut expected_gauges = Vec::new();
+    let mut expected_counts = Vec::new();
     for series in snapshot.series() {
         let value = scalar(series.value, series.definition.unit);
         match series.value {
@@ -343,6 +369,7 @@ fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
             _ => expected_gauges.extend(value.filter(|value| value.is_finite())),
         }
     }
+    // Compare only the values, so that this check need not predict the exported names.
     let unnamed =
         |values: Vec<f64>| values.into_iter().map(|value| (String::new(), value)).collect();
     assert_same_numbers(

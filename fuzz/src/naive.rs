@@ -17,37 +17,39 @@ pub fn precision(figures: u8) -> Precision {
     }
 }
 
-/// An empty histogram of the `hdrhistogram` crate over the whole range.
+/// An empty histogram of the `hdrhistogram` crate that covers the whole range of `u64`.
 pub fn hdr(figures: u8) -> Hdr {
     Hdr::new_with_bounds(1, u64::MAX, figures).expect("valid bounds")
 }
 
-/// Smallest and largest value of the bucket that `value` falls into.
+/// Returns the smallest and largest value of the bucket that `value` falls into.
 pub fn bucket(figures: u8, value: u64) -> (u64, u64) {
     static LAYOUTS: OnceLock<[Hdr; 3]> = OnceLock::new();
     let layout = &LAYOUTS.get_or_init(|| [1, 2, 3].map(hdr))[usize::from(figures) - 1];
     let low = layout.lowest_equivalent(value);
-    // Not `highest_equivalent`, which is one too small in the very last bucket.
+    // Avoid `highest_equivalent`, whose result is one too small in the very last bucket.
     (low, low + (layout.equivalent_range(value) - 1))
 }
 
 /// A reference histogram.
 #[derive(Clone, Debug)]
 pub struct NaiveHistogram {
+    /// The precision, in significant figures.
     figures: u8,
     /// Counts by the smallest value of the bucket.
     buckets: BTreeMap<u64, u64>,
     pub count: u64,
     sum: u128,
+    /// The minimum and maximum of all values.
     extremes: Option<(u64, u64)>,
     /// The sum of the residuals. The residual of a value is the amount by which it exceeds the
     /// lower bound of its bucket. The engine's sum is exact while this is below 2⁶⁴.
     residual_sum: u128,
-    /// The extremes since the last snapshot. [`NaiveHistogram::end_generation`] resets them at each
-    /// snapshot.
+    /// The extremes in the current generation, which is the time since the last snapshot.
     generation_extremes: Option<(u64, u64)>,
 }
 
+/// Returns the smallest range that contains both `extremes` and `min..=max`.
 fn widen(extremes: Option<(u64, u64)>, (min, max): (u64, u64)) -> Option<(u64, u64)> {
     Some(extremes.map_or((min, max), |(low, high)| (low.min(min), high.max(max))))
 }
@@ -98,6 +100,7 @@ impl NaiveHistogram {
         }
     }
 
+    /// Resets the extremes of the current generation. Call this after each snapshot.
     pub fn end_generation(&mut self) {
         self.generation_extremes = None;
     }

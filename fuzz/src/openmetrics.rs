@@ -27,7 +27,9 @@ struct Metric {
     name: MetricName,
     help: Text,
     kind: Type,
+    /// An index into `UNITS`.
     unit: u8,
+    /// An index into `BUCKETS`.
     buckets: u8,
     labels: Vec<(LabelName, Text)>,
     values: Vec<u64>,
@@ -43,6 +45,7 @@ enum Type {
     States,
 }
 
+// The states of a state set. One of them needs escaping, and one is empty.
 labels! { enum State("state") { First = "first", Odd = "\"odd\"\n\\", Empty = "" } }
 
 const UNITS: [Unit; 5] = [Unit::None, Unit::Nanoseconds, Unit::Seconds, Unit::Bytes, Unit::Ratio];
@@ -69,14 +72,15 @@ pub fn run(plan: &Plan) {
             let _ = metric.record(&registry);
         }
         clock.advance(Duration::from_millis(1_500));
-        let now = engine.refresh();
-        let body = encoder.to_vec(&now);
+        let snapshot = engine.refresh();
+        let body = encoder.to_vec(&snapshot);
         let families = openmetrics_parser::read(&body).unwrap_or_else(|error| {
             panic!("{error}, on the page {}", String::from_utf8_lossy(&body));
         });
-        check(&now, &families, plan.created);
-        // An encoder that has cached an older layout must produce the same output as a new one.
-        assert_eq!(OpenMetricsEncoder::new().created(plan.created).to_vec(&now), body);
+        check(&snapshot, &families, plan.created);
+        // The reused encoder has cached text from earlier rounds, and must still produce the same
+        // output as a new encoder.
+        assert_eq!(OpenMetricsEncoder::new().created(plan.created).to_vec(&snapshot), body);
     }
 }
 
@@ -86,6 +90,7 @@ pub(crate) fn ids(value: u64) -> ([u8; 16], [u8; 8]) {
 }
 
 impl Metric {
+    /// Registers the metric if necessary, and records its values.
     fn record(&self, registry: &Registry) -> Result<(), Error> {
         let unit = UNITS[usize::from(self.unit) % UNITS.len()];
         let buckets = BUCKETS[usize::from(self.buckets) % BUCKETS.len()];
@@ -133,36 +138,40 @@ impl Metric {
     }
 }
 
-fn check(now: &Snapshot, families: &[Family], created: bool) {
-    // Families are ordered by their registered names, which may differ from the exported ones.
+/// Checks that `families` has every series of `snapshot`, and no other family. `created` is whether
+/// `_created` samples are enabled.
+fn check(snapshot: &Snapshot, families: &[Family], created: bool) {
+    // Match families by position, not by name. They are ordered by their registered names, as in
+    // the snapshot, but may be exported under different names.
     let mut exported = families.iter();
-    let mut all = now.series().peekable();
-    while let Some(definition) = all.peek().map(|series| series.definition) {
-        let series = std::iter::from_fn(|| all.next_if(|it| it.definition.name == definition.name));
+    let mut remaining = snapshot.series().peekable();
+    while let Some(definition) = remaining.peek().map(|series| series.definition) {
+        let series =
+            std::iter::from_fn(|| remaining.next_if(|s| s.definition.name == definition.name));
         let series = Vec::from_iter(series);
-        let first = exported.next().expect("a family for each definition");
-        assert_eq!(first.help.as_deref().unwrap_or(""), definition.help);
-        let mut samples = first.samples.clone();
-        if definition.kind == Kind::Histogram && first.kind == "unknown" {
+        let family = exported.next().expect("a family for each definition");
+        assert_eq!(family.help.as_deref().unwrap_or(""), definition.help);
+        let mut samples = family.samples.clone();
+        if definition.kind == Kind::Histogram && family.kind == "unknown" {
             // An untyped histogram exports its counts and sums as separate families.
-            samples.extend(exported.by_ref().take(2).flat_map(|family| family.samples.clone()));
+            samples.extend(exported.by_ref().take(2).flat_map(|extra| extra.samples.clone()));
         }
-        check_type(definition, first, families);
-        let name = sample_name(definition, first);
+        check_type(definition, family, families);
+        let name = sample_name(definition, family);
         assert_eq!(samples.iter().filter(|sample| sample.name == name).count(), series.len());
-        let has_created = created && ["counter", "histogram"].contains(&first.kind.as_str());
-        let created_name = format!("{}_created", first.name);
+        let has_created = created && ["counter", "histogram"].contains(&family.kind.as_str());
+        let created_name = format!("{}_created", family.name);
         let created_lines = samples.iter().filter(|sample| sample.name == created_name).count();
         assert_eq!(created_lines, if has_created { series.len() } else { 0 });
         for series in &series {
-            check_series(&samples, &name, series, first.kind == "histogram");
+            check_series(&samples, &name, series, family.kind == "histogram");
         }
     }
     assert!(exported.next().is_none(), "unregistered families were exported");
 }
 
-/// The name of the sample with a series' value or count. Only a typed info metric can gain a
-/// suffix.
+/// Returns the name of the sample that holds a series' value or, for a histogram, its count. A
+/// family of type `info` has samples that end in `_info`, even if the registered name does not.
 fn sample_name(definition: &Definition, family: &Family) -> String {
     match definition.kind {
         Kind::Histogram => format!("{}_count", definition.name),
@@ -171,7 +180,7 @@ fn sample_name(definition: &Definition, family: &Family) -> String {
     }
 }
 
-/// The possible suffixes of a family's sample names.
+/// The suffixes of the names that a family of type `kind` reserves.
 fn suffixes(kind: &str) -> &'static [&'static str] {
     match kind {
         "counter" => &["", "_total", "_created"],
@@ -186,8 +195,9 @@ fn names(name: &str, kind: &str) -> BTreeSet<String> {
     suffixes(kind).iter().map(|suffix| format!("{name}{suffix}")).collect()
 }
 
-/// A family must keep its type, unless it is a counter without `_total` or the type reserves a name
-/// that another family uses.
+/// Checks the exported name and type of `family`, which is one of `all`. The type may be `unknown`
+/// in only two cases: for a counter whose name lacks `_total`, and if the proper type would reserve
+/// a name that another family uses.
 fn check_type(definition: &Definition, family: &Family, all: &[Family]) {
     let name = definition.name.as_str();
     let stem = |suffix| name.strip_suffix(suffix).filter(|stem| !stem.is_empty()).unwrap_or(name);
@@ -207,10 +217,10 @@ fn check_type(definition: &Definition, family: &Family, all: &[Family]) {
         if expected.1 == "histogram" { &["_bucket", "_count", "_sum"] } else { &[""] };
     let untyped_names = Vec::from_iter(suffixes.iter().map(|suffix| format!("{name}{suffix}")));
     assert_eq!(actual, (untyped_names[0].as_str(), "unknown"), "{definition}");
-    let others = all.iter().filter(|other| !untyped_names.contains(&other.name));
+    let other_families = all.iter().filter(|other| !untyped_names.contains(&other.name));
     let mut reserved_names: BTreeSet<String> =
-        others.flat_map(|other| names(&other.name, &other.kind)).collect();
-    // The engine reserves this name even when it does not export it.
+        other_families.flat_map(|other| names(&other.name, &other.kind)).collect();
+    // The names of this built-in counter are reserved even when the counter is not exported.
     reserved_names.extend(names("tachometer_rejected_records", "counter"));
     let is_free = names(expected.0, expected.1).is_disjoint(&reserved_names);
     assert!(!is_free, "{definition} lost its type without a name conflict");

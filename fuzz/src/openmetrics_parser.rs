@@ -6,9 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 pub type Labels = BTreeMap<String, String>;
 type Result<T> = std::result::Result<T, String>;
 
+/// One metric, with its metadata and samples.
 #[derive(Debug, Default)]
 pub struct Family {
     pub name: String,
+    /// The text of the `TYPE` line, or empty if there was none.
     pub kind: String,
     pub unit: Option<String>,
     pub help: Option<String>,
@@ -27,6 +29,7 @@ pub struct Sample {
 pub struct Exemplar {
     pub labels: Labels,
     pub value: f64,
+    /// In Unix seconds.
     pub time: f64,
 }
 
@@ -72,6 +75,8 @@ fn read_line(line: &str, families: &mut Vec<Family>) -> Result<()> {
     if is_duplicate { Err(format!("a second {keyword}")) } else { Ok(()) }
 }
 
+/// Checks that `name` consists of letters, digits, underscores and `extra_chars`, and does not
+/// start with a digit.
 fn check_name(name: &str, extra_chars: &str) -> Result<()> {
     let is_valid = |(i, c): (usize, char)| {
         c == '_'
@@ -86,7 +91,8 @@ fn check_name(name: &str, extra_chars: &str) -> Result<()> {
     }
 }
 
-/// Returns the text up to an unescaped `end` (or all of it), and the remainder.
+/// Unescapes `text` up to the first unescaped `end`, or all of `text` if `end` is `None`. Returns
+/// the result and the remaining text.
 fn unescape(text: &str, end: Option<char>) -> Result<(String, &str)> {
     let (mut out, mut chars) = (String::new(), text.chars());
     while let Some(c) = chars.next() {
@@ -148,6 +154,7 @@ fn sample(line: &str) -> Result<Sample> {
     Ok(Sample { name: name.to_owned(), labels: series_labels, value: number(value)?, exemplar })
 }
 
+/// Parses an exemplar from the text that follows `# {`.
 fn read_exemplar(rest: &str) -> Result<Exemplar> {
     let (labels, rest) = labels(rest)?;
     let (value, time) = rest
@@ -183,8 +190,9 @@ fn check(family: &Family, reserved_names: &mut BTreeSet<String>) -> Result<()> {
     {
         return Err(format!("the name does not end in the unit {unit}"));
     }
-    let (mut seen_samples, mut seen_series, mut current_series) =
-        (BTreeSet::new(), BTreeSet::new(), None);
+    let mut seen_samples = BTreeSet::new();
+    let mut seen_series = BTreeSet::new();
+    let mut current_series = None;
     for sample in &family.samples {
         let suffix = sample.name.strip_prefix(&family.name).filter(|end| suffixes.contains(end));
         let suffix = suffix.ok_or_else(|| format!("a sample {} in it", sample.name))?;
@@ -192,6 +200,7 @@ fn check(family: &Family, reserved_names: &mut BTreeSet<String>) -> Result<()> {
             return Err(format!("{}{:?} twice", sample.name, sample.labels));
         }
         check_value(family, suffix, sample)?;
+        // To identify the series, remove the label that distinguishes the samples within it.
         let mut series_labels = sample.labels.clone();
         match family.kind.as_str() {
             "stateset" => {
@@ -231,19 +240,22 @@ fn check_value(family: &Family, suffix: &str, sample: &Sample) -> Result<()> {
     }
 }
 
+/// Checks that the bounds and counts of each histogram ascend, that its last bucket equals its
+/// count, and that each exemplar lies within its bucket.
 fn check_histograms(family: &Family) -> Result<()> {
-    let (mut bound, mut previous_count) = (None, 0.0);
+    let mut previous_bound = None;
+    let mut previous_count = 0.0;
     for sample in &family.samples {
         match &sample.name[family.name.len()..] {
             "_bucket" => {
                 let le = number(&sample.labels["le"])?;
                 // A canonical bound is written as a float or as `+Inf`, never as a bare integer.
                 let is_canonical = sample.labels["le"].contains(['.', 'e', 'I']);
-                let from = bound.unwrap_or(f64::NEG_INFINITY);
+                let from = previous_bound.unwrap_or(f64::NEG_INFINITY);
                 if !is_canonical || le < 0.0 || le <= from || sample.value < previous_count {
                     return Err(format!("bucket {:?} of {} values", sample.labels, sample.value));
                 }
-                // Both the bound and the exemplar were rounded to floats.
+                // Allow a small error, because the bound and the exemplar were rounded to floats.
                 let tolerance = |bound: f64| bound.abs() * 1e-9;
                 if let Some(exemplar) = &sample.exemplar
                     && (exemplar.value > le + tolerance(le)
@@ -251,14 +263,14 @@ fn check_histograms(family: &Family) -> Result<()> {
                 {
                     return Err(format!("{exemplar:?} is not between {from} and {le}"));
                 }
-                bound = Some(le);
+                previous_bound = Some(le);
                 previous_count = sample.value;
             }
             "_count" => {
-                if bound != Some(f64::INFINITY) || previous_count != sample.value {
+                if previous_bound != Some(f64::INFINITY) || previous_count != sample.value {
                     return Err("the last bucket differs from the count".to_owned());
                 }
-                bound = None;
+                previous_bound = None;
                 previous_count = 0.0;
             }
             _ => {}

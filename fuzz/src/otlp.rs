@@ -1,6 +1,7 @@
 //! Fuzzes OTLP with arbitrary metrics, values and exemplars, series that are added and removed, and
 //! lost requests. The receiver ([`test_support::otlp::oracle`], which decodes with
-//! `opentelemetry-proto`) must match the snapshot in protobuf and JSON, with both temporalities.
+//! `opentelemetry-proto`) must match the snapshot in protobuf and JSON, and with both delta and
+//! cumulative temporality.
 
 use crate::naive::precision;
 use crate::operations::Amount;
@@ -19,6 +20,7 @@ pub struct Plan {
     /// Whether the temporality is delta instead of cumulative.
     delta: bool,
     max_buckets: u16,
+    /// An additional resource attribute.
     resource: Option<(LabelName, Text)>,
     metrics: Vec<Metric>,
     rounds: Vec<Round>,
@@ -26,8 +28,11 @@ pub struct Plan {
 
 #[derive(Arbitrary, Debug)]
 struct Metric {
+    /// Selects a counter, an up-down counter, a gauge or a histogram.
     kind: u8,
+    /// An index into `UNITS`.
     unit: u8,
+    /// Selects the precision of a histogram, in significant figures.
     figures: u8,
     help: Text,
     labels: Vec<(LabelName, Text)>,
@@ -41,7 +46,7 @@ struct Round {
     /// The updates: the index of a metric, the amount, and for an exemplar the byte that fills its
     /// trace ID.
     records: Vec<(u8, Amount, Option<u8>)>,
-    /// Whether to add a series, which changes the layout.
+    /// Whether to register another series.
     adds_series: bool,
     /// A bit mask of the series to omit.
     omitted: u16,
@@ -51,7 +56,9 @@ struct Round {
 #[derive(Arbitrary, Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
     Delivered,
+    /// The request does not arrive.
     Lost,
+    /// The request does not arrive, and is rolled back. A later commit must have no effect.
     RolledBack,
 }
 
@@ -63,6 +70,7 @@ enum Handle {
     Histogram(Histogram),
 }
 
+/// Each unit, with the suffix that the metric's name gets.
 const UNITS: [(Unit, &str); 5] = [
     (Unit::None, ""),
     (Unit::Nanoseconds, "_fine_seconds"),
@@ -77,7 +85,8 @@ const MAX_RECORDS: usize = 32;
 
 /// Runs one input, and panics if the receiver's state differs from the recorded values.
 pub fn run(plan: &Plan) {
-    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
+    let registry = Registry::new();
+    let clock = ManualClock::at(Duration::from_secs(1 << 30));
     let metrics = plan.metrics.iter().take(MAX_METRICS).enumerate();
     let handles: Vec<Handle> =
         metrics.filter_map(|(index, metric)| metric.register(&registry, index)).collect();
@@ -103,9 +112,9 @@ pub fn run(plan: &Plan) {
     });
     for (index, round) in plan.rounds.iter().take(MAX_ROUNDS).enumerate() {
         clock.advance(Duration::from_millis(round.milliseconds.into()));
-        for &(at, amount, trace) in round.records.iter().take(MAX_RECORDS) {
+        for &(metric, amount, trace) in round.records.iter().take(MAX_RECORDS) {
             if !handles.is_empty() {
-                handles[usize::from(at) % handles.len()].record(amount, trace);
+                handles[usize::from(metric) % handles.len()].record(amount, trace);
             }
         }
         if round.adds_series {
@@ -126,9 +135,10 @@ pub fn run(plan: &Plan) {
                     encoder.commit();
                     *receiver = if_delivered;
                 }
+                // With delta temporality, the next request repeats whatever was not committed.
                 Outcome::Lost if plan.delta => {}
-                // With cumulative temporality, the encoder reports again that a series has ended
-                // only after a rollback.
+                // With cumulative temporality, a rollback is needed. Without it, the encoder would
+                // not repeat the lost markers for series that ended.
                 Outcome::Lost => encoder.rollback(),
                 Outcome::RolledBack => {
                     encoder.rollback();
@@ -161,9 +171,9 @@ impl Handle {
         match self {
             Handle::Counter(counter) => counter.add(amount.count()),
             Handle::UpDown(counter) => counter.add(amount.signed()),
-            Handle::Gauge(gauge) => gauge.set(amount.level().1),
+            Handle::Gauge(gauge) => gauge.set(amount.gauge_value()),
             Handle::Histogram(histogram) => match trace {
-                // An all-zero trace or span ID counts as absent.
+                // If `id` is 0, both IDs are all zeros, which means that they are absent.
                 Some(id) => {
                     histogram.record_with_exemplar(amount.value, [id; 16], [id.min(1); 8]);
                 }

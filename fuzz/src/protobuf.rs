@@ -20,8 +20,11 @@ pub struct Plan {
     metrics: Vec<Metric>,
     /// A bit mask of the metrics that remain in the second snapshot.
     retained_mask: u32,
+    /// The time of the first snapshot.
     unix_ms: u32,
+    /// The maximum number of series in a remote write request.
     max_series: u8,
+    /// The maximum size of a remote write request.
     max_bytes: u16,
 }
 
@@ -38,7 +41,7 @@ pub fn run(plan: &Plan) {
     let metrics = || plan.metrics.iter().take(MAX_METRICS);
     let first = snapshot(metrics(), &clock);
     clock.advance(Duration::from_secs(1));
-    let if_retained = |(at, metric)| (plan.retained_mask >> at & 1 == 1).then_some(metric);
+    let if_retained = |(i, metric)| (plan.retained_mask >> i & 1 == 1).then_some(metric);
     let second = snapshot(metrics().enumerate().filter_map(if_retained), &clock);
     let mut encoder = ProtobufEncoder::new();
     for snapshot in [&first, &second, &first] {
@@ -51,7 +54,8 @@ pub fn run(plan: &Plan) {
     }
 }
 
-/// Ignores rejected metrics, which the `exposition` target checks.
+/// Records `metrics` in a new registry, and returns its snapshot. Rejected metrics are ignored,
+/// because the `exposition` target checks them.
 fn snapshot<'a>(
     metrics: impl Iterator<Item = &'a Metric>,
     clock: &ManualClock,
@@ -75,6 +79,7 @@ fn scalar(series: &SeriesView<'_>) -> Option<f64> {
     }
 }
 
+/// Asserts that the values are equal or both NaN, and that `actual` is not a stale marker.
 fn assert_same(actual: f64, expected_value: f64) {
     assert!(
         actual == expected_value || actual.is_nan() && expected_value.is_nan(),
@@ -140,12 +145,14 @@ fn check_exemplars(
     }
 }
 
+/// Checks that an exemplar's `value` does not exceed the upper `bound` of its bucket.
 fn check_bound(bound: f64, value: f64) {
-    // Both numbers were rounded during encoding.
+    // Allow a small error, because both numbers were rounded during encoding.
     assert!(value <= bound * (1.0 + 1e-9), "{value} up to {bound}");
 }
 
-/// Every value must be counted once, within one bucket of its true position.
+/// Checks a native histogram, Prometheus's form with exponential buckets. Every value must be
+/// counted once, within one bucket of its true position.
 fn check_histogram(actual: &protobuf::Histogram, values: &HistogramSnapshot) {
     assert_eq!(actual.count, values.count());
     assert_same(actual.sum, values.sum_exported());
@@ -153,6 +160,8 @@ fn check_histogram(actual: &protobuf::Histogram, values: &HistogramSnapshot) {
     assert_eq!(counted + actual.zero_count, actual.count);
     assert!(actual.native.is_sorted_by(|a, b| a.0 < b.0));
     let buckets_per_doubling = 2f64.powi(actual.schema as i32);
+    // Walk both lists of buckets in ascending order. Subtract the count of each recorded bucket
+    // from the next native buckets that still have values left.
     let mut native = actual.native.iter().copied();
     let mut current = native.next();
     for (low, high, mut count) in values.buckets() {
@@ -161,8 +170,8 @@ fn check_histogram(actual: &protobuf::Histogram, values: &HistogramSnapshot) {
             continue;
         }
         while count > 0 {
-            let (index, left) = current.as_mut().expect("a bucket for each");
-            if *left == 0 {
+            let (index, remaining) = current.as_mut().expect("a bucket for each");
+            if *remaining == 0 {
                 current = native.next();
                 continue;
             }
@@ -170,12 +179,12 @@ fn check_histogram(actual: &protobuf::Histogram, values: &HistogramSnapshot) {
             let position = |value: u64| (value as f64 / divisor).log2() * buckets_per_doubling;
             let (from, to) = (position(low).floor() as i64, position(high).ceil() as i64 + 1);
             assert!((from..=to).contains(index), "{low}..{high} in bucket {index}");
-            let taken = count.min(*left);
+            let taken = count.min(*remaining);
             count -= taken;
-            *left -= taken;
+            *remaining -= taken;
         }
     }
-    assert!(current.is_none_or(|(_, left)| left == 0) && native.next().is_none());
+    assert!(current.is_none_or(|(_, remaining)| remaining == 0) && native.next().is_none());
 }
 
 /// The labels of a series as Prometheus stores them.
@@ -198,9 +207,12 @@ fn with_plain_bound(labels: &[(String, String)]) -> Labels {
     labels.iter().map(plain).collect()
 }
 
-/// The series expected for a snapshot, with their values where known. The flag in each key is
-/// `true` for a native histogram. If two series have the same key, the first is kept.
-fn expected(snapshot: &Snapshot, classic: bool) -> BTreeMap<(bool, Labels), Option<f64>> {
+/// The series expected for a snapshot, with their values where known. If `classic` is set, each
+/// histogram becomes `_bucket`, `_count` and `_sum` series instead of one native histogram.
+///
+/// The flag in each key is `true` for a native histogram. If two series have the same key, the
+/// first is kept.
+fn expected_series(snapshot: &Snapshot, classic: bool) -> BTreeMap<(bool, Labels), Option<f64>> {
     let mut all = BTreeMap::new();
     for series in snapshot.series() {
         let mut add = |native, labels, value| _ = all.entry((native, labels)).or_insert(value);
@@ -222,7 +234,8 @@ fn expected(snapshot: &Snapshot, classic: bool) -> BTreeMap<(bool, Labels), Opti
     all
 }
 
-/// Checks that a 2.0 request keeps its contents when converted to 1.0.
+/// Checks that a remote write 2.0 request keeps its contents when converted to 1.0. `body` is the
+/// compressed request, and `v2` its decoded form.
 fn check_downgrade(v2: &Request, body: &[u8]) {
     let v1 = downgrade::body(body).expect("a request");
     let message = snap::raw::Decoder::new().decompress_vec(&v1).expect("snappy");
@@ -245,6 +258,8 @@ fn check_downgrade(v2: &Request, body: &[u8]) {
     assert_eq!(names.len(), v1.metadata.len());
 }
 
+/// Encodes `first`, `second` and `first` again, so that series end and then return. `classic`
+/// selects classic instead of native histograms.
 fn check_remote_write(
     plan: &Plan,
     version: RemoteWriteVersion,
@@ -261,7 +276,7 @@ fn check_remote_write(
         encoder.encode_messages(snapshot, |message| {
             series.extend(read(version, message).series);
         });
-        let mut wanted = expected(snapshot, classic);
+        let mut wanted = expected_series(snapshot, classic);
         let current_keys: BTreeSet<_> = wanted.keys().cloned().collect();
         // Encoding the same snapshot again must give the same series.
         let mut again: Vec<Series> = Vec::new();
@@ -273,6 +288,8 @@ fn check_remote_write(
             }
         }
         assert_eq!(format!("{again:?}"), format!("{series:?}"));
+        // The series that must get a stale marker. The loop below removes each received series from
+        // `ended` or `wanted`, so both must end up empty.
         let mut ended: BTreeSet<_> = previous_keys.difference(&current_keys).cloned().collect();
         let mut histograms_by_labels = BTreeMap::new();
         for view in snapshot.series() {
@@ -283,9 +300,11 @@ fn check_remote_write(
             let key = (samples.is_empty(), with_plain_bound(&item.labels));
             let times = item.exemplars.iter().map(|exemplar| exemplar.time);
             assert!(times.clone().is_sorted_by(|a, b| a < b), "no time twice");
+            // Check the exemplars.
             match (samples, histograms) {
                 ([], [histogram]) if histogram.sum.to_bits() != STALE => {
-                    // Each snapshot comes from a new registry, so no exemplar was sent before.
+                    // Consecutive snapshots come from different registries, so every exemplar must
+                    // be sent. Their times start at the snapshot's, and are 1 ms apart.
                     let series = &histograms_by_labels[&item.labels];
                     let mut by_value = item.exemplars.clone();
                     by_value.sort_by(|a, b| a.value.total_cmp(&b.value));
@@ -307,6 +326,7 @@ fn check_remote_write(
                     }
                 }
             }
+            // Check the value, or the stale marker.
             match (samples, histograms) {
                 ([(value, ..)], []) if value.to_bits() == STALE => assert!(ended.remove(&key)),
                 ([], [histogram]) if histogram.sum.to_bits() == STALE => {

@@ -14,7 +14,8 @@ pub enum UrlInput {
     Raw(String),
     /// Arbitrary text after `http://`.
     AfterScheme(String),
-    /// A valid URL: whether it uses TLS, and its host, port, path and query.
+    /// A valid URL: whether it uses TLS, and its host, port, path and query. The host is an index
+    /// into `HOSTS`, and the path and query are indexes into `LETTERS`.
     Parts(bool, u8, u16, Vec<u8>, Option<Vec<u8>>),
 }
 
@@ -29,7 +30,7 @@ fn normalized(text: &str) -> Result<String, String> {
 /// Parses a URL, and checks that its normalized form is safe to send and parses to itself.
 pub fn url(plan: &UrlInput) {
     let letters = |bytes: &[u8]| -> String {
-        bytes.iter().map(|at| char::from(LETTERS[usize::from(*at) % LETTERS.len()])).collect()
+        bytes.iter().map(|i| char::from(LETTERS[usize::from(*i) % LETTERS.len()])).collect()
     };
     let (text, must_be_valid) = match plan {
         UrlInput::Raw(text) => (text.clone(), false),
@@ -55,11 +56,12 @@ pub fn url(plan: &UrlInput) {
     assert_eq!(normalized(&output).as_ref(), Ok(&output));
 }
 
-/// The input for [`spool()`]: the queued payloads, the sequence numbers of those that are settled
-/// (no longer pending), and the damage to the file.
+/// The input for [`spool()`].
 #[derive(Arbitrary, Debug)]
 pub struct Spool {
+    /// The payloads to queue. Their sequence numbers start at 1.
     payloads: Vec<QueuedPayload>,
+    /// The sequence numbers to mark as settled, which means delivered or dropped.
     settled: Vec<u8>,
     corruption: Corruption,
 }
@@ -96,39 +98,40 @@ pub fn spool(plan: &Spool) {
         })
         .collect();
     let settled: Vec<u64> = plan.settled.iter().map(|number| u64::from(*number)).collect();
-    let whole = spool::write(&payloads, &settled);
-    // The end offset of each record, with the payloads pending at that point.
+    let intact = spool::write(&payloads, &settled);
     let mut model: BTreeMap<u64, Payload> = BTreeMap::new();
+    // The end offset of the header and of each record, with the payloads pending at that point.
     let mut states = vec![(spool::write(&[], &[]).len(), model.clone())];
-    for (at, (number, payload)) in payloads.iter().enumerate() {
+    for (index, (number, payload)) in payloads.iter().enumerate() {
         model.insert(*number, payload.clone());
-        states.push((spool::write(&payloads[..=at], &[]).len(), model.clone()));
+        states.push((spool::write(&payloads[..=index], &[]).len(), model.clone()));
     }
-    for (at, number) in settled.iter().enumerate() {
+    for (index, number) in settled.iter().enumerate() {
         model.remove(number);
-        states.push((spool::write(&payloads, &settled[..=at]).len(), model.clone()));
+        states.push((spool::write(&payloads, &settled[..=index]).len(), model.clone()));
     }
-    let mut bytes = whole.clone();
+    let mut bytes = intact.clone();
     // The length of the undamaged prefix.
     let valid_len = match &plan.corruption {
-        Corruption::None => whole.len(),
-        Corruption::Cut(at) => {
-            bytes.truncate(usize::from(*at));
+        Corruption::None => intact.len(),
+        Corruption::Cut(length) => {
+            bytes.truncate(usize::from(*length));
             bytes.len()
         }
-        Corruption::Flip(at, bits) if *bits != 0 && usize::from(*at) < bytes.len() => {
-            bytes[usize::from(*at)] ^= bits;
-            usize::from(*at)
+        Corruption::Flip(offset, bits) if *bits != 0 && usize::from(*offset) < bytes.len() => {
+            bytes[usize::from(*offset)] ^= bits;
+            usize::from(*offset)
         }
-        Corruption::Flip(..) => whole.len(),
+        Corruption::Flip(..) => intact.len(),
         // Appended bytes may form valid records, so only check that the file still opens.
         Corruption::Grown(more) => {
             bytes.extend_from_slice(more);
             let (_, end) = spool::read(&bytes).expect("a spool's file");
-            assert!((whole.len()..=bytes.len()).contains(&end));
+            assert!((intact.len()..=bytes.len()).contains(&end));
             return;
         }
         Corruption::Raw(raw) => {
+            // The valid prefix of an accepted file must give the same result by itself.
             if let Some((pending, end)) = spool::read(raw) {
                 assert_eq!(spool::read(&raw[..end]), Some((pending, end)));
             }
@@ -144,7 +147,8 @@ pub fn spool(plan: &Spool) {
                 (pending, *end)
             );
         }
-        // The header was truncated, or its magic number was damaged.
+        // The damage is in the header. The file must be read as empty or, only if bits were
+        // flipped, be rejected.
         (None, Some((actual, actual_end))) => assert!(actual.is_empty() && actual_end == 0),
         (None, None) => assert!(matches!(plan.corruption, Corruption::Flip(..))),
         (Some(_), None) => panic!("a file with an intact magic number was rejected"),

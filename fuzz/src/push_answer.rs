@@ -1,5 +1,6 @@
-//! Fuzzes the parser for OTLP responses, and the conversion of spooled remote write requests from
-//! 2.0 to 1.0.
+//! Fuzzes the parser for OTLP responses, and the conversion of remote write requests from version
+//! 2.0 to 1.0. Such a request may have been queued on disk, so the conversion must tolerate any
+//! bytes.
 
 use arbitrary::Arbitrary;
 use opentelemetry_proto::tonic::collector::metrics::v1::{
@@ -27,6 +28,7 @@ pub fn run(plan: &Answer) {
         Answer::Raw(json, bytes) => _ = response::otlp_answer(*json, bytes),
         Answer::Request(bytes) => {
             let _ = downgrade::body(bytes);
+            // Arbitrary bytes are rarely valid Snappy, so also compress them to reach the parser.
             let compressed = snap::raw::Encoder::new().compress_vec(bytes).expect("memory");
             if let Some(v1) = downgrade::body(&compressed) {
                 assert!(snap::raw::Decoder::new().decompress_vec(&v1).is_ok());

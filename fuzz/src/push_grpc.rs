@@ -1,5 +1,5 @@
-//! Fuzzes the parts of a gRPC response above HTTP/2: the length-prefixed message, the status text
-//! and the retry delay.
+//! Fuzzes the parsers for the contents of a gRPC response: the length-prefixed message, the status
+//! text and the retry delay. The HTTP/2 framing is not covered.
 
 use arbitrary::Arbitrary;
 use base64::Engine as _;
@@ -17,6 +17,7 @@ pub enum Answer {
     Message(Vec<u8>, Corruption),
     /// A status text, and the maximum number of characters to decode.
     Text(String, u8),
+    /// Status details, which may contain a retry delay.
     Details(Details),
 }
 
@@ -37,13 +38,13 @@ pub struct Details {
     code: i32,
     message: String,
     /// The type URL and value of each detail that precedes the `RetryInfo`.
-    before: Vec<(Vec<u8>, Vec<u8>)>,
+    other_details: Vec<(Vec<u8>, Vec<u8>)>,
     /// The `RetryInfo`, if any, and its optional delay in seconds and nanoseconds.
     retry: Option<Option<(i64, i32)>>,
     /// Whether the base64 encoding has padding.
     padded: bool,
     /// The length to which the status is truncated before base64 encoding.
-    cut: Option<u16>,
+    truncated_len: Option<u16>,
 }
 
 /// `google.rpc.Status`.
@@ -57,6 +58,7 @@ struct Status {
     details: Vec<Any>,
 }
 
+/// `google.protobuf.Any`.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Any {
     #[prost(bytes = "vec", tag = "1")]
@@ -65,6 +67,7 @@ struct Any {
     value: Vec<u8>,
 }
 
+/// `google.rpc.RetryInfo`.
 #[derive(Clone, PartialEq, prost::Message)]
 struct RetryInfo {
     #[prost(message, optional, tag = "1")]
@@ -109,11 +112,12 @@ fn check_raw(bytes: &[u8]) {
 
 fn check_framing(message: &[u8], corruption: &Corruption) {
     let len = u32::try_from(message.len()).expect("short").to_be_bytes();
+    // The prefix is a compression flag of one byte, and a length of four bytes.
     let mut bytes = [&[0][..], &len, message].concat();
     match corruption {
         Corruption::None => assert_eq!(response::grpc_message(&bytes), Some(message)),
-        Corruption::Cut(at) => {
-            bytes.truncate(usize::from(*at).min(bytes.len() - 1));
+        Corruption::Cut(new_len) => {
+            bytes.truncate(usize::from(*new_len).min(bytes.len() - 1));
             assert_eq!(response::grpc_message(&bytes), None);
         }
         Corruption::Grown(more) if more.is_empty() => {}
@@ -128,7 +132,8 @@ fn check_framing(message: &[u8], corruption: &Corruption) {
     }
 }
 
-/// gRPC percent-encodes the percent sign and every byte that is not printable ASCII.
+/// Checks that `text` survives a round trip through the encoding of a status text. gRPC
+/// percent-encodes the percent sign and every byte that is not printable ASCII.
 fn check_percent_decoding(text: &str, max_chars: usize) {
     let encode_byte = |byte: u8| match byte {
         b' '..=b'~' if byte != b'%' => char::from(byte).to_string(),
@@ -142,7 +147,8 @@ fn check_percent_decoding(text: &str, max_chars: usize) {
 }
 
 fn check_retry_delay(plan: &Details) {
-    let others = plan.before.iter().filter(|(kind, _)| !kind.ends_with(b"/google.rpc.RetryInfo"));
+    let others =
+        plan.other_details.iter().filter(|(kind, _)| !kind.ends_with(b"/google.rpc.RetryInfo"));
     let any =
         |(kind, value): &(Vec<u8>, Vec<u8>)| Any { type_url: kind.clone(), value: value.clone() };
     let mut details: Vec<Any> = others.map(any).collect();
@@ -154,19 +160,19 @@ fn check_retry_delay(plan: &Details) {
     let status = Status { code: plan.code, message: plan.message.clone(), details };
     let mut bytes = status.encode_to_vec();
     let full_len = bytes.len();
-    if let Some(at) = plan.cut {
-        bytes.truncate(usize::from(at));
+    if let Some(len) = plan.truncated_len {
+        bytes.truncate(usize::from(len));
     }
     let encoded =
         if plan.padded { STANDARD.encode(&bytes) } else { STANDARD_NO_PAD.encode(&bytes) };
-    let read = response::grpc_retry_delay(encoded.as_bytes());
+    let parsed = response::grpc_retry_delay(encoded.as_bytes());
+    // The delay is the last field, so a truncated status has no delay.
     let wanted = plan.retry.filter(|_| bytes.len() == full_len).map(|delay| {
         let (seconds, nanos) = delay.unwrap_or_default();
         let nanos = nanos.clamp(0, 999_999_999).unsigned_abs();
         Duration::new(seconds.max(0).unsigned_abs(), nanos)
     });
-    // The delay is the last field, so any truncation removes it.
-    assert_eq!(read, wanted);
+    assert_eq!(parsed, wanted);
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! Runs arbitrary text as a PromQL query over a small fixed source. It must return a result or a
-//! descriptive error within the timeout.
+//! Runs arbitrary text as a PromQL query over a small fixed data set. The query must return a
+//! result or a descriptive error within the timeout.
 //!
 //! The evaluator is its own oracle: a range query with one step must match an instant query.
 
@@ -78,9 +78,11 @@ pub fn run(text: &str) {
     let settings = settings();
     let instant = query.instant(memory(), END, &settings);
     let range = query.range(memory(), (END, END), 1_000, &settings);
-    // With a single step, even `@ start()` and subqueries must agree.
+    // The range starts and ends at `END`, so the results must agree even if the query uses
+    // `@ start()` or subqueries.
     if let (Ok(Answer::Vector(samples)), Ok(Answer::Matrix(ranges))) = (&instant, &range) {
-        // Range queries ignore sorting, so they keep the histograms that a sort would drop.
+        // Sorting drops histograms in an instant query, but has no effect in a range query. The
+        // numbers of series may then differ.
         if !text.contains("sort") {
             assert_eq!(samples.len(), ranges.len(), "{text}");
         }
@@ -95,6 +97,6 @@ pub fn run(text: &str) {
             );
         }
     }
-    // Evaluate several steps, some of which fall between samples.
+    // A query with several steps, some of which fall between samples, must not panic.
     let _ = query.range(memory(), (END - 600_000, END), 13_000, &settings);
 }

@@ -39,7 +39,8 @@ fn replay<P: for<'a> Arbitrary<'a>>(target: &str, run: impl Fn(&P)) -> String {
 
 #[test]
 fn every_saved_input_agrees_with_its_oracle() {
-    // `operations` applies process-wide settings, which must come before the first update.
+    // Run in a new process, because `operations` applies process-wide settings, and that must
+    // happen before any metric is updated.
     test_support::own_process(replay_all);
 }
 
@@ -73,6 +74,7 @@ fn replay_all() {
         replay("source_page", source_page::run),
         replay("traceparent", traceparent::run),
     ];
+    // Check that the list above has every target.
     let targets = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz_targets").read_dir();
     let targets = targets.expect("a folder").map(|file| file.expect("a file").path());
     let targets = targets.map(|path| path.file_stem().expect("a name").display().to_string());

@@ -44,16 +44,19 @@ fn check_file(text: &str) {
         Ok(file) => file,
         Err(errors) => {
             assert!(!errors.0.is_empty());
-            // A carriage return ends a line of YAML, too.
+            // A carriage return also ends a line of YAML. Allow one line more than the text has,
+            // for an error at the end of the input.
             let lines = text.matches(['\n', '\r']).count() + 2;
             for error in errors.0 {
                 assert!((1..=lines).contains(&error.line), "{error}");
+                // The reason must be long enough to explain something.
                 assert!(error.reason.len() > 5, "{error}");
             }
             return;
         }
     };
     let rule_count: usize = file.groups().iter().map(|group| group.rules().len()).sum();
+    // Skip large files, which take too long to evaluate.
     if rule_count > 50 {
         return;
     }
@@ -62,6 +65,7 @@ fn check_file(text: &str) {
         rules.evaluate(minute * 60_000, memory());
     }
     let mut restarted = Rules::new([file], settings());
+    // Save and restore the state at the time of the last evaluation, which is minute 5.
     let restored = restarted.restore(rules.state(300_000), 300_000);
     assert_eq!(restored.forgotten, 0);
     let alerts = |rules: &Rules| format!("{:?}", rules.alerts().collect::<Vec<_>>());

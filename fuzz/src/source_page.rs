@@ -1,5 +1,5 @@
-//! Fuzzes the parsers of sources, which import metrics from other programs: every scrape format,
-//! and JSON with a mapping.
+//! Fuzzes the parsers that import metrics from other programs. They read every scrape format, and
+//! also arbitrary JSON through a *mapping*, which names the paths of the values to import.
 //!
 //! Parsed samples must survive a round trip through a naive encoder. A mapping must find the same
 //! values as a naive walk over the JSON tree.
@@ -28,6 +28,7 @@ impl<'a> Arbitrary<'a> for Plan {
 /// The bits of each value, by name and labels. NaNs are normalized.
 type FlatSeries = BTreeMap<(String, Vec<(String, String)>), Vec<u64>>;
 
+/// Runs one input.
 pub fn run(plan: &Plan) {
     let Some((format, bytes)) = plan.0.split_first() else { return };
     let format = match format % 5 {
@@ -39,18 +40,20 @@ pub fn run(plan: &Plan) {
     };
     match Samples::parse(format, bytes) {
         Ok(samples) => {
+            // The weight counts every series, and each bucket or quantile as a series too.
             assert!(samples.weight() >= samples.len());
             let original = flatten(&samples);
             let encoded = encode_text(&samples);
-            let again = Samples::parse(PageFormat::Text, encoded.as_bytes())
+            let reparsed = Samples::parse(PageFormat::Text, encoded.as_bytes())
                 .unwrap_or_else(|error| panic!("{error}\n{encoded}"));
-            assert_eq!(flatten(&again), original, "{encoded}");
+            assert_eq!(flatten(&reparsed), original, "{encoded}");
         }
         Err(error) => assert!(!error.to_string().is_empty()),
     }
 }
 
-/// The numeric samples that the text format can represent: those without empty names.
+/// Returns the name, labels and value of each numeric sample. Samples with an empty metric or label
+/// name are left out, because the text format cannot represent them.
 fn numbers(samples: &Samples) -> impl Iterator<Item = (&str, &[(String, String)], f64)> {
     fn has_label_names(labels: &[(String, String)]) -> bool {
         labels.iter().all(|label| !label.0.is_empty())
@@ -94,6 +97,7 @@ fn encode_text(samples: &Samples) -> String {
     encoded
 }
 
+/// Reads `bytes` as JSON through a fixed mapping, and compares the result with the JSON tree.
 fn check_mapping(bytes: &[u8]) {
     let metric = |name: &str, kind, path: &str| MetricMapping::new(name, kind, path).optional(true);
     let numbers = metric("numbers", SampleKind::Gauge, "a[*].b").label_path("of", "a[*].id");
@@ -104,7 +108,7 @@ fn check_mapping(bytes: &[u8]) {
     ])
     .expect("a mapping");
     let Ok(samples) = mapping.read(bytes) else { return };
-    // Sources also accept UTF-16 and byte order marks, which `serde_json` rejects.
+    // Skip input that `serde_json` rejects. A mapping also accepts UTF-16 and byte order marks.
     let Ok(tree) = serde_json::from_slice::<Value>(bytes) else { return };
     let elements: Vec<&Value> = match &tree["a"] {
         Value::Array(all) => all.iter().collect(),

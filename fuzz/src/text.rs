@@ -39,6 +39,7 @@ impl<'a> Arbitrary<'a> for Text {
     fn arbitrary(u: &mut Unstructured<'a>) -> Result<Self> {
         let text = match u.int_in_range(0..=7)? {
             0 => String::arbitrary(u)?,
+            // Lengths around the limit of 4,096 bytes.
             1 => "x".repeat(usize::from(u.int_in_range(4090..=4100u16)?)),
             _ => {
                 let pieces = u.int_in_range(0..=6)?;
@@ -49,6 +50,7 @@ impl<'a> Arbitrary<'a> for Text {
     }
 }
 
+/// Most metric names are one of these stems, followed by one of the `SUFFIXES`.
 const STEMS: [&str; 8] = ["a", "b", "a_b", ":a", "_", "a1", "seconds", "microseconds"];
 const SUFFIXES: [&str; 10] = [
     "",
@@ -71,7 +73,9 @@ impl<'a> Arbitrary<'a> for MetricName {
     fn arbitrary(u: &mut Unstructured<'a>) -> Result<Self> {
         let name = match u.int_in_range(0..=15)? {
             0 => String::arbitrary(u)?,
+            // Lengths around the limit of 256 bytes.
             1 => "n".repeat(usize::from(u.int_in_range(254..=258u16)?)),
+            // Invalid names.
             2 => format!("{}{}", u.choose(&["1", "é", "a-", "a b", "\n"])?, u.choose(&SUFFIXES)?),
             _ => format!("{}{}", u.choose(&STEMS)?, u.choose(&SUFFIXES)?),
         };
@@ -79,6 +83,7 @@ impl<'a> Arbitrary<'a> for MetricName {
     }
 }
 
+/// Label names. The first three are ordinary, and the rest are unusual, reserved or invalid.
 const LABELS: [&str; 12] =
     ["a", "b", "c", "le", "_a", "__a", "a:b", "", "1", "A", "overflow", "quantile"];
 
@@ -90,7 +95,9 @@ impl<'a> Arbitrary<'a> for LabelName {
     fn arbitrary(u: &mut Unstructured<'a>) -> Result<Self> {
         let name = match u.int_in_range(0..=15)? {
             0 => String::arbitrary(u)?,
+            // Lengths around the limit of 256 bytes.
             1 => "n".repeat(usize::from(u.int_in_range(254..=258u16)?)),
+            // Enough distinct names to exceed the limit of 32 labels.
             2..=4 => format!("l{}", u.int_in_range(0..=40u8)?),
             5..=7 => (*u.choose(&LABELS)?).to_owned(),
             _ => (*u.choose(&LABELS[..3])?).to_owned(),

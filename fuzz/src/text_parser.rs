@@ -9,6 +9,7 @@ use std::collections::HashSet;
 pub struct Family {
     pub name: String,
     pub help: Option<String>,
+    /// The type from the `TYPE` line.
     pub kind: Option<String>,
     pub samples: Vec<Sample>,
 }
@@ -80,7 +81,7 @@ fn read_comment(mut line: Line<'_>, families: &mut Vec<Family>) -> Result<()> {
     if !family.samples.is_empty() {
         return Err(format!("a {keyword} line after the first sample"));
     }
-    line.blanks()?;
+    line.expect_blanks()?;
     let (field, text) = match keyword {
         "HELP" => (&mut family.help, line.unescape(None)?),
         _ => (&mut family.kind, line.kind()?),
@@ -134,7 +135,7 @@ impl<'a> Line<'a> {
     }
 
     /// Consumes one or more blanks.
-    fn blanks(&mut self) -> Result<()> {
+    fn expect_blanks(&mut self) -> Result<()> {
         if !self.0.starts_with(is_blank) {
             return Err(format!("no blank before {:?}", self.0));
         }
@@ -142,12 +143,14 @@ impl<'a> Line<'a> {
         Ok(())
     }
 
+    /// Consumes `c` if it is the next character, and returns whether it was.
     fn consume(&mut self, c: char) -> bool {
         let rest = self.0.strip_prefix(c);
         self.0 = rest.unwrap_or(self.0);
         rest.is_some()
     }
 
+    /// Consumes and returns the text up to the next blank.
     fn token(&mut self) -> &'a str {
         let (token, rest) = self.0.split_at(self.0.find(is_blank).unwrap_or(self.0.len()));
         self.0 = rest;
@@ -155,10 +158,10 @@ impl<'a> Line<'a> {
     }
 
     /// Parses a name of letters, digits, underscores and `extra_char`. Pass `':'` for a metric
-    /// name, and `'_'` for a label name, which allows no other character.
+    /// name. A label name has no extra character, so pass `'_'` for a label name.
     fn name(&mut self, extra_char: char) -> Result<String> {
-        let fits = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == extra_char;
-        let (name, rest) = self.0.split_at(self.0.find(|c| !fits(c)).unwrap_or(self.0.len()));
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == extra_char;
+        let (name, rest) = self.0.split_at(self.0.find(|c| !is_allowed(c)).unwrap_or(self.0.len()));
         if name.is_empty() || name.starts_with(|c: char| c.is_ascii_digit()) {
             return Err(format!("no name at {:?}", self.0));
         }
@@ -166,6 +169,7 @@ impl<'a> Line<'a> {
         Ok(name.to_owned())
     }
 
+    /// Parses the type at the end of a `TYPE` line.
     fn kind(&mut self) -> Result<String> {
         let kind = self.token();
         self.skip_blanks();
@@ -199,6 +203,7 @@ impl<'a> Line<'a> {
         }
     }
 
+    /// Parses the labels between `{`, which is already consumed, and `}`.
     fn labels(&mut self, labels: &mut Vec<(String, String)>) -> Result<()> {
         loop {
             self.skip_blanks();
@@ -228,7 +233,7 @@ impl<'a> Line<'a> {
 }
 
 impl Family {
-    /// Whether a sample of this name is one of the family's.
+    /// Whether a sample of this name belongs to the family.
     fn owns(&self, sample: &str) -> bool {
         let suffixes: &[&str] = match self.kind.as_deref() {
             Some("histogram") => &["_bucket", "_sum", "_count"],
@@ -290,27 +295,27 @@ pub fn histograms(family: &Family) -> Result<Vec<Histogram>> {
     let parse_count =
         |value: &str| value.parse::<u64>().map_err(|error| format!("{value}: {error}"));
     let mut all: Vec<Histogram> = Vec::new();
+    // The indexes in `all` of the histograms whose sum or count has been read.
     let (mut has_sum, mut has_count) = (HashSet::new(), HashSet::new());
     for Sample { name, labels, value } in &family.samples {
         let (le, other_labels): (Vec<_>, Vec<_>) =
             labels.iter().cloned().partition(|label| label.0 == "le");
-        let at = all.iter().position(|histogram| histogram.labels == other_labels).unwrap_or_else(
-            || {
-                all.push(Histogram { labels: other_labels, ..Histogram::default() });
-                all.len() - 1
-            },
-        );
-        if at + 1 != all.len() {
+        let existing = all.iter().position(|histogram| histogram.labels == other_labels);
+        let index = existing.unwrap_or_else(|| {
+            all.push(Histogram { labels: other_labels, ..Histogram::default() });
+            all.len() - 1
+        });
+        if index + 1 != all.len() {
             return Err("the lines of a histogram are not contiguous".to_owned());
         }
         match (&name[family.name.len()..], &le[..]) {
             ("_bucket", [(_, bound)]) => {
                 check_number(bound)?;
                 let bound = bound.parse().map_err(|error| format!("{bound}: {error}"))?;
-                all[at].buckets.push((bound, parse_count(value)?));
+                all[index].buckets.push((bound, parse_count(value)?));
             }
-            ("_sum", []) if has_sum.insert(at) => all[at].sum.clone_from(value),
-            ("_count", []) if has_count.insert(at) => all[at].count = parse_count(value)?,
+            ("_sum", []) if has_sum.insert(index) => all[index].sum.clone_from(value),
+            ("_count", []) if has_count.insert(index) => all[index].count = parse_count(value)?,
             _ => return Err(format!("{name}{labels:?} is not a line of a histogram")),
         }
     }
@@ -321,14 +326,14 @@ pub fn histograms(family: &Family) -> Result<Vec<Histogram>> {
     }
 }
 
-/// Multiplies a decimal number by `unit`, a power of ten. Returns `None` unless the result is an
-/// integer.
+/// Multiplies a decimal number by `unit`, a power of ten, without rounding. Returns `None` if
+/// `text` has an exponent, or more decimal places than `unit` has zeros.
 pub fn in_units(text: &str, unit: u64) -> Option<i128> {
     let (sign, digits) = text.strip_prefix('-').map_or((1, text), |digits| (-1, digits));
-    let (whole, part) = digits.split_once('.').unwrap_or((digits, ""));
+    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
     let places = unit.ilog10() as usize;
-    let fits = part.len() <= places && digits.chars().all(|c| c.is_ascii_digit() || c == '.');
-    let padded = format!("{whole}{part:0<places$}");
+    let fits = fraction.len() <= places && digits.chars().all(|c| c.is_ascii_digit() || c == '.');
+    let padded = format!("{whole}{fraction:0<places$}");
     fits.then(|| padded.parse::<i128>().ok()).flatten().map(|number| sign * number)
 }
 

@@ -9,16 +9,21 @@ use tachometer::facade::TraceContext;
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub enum Plan {
+    /// An arbitrary header value.
     Bytes(Vec<u8>),
+    /// A header that is built from its fields and then changed. `tail` is appended after a dash,
+    /// which only versions after 0 allow.
     Fields { version: u8, trace: u128, span: u64, flags: u8, tail: Option<String>, change: Change },
 }
 
+/// A change to a well-formed header.
 #[derive(Arbitrary, Debug)]
 pub enum Change {
     None,
     /// Overwrites one byte: its offset and new value.
     Byte(u8, u8),
     Uppercase,
+    /// Truncates the header to this length.
     CutAt(u8),
 }
 
@@ -35,6 +40,7 @@ pub fn run(plan: &Plan) {
             let mut header = text.into_bytes();
             match *change {
                 Change::None => {
+                    // The specification forbids IDs of zero, and version 255.
                     let is_valid = *trace != 0
                         && *span != 0
                         && match version {
@@ -49,12 +55,12 @@ pub fn run(plan: &Plan) {
                     });
                     assert_eq!(TraceContext::from_traceparent(&header), expected);
                 }
-                Change::Byte(at, byte) => {
-                    let at = usize::from(at) % header.len();
-                    header[at] = byte;
+                Change::Byte(offset, byte) => {
+                    let offset = usize::from(offset) % header.len();
+                    header[offset] = byte;
                 }
                 Change::Uppercase => header.make_ascii_uppercase(),
-                Change::CutAt(at) => header.truncate(usize::from(at)),
+                Change::CutAt(length) => header.truncate(usize::from(length)),
             }
             header
         }
@@ -79,8 +85,8 @@ fn naive(header: &[u8]) -> Option<TraceContext> {
     let mut fields = header.splitn(5, |&byte| byte == b'-');
     let mut field = |length: usize| {
         let field = std::str::from_utf8(fields.next()?).ok()?;
-        let digits = field.chars().all(|c| "0123456789abcdef".contains(c));
-        (field.len() == length && digits).then(|| field.to_owned())
+        let is_hex = field.chars().all(|c| "0123456789abcdef".contains(c));
+        (field.len() == length && is_hex).then(|| field.to_owned())
     };
     let (version, trace, span, flags) = (field(2)?, field(32)?, field(16)?, field(2)?);
     let has_more_fields = fields.next().is_some();

@@ -1,6 +1,6 @@
 //! Fuzzes the text format with arbitrary definitions, labels and values. Invalid metrics must be
 //! rejected without affecting the output. A strict parser ([`crate::text_parser`]) must read back
-//! all others exactly.
+//! all valid metrics exactly.
 
 mod model;
 
@@ -34,9 +34,11 @@ pub struct Metric {
     name: MetricName,
     help: Text,
     kind: Type,
+    /// An index into `UNITS`.
     unit: u8,
     /// Selects the precision of a histogram, in significant figures.
     figures: u8,
+    /// An index into `BUCKETS`.
     buckets: u8,
     labels: Vec<(LabelName, Text)>,
     amounts: Vec<Amount>,
@@ -47,6 +49,7 @@ enum Type {
     Counter,
     UpDown,
     Gauge,
+    /// A gauge whose value comes from a callback.
     Callback,
     Histogram,
     /// A counter family with one dynamic label, `KEY`. The values in `Metric::labels` become the
@@ -79,19 +82,20 @@ pub fn run(plan: &Plan) {
     let registry = Registry::new();
     let scope = pairs(&plan.scope);
     let scoped_registry = registry.scope(scope.clone());
+    // Scope and engine labels may be added to a histogram, so validate them as for a histogram.
     assert_eq!(scoped_registry.is_ok(), labels_are_valid(&scope, true), "{scoped_registry:?}");
     let (mut model, scoped_registry) = match scoped_registry {
         Ok(scoped_registry) => (Model::new(without_empty(scope)), scoped_registry),
         Err(_) => (Model::new(Vec::new()), registry.clone()),
     };
     for metric in plan.metrics.iter().take(MAX_METRICS) {
-        let expected = model.accepts(metric);
+        let should_accept = model.accepts(metric);
         let result = metric.register(&scoped_registry);
         if let Err(error) = &result {
             assert!(!error.to_string().is_empty());
         }
-        assert_eq!(result.is_ok(), expected, "{metric:?}: {result:?}");
-        if expected {
+        assert_eq!(result.is_ok(), should_accept, "{metric:?}: {result:?}");
+        if should_accept {
             model.register(metric);
         }
     }
@@ -100,22 +104,24 @@ pub fn run(plan: &Plan) {
         let builder = Engine::builder().registry(&registry).manual(&clock);
         labels.iter().fold(builder, |builder, (k, v)| builder.label(k, v)).start()
     };
-    let mut constant = pairs(&plan.engine);
-    let mut engine = start(&constant);
-    assert_eq!(engine.is_ok(), labels_are_valid(&constant, true), "{engine:?}");
-    constant = without_empty(constant);
-    // It is the application's mistake if a constant label makes two series identical.
-    if engine.is_err() || model.collides(&constant) {
+    let mut constant_labels = pairs(&plan.engine);
+    let mut engine = start(&constant_labels);
+    assert_eq!(engine.is_ok(), labels_are_valid(&constant_labels, true), "{engine:?}");
+    constant_labels = without_empty(constant_labels);
+    // Continue without constant labels if they are invalid, or if they make two series identical.
+    // Such a collision is the application's mistake, so its output is not checked.
+    if engine.is_err() || model.collides(&constant_labels) {
         drop(engine);
-        constant.clear();
-        engine = start(&constant);
+        constant_labels.clear();
+        engine = start(&constant_labels);
     }
     let engine = engine.expect("no labels");
     let first = engine.refresh();
     let mut encoder = TextEncoder::new();
     let text = encode(&mut encoder, &first);
-    model.check(&text, &constant);
-    // An encoder that has cached another layout must produce the same output as a new one.
+    model.check(&text, &constant_labels);
+    // The encoder caches text for each set of series. After that set changes, the encoder must
+    // still produce the same output as a new encoder.
     registry.gauge("another", "Another.").ok();
     let second = engine.refresh();
     assert_eq!(encode(&mut encoder, &second), encode(&mut TextEncoder::new(), &second));
@@ -130,7 +136,7 @@ fn encode(encoder: &mut TextEncoder, snapshot: &Snapshot) -> Vec<u8> {
 
 fn pairs(labels: &[(LabelName, Text)]) -> Labels {
     let mut pairs: Labels = labels.iter().map(|(k, v)| (k.0.clone(), v.0.clone())).collect();
-    // Keep duplicates possible, but rare.
+    // Remove only consecutive identical labels, so that duplicates are rare but still possible.
     pairs.dedup_by(|a, b| a.0 == b.0 && a.1 == b.1);
     pairs
 }
@@ -159,6 +165,7 @@ impl Metric {
         if self.kind == Type::Histogram { self.figures % 3 + 1 } else { 2 }
     }
 
+    /// Returns the bucket bounds, and whether they are valid.
     fn buckets(&self) -> (Buckets, bool) {
         match self.kind {
             Type::Histogram => BUCKETS[usize::from(self.buckets) % BUCKETS.len()],
@@ -170,12 +177,13 @@ impl Metric {
         &self.amounts[..self.amounts.len().min(MAX_AMOUNTS)]
     }
 
-    /// The labels to register the metric with. In a family, only the members have labels.
+    /// The labels to register the metric with. A family is registered without labels, because
+    /// `self.labels` provides the label values of its series instead.
     fn labels(&self) -> Labels {
         if self.kind == Type::Family { Vec::new() } else { pairs(&self.labels) }
     }
 
-    /// The values of a family's label.
+    /// The values of the label `KEY` for a family's series: at most four, all of a valid length.
     fn members(&self) -> impl Iterator<Item = &str> {
         let values = self.labels.iter().map(|label| label.1.0.as_str());
         values.filter(|value| value.len() <= limits::MAX_LABEL_VALUE_BYTES).take(4)
@@ -183,7 +191,7 @@ impl Metric {
 
     /// The value that a callback gauge returns.
     fn level(&self) -> f64 {
-        self.amounts().last().map_or(0.0, |amount| amount.level().1)
+        self.amounts().last().map_or(0.0, |amount| amount.gauge_value())
     }
 
     /// Registers the metric and records its values.
@@ -212,7 +220,7 @@ impl Metric {
             Type::Gauge => {
                 let gauge: Gauge = metric.gauge()?;
                 for amount in self.amounts() {
-                    gauge.set(amount.level().1);
+                    gauge.set(amount.gauge_value());
                 }
             }
             Type::Callback => {
@@ -224,7 +232,7 @@ impl Metric {
                 for amount in self.amounts() {
                     let (trace, span) = ids(amount.value);
                     match amount.times {
-                        // Add exemplars to some values, for the formats that support them.
+                        // The `protobuf` target also uses this type, and checks the exemplars.
                         1 => histogram.record_with_exemplar(amount.value, trace, span),
                         times => histogram.record_n(amount.value, times.into()),
                     }
@@ -233,8 +241,8 @@ impl Metric {
             Type::Family => {
                 let family: Family<Counter, 1> = metric.family([KEY])?;
                 for value in self.members() {
-                    // Use handles, because a lookup would leak a thread-local table for this
-                    // family.
+                    // Use `handle` instead of `at`, which would leak a thread-local lookup table
+                    // for this family.
                     let counter = family.handle([value]);
                     for amount in self.amounts() {
                         counter.add(amount.count());

@@ -15,6 +15,7 @@ use crate::text_parser::{self, Sample};
 /// The expected value of a series.
 #[derive(Debug)]
 enum Expected {
+    /// The total of a counter, and the unit in which it was recorded.
     Integer(i128, Unit),
     Float(f64),
     Histogram(NaiveHistogram),
@@ -27,13 +28,16 @@ pub struct Model {
     families: BTreeMap<String, ModelFamily>,
 }
 
+/// The definition and the series of one metric name.
 #[derive(Debug)]
 struct ModelFamily {
     kind: Kind,
     unit: Unit,
     help: String,
+    /// The precision of a histogram, in significant figures.
     figures: u8,
     buckets: Buckets,
+    /// For each label set, how the series was first registered and its expected value.
     series: BTreeMap<Labels, (Type, Expected)>,
 }
 
@@ -46,8 +50,8 @@ fn name_is_valid(name: &str, is_metric: bool) -> bool {
         && bytes.iter().all(is_allowed)
 }
 
-/// Returns whether a series may have all of these labels. Histograms reserve `le`.
-pub fn labels_are_valid(labels: &[(String, String)], histogram: bool) -> bool {
+/// Returns whether a series may have all of these labels. A histogram reserves the label `le`.
+pub fn labels_are_valid(labels: &[(String, String)], is_histogram: bool) -> bool {
     let mut names: Vec<_> = labels.iter().map(|label| &label.0).collect();
     names.sort();
     names.dedup();
@@ -56,7 +60,7 @@ pub fn labels_are_valid(labels: &[(String, String)], histogram: bool) -> bool {
         && labels.iter().all(|(name, value)| {
             name_is_valid(name, false)
                 && !name.starts_with("__")
-                && !(histogram && name == "le")
+                && !(is_histogram && name == "le")
                 && value.len() <= limits::MAX_LABEL_VALUE_BYTES
         })
 }
@@ -69,30 +73,33 @@ impl Model {
 
     /// Whether `metric` must be accepted.
     pub fn accepts(&self, metric: &Metric) -> bool {
-        let histogram = metric.kind == Type::Histogram;
-        let labels = self.labels_of(metric.labels());
+        let is_histogram = metric.kind == Type::Histogram;
+        let labels = self.with_scope(metric.labels());
         let name = &metric.name.0;
         let other_units = "ns nanos nanoseconds us micros microseconds ms millis milliseconds minutes hours days bytes ratio";
         let last_word = |name: &str| name.rsplit('_').next().unwrap_or_default().to_owned();
         let final_word = last_word(name.strip_suffix("_total").unwrap_or(name));
         let has_no_unit_suffix = other_units.split(' ').all(|unit| unit != final_word);
-        let suffix = match metric.unit() {
+        // The name must end in the exported unit. A histogram of nanoseconds may omit `_seconds`,
+        // as long as its name does not end in another unit.
+        let required_suffix = match metric.unit() {
             Unit::None => "",
-            Unit::Nanoseconds if histogram && has_no_unit_suffix => "",
+            Unit::Nanoseconds if is_histogram && has_no_unit_suffix => "",
             Unit::Nanoseconds | Unit::Seconds => "_seconds",
             Unit::Bytes => "_bytes",
             _ => "_ratio",
         };
         let is_valid = name_is_valid(name, true)
             && metric.help.0.len() <= limits::MAX_HELP_BYTES
-            && name.strip_suffix("_total").unwrap_or(name).ends_with(suffix)
+            && name.strip_suffix("_total").unwrap_or(name).ends_with(required_suffix)
             && metric.buckets().1
-            && labels_are_valid(&labels, histogram)
+            && labels_are_valid(&labels, is_histogram)
             && (metric.kind != Type::Family || self.accepts_family());
         is_valid && self.is_compatible(metric, &without_empty(labels))
     }
 
-    /// A family needs the label names `key` and `overflow`, so the scope must not use them.
+    /// Returns whether the scope has room for the two labels that a family adds, `key` and
+    /// `overflow`, and uses neither name.
     fn accepts_family(&self) -> bool {
         let mut names = self.scope.iter().map(|label| label.0.as_str());
         names.all(|name| name != KEY && name != "overflow")
@@ -113,6 +120,7 @@ impl Model {
                 .is_some_and(|(kind, _)| metric.kind == Type::Callback || *kind == Type::Callback);
             return has_same_definition && !conflicts_with_callback;
         }
+        // A new metric must not export a sample name that an existing metric already exports.
         let sample_names = |name: &str, kind: Kind| -> Vec<String> {
             let suffixes: &[&str] = match kind {
                 Kind::Histogram => &["_bucket", "_count", "_sum"],
@@ -126,18 +134,20 @@ impl Model {
         existing_names.into_iter().all(|name| !new_names.contains(&name))
     }
 
-    fn labels_of(&self, own: Labels) -> Labels {
-        let mut labels = [&self.scope[..], &own[..]].concat();
+    /// Returns the scope's labels together with `metric_labels`, sorted by name.
+    fn with_scope(&self, metric_labels: Labels) -> Labels {
+        let mut labels = [&self.scope[..], &metric_labels[..]].concat();
         labels.sort_by(|a, b| a.0.cmp(&b.0));
         labels
     }
 
+    /// Adds the series of an accepted metric, and records its values.
     pub fn register(&mut self, metric: &Metric) {
-        let labels = self.labels_of(metric.labels());
+        let labels = self.with_scope(metric.labels());
         let members: Vec<_> = match metric.kind {
             Type::Family => metric
                 .members()
-                .map(|value| self.labels_of(vec![(KEY.to_owned(), value.to_owned())]))
+                .map(|value| self.with_scope(vec![(KEY.to_owned(), value.to_owned())]))
                 .collect(),
             _ => vec![labels],
         };
@@ -156,7 +166,7 @@ impl Model {
         }
     }
 
-    /// Whether the engine's labels make two series of one metric the same.
+    /// Whether the engine's `constant` labels make two series of one metric the same.
     pub fn collides(&self, constant: &Labels) -> bool {
         self.families.values().any(|family| {
             let mut all: Vec<_> =
@@ -166,6 +176,7 @@ impl Model {
         })
     }
 
+    /// Panics unless `text` shows exactly the model's series, with the `constant` labels added.
     pub fn check(&self, text: &[u8], constant: &Labels) {
         let families = text_parser::read(text).unwrap_or_else(|error| {
             panic!("{error}, on the page {}", String::from_utf8_lossy(text));
@@ -179,10 +190,11 @@ impl Model {
     }
 }
 
-/// A series' own label overrides a constant label with the same name.
+/// Adds the engine's `constant` labels to the `labels` of a series. If both have a label of the
+/// same name, the series' label wins.
 fn with_constant(labels: &Labels, constant: &Labels) -> Labels {
-    let absent = constant.iter().filter(|c| labels.iter().all(|label| label.0 != c.0));
-    let mut all: Labels = labels.iter().chain(absent).cloned().collect();
+    let added = constant.iter().filter(|c| labels.iter().all(|label| label.0 != c.0));
+    let mut all: Labels = labels.iter().chain(added).cloned().collect();
     all.sort_by(|a, b| a.0.cmp(&b.0));
     all
 }
@@ -203,7 +215,7 @@ impl Expected {
                     *sum += i128::from(amount.signed());
                 }
                 Expected::Integer(sum, _) => *sum += i128::from(amount.count()),
-                Expected::Float(level) => *level = amount.level().1,
+                Expected::Float(level) => *level = amount.gauge_value(),
                 Expected::Histogram(naive_histogram) => {
                     naive_histogram.record(amount.value, amount.times.into())
                 }
@@ -240,7 +252,7 @@ impl ModelFamily {
         // The parser treats leading blanks as part of the separator.
         let help = self.help.trim_start_matches([' ', '\t']);
         assert_eq!(actual.help.as_deref(), Some(help), "{}", actual.name);
-        // Constant labels can change the order.
+        // Sort the series again, because adding the constant labels can change their order.
         let mut expected: Vec<(Labels, &Expected)> = self
             .series
             .iter()

@@ -1,18 +1,21 @@
-//! A model of the members of a family with dynamic labels, following the documented rules.
+//! A model of a family with dynamic labels, following the documented rules. A *member* is the
+//! family's series for one set of label values.
 //!
-//! A member joins on its first lookup, if the family has capacity. It is idle while its value is
-//! unchanged between snapshots and no handle to it exists. Once it has been idle for
-//! `expire_after`, it is marked as expiring. A lookup then revives it; otherwise it is removed
-//! after the next snapshot.
+//! A member is added on its first lookup, if the family has capacity. The member is idle while its
+//! value is unchanged between snapshots and no handle to it exists. A member that has been idle for
+//! `expire_after` is marked as expiring. It is removed after the next snapshot, unless a lookup
+//! clears the mark first.
 
 use super::metrics::FamilySpec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+/// The label values of a member.
 type Labels = Vec<&'static str>;
 
 #[derive(Debug)]
 pub struct FamilyModel {
+    /// The maximum number of members.
     limit: usize,
     expire_after: Option<Duration>,
     members: BTreeMap<Labels, Member>,
@@ -22,12 +25,13 @@ pub struct FamilyModel {
 
 #[derive(Debug, Default)]
 struct Member {
+    /// The number of handles to the member.
     handles: usize,
     /// The number of lookups, which is the only sign that a gauge is in use.
     lookups: u64,
     /// The member's value in the last snapshot or, for a gauge, its number of lookups at that time.
     last_activity: u64,
-    /// When a snapshot last found it active, or `None` before the first snapshot.
+    /// When a snapshot last found the member active, or `None` before the first snapshot.
     active_at: Option<Duration>,
     is_expiring: bool,
 }
@@ -36,6 +40,7 @@ struct Member {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lookup {
     Member,
+    /// The series that all new label values share once the family is full.
     Overflow,
 }
 
@@ -64,15 +69,17 @@ impl FamilyModel {
     }
 
     /// Counts a lookup of the member, which must exist.
-    pub fn touch(&mut self, values: &Labels) {
+    pub fn count_lookup(&mut self, values: &Labels) {
         self.members.get_mut(values).expect("the member was just looked up").lookups += 1;
     }
 
-    pub fn hold(&mut self, values: &Labels) {
+    /// Counts a new handle to the member, which keeps the member from expiring.
+    pub fn add_handle(&mut self, values: &Labels) {
         self.members.get_mut(values).expect("the member was just looked up").handles += 1;
     }
 
-    pub fn release(&mut self, values: &Labels) {
+    /// Counts a dropped handle to the member.
+    pub fn remove_handle(&mut self, values: &Labels) {
         self.members.get_mut(values).expect("a held member exists").handles -= 1;
     }
 
@@ -83,18 +90,18 @@ impl FamilyModel {
         now: Duration,
         activity: impl Fn(&Labels) -> Option<u64>,
     ) -> Vec<Labels> {
-        let Some(idle) = self.expire_after else { return Vec::new() };
-        // Avoid time zero, which stands for "never".
+        let Some(expire_after) = self.expire_after else { return Vec::new() };
+        // Use at least 1 ns, as the engine does. The engine reserves zero to mean "not set".
         let now = now.max(Duration::from_nanos(1));
         let mut expired = Vec::new();
         for (values, member) in &mut self.members {
             let current_activity = activity(values).unwrap_or(member.lookups);
-            let held = member.handles > 0 || self.singles.contains(values);
+            let has_handle = member.handles > 0 || self.singles.contains(values);
             match member.active_at {
-                Some(active_at) if current_activity == member.last_activity && !held => {
+                Some(active_at) if current_activity == member.last_activity && !has_handle => {
                     if member.is_expiring {
                         expired.push(values.clone());
-                    } else if now.saturating_sub(active_at) >= idle {
+                    } else if now.saturating_sub(active_at) >= expire_after {
                         member.is_expiring = true;
                     }
                 }

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer::{LabelEnum, Snapshot};
 
-/// A series: name and labels, as a snapshot has them.
+/// Identifies a series by its name and its sorted labels, as they appear in a snapshot.
 pub type Key = (String, Vec<(String, String)>);
 
 /// A change of one series.
@@ -28,9 +28,11 @@ pub struct Change {
 
 #[derive(Debug)]
 pub struct Instance {
+    /// Which instance this is. The engine of instance 1 has the constant label `NODE`.
     pub index: usize,
     /// Distinguishes the current registry from earlier registries of the same instance.
     pub incarnation: u64,
+    /// How far the instance's clock has advanced.
     pub elapsed: Duration,
     /// The expected sequence number of the latest snapshot.
     pub generation: u64,
@@ -38,7 +40,9 @@ pub struct Instance {
     pub families: [FamilyModel; FAMILIES.len()],
     /// The recent events of each series, including removed series.
     histories: BTreeMap<Key, History>,
-    /// Whether the next snapshot's `generation_extremes` cover all updates since the last snapshot.
+    /// Whether the model can predict the next snapshot's `generation_extremes`, the minimum and
+    /// maximum of each histogram since the previous snapshot. It cannot for an engine's first
+    /// snapshot, or after an incomplete snapshot.
     pub extremes_are_known: bool,
 }
 
@@ -56,6 +60,7 @@ impl Instance {
         }
     }
 
+    /// Returns the key of a series, with the engine's constant label and without empty labels.
     fn key(&self, name: &str, labels: &[(&str, &str)]) -> Key {
         let constant = (self.index == 1).then_some(&NODE);
         let all_labels = labels.iter().chain(constant).filter(|(_, value)| !value.is_empty());
@@ -111,8 +116,8 @@ impl Instance {
     }
 
     /// Returns the key of the series that `metric` selects. For a member of a family with dynamic
-    /// labels, also returns the family's index and the label values. A new member joins if the
-    /// family has capacity.
+    /// labels, also returns the family's index and the label values. A missing member is added if
+    /// the family has capacity. Otherwise, the key is that of the family's overflow series.
     pub fn resolve(&mut self, metric: Metric) -> (Key, Option<(usize, Vec<&'static str>)>) {
         let key = match metric {
             Metric::Counter(i) => self.key(pick_name(&COUNTERS, i), &[]),
@@ -141,10 +146,11 @@ impl Instance {
         (key, None)
     }
 
+    /// Like [`Instance::resolve`], for `FAMILIES[family]`. `a` and `b` select the label values.
     fn member(&mut self, family: usize, a: u8, b: u8) -> (Key, Option<(usize, Vec<&'static str>)>) {
         let spec = &FAMILIES[family];
-        let all = [pick_name(&PEERS, a), pick_name(&PEERS, b)];
-        let values = all[..spec.keys.len()].to_vec();
+        let peers = [pick_name(&PEERS, a), pick_name(&PEERS, b)];
+        let values = peers[..spec.keys.len()].to_vec();
         let zero = Value::of_family(family);
         match self.families[family].look_up(&values) {
             Lookup::Member => {
@@ -161,7 +167,8 @@ impl Instance {
 
     /// Records an event of a series as coverage feedback.
     pub fn add_event(&mut self, key: &Key, event: Event) {
-        // The first two letters of the name identify the type and the family's number.
+        // Hash the first two characters of the name, such as `c0` or `f3`, which identify the
+        // metric.
         let class = key.0.bytes().take(2).fold(0, |class, byte| class * 31 + usize::from(byte));
         self.histories.entry(key.clone()).or_default().add(class, event);
     }
@@ -219,6 +226,7 @@ impl Instance {
     }
 }
 
+/// Returns the text of a label value.
 fn value_of<L: LabelEnum>(label: L) -> &'static str {
     L::VALUES[label.index()]
 }

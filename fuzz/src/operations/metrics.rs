@@ -20,7 +20,7 @@ pub const UPDOWNS: [&str; 2] = ["u0", "u1"];
 pub const GAUGES: [&str; 2] = ["g0", "g1"];
 /// The digit in each name is the precision of the histogram, in significant figures.
 pub const HISTOGRAMS: [&str; 3] = ["h1", "h2", "h3"];
-/// Values of dynamic labels. The first is long, but within the limit.
+/// Values of dynamic labels. The first is longer than the rest, but within the length limit.
 pub const PEERS: [&str; 4] = ["node-a/with a \"long\" name\n", "", "a", "ab"];
 /// A family with dynamic labels.
 pub struct FamilySpec {
@@ -92,8 +92,8 @@ pub struct Metrics {
 /// An individually registered series: the index of its family, and its label values.
 pub type Single = (usize, Vec<&'static str>);
 
-/// Resolves a [`Metric::Single`]. Gauges are excluded, because the model has no members that never
-/// expire.
+/// Resolves the indexes of a [`Metric::Single`]. `a` and `b` select the label values. The family of
+/// gauges is never selected, because the model does not cover individually registered gauges.
 pub fn single(family: u8, a: u8, b: u8) -> Single {
     let family = *pick(&[0, 1, 2, 4], family);
     let values = [pick_name(&PEERS, a), pick_name(&PEERS, b)];
@@ -110,13 +110,16 @@ pub fn pick_name(list: &[&'static str], index: u8) -> &'static str {
     list[usize::from(index) % list.len()]
 }
 
-fn set(gauge: &Gauge, amount: Amount) {
+/// Sets `gauge` or adds to it, as `amount` specifies.
+fn update_gauge(gauge: &Gauge, amount: Amount) {
     match amount.level() {
         (true, value) => gauge.set(value),
         (false, value) => gauge.add(value),
     }
 }
 
+/// Records the value `amount.times` times. That number also selects the method, so that each
+/// method is used.
 fn record(histogram: &Histogram, amount: Amount) {
     match amount.times {
         1 => histogram.record(amount.value),
@@ -145,17 +148,19 @@ impl Handle {
         match self {
             Handle::Counter(counter) => counter.add(amount.count()),
             Handle::UpDown(counter) => counter.add(amount.signed()),
-            Handle::Gauge(gauge) => set(gauge, amount),
+            Handle::Gauge(gauge) => update_gauge(gauge, amount),
             Handle::Histogram(histogram) => record(histogram, amount),
         }
     }
 
+    /// Records through `group`. A group cannot update a gauge, so a gauge is updated directly.
     pub fn record_in(&self, group: &Group, amount: Amount) {
         match self {
             Handle::Counter(counter) => group.add(counter, amount.count()),
             Handle::UpDown(counter) => group.add_signed(counter, amount.signed()),
-            Handle::Gauge(gauge) => set(gauge, amount),
+            Handle::Gauge(gauge) => update_gauge(gauge, amount),
             Handle::Histogram(histogram) => {
+                // A group records one value at a time, so limit the number of repetitions.
                 for _ in 0..amount.times % 4 {
                     group.record(histogram, amount.value);
                 }
@@ -181,6 +186,8 @@ impl Dynamic {
         }
     }
 
+    /// Records in the series with the label values `a` and `b`. A family with one label ignores
+    /// `b`.
     fn record(&self, a: &str, b: &str, amount: Amount) {
         match self {
             Dynamic::Counter(family) => family.at([a]).add(amount.count()),
@@ -309,7 +316,7 @@ impl Metrics {
         }
     }
 
-    /// Records through the metric's own methods. It must already be registered.
+    /// Records through the metric's own methods. The metric must already be registered.
     pub fn record(&self, metric: Metric, amount: Amount) {
         const REGISTERED: &str = "registered";
         match metric {
@@ -321,7 +328,9 @@ impl Metrics {
             Metric::UpDown(i) => {
                 pick(&self.updowns, i).as_ref().expect(REGISTERED).add(amount.signed())
             }
-            Metric::Gauge(i) => set(pick(&self.gauges, i).as_ref().expect(REGISTERED), amount),
+            Metric::Gauge(i) => {
+                update_gauge(pick(&self.gauges, i).as_ref().expect(REGISTERED), amount)
+            }
             Metric::Histogram(i) => {
                 record(pick(&self.histograms, i).as_ref().expect(REGISTERED), amount);
             }
@@ -368,6 +377,8 @@ impl Metrics {
         }
     }
 
+    /// Returns a new handle to the series that `metric` selects. The metric must already be
+    /// registered.
     pub fn handle(&self, metric: Metric) -> Handle {
         const REGISTERED: &str = "registered";
         match metric {

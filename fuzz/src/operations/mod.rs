@@ -2,12 +2,13 @@
 //! model.
 //!
 //! A *cut* takes a snapshot. A *group* is a set of updates that a snapshot includes together. A
-//! *shard* is one thread's storage, and its *arena* holds histogram buckets.
+//! *shard* is one thread's storage, and its *arena* holds histogram buckets. A *slot* is the
+//! position of a series in every shard.
 //!
 //! Each step finishes before the next starts, so every snapshot has exactly one correct result. It
-//! still matters which thread runs a step: each thread has its own groups, only some get a shard
-//! ([`SHARDS`]), arenas fill up ([`ARENA_BUCKET_BYTES`]), and threads exit with work in progress.
-//! Updates that race with a cut are left to the loom models and stress tests.
+//! still matters which thread runs a step: each thread has its own groups, only some threads get
+//! a shard ([`SHARDS`]), arenas fill up ([`ARENA_BUCKET_BYTES`]), and threads exit with work in
+//! progress. Updates that race with a cut are left to the loom models and stress tests.
 //!
 //! Process state persists between inputs, as in a real program, so errors in reusing slots and
 //! shards are found too. `TACHOMETER_FUZZ_FENCE=1` selects `Mode::Fence` instead of the operating
@@ -33,7 +34,7 @@ use tachometer::{Mode, ProcessSettings};
 use workers::Workers;
 use world::{Task, World};
 
-/// The number of shards. Workers that get none record through cells that all threads share.
+/// The number of shards. A worker that gets no shard records in storage that all threads share.
 const SHARDS: usize = 3;
 /// Bytes per arena for histogram buckets: only enough for a few power-of-two ranges of a few
 /// histograms.
@@ -48,7 +49,7 @@ static POOL: Mutex<(Workers, usize)> = Mutex::new((Workers::new(), 0));
 
 /// Runs one input; panics if the engine and the model disagree.
 pub fn run(plan: &Plan) {
-    prepare();
+    apply_process_settings();
     let mut pool = POOL.lock().unwrap_or_else(PoisonError::into_inner);
     let (workers, inputs) = &mut *pool;
     *inputs += 1;
@@ -63,6 +64,7 @@ pub fn run(plan: &Plan) {
     tasks.extend(resolver.close_all());
     // Finish with two snapshots of each registry, both taken by worker 0.
     tasks.extend((0..INSTANCES).chain(0..INSTANCES).map(|instance| (0, Task::Cut(instance))));
+    // Send consecutive tasks of one worker as a batch. A task that ends the thread ends the batch.
     let is_same_batch = |a: &(usize, Task), b: &(usize, Task)| a.0 == b.0 && !a.1.ends_thread();
     for batch in tasks.chunk_by(is_same_batch) {
         let tasks = batch.iter().map(|(_, task)| task.clone()).collect();
@@ -86,7 +88,7 @@ fn perform(
 }
 
 /// Applies the process-wide settings once.
-fn prepare() {
+fn apply_process_settings() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         let mut settings = ProcessSettings::new()
@@ -100,6 +102,7 @@ fn prepare() {
 }
 
 impl Step {
+    /// Returns the index of the worker thread that performs this step.
     pub fn worker(&self) -> usize {
         usize::from(self.worker) % WORKERS
     }

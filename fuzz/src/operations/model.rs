@@ -1,8 +1,8 @@
 //! The oracle: a single-threaded model that adds values in maps.
 //!
-//! An update counts immediately. A snapshot is incomplete if and only if a group is open. Such a
-//! snapshot still includes the open group's updates: the engine holds updates back only if their
-//! group opens during a cut, and here no worker runs during a cut.
+//! An update counts immediately. A snapshot is incomplete if and only if a group of updates is
+//! open. Such a snapshot still includes the open group's updates. The engine holds updates back
+//! only if their group opens while a snapshot is being taken, and here no worker runs at that time.
 
 use super::instance::{Change, Instance, Key};
 use super::plan::{Amount, ExitUpdates, INSTANCES, Metric, WORKERS};
@@ -15,6 +15,7 @@ use tachometer::Snapshot;
 /// How an amount is recorded, for metric types that support several ways.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Route {
+    /// Through the methods of the metric or handle.
     Plain,
     /// Through a group: a histogram takes one value at a time.
     Group,
@@ -40,7 +41,7 @@ pub struct Model {
     incarnations: u64,
     retained: Vec<RetainedHandle>,
     /// The number of open groups of each worker.
-    open: [usize; WORKERS],
+    open_groups: [usize; WORKERS],
 }
 
 impl Model {
@@ -49,7 +50,7 @@ impl Model {
             instances: std::array::from_fn(|index| Instance::new(index, index as u64)),
             incarnations: INSTANCES as u64,
             retained: Vec::new(),
-            open: [0; WORKERS],
+            open_groups: [0; WORKERS],
         }
     }
 
@@ -62,17 +63,20 @@ impl Model {
             Task::RecordInGroup(_, instance, metric, amount) => {
                 self.record(worker, instance, metric, amount, Route::Group);
             }
-            Task::Open => self.open[worker] += 1,
-            Task::Close(_) => self.open[worker] -= 1,
+            Task::Open => self.open_groups[worker] += 1,
+            Task::Close(_) => self.open_groups[worker] -= 1,
             Task::Advance(instance, by) => self.instances[instance].elapsed += by,
             Task::Register(instance, metric) => self.instances[instance].register(metric),
             Task::RetainHandle(instance, metric) => self.retain_handle(instance, metric),
-            Task::RecordWithHandle(at, amount) => self.record_with_handle(at, amount, Route::Plain),
-            Task::RecordWithHandleInGroup(_, at, amount) => {
-                self.record_with_handle(at, amount, Route::Group)
+            Task::RecordWithHandle(handle, amount) => {
+                self.record_with_handle(handle, amount, Route::Plain)
             }
-            Task::Drop(at) => self.drop_retained(at),
+            Task::RecordWithHandleInGroup(_, handle, amount) => {
+                self.record_with_handle(handle, amount, Route::Group)
+            }
+            Task::Drop(handle) => self.drop_retained(handle),
             Task::Exit(instance, ref exit_updates) => self.exit(worker, instance, exit_updates),
+            // An update to a replaced registry must not appear in any snapshot.
             Task::RecordInOld(..) => {}
             Task::Cut(instance) => self.check(instance, snapshot),
             Task::Restart(instance) => {
@@ -101,7 +105,7 @@ impl Model {
         instance.register(metric);
         let (key, member) = instance.resolve(metric);
         if let Some((family, labels)) = member {
-            instance.families[family].touch(&labels);
+            instance.families[family].count_lookup(&labels);
         }
         // `Metrics::record` passes all 64 bits of the amount to `Metric::Counter(2)`. It does not
         // do so for larger indexes that wrap around to the same counter.
@@ -113,13 +117,14 @@ impl Model {
             delta.record(amount, route == Route::Group && !bypasses_group_methods(metric));
         }
         let incarnation = instance.incarnation;
-        let open = self.open[worker] > 0;
-        instance.add_event(&key, if open { Event::RecordedInGroup } else { Event::Recorded });
+        let is_in_group = self.open_groups[worker] > 0;
+        let event = if is_in_group { Event::RecordedInGroup } else { Event::Recorded };
+        instance.add_event(&key, event);
         self.apply(&Change { incarnation, key, delta });
     }
 
-    fn record_with_handle(&mut self, at: usize, amount: Amount, route: Route) {
-        let RetainedHandle { incarnation, key, zero, .. } = &self.retained[at];
+    fn record_with_handle(&mut self, handle: usize, amount: Amount, route: Route) {
+        let RetainedHandle { incarnation, key, zero, .. } = &self.retained[handle];
         let mut delta = zero.clone();
         delta.record(amount, route == Route::Group);
         let change = Change { incarnation: *incarnation, key: key.clone(), delta };
@@ -128,8 +133,8 @@ impl Model {
 
     /// Adds `change` to its series, unless the series' registry has been replaced.
     fn apply(&mut self, change: &Change) {
-        let instance = self.instances.iter_mut().find(|t| t.incarnation == change.incarnation);
-        let series = instance.map(|t| t.series.get_mut(&change.key).expect("the series exists"));
+        let instance = self.instances.iter_mut().find(|i| i.incarnation == change.incarnation);
+        let series = instance.map(|i| i.series.get_mut(&change.key).expect("the series exists"));
         if let Some(value) = series {
             value.add(&change.delta);
         }
@@ -140,27 +145,29 @@ impl Model {
         instance.register(metric);
         let (key, member) = instance.resolve(metric);
         if let Some((family, labels)) = &member {
-            instance.families[*family].hold(labels);
+            instance.families[*family].add_handle(labels);
         }
         instance.add_event(&key, Event::Retained);
         let (incarnation, zero) = (instance.incarnation, instance.series[&key].zero());
         self.retained.push(RetainedHandle { incarnation, key, zero, member });
     }
 
-    fn drop_retained(&mut self, at: usize) {
-        let RetainedHandle { incarnation, member, key, .. } = self.retained.remove(at);
-        let instance = self.instances.iter_mut().find(|t| t.incarnation == incarnation);
+    fn drop_retained(&mut self, handle: usize) {
+        let RetainedHandle { incarnation, member, key, .. } = self.retained.remove(handle);
+        let instance = self.instances.iter_mut().find(|i| i.incarnation == incarnation);
         let Some(instance) = instance else { return };
         instance.add_event(&key, Event::Released);
         if let Some((family, labels)) = member {
-            instance.families[family].release(&labels);
+            instance.families[family].remove_handle(&labels);
         }
     }
 
+    /// Applies the exit of the thread of `worker`: one update, then the closing of all its groups,
+    /// then another update.
     fn exit(&mut self, worker: usize, instance: usize, exit_updates: &ExitUpdates<Metric>) {
-        let route = if self.open[worker] > 0 { Route::Group } else { Route::Plain };
+        let route = if self.open_groups[worker] > 0 { Route::Group } else { Route::Plain };
         self.record(worker, instance, exit_updates.in_group.0, exit_updates.in_group.1, route);
-        self.open[worker] = 0;
+        self.open_groups[worker] = 0;
         for instance in &mut self.instances {
             instance.add_event_to_all(Event::ThreadEnded);
         }
@@ -172,8 +179,8 @@ impl Model {
     fn check(&mut self, index: usize, snapshot: Option<&Arc<Snapshot>>) {
         let snapshot = snapshot.expect("a cut makes a snapshot");
         let complete = snapshot.is_complete();
-        let open = self.open.iter().any(|&open| open > 0);
-        assert_eq!(complete, !open, "complete, with open groups: {:?}", self.open);
+        let any_open = self.open_groups.iter().any(|&count| count > 0);
+        assert_eq!(complete, !any_open, "complete, with open groups: {:?}", self.open_groups);
         if !complete {
             for instance in &mut self.instances {
                 instance.extremes_are_known = false;
@@ -187,7 +194,8 @@ impl Model {
     }
 }
 
-/// Returns whether updates to this metric always bypass the group's methods.
+/// Returns whether `metric` is a member of a family with dynamic labels. `Metrics::record_in`
+/// updates such a member directly, even when it is given a group.
 fn bypasses_group_methods(metric: Metric) -> bool {
     matches!(metric, Metric::Family(..))
 }

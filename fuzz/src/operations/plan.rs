@@ -32,7 +32,7 @@ pub enum Operation {
     Record(Subject, Amount),
     /// Records through one of the worker's open groups, selected by the index.
     RecordInGroup(u8, Subject, Amount),
-    /// Opens a group of updates.
+    /// Opens a group: a set of updates that a snapshot includes together.
     Open,
     /// Closes one of the worker's open groups.
     Close(u8),
@@ -72,7 +72,7 @@ pub struct ExitUpdates<M> {
     pub after_engine: bool,
     /// The update that is made before the open groups close.
     pub in_group: (M, Amount),
-    /// The update that is made after they have closed.
+    /// The update that is made after the groups have closed.
     pub after_groups: (M, Amount),
 }
 
@@ -83,7 +83,8 @@ pub struct ExitUpdates<M> {
 #[derive(Clone, Copy, Debug)]
 pub struct Subject(pub Option<Metric>);
 
-/// A metric, and which of its series.
+/// A metric and one of its series. The fields are indexes into the lists in the `metrics` module.
+/// In the `Enum…` variants, which are families with enum labels, the indexes select label values.
 #[derive(Clone, Copy, Debug)]
 pub enum Metric {
     Counter(u8),
@@ -103,6 +104,7 @@ pub enum Metric {
 
 impl<'a> Arbitrary<'a> for Operation {
     fn arbitrary(u: &mut Unstructured<'a>) -> arbitrary::Result<Self> {
+        // The width of each range sets how often the operation is chosen.
         Ok(match u.arbitrary::<u8>()? % 32 {
             0..=5 => Operation::Record(u.arbitrary()?, u.arbitrary()?),
             6..=7 => Operation::RecordInGroup(u.arbitrary()?, u.arbitrary()?, u.arbitrary()?),
@@ -133,6 +135,7 @@ impl<'a> Arbitrary<'a> for Operation {
 impl<'a> Arbitrary<'a> for Subject {
     fn arbitrary(u: &mut Unstructured<'a>) -> arbitrary::Result<Self> {
         let kind = u.arbitrary::<u8>()? % 32;
+        // Half of all subjects repeat the previous one.
         if kind >= 16 {
             return Ok(Subject(None));
         }
@@ -169,11 +172,11 @@ impl<'a> Arbitrary<'a> for Amount {
     /// Generates small values half of the time, and otherwise picks the bit length uniformly. A
     /// uniformly chosen value would nearly always have 64 bits.
     fn arbitrary(u: &mut Unstructured<'a>) -> arbitrary::Result<Self> {
-        let shape: u8 = u.arbitrary()?;
-        if shape < 128 {
-            return Ok(Amount { value: u64::from(shape), times: 1 });
+        let selector: u8 = u.arbitrary()?;
+        if selector < 128 {
+            return Ok(Amount { value: u64::from(selector), times: 1 });
         }
-        let bits = u32::from(shape - 128) % 65;
+        let bits = u32::from(selector - 128) % 65;
         let bytes = u.bytes((bits.div_ceil(8) as usize).min(u.len()))?;
         let raw = bytes.iter().fold(0u64, |value, byte| value << 8 | u64::from(*byte));
         let value = if bits == 64 { raw } else { raw & ((1 << bits) - 1) };
@@ -201,5 +204,10 @@ impl Amount {
     pub fn level(self) -> (bool, f64) {
         let set = self.times < 128;
         (set, if set { f64::from_bits(self.value) } else { self.count() as f64 / 4.0 })
+    }
+
+    /// The value of [`Amount::level`], for targets that always set their gauges.
+    pub fn gauge_value(self) -> f64 {
+        self.level().1
     }
 }

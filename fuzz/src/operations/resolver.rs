@@ -1,4 +1,5 @@
-//! Turns steps into tasks by resolving their indices and dropping impossible steps.
+//! Turns the steps of an input into tasks. A step has arbitrary indices, which are wrapped here to
+//! select a group, handle or registry that exists. If none exists, the step is dropped.
 
 use super::plan::{ExitUpdates, Metric, Operation, Step, Subject, WORKERS};
 use super::world::Task;
@@ -12,22 +13,22 @@ const MAX_OLD_REGISTRIES: usize = 4;
 /// The state needed to resolve the indices of a step.
 pub struct Resolver {
     /// The number of open groups of each worker.
-    open: [usize; WORKERS],
+    open_groups: [usize; WORKERS],
     /// The number of retained handles.
-    retained: usize,
+    retained_handles: usize,
     /// The number of replaced registries whose handles are kept.
     old_registries: usize,
-    /// The most recently used registry and metric.
-    last: (usize, Metric),
+    /// The most recently used registry, as an index, and metric.
+    last_used: (usize, Metric),
 }
 
 impl Resolver {
     pub fn new() -> Self {
         Resolver {
-            open: [0; WORKERS],
-            retained: 0,
+            open_groups: [0; WORKERS],
+            retained_handles: 0,
             old_registries: 0,
-            last: (0, Metric::Counter(0)),
+            last_used: (0, Metric::Counter(0)),
         }
     }
 
@@ -37,10 +38,10 @@ impl Resolver {
         if !matches!(step.operation, Operation::Expire) {
             return self.resolve_one(step).map(|task| (worker, task)).into_iter().collect();
         }
-        // Three cuts: the first sees that a series is active, the second sees that it is idle, and
-        // the third removes it.
+        // Expiry takes three snapshots (`Task::Cut`). The first finds that a series is active, the
+        // second finds that it has been idle for long enough, and the third removes it.
         let mut tasks = self.close_all();
-        let instance_index = self.last.0;
+        let instance_index = self.last_used.0;
         let advance = Task::Advance(instance_index, LONGEST_EXPIRY);
         let expire = [
             Task::Cut(instance_index),
@@ -54,20 +55,23 @@ impl Resolver {
 
     /// Returns the tasks that close every open group, each with its worker.
     pub fn close_all(&mut self) -> Vec<(usize, Task)> {
-        let open = std::mem::take(&mut self.open).into_iter().enumerate();
+        let open = std::mem::take(&mut self.open_groups).into_iter().enumerate();
         open.flat_map(|(worker, open)| (0..open).map(move |_| (worker, Task::Close(0)))).collect()
     }
 
     fn resolve_one(&mut self, step: &Step) -> Option<Task> {
-        let (worker, mut instance_index) = (step.worker(), usize::from(step.instance));
-        let open = self.open[worker];
+        let worker = step.worker();
+        let mut instance_index = usize::from(step.instance);
+        let open = self.open_groups[worker];
         let wrap_index = |index: u8, len: usize| (len > 0).then(|| usize::from(index) % len);
+        // Returns the subject's metric. A subject without a metric repeats the last one, and also
+        // changes `instance_index` to that metric's registry.
         let mut select_metric = |subject: Subject| {
             if let Some(metric) = subject.0 {
-                self.last = (instance_index, metric);
+                self.last_used = (instance_index, metric);
             }
-            instance_index = self.last.0;
-            self.last.1
+            instance_index = self.last_used.0;
+            self.last_used.1
         };
         Some(match step.operation.clone() {
             Operation::Record(subject, amount) => {
@@ -84,44 +88,45 @@ impl Resolver {
             }
             Operation::RetainHandle(subject) => {
                 let metric = select_metric(subject);
-                self.retained += 1;
+                self.retained_handles += 1;
                 Task::RetainHandle(instance_index, metric)
             }
             Operation::RecordInOld(subject, amount) => {
                 let metric = select_metric(subject);
+                // This operation has no index of its own, so `amount.times` selects the registry.
                 Task::RecordInOld(wrap_index(amount.times, self.old_registries)?, metric, amount)
             }
             Operation::Exit(ExitUpdates { after_engine, in_group, after_groups }) => {
                 let in_group = (select_metric(in_group.0), in_group.1);
                 let after_groups = (select_metric(after_groups.0), after_groups.1);
-                self.open[worker] = 0;
+                self.open_groups[worker] = 0;
                 Task::Exit(instance_index, ExitUpdates { after_engine, in_group, after_groups })
             }
             Operation::Open => {
-                self.open[worker] += 1;
+                self.open_groups[worker] += 1;
                 Task::Open
             }
             Operation::Close(group) => {
                 let group = wrap_index(group, open)?;
-                self.open[worker] -= 1;
+                self.open_groups[worker] -= 1;
                 Task::Close(group)
             }
             Operation::Cut => Task::Cut(instance_index),
             Operation::Advance(seconds) => {
                 Task::Advance(instance_index, Duration::from_secs(seconds.into()))
             }
-            Operation::RecordWithHandle(at, amount) => {
-                Task::RecordWithHandle(wrap_index(at, self.retained)?, amount)
+            Operation::RecordWithHandle(handle, amount) => {
+                Task::RecordWithHandle(wrap_index(handle, self.retained_handles)?, amount)
             }
-            Operation::RecordWithHandleInGroup(group, at, amount) => Task::RecordWithHandleInGroup(
-                wrap_index(group, open)?,
-                wrap_index(at, self.retained)?,
-                amount,
-            ),
-            Operation::Drop(at) => {
-                let at = wrap_index(at, self.retained)?;
-                self.retained -= 1;
-                Task::Drop(at)
+            Operation::RecordWithHandleInGroup(group, handle, amount) => {
+                let group = wrap_index(group, open)?;
+                let handle = wrap_index(handle, self.retained_handles)?;
+                Task::RecordWithHandleInGroup(group, handle, amount)
+            }
+            Operation::Drop(handle) => {
+                let handle = wrap_index(handle, self.retained_handles)?;
+                self.retained_handles -= 1;
+                Task::Drop(handle)
             }
             Operation::Restart => Task::Restart(instance_index),
             Operation::Recreate { keep_handles } => {
@@ -129,6 +134,7 @@ impl Resolver {
                 self.old_registries += usize::from(keep);
                 Task::Recreate(instance_index, keep)
             }
+            // `resolve` handles this operation, because it needs several tasks.
             Operation::Expire => return None,
         })
     }

@@ -4,6 +4,8 @@ use super::instance::Key;
 use super::plan::Amount;
 use crate::naive::NaiveHistogram;
 
+/// The value of a series, or a change to it. A change to a counter or histogram uses the same
+/// variant as the value.
 #[derive(Clone, Debug)]
 pub enum Value {
     Counter(u64),
@@ -17,6 +19,7 @@ pub enum Value {
 }
 
 impl Value {
+    /// Returns an empty histogram with a precision of `figures` significant figures.
     pub fn histogram(figures: u8) -> Value {
         Value::Histogram(Box::new(NaiveHistogram::new(figures)))
     }
@@ -43,9 +46,10 @@ impl Value {
         }
     }
 
-    /// Turns a zero value into the change that recording `amount` makes. A group records histogram
-    /// values one at a time, so `Handle::record_in` repeats a value at most three times, and so
-    /// does this model.
+    /// Turns a zero value into the change that recording `amount` makes.
+    ///
+    /// If `in_group` is set, a histogram value counts at most three times. This matches
+    /// `Handle::record_in`, which limits repetitions because a group records one value at a time.
     pub fn record(&mut self, amount: Amount, in_group: bool) {
         match self {
             Value::Counter(count) => *count = amount.count(),
@@ -63,6 +67,7 @@ impl Value {
         }
     }
 
+    /// Applies `change` to this value.
     pub fn add(&mut self, change: &Value) {
         match (self, change) {
             (Value::Counter(count), Value::Counter(more)) => *count = count.wrapping_add(*more),
@@ -116,6 +121,7 @@ impl Value {
         }
     }
 
+    /// Resets a histogram's `generation_extremes`. Call this after each snapshot.
     pub fn end_generation(&mut self) {
         if let Value::Histogram(naive_histogram) = self {
             naive_histogram.end_generation();

@@ -10,8 +10,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use tachometer::{Group, Snapshot};
 
+/// The system under test, and the tasks to perform on it.
 type Batch = (Arc<Mutex<World>>, Vec<Task>);
-/// For each task, the snapshot that it made.
+/// For each task, the snapshot that it took, if any.
 pub type Outcome = Vec<Option<Arc<Snapshot>>>;
 
 struct Worker {
@@ -78,7 +79,7 @@ fn work(inbox: &Receiver<Batch>, outbox: &Sender<Outcome>) {
     let mut groups = Vec::new();
     for (world, tasks) in inbox {
         let outcome = tasks.into_iter().map(|task| perform(&world, task, &mut groups)).collect();
-        // Drop this before replying, so that no idle worker keeps the world alive.
+        // Drop `world` before replying, so that an idle worker does not keep its engines alive.
         drop(world);
         if outbox.send(outcome).is_err() {
             return;
@@ -86,6 +87,8 @@ fn work(inbox: &Receiver<Batch>, outbox: &Sender<Outcome>) {
     }
 }
 
+/// Performs one task on this thread, whose open groups are `groups`. An exit task is only stored in
+/// a thread-local here. Its updates are made when the thread-local is destroyed.
 fn perform(
     world: &Arc<Mutex<World>>,
     task: Task,

@@ -18,7 +18,8 @@ type GroupIndex = usize;
 /// Selects a retained handle.
 type HandleIndex = usize;
 
-/// A step with every index resolved.
+/// A step of the input with every index resolved. Each variant does the same as the
+/// [`Operation`](super::plan::Operation) of the same name.
 #[derive(Clone, Debug)]
 pub enum Task {
     Record(InstanceIndex, Metric, Amount),
@@ -55,26 +56,31 @@ struct Instance {
     engine: Engine,
 }
 
+/// Everything that the tasks of one input operate on.
 #[derive(Debug)]
 pub struct World {
     instances: [Instance; INSTANCES],
+    /// The handles that `Task::RetainHandle` took.
     retained: Vec<Handle>,
+    /// The registries that `Task::Recreate` replaced and kept, with their handles.
     old_registries: Vec<Metrics>,
 }
 
 impl Instance {
     fn new(index: usize) -> Self {
-        let (metrics, clock) = (Metrics::new(), ManualClock::at(Duration::from_secs(1_000)));
-        let engine = Self::start(index, &metrics, &clock);
+        let metrics = Metrics::new();
+        let clock = ManualClock::at(Duration::from_secs(1_000));
+        let engine = Self::start_engine(index, &metrics, &clock);
         Instance { metrics, clock, engine }
     }
 
-    fn start(index: usize, metrics: &Metrics, clock: &ManualClock) -> Engine {
+    fn start_engine(index: usize, metrics: &Metrics, clock: &ManualClock) -> Engine {
         let mut builder = Engine::builder().registry(&metrics.registry).manual(clock);
         if index == 1 {
             builder = builder.label(NODE.0, NODE.1);
         }
-        // Waiting is pointless: only an open group can delay a cut, and none closes during one.
+        // A snapshot normally waits for open groups to close. Here no other task runs while a
+        // snapshot is taken, so waiting would never help.
         builder.cut_timeout(Duration::ZERO).start().expect("the registry has no engine")
     }
 }
@@ -88,19 +94,20 @@ impl World {
         }
     }
 
-    /// Performs a task on the calling thread, whose open groups are `groups`.
+    /// Performs a task on the calling thread, whose open groups are `groups`. Returns the snapshot
+    /// that the task took, if any.
     pub fn perform(&mut self, task: Task, groups: &mut Vec<Group>) -> Option<Arc<Snapshot>> {
         match task {
             Task::Record(instance, metric, amount) => {
                 self.instances[instance].metrics.ensure_registered(metric);
                 self.instances[instance].metrics.record(metric, amount);
             }
-            Task::RecordInGroup(at, instance, metric, amount) => {
+            Task::RecordInGroup(group, instance, metric, amount) => {
                 self.instances[instance].metrics.ensure_registered(metric);
-                self.instances[instance].metrics.record_in(&groups[at], metric, amount);
+                self.instances[instance].metrics.record_in(&groups[group], metric, amount);
             }
             Task::Open => groups.push(group()),
-            Task::Close(at) => drop(groups.remove(at)),
+            Task::Close(group) => drop(groups.remove(group)),
             Task::Cut(instance) => return Some(self.instances[instance].engine.refresh()),
             Task::Advance(instance, by) => self.instances[instance].clock.advance(by),
             Task::Register(instance, metric) => self.instances[instance].metrics.register(metric),
@@ -108,15 +115,15 @@ impl World {
                 self.instances[instance].metrics.ensure_registered(metric);
                 self.retained.push(self.instances[instance].metrics.handle(metric));
             }
-            Task::RecordWithHandle(at, amount) => self.retained[at].record(amount),
-            Task::RecordWithHandleInGroup(group, at, amount) => {
-                self.retained[at].record_in(&groups[group], amount)
+            Task::RecordWithHandle(handle, amount) => self.retained[handle].record(amount),
+            Task::RecordWithHandleInGroup(group, handle, amount) => {
+                self.retained[handle].record_in(&groups[group], amount)
             }
-            Task::Drop(at) => drop(self.retained.remove(at)),
+            Task::Drop(handle) => drop(self.retained.remove(handle)),
             Task::Restart(instance) => return Some(self.restart(instance)),
             Task::Recreate(instance, keep) => return Some(self.recreate(instance, keep)),
-            Task::RecordInOld(at, metric, amount) => {
-                let old = self.old_registries.get(at).filter(|old| old.is_registered(metric));
+            Task::RecordInOld(index, metric, amount) => {
+                let old = self.old_registries.get(index).filter(|old| old.is_registered(metric));
                 if let Some(old) = old {
                     old.record(metric, amount);
                 }
@@ -126,13 +133,16 @@ impl World {
         None
     }
 
+    /// Replaces the engine of an instance, and returns the old engine's final snapshot.
     fn restart(&mut self, index: usize) -> Arc<Snapshot> {
         let instance = &mut self.instances[index];
         let final_snapshot = instance.engine.stop();
-        instance.engine = Instance::start(index, &instance.metrics, &instance.clock);
+        instance.engine = Instance::start_engine(index, &instance.metrics, &instance.clock);
         final_snapshot
     }
 
+    /// Replaces an instance, and returns its final snapshot. If `keep` is set, the old registry and
+    /// its handles move to `old_registries`.
     fn recreate(&mut self, index: usize, keep: bool) -> Arc<Snapshot> {
         let final_snapshot = self.instances[index].engine.stop();
         let old = std::mem::replace(&mut self.instances[index], Instance::new(index));
@@ -175,6 +185,7 @@ thread_local! {
     /// Initialized before the thread's first update, so it is destroyed after the engine's
     /// thread-local.
     pub static DROPPED_AFTER_ENGINE: RefCell<Option<OnExit>> = const { RefCell::new(None) };
-    /// Initialized just before the thread exits, so it is destroyed before the engine's.
+    /// Initialized just before the thread exits, so it is destroyed before the engine's
+    /// thread-local.
     pub static DROPPED_BEFORE_ENGINE: RefCell<Option<OnExit>> = const { RefCell::new(None) };
 }
