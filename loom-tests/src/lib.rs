@@ -1,5 +1,6 @@
-//! Runs loom models of the kernel, and mutation tests, in which a model must fail because one step
-//! of the protocol is weakened.
+//! Runs loom models of the kernel, tachometer's lock-free core. Also runs mutation tests, which
+//! *weaken* one step of the protocol, called a [`Site`], by skipping it or relaxing its ordering.
+//! The model must then fail.
 //!
 //! The crate documentation of `tachometer-kernel` defines the terms (cut, shard, bank, guest,
 //! group) and the numbered claims that the models check.
@@ -23,17 +24,20 @@ pub use process::*;
 pub use tachometer_kernel::sync::weaken::Site;
 pub use threads::*;
 
-// Loom runs all threads of a model on the thread of its test.
+// Loom runs all threads of a model on the thread of its test, so each test has its own copy of
+// these values.
 thread_local! {
+    /// The number of executions of the current model that loom has explored.
     static EXECUTIONS: Cell<usize> = const { Cell::new(0) };
     /// For each case passed to `assert_reachable`, whether any execution has reached it.
     static REACHED: RefCell<BTreeMap<&'static str, bool>> = const { RefCell::new(BTreeMap::new()) };
 }
 
-/// How loom reports a data race.
+/// A part of the panic message with which loom reports a data race.
 pub const RACE: &str = "Causality violation";
 
-/// Declares a test for each model, with its bound on preemptions.
+/// Declares a test for each model. An entry has the form `name: bound, model;`, where `bound` is
+/// the maximum number of preemptions in one execution.
 #[macro_export]
 macro_rules! models {
     ($($name:ident: $bound:literal, $model:expr;)*) => {$(

@@ -1,4 +1,9 @@
-//! A process with a few series. It calls the kernel as the engine does.
+//! A simulated process with a few series. It calls the kernel as the engine does.
+//!
+//! Each thread records in its own storage, called a *shard*, or else in a *shared bank*. A
+//! histogram value goes to the shard's *journal*, a ring buffer, or to buckets that are allocated
+//! from a *pool*. A *cut* adds what all threads have recorded to the totals, and starts a new
+//! *epoch*.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -27,7 +32,8 @@ const VALUE: u64 = 3;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Counter,
-    /// A float cell. Only `tests/floats.rs` may use it; see that file for the reason.
+    /// A counter that holds an `f64`, called a float cell. Only `tests/floats.rs` may use this
+    /// kind; see that file for the reason.
     Float,
     /// A gauge that is added to.
     Gauge,
@@ -44,20 +50,22 @@ pub struct Series {
 }
 
 impl Series {
-    /// Allocates a slot.
+    /// Creates a series of `kind` in a newly allocated slot.
     pub fn register(slots: &mut Slots, kind: Kind) -> Series {
-        // The kernel expects one registration at a time, and the set of float cells is common to
-        // all tests.
+        // Tests run in parallel and share the set of float cells. This lock ensures one
+        // registration at a time, as the kernel expects.
         static FLOATS: Mutex<()> = Mutex::new(());
         let range = if kind == Kind::Float {
             let _one_at_a_time = FLOATS.lock();
-            slots.allot_sums(1, true)
+            slots.allot_sums(1, /* has_float */ true)
         } else {
             slots.allot(Series { kind, slot: 0 }.range().class, 1).ok()
         };
         Series { kind, slot: range.expect("a free slot").slot as u32 }
     }
 
+    /// Returns the range that consists of this series' slot. A histogram has one significant
+    /// figure.
     pub fn range(self) -> Range {
         let class = if self.kind == Kind::Histogram { Class::Histogram(1) } else { Class::Scalar };
         Range { class, slot: self.slot as usize, len: 1 }
@@ -107,7 +115,7 @@ pub fn update(update: Update) {
     }
 }
 
-/// Runs `body` in a group.
+/// Runs `body` in a group: a set of updates that a cut includes together or not at all.
 pub fn group<T>(body: impl FnOnce(&Group) -> T) -> T {
     let group = Group::open();
     let result = body(&group);
@@ -121,7 +129,7 @@ pub fn close(group: Group) {
     unsafe { group.close() };
 }
 
-/// The state of one execution. The model's main thread makes the cuts, and has no shard.
+/// The state of one execution of a model. The model's main thread makes the cuts, and has no shard.
 #[derive(Debug)]
 pub struct Process {
     pub cutter: Cutter,
@@ -131,9 +139,11 @@ pub struct Process {
 impl Process {
     /// Begins an execution, and registers a series of each of `kinds`.
     pub fn new<const N: usize>(settings: Settings, kinds: [Kind; N]) -> (Process, [Series; N]) {
+        // A histogram always needs a shared pool to fall back on.
         let needs_pool = kinds.contains(&Kind::Histogram) && settings.shared_pool == 0;
         let shared_pool = if needs_pool { ONE_BLOCK } else { settings.shared_pool };
         let (cutter, mut slots) = model::begin_execution(Settings { shared_pool, ..settings });
+        // Keep the main thread from acquiring a shard.
         record::end_thread();
         let series = kinds.map(|kind| Series::register(&mut slots, kind));
         (Process { cutter, slots }, series)
@@ -144,7 +154,8 @@ impl Process {
         self.cut_within(Duration::MAX)
     }
 
-    /// Makes a cut that gives up on any thread that is in an update or a group.
+    /// Makes a cut that does not wait. The cut is incomplete if a thread is in an update or a
+    /// group.
     pub fn cut_without_waiting(&mut self) -> Cut {
         self.cut_within(Duration::ZERO)
     }
@@ -178,8 +189,9 @@ impl Process {
         counts.map_or((0, 0), |counts| (counts.count(), counts.sum() as u64))
     }
 
-    /// Checks the final values, when all threads have ended. A gauge has one saved value for even
-    /// epochs and one for odd epochs, so a model with a gauge is checked after each of two cuts.
+    /// Makes a cut, and checks that each series has the expected total. All threads must have
+    /// ended. A gauge has one saved value for even epochs and one for odd epochs, so a model with a
+    /// gauge is checked after each of two cuts.
     pub fn assert_totals(&mut self, expected: &[(Series, u64)]) {
         loom::skip_branch();
         let has_gauge =

@@ -1,4 +1,7 @@
 //! The threads of a model, and the messages between them.
+//!
+//! A *shard* is a thread's own storage, and a *bank* is one of the shard's two buffers. A *cut*
+//! adds what all threads have recorded to the totals.
 
 use crate::{Process, Series};
 use loom::sync::atomic::{AtomicU64, Ordering};
@@ -16,12 +19,12 @@ pub enum Start {
     Idle,
     /// The thread has not acquired a shard yet.
     Cold,
-    /// The thread never gets a shard.
+    /// The thread never gets a shard, and records in storage that all threads share.
     Guest,
 }
 
-/// A thread that has not been spawned. Until the first thread is spawned, loom has only one
-/// interleaving to explore.
+/// A thread that has not been spawned yet. Models prepare their threads before spawning any,
+/// because loom has only one interleaving to explore until then.
 #[derive(Debug)]
 pub struct Thread(ThreadState);
 
@@ -38,14 +41,16 @@ impl Thread {
         thread
     }
 
-    /// Prepares a thread that has a group open and has staged an increment of each of `series`. It
-    /// must be the first thread that the model prepares.
+    /// Prepares a thread with an open group of updates, in which it has incremented each of
+    /// `series`. The group is *staged*: its updates are held back until it closes.
+    ///
+    /// This must be the first thread that the model prepares.
     pub fn with_staged_group(series: &[Series]) -> (Thread, Group) {
         let mut thread = Thread(ThreadState::new());
         let group = during_empty_cut(|| {
             thread.run(|| {
                 let group = Group::open();
-                series.iter().for_each(|one| one.increment_in(&group));
+                series.iter().for_each(|series| series.increment_in(&group));
                 assert_eq!(is_staging(), !series.is_empty());
                 group
             })
@@ -53,7 +58,7 @@ impl Thread {
         (thread, group)
     }
 
-    /// Runs `body` now, as this thread.
+    /// Runs `body` immediately on the calling thread, with this thread's thread-local state.
     pub fn run<T>(&mut self, body: impl FnOnce() -> T) -> T {
         self.0.swap();
         let result = body();
@@ -67,8 +72,8 @@ impl Thread {
     }
 }
 
-/// Waits for a thread after the last cut that races with it. From here on, loom explores only one
-/// interleaving.
+/// Joins `thread`. Call this after the last cut that races with the thread, because loom explores
+/// only one interleaving from here on.
 pub fn finish<T>(thread: JoinHandle<T>) -> T {
     loom::skip_branch();
     thread.join().unwrap()

@@ -1,4 +1,7 @@
-//! Models of float cells.
+//! Models of float cells, which are counters that hold an `f64`.
+//!
+//! A *cut* adds what all threads have recorded to the totals, and is *incomplete* if it stops
+//! waiting for a thread. A *guest* is a thread that records in a buffer that all threads share.
 //!
 //! The set of float cells is a static, even under loom. These models therefore run in their own
 //! process, in which the first slot is always a float cell and is never reused.
@@ -26,7 +29,8 @@ fn counted_once(start: Start, cut: fn(&mut Process) -> Cut) {
     });
     let finished = finished.receive();
     let is_complete = cut(&mut process).is_complete();
-    let (total, latest) = (process.value(float), process.latest(float));
+    let total = process.value(float);
+    let latest = process.latest(float);
     assert!(total >= finished || !is_complete, "a finished update is missing from the cut");
     assert!((finished.max(total)..=2).contains(&latest), "read {latest} of {finished} or more");
     finish(thread);
@@ -34,7 +38,7 @@ fn counted_once(start: Start, cut: fn(&mut Process) -> Cut) {
     process.assert_totals(&[(float, 2)]);
 }
 
-/// Two guests add to the same cell of a shared bank.
+/// Two guests add to the same float cell in the shared buffer.
 fn contended() {
     let (mut process, [float]) = Process::new(SCALARS, [Float]);
     let threads = [Guest; 2].map(|start| Thread::new(&mut process, start));
@@ -53,19 +57,22 @@ fn observe([sum, count]: [Series; 2]) {
     }
 }
 
+/// A thread makes two observations during a cut. Each adds one to the sum and to the count, so the
+/// cut must find the two equal.
 fn observations_are_atomic(start: Start) {
     let (mut process, series) = Process::new(SCALARS, [Float, Counter]);
     let thread =
         Thread::new(&mut process, start).spawn(move || (0..2).for_each(|_| observe(series)));
     assert!(process.cut().is_complete());
-    let [sum, count] = series.map(|one| process.value(one));
+    let [sum, count] = series.map(|series| process.value(series));
     assert_eq!(sum, count, "part of an observation");
     assert_reachable("the cut is between the observations", count == 1);
     finish(thread);
-    process.assert_totals(&series.map(|one| (one, 2)));
+    process.assert_totals(&series.map(|series| (series, 2)));
 }
 
-/// A staged group has combined two additions, and closes during a cut.
+/// A group of updates is staged, which holds its updates back until it closes. It has two additions
+/// to the float cell and one to a counter, and closes during a cut.
 fn staged() {
     let (mut process, [float, counter]) = Process::new(SCALARS, [Float, Counter]);
     let (thread, group) = Thread::with_staged_group(&[float, counter, float]);
@@ -76,18 +83,22 @@ fn staged() {
     process.assert_totals(&[(float, 2), (counter, 1)]);
 }
 
+// Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    fast_path: 2, counted_once(Warm, Process::cut);
-    slow_path: 2, counted_once(Idle, Process::cut);
-    of_a_guest: 2, counted_once(Guest, Process::cut);
-    incomplete_cut: 2, counted_once(Warm, Process::cut_without_waiting);
-    incomplete_cut_with_a_guest: 2, counted_once(Guest, Process::cut_without_waiting);
-    of_two_guests: 2, contended();
-    sum_and_count: 2, observations_are_atomic(Warm);
-    sum_and_count_of_a_guest: 2, observations_are_atomic(Guest);
-    in_a_staged_group: 2, staged();
+    additions_on_the_fast_path_count_once: 2, counted_once(Warm, Process::cut);
+    additions_on_the_slow_path_count_once: 2, counted_once(Idle, Process::cut);
+    additions_of_a_guest_count_once: 2, counted_once(Guest, Process::cut);
+    an_incomplete_cut_loses_nothing: 2, counted_once(Warm, Process::cut_without_waiting);
+    an_incomplete_cut_loses_nothing_of_a_guest:
+        2, counted_once(Guest, Process::cut_without_waiting);
+    competing_guests_lose_nothing: 2, contended();
+    sum_and_count_stay_together: 2, observations_are_atomic(Warm);
+    sum_and_count_of_a_guest_stay_together: 2, observations_are_atomic(Guest);
+    a_staged_group_is_atomic: 2, staged();
 }
 
+// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
+// the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_mark: Mark, "lost", 2, counted_once(Warm, Process::cut);
     weakened_heavy_barrier: HeavyBarrier, RACE, 2, observations_are_atomic(Warm);

@@ -1,4 +1,8 @@
 //! A `static` handle is registered by one thread while another records through it.
+//!
+//! Registration allocates the series' *slot*, its index in each thread's storage (its *shard*), and
+//! *opens* the slot by making its memory writable. It then publishes the slot in the handle's
+//! [`Binding`]. A *guest* is a thread without a shard, which records in shared storage instead.
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Histogram, SetGauge};
@@ -8,7 +12,8 @@ use std::sync::Arc;
 use tachometer_kernel::binding::{Binding, Route};
 use tachometer_kernel::record::gauge;
 
-/// The first registration creates the shared storage, and opens the slot in the shards that exist.
+/// A thread that sees the published slot must be able to record in it. This is the first
+/// registration, so it also creates the shared storage, and opens the slot in the existing shards.
 fn first_use(kind: Kind, start: Start) {
     let (mut process, []) = Process::new(JOURNAL, []);
     let thread = Thread::new(&mut process, start);
@@ -30,13 +35,16 @@ fn first_use(kind: Kind, start: Start) {
     let has_recorded = thread.join().unwrap();
     assert_reachable("the thread sees the slot", has_recorded);
     if start != Guest {
+        // A thread with a shard must not have fallen back to the shared storage.
         let overflow = tachometer_kernel::statistic(tachometer_kernel::Statistic::OverflowRecords);
         assert_eq!(overflow, 0, "the slot is not open in the shard");
     }
     process.assert_totals(&[(series, has_recorded.into())]);
 }
 
-/// A thread reads a gauge. That path has no fence, which would otherwise hide a weakened binding.
+/// A thread that sees a gauge's slot must also see the value that was set before the slot was
+/// published. This model reads instead of updating, because a read passes no fence. A fence would
+/// hide a missing ordering in the binding.
 fn read_gauge() {
     let (mut process, []) = Process::new(JOURNAL, []);
     let binding = Arc::new(Binding::new(Route::UNBOUND));
@@ -53,13 +61,16 @@ fn read_gauge() {
     thread.join().unwrap();
 }
 
+// Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    counter_in_an_older_shard: 3, first_use(Counter, Warm);
-    histogram_in_a_new_shard: 3, first_use(Histogram, Cold);
-    gauge_of_a_guest: 3, first_use(SetGauge, Guest);
-    a_gauge_is_read: 3, read_gauge();
+    a_counter_is_usable_in_an_older_shard: 3, first_use(Counter, Warm);
+    a_histogram_is_usable_in_a_new_shard: 3, first_use(Histogram, Cold);
+    a_gauge_is_usable_by_a_guest: 3, first_use(SetGauge, Guest);
+    a_reader_sees_the_registered_gauge: 3, read_gauge();
 }
 
+// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
+// the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_binding_publish: BindingPublish, "not visible", 3, read_gauge();
     weakened_binding_load: BindingLoad, "not visible", 3, read_gauge();

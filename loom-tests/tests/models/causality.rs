@@ -1,5 +1,8 @@
-//! Claim 3: a cut that contains an update also contains every update that happened before it, on
-//! any thread.
+//! Checks claim 3 of `tachometer_kernel`: a cut that contains an update also contains every update
+//! that happened before it, on any thread.
+//!
+//! A *cut* adds what all threads have recorded to the totals, and starts a new *epoch*. A thread
+//! records in its own *shard*, unless it is a *guest*, which records in shared storage.
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram, SetGauge};
@@ -31,8 +34,9 @@ fn commit_and_apply(kinds: [Kind; 2], starts: [Start; 2]) {
     process.assert_totals(&[(committed, 1), (applied, received)]);
 }
 
-/// One thread changes a gauge in the old epoch and then increments a counter, while another thread
-/// saves the gauge for the new epoch. A cut that contains the increment must contain the change.
+/// One thread changes a gauge in the old epoch and then increments a counter. Meanwhile, another
+/// thread changes the gauge in the new epoch, and so first saves the gauge's value for the cut. A
+/// cut that contains the counter's increment must also contain the first thread's gauge change.
 fn late_gauge(start: Start) {
     let (mut process, [gauge, applied]) = Process::new(SCALARS, [Gauge, Counter]);
     let [late, other] = [start, Guest].map(|start| Thread::new(&mut process, start));
@@ -47,11 +51,12 @@ fn late_gauge(start: Start) {
     process.assert_totals(&[(gauge, 2), (applied, 1)]);
 }
 
-/// One thread alternates between two series during two cuts.
+/// One thread alternates between two series during two cuts. Each cut must contain a prefix of the
+/// updates.
 fn alternating(kinds: [Kind; 2], start: Start) {
     let (mut process, [first, second]) = Process::new(SCALARS, kinds);
     let thread = Thread::new(&mut process, start)
-        .spawn(move || [first, second, first, second].into_iter().for_each(|one| one.increment()));
+        .spawn(move || [first, second, first, second].into_iter().for_each(|s| s.increment()));
     for _ in 0..2 {
         process.cut();
         let (first, second) = (process.value(first), process.value(second));
@@ -61,23 +66,27 @@ fn alternating(kinds: [Kind; 2], start: Start) {
     process.assert_totals(&[(first, 2), (second, 2)]);
 }
 
+// Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    counters: 2, commit_and_apply([Counter, Counter], [Warm, Warm]);
-    slow_path_then_fast_path: 2, commit_and_apply([Counter, Counter], [Idle, Warm]);
-    fast_path_then_slow_path: 2, commit_and_apply([Counter, Counter], [Warm, Idle]);
-    guest_then_shard: 2, commit_and_apply([Counter, Counter], [Guest, Warm]);
-    shard_then_guest: 2, commit_and_apply([Counter, Counter], [Warm, Guest]);
-    new_shards: 2, commit_and_apply([Counter, Counter], [Cold, Cold]);
-    histograms: 2, commit_and_apply([Histogram, Histogram], [Warm, Warm]);
-    gauges: 2, commit_and_apply([SetGauge, SetGauge], [Warm, Warm]);
-    gauge_then_counter: 2, commit_and_apply([Gauge, Counter], [Warm, Warm]);
-    counter_then_gauge: 2, commit_and_apply([Counter, Gauge], [Warm, Warm]);
-    histogram_then_gauge_of_a_guest: 2, commit_and_apply([Histogram, SetGauge], [Warm, Guest]);
-    a_gauge_that_is_saved_meanwhile: 1, late_gauge(Warm);
-    gauge_and_counter_of_one_thread: 1, alternating([Gauge, Counter], Warm);
-    gauge_and_counter_of_one_guest: 1, alternating([Gauge, Counter], Guest);
+    counters_keep_their_order: 2, commit_and_apply([Counter, Counter], [Warm, Warm]);
+    slow_then_fast_path_keep_their_order: 2, commit_and_apply([Counter, Counter], [Idle, Warm]);
+    fast_then_slow_path_keep_their_order: 2, commit_and_apply([Counter, Counter], [Warm, Idle]);
+    guest_then_shard_keep_their_order: 2, commit_and_apply([Counter, Counter], [Guest, Warm]);
+    shard_then_guest_keep_their_order: 2, commit_and_apply([Counter, Counter], [Warm, Guest]);
+    new_shards_keep_their_order: 2, commit_and_apply([Counter, Counter], [Cold, Cold]);
+    histograms_keep_their_order: 2, commit_and_apply([Histogram, Histogram], [Warm, Warm]);
+    gauges_keep_their_order: 2, commit_and_apply([SetGauge, SetGauge], [Warm, Warm]);
+    gauge_then_counter_keep_their_order: 2, commit_and_apply([Gauge, Counter], [Warm, Warm]);
+    counter_then_gauge_keep_their_order: 2, commit_and_apply([Counter, Gauge], [Warm, Warm]);
+    histogram_then_gauge_of_a_guest_keep_their_order:
+        2, commit_and_apply([Histogram, SetGauge], [Warm, Guest]);
+    saving_a_gauge_keeps_the_order: 1, late_gauge(Warm);
+    a_cut_has_a_prefix_of_one_thread: 1, alternating([Gauge, Counter], Warm);
+    a_cut_has_a_prefix_of_one_guest: 1, alternating([Gauge, Counter], Guest);
 }
 
+// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
+// the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_save_gauge: SaveGauge, "not a prefix", 2, alternating([Gauge, Counter], Warm);
 }

@@ -1,5 +1,9 @@
-//! Series are added to a table and removed from it while a thread looks them up. Their memory and
-//! slots are reused.
+//! Series are added to a lookup table and removed from it while a thread looks them up. The memory
+//! and slots of removed series are reused.
+//!
+//! A *slot* is the index of a series in the recording buffers. A *cut* adds what all threads have
+//! recorded to the totals, and frees the slots that were *retired* before it. A *staged* group of
+//! updates holds them back until it closes. A *guest* is a thread without a buffer of its own.
 
 use crate::{RACE, models, mutation_tests};
 use loom::cell::UnsafeCell;
@@ -12,7 +16,8 @@ use tachometer_kernel::record::{Access, Entry};
 use tachometer_kernel::retire;
 use tachometer_kernel::table::{Hashed, Table};
 
-/// All entries have the same hash. Loom reports any race on `series`.
+/// An entry of the table. All entries have the same hash. Loom reports any race on `series`, which
+/// is `None` once the entry has been freed.
 struct Labelled {
     key: u8,
     series: UnsafeCell<Option<Series>>,
@@ -44,7 +49,8 @@ impl Labelled {
     }
 }
 
-/// Returns `false` if the table does not have the key.
+/// Increments the series with `key`, by the fast path if possible. Returns `false` if the table
+/// does not have the key.
 fn increment(table: &Table<Labelled>, key: u8) -> bool {
     let is_match = |labelled: &Labelled| labelled.key == key;
     if let Some(entry) = Entry::try_enter()
@@ -58,7 +64,8 @@ fn increment(table: &Table<Labelled>, key: u8) -> bool {
     table.get(&access, 0, is_match).map(|found| access.apply(found.series().update())).is_some()
 }
 
-/// The third entry replaces the table's array, and a cut frees the old one.
+/// Inserting the third entry moves the table to a larger array, and a cut frees the old array. A
+/// concurrent lookup must still find the first entry.
 fn table_grows() {
     let (mut process, [old, new]) = Process::new(SCALARS, [Counter; 2]);
     let table = Arc::new(Table::new());
@@ -75,11 +82,13 @@ fn table_grows() {
     process.assert_totals(&[(old, 1), (new, has_new.into())]);
 }
 
-/// A series is removed and its slot is retired. The next series in that slot does not inherit its
-/// updates.
+/// A series is removed and its slot is retired, while a thread increments the series. The next
+/// series in that slot must not inherit the update. If `is_grouped` is set, the thread makes its
+/// update inside a group.
 fn slot_is_reused(kind: Kind, start: Start, is_grouped: bool, cut: fn(&mut Process) -> Cut) {
     let (mut process, [old]) = Process::new(SCALARS, [kind]);
-    let (table, entry) = (Arc::new(Table::new()), Labelled::new(0, old));
+    let table = Arc::new(Table::new());
+    let entry = Labelled::new(0, old);
     table.insert(entry.clone());
     let reader = table.clone();
     let thread = Thread::new(&mut process, start).spawn(move || match is_grouped {
@@ -93,6 +102,7 @@ fn slot_is_reused(kind: Kind, start: Start, is_grouped: bool, cut: fn(&mut Proce
     table.remove(&entry);
     retire(old.range());
     let is_complete = cut(&mut process).is_complete();
+    // If the cut has released the table's reference, no thread may use the entry any more.
     if Arc::strong_count(&entry) == 1 {
         entry.poison();
     }
@@ -118,19 +128,24 @@ fn slot_is_reused_after_staging(kind: Kind) {
     process.assert_totals(&[(old, 0)]);
 }
 
+// Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    a_table_grows: 2, table_grows();
-    counter: 2, slot_is_reused(Counter, Warm, false, Process::cut);
-    gauge: 2, slot_is_reused(Gauge, Warm, false, Process::cut);
-    histogram: 2, slot_is_reused(Histogram, Warm, false, Process::cut);
-    gauge_of_a_guest: 2, slot_is_reused(Gauge, Guest, false, Process::cut);
-    a_group: 1, slot_is_reused(Counter, Warm, true, Process::cut);
-    a_staged_group: 3, slot_is_reused_after_staging(Counter);
-    a_staged_gauge: 3, slot_is_reused_after_staging(Gauge);
-    a_stuck_group: 1, slot_is_reused(Counter, Warm, true, Process::cut_without_waiting);
-    a_stuck_guest: 2, slot_is_reused(Counter, Guest, true, Process::cut_without_waiting);
+    lookups_succeed_while_the_table_grows: 2, table_grows();
+    a_reused_counter_starts_empty: 2, slot_is_reused(Counter, Warm, false, Process::cut);
+    a_reused_gauge_starts_empty: 2, slot_is_reused(Gauge, Warm, false, Process::cut);
+    a_reused_histogram_starts_empty: 2, slot_is_reused(Histogram, Warm, false, Process::cut);
+    a_guest_cannot_update_a_reused_gauge: 2, slot_is_reused(Gauge, Guest, false, Process::cut);
+    a_group_cannot_update_a_reused_slot: 1, slot_is_reused(Counter, Warm, true, Process::cut);
+    a_staged_group_cannot_update_a_reused_counter: 3, slot_is_reused_after_staging(Counter);
+    a_staged_group_cannot_update_a_reused_gauge: 3, slot_is_reused_after_staging(Gauge);
+    a_stuck_group_prevents_reuse:
+        1, slot_is_reused(Counter, Warm, true, Process::cut_without_waiting);
+    a_stuck_guest_prevents_reuse:
+        2, slot_is_reused(Counter, Guest, true, Process::cut_without_waiting);
 }
 
+// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
+// the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_table_publish: TablePublish, RACE, 2, table_grows();
 }

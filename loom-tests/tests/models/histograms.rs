@@ -1,4 +1,9 @@
-//! Where histogram values go: the journal, the buckets of a shard, the shared bank, and exemplars.
+//! Models of each way in which histogram values and exemplars are stored.
+//!
+//! A thread's own storage, its *shard*, has a ring buffer of values, called the *journal*, and a
+//! *pool* from which buckets are allocated. One *block* holds the buckets of one power-of-two
+//! range. Values that do not fit go to the *shared bank*, as do all values of a *guest*, which is a
+//! thread without a shard. A *cut* adds all of these to the totals.
 
 use crate::{RACE, models, mutation_tests};
 use loom_tests::Kind::Histogram;
@@ -11,13 +16,13 @@ use tachometer_kernel::model::Settings;
 use tachometer_kernel::record::{Traced, Update, apply, record_all};
 use tachometer_kernel::{Statistic, statistic};
 
-/// A value and its weight. Values are below 8.
+/// A value, which must be below 8, and its weight: the number of times that it is recorded.
 type Weighted = (u64, u64);
 
 fn record(series: Series, (value, n): Weighted) {
     let record = Update::Record { slot: series.slot, value, n };
-    // A weighted value makes the fast path call an `extern "C"` function, through which the panic
-    // of a mutation test cannot unwind.
+    // The mutation tests use the weight 2, so skip the fast path for that weight. The fast path
+    // would call an `extern "C"` function, through which the expected panic cannot unwind.
     if n == 2 { apply(record) } else { update(record) }
 }
 
@@ -38,8 +43,9 @@ fn assert_prefix(process: &Process, series: Series, values: &[Weighted]) -> usiz
     len
 }
 
-/// A thread records `values` while the main thread polls its journal. Under loom, a journal holds
-/// three words, so one weighted value fills it.
+/// A thread records `values` while the main thread reads that thread's journal twice: by a poll,
+/// and then by a cut if `makes_cut` is set, or else by another poll. Under loom, a journal has
+/// three usable words, so one value with a weight above one fills it.
 fn polled(values: &'static [Weighted], makes_cut: bool) {
     let settings = Settings { shared_pool: 2 * ONE_BLOCK, ..JOURNAL };
     let (mut process, [series]) = Process::new(settings, [Histogram]);
@@ -75,8 +81,8 @@ fn enlarged_journal() {
     finish(thread);
     process.cut();
     assert_eq!(assert_prefix(&process, series, &VALUES), VALUES.len(), "lost");
-    // The unit is one initial journal, which is four words. Seven words are read: three before the
-    // overflow, and four that only an enlarged journal can hold.
+    // `journals_read` counts in units of a journal's initial size, which is four words. Seven words
+    // are read: three before the overflow, and four that only an enlarged journal can hold.
     assert_reachable("the journal is enlarged", process.cutter.journals_read() == 7.0 / 4.0);
 }
 
@@ -98,7 +104,8 @@ fn dense() {
     assert_eq!(assert_prefix(&process, series, &VALUES), VALUES.len(), "lost");
 }
 
-/// A busy pool keeps its blocks when it is drained, and the thread uses them again.
+/// A pool that has received many values keeps its blocks when a cut empties it, and the thread uses
+/// the blocks again.
 fn kept_blocks() {
     const VALUES: [Weighted; 3] = [(7, 100), (4, 100), (5, 1)];
     let (mut process, [series]) = Process::new(BUCKETS, [Histogram]);
@@ -114,18 +121,19 @@ fn kept_blocks() {
     assert_eq!(assert_prefix(&process, series, &VALUES), VALUES.len(), "lost");
 }
 
-/// A batch that is larger than the journal is one update.
+/// A cut contains all of a batch or none of it, even if the batch is larger than the journal.
 fn batch() {
     let (mut process, [series]) = Process::new(JOURNAL, [Histogram]);
     let thread =
         Thread::new(&mut process, Warm).spawn(move || record_all(series.slot, &[4, 5, 6, 7]));
     process.cut();
+    // 4 + 5 + 6 + 7 = 22.
     assert!([(0, 0), (4, 22)].contains(&process.count_and_sum(series)), "part of a batch");
     finish(thread);
     process.assert_totals(&[(series, 4)]);
 }
 
-/// Two guests race to allocate the same head and block.
+/// Two guests race to allocate a histogram's fixed fields and the same block in the shared bank.
 fn shared_block() {
     let settings = Settings { shared_pool: 2 * ONE_BLOCK, ..JOURNAL };
     let (mut process, [series]) = Process::new(settings, [Histogram]);
@@ -136,7 +144,9 @@ fn shared_block() {
     assert_eq!(assert_prefix(&process, series, &[(4, 1), (7, 1)]), 2, "lost");
 }
 
-/// The second exemplar overwrites the first if they are in the same epoch.
+/// A thread records two values with exemplars during a cut. The second exemplar overwrites the
+/// first if the same cut reads both. A complete cut must return the exemplar of the last value that
+/// it counted, and no cut may return a partly written exemplar.
 fn exemplars(cut: fn(&mut Process) -> tachometer_kernel::cut::Cut) {
     let (mut process, [series]) =
         Process::new(Settings { pool: 2 * ONE_BLOCK, ..JOURNAL }, [Histogram]);
@@ -153,7 +163,8 @@ fn exemplars(cut: fn(&mut Process) -> tachometer_kernel::cut::Cut) {
         Some(id)
     };
     let is_complete = cut(&mut process).is_complete();
-    let (found, counted) = (latest(&mut process), process.value(series));
+    let found = latest(&mut process);
+    let counted = process.value(series);
     let expected = [None, Some(4), Some(5)][counted as usize];
     assert!(found == expected || !is_complete && found < expected, "{found:?} of {counted} values");
     finish(thread);
@@ -164,19 +175,22 @@ fn exemplars(cut: fn(&mut Process) -> tachometer_kernel::cut::Cut) {
 /// Values of weight one, which take one journal word each.
 const SHORT: &[Weighted] = &[(1, 1), (4, 1), (5, 1), (6, 1), (7, 1)];
 
+// Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
     short_entries_wrap_around: 3, polled(SHORT, false);
     long_entries_wrap_around: 3, polled(&[(1, 1), (4, 1), (5, 2)], false);
-    polled_before_a_cut: 2, polled(&SHORT[..4], true);
+    a_poll_before_a_cut_loses_nothing: 2, polled(&SHORT[..4], true);
     a_journal_is_enlarged: 2, enlarged_journal();
-    buckets_and_the_shared_bank: 1, dense();
-    blocks_that_are_kept: 2, kept_blocks();
-    a_batch_is_whole: 2, batch();
+    a_full_pool_overflows_to_the_shared_bank: 1, dense();
+    kept_blocks_are_reused: 2, kept_blocks();
+    a_batch_is_atomic: 2, batch();
     guests_share_a_block: 1, shared_block();
-    exemplars_are_whole: 2, exemplars(Process::cut);
+    exemplars_are_atomic: 2, exemplars(Process::cut);
     exemplars_outlast_an_incomplete_cut: 2, exemplars(Process::cut_without_waiting);
 }
 
+// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
+// the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_journal_head: JournalHead, RACE, 2, polled(SHORT, false);
     weakened_journal_tail: JournalTail, RACE, 2, polled(&[(4, 2), (5, 2)], false);

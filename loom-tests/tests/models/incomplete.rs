@@ -1,5 +1,8 @@
-//! A cut that gives up on a thread still contains every finished update, and the next complete cut
-//! is exact again.
+//! Models of incomplete cuts. A *cut* adds what all threads have recorded to the totals. It is
+//! *incomplete* if it gives up waiting for a thread that is stuck in an update, or in a group of
+//! updates. Such a cut still contains every finished update, and the next complete cut is exact.
+//!
+//! A *guest* is a thread that records in shared storage instead of its own.
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram};
@@ -18,15 +21,15 @@ fn stuck_update(settings: Settings, kind: Kind, start: Start, second_waits: bool
             progress.send(done);
         }
     });
-    let mut before = 0;
+    let mut previous = 0;
     for waits in [false, second_waits] {
         let finished = finished.receive();
         let cut = if waits { process.cut() } else { process.cut_without_waiting() };
         assert_reachable("a cut gives up", !cut.is_complete());
-        let now = process.value(series);
-        assert!(now >= finished, "a finished update is missing");
-        assert!((before..=2).contains(&now), "went from {before} to {now}");
-        before = now;
+        let total = process.value(series);
+        assert!(total >= finished, "a finished update is missing");
+        assert!((previous..=2).contains(&total), "went from {previous} to {total}");
+        previous = total;
     }
     finish(thread);
     process.assert_totals(&[(series, 2)]);
@@ -36,16 +39,17 @@ fn stuck_update(settings: Settings, kind: Kind, start: Start, second_waits: bool
 /// cut contains the update that a guest made earlier.
 fn stuck_group(start: Start, second_waits: bool) {
     let (mut process, [counter, gauge, earlier]) = Process::new(SCALARS, [Counter, Gauge, Counter]);
+    // The main thread is a guest.
     earlier.increment();
     let thread = Thread::new(&mut process, start).spawn(move || {
-        group(|group| [counter, gauge].into_iter().for_each(|one| one.increment_in(group)));
+        group(|group| [counter, gauge].into_iter().for_each(|series| series.increment_in(group)));
     });
     for waits in [false, second_waits] {
         let cut = if waits { process.cut() } else { process.cut_without_waiting() };
         assert_reachable("a cut gives up", !cut.is_complete());
         assert_eq!(process.value(earlier), 1, "a finished update is missing");
-        let is_whole = process.value(counter) == process.value(gauge);
-        assert!(is_whole || !cut.is_complete(), "part of a group");
+        let is_all_or_none = process.value(counter) == process.value(gauge);
+        assert!(is_all_or_none || !cut.is_complete(), "part of a group");
     }
     finish(thread);
     process.assert_totals(&[(counter, 1), (gauge, 1), (earlier, 1)]);
@@ -65,21 +69,24 @@ fn stuck_gauge(start: Start) {
     process.assert_totals(&[(gauge, 2)]);
 }
 
+// Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    counter: 2, stuck_update(SCALARS, Counter, Warm, false);
-    counter_of_a_guest: 2, stuck_update(SCALARS, Counter, Guest, true);
-    gauge: 1, stuck_update(SCALARS, Gauge, Warm, false);
-    gauge_of_a_guest: 2, stuck_update(SCALARS, Gauge, Guest, false);
-    journal: 1, stuck_update(SCALARS, Histogram, Warm, false);
-    buckets: 1, stuck_update(BUCKETS, Histogram, Warm, false);
-    shared_buckets: 1, stuck_update(SCALARS, Histogram, Guest, false);
-    a_group_and_a_cut_that_waits: 1, stuck_group(Warm, true);
-    a_group_across_two_cuts: 1, stuck_group(Warm, false);
-    a_group_of_a_guest: 2, stuck_group(Guest, true);
-    a_thread_that_is_saving_a_gauge: 2, stuck_gauge(Warm);
-    a_guest_that_is_saving_a_gauge: 2, stuck_gauge(Guest);
+    a_counter_loses_nothing: 2, stuck_update(SCALARS, Counter, Warm, false);
+    a_counter_of_a_guest_loses_nothing: 2, stuck_update(SCALARS, Counter, Guest, true);
+    a_gauge_loses_nothing: 1, stuck_update(SCALARS, Gauge, Warm, false);
+    a_gauge_of_a_guest_loses_nothing: 2, stuck_update(SCALARS, Gauge, Guest, false);
+    a_histogram_journal_loses_nothing: 1, stuck_update(SCALARS, Histogram, Warm, false);
+    histogram_buckets_lose_nothing: 1, stuck_update(BUCKETS, Histogram, Warm, false);
+    shared_histogram_buckets_lose_nothing: 1, stuck_update(SCALARS, Histogram, Guest, false);
+    a_stuck_group_is_atomic_in_the_next_complete_cut: 1, stuck_group(Warm, true);
+    a_group_stuck_across_two_cuts_loses_nothing: 1, stuck_group(Warm, false);
+    a_stuck_group_of_a_guest_loses_nothing: 2, stuck_group(Guest, true);
+    a_stuck_thread_hides_no_gauge_update: 2, stuck_gauge(Warm);
+    a_stuck_guest_hides_no_gauge_update: 2, stuck_gauge(Guest);
 }
 
+// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
+// the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_shared_pending: SharedPending, "missing", 1, stuck_group(Warm, true);
 }

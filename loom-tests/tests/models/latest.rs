@@ -1,4 +1,8 @@
-//! Reading a counter without a cut, as a handle does.
+//! Models of reading a counter's latest value directly, as a handle does.
+//!
+//! Such a read adds the counter's total to the updates that are still in the recording buffers,
+//! called *banks*. It may race with a *cut*, which moves those updates into the total. A *guest* is
+//! a thread that records in a shared bank instead of its own.
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::Counter;
@@ -17,11 +21,12 @@ fn around_a_cut(start: Start, cut: fn(&mut Process) -> Cut) {
             progress.send(done);
         }
     });
-    let read = |process: &Process, before: u64| {
-        let (finished, now) = (finished.receive(), process.latest(counter));
-        assert!(now >= finished, "a finished update is missing");
-        assert!((before..=2).contains(&now), "went from {before} to {now}");
-        now
+    let read = |process: &Process, previous: u64| {
+        let finished = finished.receive();
+        let value = process.latest(counter);
+        assert!(value >= finished, "a finished update is missing");
+        assert!((previous..=2).contains(&value), "went from {previous} to {value}");
+        value
     };
     let first = read(&process, 0);
     cut(&mut process);
@@ -32,7 +37,8 @@ fn around_a_cut(start: Start, cut: fn(&mut Process) -> Cut) {
     process.assert_totals(&[(counter, 2)]);
 }
 
-/// A staged update is invisible until its group closes, and is then counted exactly once.
+/// A staged group holds its updates back. Such an update is invisible until the group closes, and
+/// is then counted exactly once.
 fn staged() {
     let (mut process, [counter]) = Process::new(SCALARS, [Counter]);
     let (thread, group) = Thread::with_staged_group(&[counter]);
@@ -54,8 +60,8 @@ fn during_a_cut(start: Start) {
     assert_eq!(reader.join().unwrap(), 1, "an update is missing or doubled");
 }
 
-/// A thread updates one counter in its own bank, another in a shared bank, and then the first
-/// again.
+/// A thread updates the counter `dense` in its own bank, `sparse` in a shared bank, and then
+/// `dense` again. A cut must contain a prefix of these updates.
 fn sparse(start: Start) {
     let (mut process, [dense, sparse]) = Process::new(SCALARS, [Counter; 2]);
     let thread = Thread::new(&mut process, start).spawn(move || {
@@ -64,26 +70,29 @@ fn sparse(start: Start) {
         dense.increment();
     });
     assert!(process.cut().is_complete());
-    let seen = (process.value(dense), process.value(sparse));
-    assert!([(0, 0), (1, 0), (1, 1), (2, 1)].contains(&seen), "out of order: {seen:?}");
-    assert_reachable("the cut ends with the shared update", seen == (1, 1));
+    let totals = (process.value(dense), process.value(sparse));
+    assert!([(0, 0), (1, 0), (1, 1), (2, 1)].contains(&totals), "out of order: {totals:?}");
+    assert_reachable("the cut ends with the shared update", totals == (1, 1));
     finish(thread);
     let slot = sparse.slot as usize;
     assert_eq!(latest(slot..slot + 1, Banks::Shared), 1, "an update is missing or doubled");
     process.assert_totals(&[(dense, 2), (sparse, 1)]);
 }
 
+// Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    during_the_drain_of_a_shard: 3, during_a_cut(Warm);
-    during_the_drain_of_a_shared_bank: 3, during_a_cut(Guest);
-    of_a_sparse_series: 2, sparse(Warm);
-    around_a_complete_cut: 2, around_a_cut(Warm, Process::cut);
-    around_an_incomplete_cut: 2, around_a_cut(Warm, Process::cut_without_waiting);
-    from_the_slow_path: 1, around_a_cut(Idle, Process::cut_without_waiting);
-    of_a_guest: 2, around_a_cut(Guest, Process::cut_without_waiting);
-    of_a_staged_group: 2, staged();
+    a_read_is_exact_while_a_bank_is_drained: 3, during_a_cut(Warm);
+    a_read_is_exact_while_a_shared_bank_is_drained: 3, during_a_cut(Guest);
+    updates_of_a_shared_bank_keep_their_order: 2, sparse(Warm);
+    reads_are_current_around_a_complete_cut: 2, around_a_cut(Warm, Process::cut);
+    reads_are_current_around_an_incomplete_cut: 2, around_a_cut(Warm, Process::cut_without_waiting);
+    reads_include_the_slow_path: 1, around_a_cut(Idle, Process::cut_without_waiting);
+    reads_include_a_guest: 2, around_a_cut(Guest, Process::cut_without_waiting);
+    reads_include_a_staged_group_once_it_closes: 2, staged();
 }
 
+// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
+// the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_read_version: ReadVersion, "missing or doubled", 2, during_a_cut(Warm);
     weakened_earlier_banks: EarlierBanks, "missing", 2, staged();

@@ -1,5 +1,10 @@
 //! An idle series expires while a thread uses its lease. The update either prevents the expiry or
 //! detects it, and is never lost.
+//!
+//! A *lease* is a revocable claim on the storage of a series. To expire the series, the main thread
+//! revokes the lease and makes a *cut*, which adds what all threads have recorded to the totals. It
+//! ends the lease if the series is unchanged and the cut is *settled*: the cut includes every
+//! update that had already read the lease. A *staged* group holds its updates back until it closes.
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram};
@@ -10,7 +15,8 @@ use tachometer_kernel::cut::Cut;
 use tachometer_kernel::lease::Lease;
 use tachometer_kernel::record::{Access, Entry, try_add_leased};
 
-/// Returns `false` if the lease has ended.
+/// Increments the leased series, by the fast path if possible. Returns `false` if the lease has
+/// ended.
 fn increment(lease: &Lease, kind: Kind) -> bool {
     let update = |slot| Series { kind, slot }.update();
     if Entry::try_enter().is_some_and(|entry| entry.try_apply(update(lease.peek(&entry)))) {
@@ -29,8 +35,9 @@ fn increment_in_group(lease: &Lease, kind: Kind) -> bool {
     group(|_| increment(lease, kind))
 }
 
-/// Tries to expire a series while a thread runs `body`. With `has_earlier_cut`, an extra cut comes
-/// first, during which the thread can stage a group or get stuck.
+/// Tries to expire a series while a thread runs `body`, which returns whether it recorded. If
+/// `has_earlier_cut` is set, an extra cut comes first, during which the thread can stage a group or
+/// get stuck.
 fn expire(
     (kind, start): (Kind, Start),
     body: fn(&Lease, Kind) -> bool,
@@ -68,20 +75,29 @@ fn staged(cut: fn(&mut Process) -> Cut) {
 const WAITING: fn(&mut Process) -> Cut = Process::cut;
 const GIVING_UP: fn(&mut Process) -> Cut = Process::cut_without_waiting;
 
+// Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    counter: 2, expire((Counter, Warm), increment, WAITING, false);
-    known_counter: 2, expire((Counter, Warm), add, WAITING, false);
-    gauge: 2, expire((Gauge, Warm), increment, WAITING, false);
-    gauge_by_the_slow_path: 2, expire((Gauge, Idle), increment, WAITING, false);
-    histogram_of_a_guest: 2, expire((Histogram, Guest), increment, WAITING, false);
-    a_group: 2, expire((Counter, Warm), increment_in_group, WAITING, false);
-    a_staged_group: 3, staged(WAITING);
-    a_stuck_staged_group: 3, staged(GIVING_UP);
-    a_stuck_group: 2, expire((Counter, Warm), increment_in_group, GIVING_UP, true);
-    a_stuck_group_with_a_gauge: 2, expire((Gauge, Warm), increment_in_group, GIVING_UP, false);
-    a_stuck_guest: 2, expire((Counter, Guest), increment_in_group, GIVING_UP, true);
+    a_counter_update_is_not_lost: 2, expire((Counter, Warm), increment, WAITING, false);
+    a_counter_update_by_the_short_path_is_not_lost: 2, expire((Counter, Warm), add, WAITING, false);
+    a_gauge_update_is_not_lost: 2, expire((Gauge, Warm), increment, WAITING, false);
+    a_gauge_update_by_the_slow_path_is_not_lost:
+        2, expire((Gauge, Idle), increment, WAITING, false);
+    a_histogram_update_of_a_guest_is_not_lost:
+        2, expire((Histogram, Guest), increment, WAITING, false);
+    an_update_in_a_group_is_not_lost:
+        2, expire((Counter, Warm), increment_in_group, WAITING, false);
+    a_staged_group_prevents_expiry: 3, staged(WAITING);
+    a_stuck_staged_group_prevents_expiry: 3, staged(GIVING_UP);
+    an_update_in_a_stuck_group_is_not_lost:
+        2, expire((Counter, Warm), increment_in_group, GIVING_UP, true);
+    a_gauge_update_in_a_stuck_group_is_not_lost:
+        2, expire((Gauge, Warm), increment_in_group, GIVING_UP, false);
+    an_update_of_a_stuck_guest_is_not_lost:
+        2, expire((Counter, Guest), increment_in_group, GIVING_UP, true);
 }
 
+// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
+// the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_lease: Lease, "expired series", 2, expire((Counter, Warm), increment, WAITING, false);
 }

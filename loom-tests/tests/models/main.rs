@@ -1,5 +1,5 @@
-//! The models, by topic. A mutation test weakens one step of the protocol, and its model must then
-//! fail.
+//! The loom models of the kernel, tachometer's lock-free core, by topic. Each module also has
+//! mutation tests, which break one step of the protocol and check that a model then fails.
 #![cfg(tachometer_loom)]
 
 mod binding;

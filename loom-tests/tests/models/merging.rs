@@ -1,4 +1,8 @@
 //! Totals are moved from one series to another after a cut, while a thread keeps recording.
+//!
+//! A *cut* adds what all threads have recorded to the totals. If it gives up waiting for a thread,
+//! it is *incomplete*, and includes that thread's updates only *provisionally*: they are subtracted
+//! again before the next cut.
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::{Counter, Histogram};
@@ -15,19 +19,21 @@ fn transferred(start: Start) {
     let (mut process, [from, to]) = Process::new(SCALARS, [Counter; 2]);
     let mut thread = Thread::new(&mut process, start);
     thread.run(|| from.increment());
-    let thread = thread.spawn(move || [to, from].into_iter().for_each(|one| one.increment()));
+    let thread = thread.spawn(move || [to, from].into_iter().for_each(|series| series.increment()));
     let cut = process.cut_without_waiting();
-    let (moved, kept) = (process.value(from), process.value(to));
+    let moved = process.value(from);
+    let kept = process.value(to);
     assert_reachable("a provisional update is moved", !cut.is_complete() && moved == 2);
     process.cutter.transfer(from.slot as usize, to.slot as usize, moved);
-    assert_eq!([from, to].map(|one| process.value(one)), [0, kept + moved]);
+    assert_eq!([from, to].map(|series| process.value(series)), [0, kept + moved]);
     finish(thread);
-    assert_eq!([from, to].map(|one| process.latest(one)), [2 - moved, 1 + moved]);
+    assert_eq!([from, to].map(|series| process.latest(series)), [2 - moved, 1 + moved]);
     process.assert_totals(&[(from, 2 - moved), (to, 1 + moved)]);
 }
 
-/// A histogram that has ended is merged into another histogram, in which a group is recording. As
-/// in the engine, the cut is settled but may be incomplete.
+/// A histogram that gets no more updates is merged into another histogram, in which a group of
+/// updates is recording. As in the engine, the merge happens only if the cut is settled, which
+/// means that it includes every update that had already begun. The cut may still be incomplete.
 fn merged(settings: Settings) {
     let settings = Settings { pool: 2 * settings.pool, shared_pool: 2 * ONE_BLOCK, ..settings };
     let (mut process, [from, to]) = Process::new(settings, [Histogram; 2]);
@@ -51,13 +57,16 @@ fn merged(settings: Settings) {
     process.assert_totals(&[(to, 2 + merged)]);
 }
 
+// Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    transfer: 2, transferred(Warm);
-    transfer_with_a_guest: 2, transferred(Guest);
-    merge_of_journals: 2, merged(JOURNAL);
-    merge_of_buckets: 1, merged(BUCKETS);
+    a_transfer_loses_nothing: 2, transferred(Warm);
+    a_transfer_loses_nothing_of_a_guest: 2, transferred(Guest);
+    a_merge_loses_nothing_from_the_journal: 2, merged(JOURNAL);
+    a_merge_loses_nothing_from_the_buckets: 1, merged(BUCKETS);
 }
 
+// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
+// the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_roll_back: RollBack, "lost or doubled", 2, transferred(Warm);
     weakened_flush: Flush, "not merged", 2, merged(JOURNAL);

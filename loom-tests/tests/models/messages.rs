@@ -1,4 +1,8 @@
-//! Claims 5 and 6: messages that are received or sent inside a group.
+//! Checks claims 5 and 6 of `tachometer_kernel`: a cut respects the order of cause and effect, even
+//! for a message that is received or sent inside a group of updates.
+//!
+//! A *cut* adds what all threads have recorded to the totals. A group that opens during a cut is
+//! *staged*: its updates are held back until it closes.
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::Counter;
@@ -11,7 +15,7 @@ use tachometer_kernel::record::Group;
 enum Opened {
     /// During the cut, by a thread with this initial state.
     By(Start),
-    /// During an earlier cut.
+    /// During an earlier cut, so the group is already staged.
     Staged,
 }
 
@@ -79,7 +83,8 @@ fn sent_inside(opened: Opened) {
         received
     });
     let cut = process.cut();
-    // One group cannot be open across every flip.
+    // The cut switches epochs until no group is open across the switch. With only one group, it
+    // always succeeds, so no group is left (deferred) to the next cut.
     assert!(cut.is_complete() && cut.deferred == 0);
     assert!(process.value(finished) <= process.value(started), "finished but not started");
     assert_reachable("the cut has both", process.value(finished) == 1);
@@ -88,15 +93,18 @@ fn sent_inside(opened: Opened) {
     process.assert_totals(&[(started, 1), (finished, received)]);
 }
 
+// Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    received_in_a_group: 2, received_inside(Opened::By(Warm));
-    received_in_a_staged_group: 2, received_inside(Opened::Staged);
-    received_by_a_guest: 2, received_inside(Opened::By(Guest));
-    sent_from_a_group: 2, sent_inside(Opened::By(Warm));
-    sent_from_a_staged_group: 2, sent_inside(Opened::Staged);
-    sent_by_a_guest: 2, sent_inside(Opened::By(Guest));
+    a_group_follows_what_it_received: 2, received_inside(Opened::By(Warm));
+    a_staged_group_follows_what_it_received: 2, received_inside(Opened::Staged);
+    a_group_of_a_guest_follows_what_it_received: 2, received_inside(Opened::By(Guest));
+    a_group_precedes_the_response: 2, sent_inside(Opened::By(Warm));
+    a_staged_group_precedes_the_response: 2, sent_inside(Opened::Staged);
+    a_group_of_a_guest_precedes_the_response: 2, sent_inside(Opened::By(Guest));
 }
 
+// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
+// the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_straddle: Straddle, "not started", 2, received_inside(Opened::By(Warm));
 }

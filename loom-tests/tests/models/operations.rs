@@ -1,3 +1,6 @@
+//! Models of the table that holds the start times of operations in progress, one in each *slot*.
+//! An operation that finds no free slot is still counted, as *untimed*.
+//!
 //! Operations begin and end on several threads while the table is read. A reading includes every
 //! open operation, and no operation that has ended.
 
@@ -7,7 +10,8 @@ use loom_tests::assert_reachable;
 use std::sync::Arc;
 use tachometer_kernel::operations::{Reading, Table};
 
-/// Two threads compete for the same slot, and a third ends their operations.
+/// Two threads begin operations at the times 10 and 20, and both try slot 0 first. The main thread
+/// then ends the operations.
 fn competing(capacity: usize) {
     let table = Arc::new(Table::new(capacity));
     let threads = [10, 20].map(|start| {
@@ -40,12 +44,15 @@ fn stalled() {
     assert_eq!(table.read(), Reading::default());
 }
 
+// Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    two_slots: 3, competing(2);
-    a_full_table: 3, competing(1);
-    a_stalled_operation: 3, stalled();
+    competing_operations_get_different_slots: 3, competing(2);
+    a_full_table_still_counts_every_operation: 3, competing(1);
+    a_stalled_operation_stays_the_oldest: 3, stalled();
 }
 
+// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
+// the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_claim: OperationClaim, "is missing", 3, competing(2);
 }

@@ -7,18 +7,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::publish::Publisher;
 
-/// The model's snapshot is written with no ordering of its own, so only publishing makes it
-/// visible.
+/// A thread reads the latest snapshot twice while two are published. A snapshot here is just its
+/// sequence number. The reader loads that number with relaxed ordering, so only the publisher's
+/// ordering makes it visible.
 fn snapshots() {
     let snapshot = |generation| Arc::new(AtomicUsize::new(generation));
     let publisher = Arc::new(Publisher::new(snapshot(0)));
     let reader = publisher.clone();
     let reader_thread = thread::spawn(move || {
-        let mut before = 0;
+        let mut previous = 0;
         for _ in 0..2 {
-            let now = reader.latest().load(Ordering::Relaxed);
-            assert!(now >= before, "an older snapshot after a newer one");
-            before = now;
+            let current = reader.latest().load(Ordering::Relaxed);
+            assert!(current >= previous, "an older snapshot after a newer one");
+            previous = current;
         }
     });
     for generation in 1..3 {
@@ -33,16 +34,18 @@ fn a_reader_sees_the_whole_snapshot() {
     exhaustively(snapshots);
 }
 
+/// The model must fail if publishing uses relaxed ordering.
 #[test]
 fn weakened_publish() {
     assert_fails_if_weakened(Site::Publish, "Causality violation", None, snapshots);
 }
 
+/// A thread waits for the second of two snapshots, and must be woken.
 fn waiting() {
     let publisher = Arc::new(Publisher::new(Arc::new(0)));
     let waiter = publisher.clone();
     let waiter_thread =
-        thread::spawn(move || *waiter.wait(Duration::MAX, |&now| now >= 2).unwrap());
+        thread::spawn(move || *waiter.wait(Duration::MAX, |&number| number >= 2).unwrap());
     publisher.publish(Arc::new(1));
     publisher.publish(Arc::new(2));
     assert_eq!(waiter_thread.join().unwrap(), 2);
@@ -53,6 +56,7 @@ fn a_thread_that_waits_for_a_snapshot_wakes() {
     exhaustively(waiting);
 }
 
+/// The model must fail if the publisher does not take the lock before it wakes the waiters.
 #[test]
 fn weakened_wake_lock() {
     assert_fails_if_weakened(Site::WakeLock, "deadlock", None, waiting);

@@ -1,4 +1,7 @@
-//! Shards are created, passed on and trimmed while cuts run.
+//! Shards are created, passed to other threads and trimmed while cuts run.
+//!
+//! A *shard* is one thread's storage, and has two buffers, called *banks*. A *cut* adds what all
+//! threads have recorded to the totals. It also *trims* idle banks, which releases their memory.
 
 use crate::{RACE, models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Histogram};
@@ -7,7 +10,7 @@ use loom_tests::{BUCKETS, Process, SCALARS, Thread, assert_reachable, close, fin
 use tachometer_kernel::Usage;
 use tachometer_kernel::record::{Group, end_thread};
 
-/// A thread ends, and another one takes its shard or creates one.
+/// A thread ends. Another thread either takes over that thread's shard or creates a new shard.
 fn hand_over(kind: Kind) {
     let (mut process, [series]) = Process::new(SCALARS, [kind]);
     let threads = [Warm, Cold].map(|start| Thread::new(&mut process, start));
@@ -23,7 +26,8 @@ fn hand_over(kind: Kind) {
     process.assert_totals(&[(series, 2)]);
 }
 
-/// Destructors of thread-locals can close a group and record after the thread's exit hook has run.
+/// A thread's exit hook, `end_thread`, runs while a group of updates is open. The thread then
+/// closes the group and records again, as the destructors of thread-locals can.
 fn ends_inside_a_group() {
     let (mut process, [first, second, later]) = Process::new(SCALARS, [Counter; 3]);
     let [ending, next] = [Warm, Cold].map(|start| Thread::new(&mut process, start));
@@ -53,11 +57,12 @@ fn created() {
     process.assert_totals(&[(series, 1)]);
 }
 
-/// A thread returns to its idle bank while the cut trims it.
+/// A thread records in its idle bank again while a cut trims that bank.
 fn trimmed() {
     let (mut process, [series]) = Process::new(BUCKETS, [Histogram]);
     let mut thread = Thread::new(&mut process, Warm);
     thread.run(|| series.increment());
+    // The first cut empties the bank, which then stays idle through the second cut.
     process.cut();
     process.cut();
     let thread = thread.spawn(move || series.increment());
@@ -66,14 +71,17 @@ fn trimmed() {
     process.assert_totals(&[(series, 2)]);
 }
 
+// Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
     counters_are_passed_on: 1, hand_over(Counter);
     a_journal_is_passed_on: 1, hand_over(Histogram);
-    a_thread_ends_inside_a_group: 1, ends_inside_a_group();
-    a_shard_is_created_during_a_cut: 3, created();
-    a_bank_is_trimmed: 2, trimmed();
+    a_group_outlives_the_exit_hook: 1, ends_inside_a_group();
+    creating_a_shard_during_a_cut_loses_nothing: 3, created();
+    trimming_a_bank_loses_nothing: 2, trimmed();
 }
 
+// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
+// the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_hand_over: HandOver, RACE, 1, hand_over(Counter);
     weakened_register: Register, RACE, 3, created();

@@ -1,6 +1,11 @@
-//! Threads offer operations while `take` empties the table. The slowest operations are kept, none
-//! is torn or duplicated, and the minimum duration for entry (the floor) is reset for each
-//! interval.
+//! Models of the table that keeps the slowest operations of an interval.
+//!
+//! Threads offer operations while `take` empties the table and starts the next interval. The
+//! slowest operations must be kept, and none may be duplicated or *torn* (partly written). The
+//! *floor*, the minimum duration to enter the table, must be reset for each interval.
+//!
+//! `Table::new(ranks, records)` keeps `ranks` operations, and has `records` records in all. The
+//! spare records are for offers in progress.
 
 use crate::{models, mutation_tests};
 use loom::thread::{self, JoinHandle};
@@ -8,6 +13,7 @@ use loom_tests::assert_reachable;
 use std::sync::Arc;
 use tachometer_kernel::slowest::Table;
 
+/// Offers an operation whose record has the duration in both words, so that tearing is detected.
 fn offer(table: &Table<2>, duration: u64) {
     table.offer(duration, || [duration; 2]);
 }
@@ -17,6 +23,7 @@ fn spawn_offer(table: &Arc<Table<2>>, duration: u64) -> JoinHandle<()> {
     thread::spawn(move || offer(&table, duration))
 }
 
+/// Empties the table, and returns the durations in ascending order.
 fn take(table: &Table<2>) -> Vec<u64> {
     let mut all = Vec::new();
     let missed = table.take(|[first, second]| {
@@ -52,7 +59,8 @@ fn offers_overlap_a_take() {
     assert_reachable("both intervals have a new operation", all == [20, 30]);
 }
 
-/// A thread raises the floor while the table is taken.
+/// A thread raises the floor while `take` runs. If `take` got the operation, the next interval must
+/// accept a faster one.
 fn next_interval() {
     let table = Arc::new(Table::new(1, 3));
     let thread = spawn_offer(&table, 20);
@@ -64,12 +72,15 @@ fn next_interval() {
     assert_reachable("the first take has the operation", !first.is_empty());
 }
 
+// Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    competing_offers: 3, competing();
-    offers_during_a_take: 2, offers_overlap_a_take();
+    competing_offers_keep_the_slowest: 3, competing();
+    offers_during_a_take_are_reported_once: 2, offers_overlap_a_take();
     the_floor_is_reset: 3, next_interval();
 }
 
+// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
+// the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_publish: SlowestPublish, "is torn", 3, next_interval();
     weakened_interval: SlowestInterval, "an earlier interval", 3, next_interval();

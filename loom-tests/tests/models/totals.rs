@@ -1,4 +1,8 @@
-//! Claims 1, 2 and 4: every update is counted once, and is in each cut that begins after it.
+//! Checks claims 1, 2 and 4 of `tachometer_kernel`: every update is counted once, and is in each
+//! cut that begins after the update.
+//!
+//! A *cut* drains the recording buffers of all threads into the totals. A *guest* is a thread that
+//! records in a shared buffer instead of its own.
 
 use crate::{RACE, models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram};
@@ -7,9 +11,10 @@ use loom_tests::{BUCKETS, Message, Process, SCALARS, Thread, finish};
 use tachometer_kernel::model::Settings;
 use tachometer_kernel::sync::barrier::Mode;
 
+/// Settings that use fences instead of the `membarrier` system call.
 const FENCES: Settings = Settings { mode: Mode::Fence, ..SCALARS };
 
-/// A thread makes two updates during two cuts, so it can return to a bank that was drained.
+/// A thread makes two updates during two cuts, so it may reuse a buffer that a cut has drained.
 fn counted_once(settings: Settings, kind: Kind, start: Start) {
     let (mut process, [series]) = Process::new(settings, [kind]);
     let (progress, finished) = Message::pair();
@@ -19,20 +24,20 @@ fn counted_once(settings: Settings, kind: Kind, start: Start) {
             progress.send(done);
         }
     });
-    let mut before = 0;
+    let mut previous = 0;
     for _ in 0..2 {
         let finished = finished.receive();
         assert!(process.cut().is_complete());
-        let now = process.value(series);
-        assert!(now >= finished, "a finished update is missing");
-        assert!((before..=2).contains(&now), "went from {before} to {now}");
-        before = now;
+        let total = process.value(series);
+        assert!(total >= finished, "a finished update is missing");
+        assert!((previous..=2).contains(&total), "went from {previous} to {total}");
+        previous = total;
     }
     thread.join().unwrap();
     process.assert_totals(&[(series, 2)]);
 }
 
-/// Two threads write the same word.
+/// Two threads update the same word of memory: a gauge, or a counter in the shared buffer.
 fn contended(kind: Kind, starts: [Start; 2]) {
     let (mut process, [series]) = Process::new(SCALARS, [kind]);
     let threads = starts.map(|start| Thread::new(&mut process, start));
@@ -43,20 +48,23 @@ fn contended(kind: Kind, starts: [Start; 2]) {
     process.assert_totals(&[(series, 2)]);
 }
 
+// Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
-    counter: 2, counted_once(SCALARS, Counter, Warm);
-    counter_from_the_slow_path: 2, counted_once(SCALARS, Counter, Idle);
-    counter_of_a_guest: 2, counted_once(SCALARS, Counter, Guest);
-    counter_without_membarrier: 1, counted_once(FENCES, Counter, Warm);
-    gauge: 1, counted_once(SCALARS, Gauge, Warm);
-    gauge_of_a_guest: 1, counted_once(SCALARS, Gauge, Guest);
-    journal: 2, counted_once(SCALARS, Histogram, Warm);
-    buckets: 1, counted_once(BUCKETS, Histogram, Warm);
-    shared_buckets: 1, counted_once(SCALARS, Histogram, Guest);
-    gauge_of_two_threads: 1, contended(Gauge, [Warm, Warm]);
-    counter_of_two_guests: 1, contended(Counter, [Guest, Guest]);
+    a_counter_is_exact: 2, counted_once(SCALARS, Counter, Warm);
+    a_counter_on_the_slow_path_is_exact: 2, counted_once(SCALARS, Counter, Idle);
+    a_counter_of_a_guest_is_exact: 2, counted_once(SCALARS, Counter, Guest);
+    a_counter_without_membarrier_is_exact: 1, counted_once(FENCES, Counter, Warm);
+    a_gauge_is_exact: 1, counted_once(SCALARS, Gauge, Warm);
+    a_gauge_of_a_guest_is_exact: 1, counted_once(SCALARS, Gauge, Guest);
+    a_histogram_journal_is_exact: 2, counted_once(SCALARS, Histogram, Warm);
+    histogram_buckets_are_exact: 1, counted_once(BUCKETS, Histogram, Warm);
+    shared_histogram_buckets_are_exact: 1, counted_once(SCALARS, Histogram, Guest);
+    a_gauge_of_two_threads_is_exact: 1, contended(Gauge, [Warm, Warm]);
+    a_counter_of_two_guests_is_exact: 1, contended(Counter, [Guest, Guest]);
 }
 
+// Each entry breaks one step of the protocol, and has the name of the test, that step, a part of
+// the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     weakened_heavy_barrier: HeavyBarrier, RACE, 2, counted_once(SCALARS, Counter, Warm);
     weakened_flip_fence: FlipFence, RACE, 2, counted_once(SCALARS, Counter, Guest);
