@@ -13,6 +13,7 @@ fn main() {
         .unwrap_or_else(|| "unknown".to_owned());
     println!("cargo::rustc-env=RIVALS_RUSTC={}", version.trim());
     let flags = env::var("CARGO_ENCODED_RUSTFLAGS").unwrap_or_default();
+    // Cargo separates the flags with the ASCII unit separator, 0x1F.
     println!("cargo::rustc-env=RIVALS_RUSTFLAGS={}", flags.replace('\u{1f}', " "));
     let profile = env::var("PROFILE").unwrap_or_default();
     println!("cargo::rustc-env=RIVALS_PROFILE={profile}");

@@ -1,9 +1,10 @@
-//! Lower bounds for two kinds of metrics library:
+//! Benchmark rows that give lower bounds on the cost of an update. Both record in *cells*, which
+//! are counters and buckets that belong to one thread:
 //!
 //! - a [hand-written](tacho_bench::lower_bound) update that supports consistent snapshots, by
 //!   announcing to the reader that it is in a critical section;
-//! - the same thread-local storage behind `metrics` handles, without a critical section, to show
-//!   the cost of the `metrics` calls alone.
+//! - the same cells behind `metrics` handles, without a critical section, to show the cost of
+//!   the `metrics` calls alone.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -35,6 +36,7 @@ impl Rival for AnnouncedSlot {
             move |total, lap| {
                 let slots: Vec<usize> = (0..count).collect();
                 let add = |&slot: &usize| in_critical_section(|buffer| buffer.add(slot, 1));
+                // `with_cells` returns the number of updates that reached this thread's cells.
                 total.fetch_add(with_cells(|| lap.in_turn(&slots, add)), Relaxed);
             },
             |total| total.load(Relaxed),
@@ -54,12 +56,12 @@ impl Rival for AnnouncedSlot {
 }
 
 /// A `metrics` recorder that writes to the thread's own cells.
-struct Slots;
+struct CellRecorder;
 
 /// A handle. For a counter it holds the index of the cell, which is parsed from the counter's name.
-struct Slot(usize);
+struct CellHandle(usize);
 
-impl CounterFn for Slot {
+impl CounterFn for CellHandle {
     fn increment(&self, n: u64) {
         unsynchronized(|buffer| buffer.add(self.0, n));
     }
@@ -67,19 +69,19 @@ impl CounterFn for Slot {
     fn absolute(&self, _: u64) {}
 }
 
-impl HistogramFn for Slot {
+impl HistogramFn for CellHandle {
     fn record(&self, seconds: f64) {
         unsynchronized(|buffer| buffer.add_value((seconds * 1e9) as u64));
     }
 }
 
-impl Recorder for Slots {
+impl Recorder for CellRecorder {
     fn describe_counter(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
     fn describe_gauge(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
     fn describe_histogram(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
 
     fn register_counter(&self, key: &Key, _: &Metadata<'_>) -> Counter {
-        Counter::from_arc(Arc::new(Slot(key.name().parse().expect("a number"))))
+        Counter::from_arc(Arc::new(CellHandle(key.name().parse().expect("a number"))))
     }
 
     fn register_gauge(&self, _: &Key, _: &Metadata<'_>) -> Gauge {
@@ -87,7 +89,7 @@ impl Recorder for Slots {
     }
 
     fn register_histogram(&self, _: &Key, _: &Metadata<'_>) -> Histogram {
-        Histogram::from_arc(Arc::new(Slot(0)))
+        Histogram::from_arc(Arc::new(CellHandle(0)))
     }
 }
 
@@ -104,8 +106,9 @@ impl Rival for SlotThroughMetrics {
     }
 
     fn counters(&self, count: usize) -> Option<Recording> {
-        let counters: Vec<Counter> =
-            with_local_recorder(&Slots, || (0..count).map(|i| counter!(i.to_string())).collect());
+        let counters: Vec<Counter> = with_local_recorder(&CellRecorder, || {
+            (0..count).map(|i| counter!(i.to_string())).collect()
+        });
         Some(Recording::new(
             (AtomicU64::new(0), counters),
             |(total, counters), lap| {
@@ -117,7 +120,7 @@ impl Rival for SlotThroughMetrics {
     }
 
     fn histogram(&self) -> Option<Recording> {
-        let histogram = with_local_recorder(&Slots, || histogram!("latency_seconds"));
+        let histogram = with_local_recorder(&CellRecorder, || histogram!("latency_seconds"));
         Some(Recording::new(
             (AtomicU64::new(0), histogram),
             |(total, histogram), lap| {

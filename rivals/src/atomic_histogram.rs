@@ -1,4 +1,5 @@
-//! `histogram`'s `AtomicHistogram`, whose buckets are as wide as tachometer's. It keeps no sum.
+//! Benchmarks `AtomicHistogram` of the `histogram` crate, with buckets as wide as tachometer's.
+//! That histogram keeps no sum.
 //!
 //! The crate has only histograms. In the application workloads, plain atomics serve as counters and
 //! gauges.
@@ -12,6 +13,7 @@ use histogram::AtomicHistogram;
 
 use crate::harness::{Recording, Rival};
 
+/// The benchmark row for `AtomicHistogram`.
 pub struct Atomic;
 
 /// Creates a histogram with buckets 0.8 % wide (2^7 per power of two), for values below 2^36 ns,
@@ -124,6 +126,6 @@ impl shapes::Library for Atomic {
     }
 
     fn observations(&self, groups: &[Self::Handles]) -> u64 {
-        groups.iter().flat_map(|group| &group.1).map(count_of).sum()
+        groups.iter().flat_map(|(_, histograms, _)| histograms).map(count_of).sum()
     }
 }

@@ -1,7 +1,7 @@
-//! Hardware lower bounds: loops that do the minimum work of a metric.
+//! Benchmark rows that give lower bounds: loops that do only the minimum work of a metric.
 //!
-//! - The empty loop is the overhead of the harness, which every other figure includes.
-//! - A thread-local slot is the cost of a counter without read-modify-write operations.
+//! - The empty loop shows the overhead of the harness, which every other figure includes.
+//! - A thread-local slot shows the cost of a counter without read-modify-write operations.
 //! - A shared atomic is what most crates use.
 //! - Plain histograms behind `&mut` show the cost of computing the bucket index.
 //!
@@ -50,6 +50,8 @@ impl Rival for EmptyLoop {
 /// writes but any thread may read.
 pub struct ThreadLocalSlot;
 
+/// The number of counters per thread. It is a power of two, so that a mask replaces the bounds
+/// check.
 const SLOTS: usize = 128;
 
 /// One thread's counters.
@@ -61,7 +63,7 @@ thread_local! {
 
 #[cold]
 #[inline(never)]
-fn no_block() -> ! {
+fn panic_without_block() -> ! {
     panic!("the thread has no block")
 }
 
@@ -69,7 +71,7 @@ fn no_block() -> ! {
 fn add_to_slot(slot: usize) {
     let block = BLOCK.get();
     if block.is_null() {
-        no_block();
+        panic_without_block();
     }
     // SAFETY: only `with_block` sets the pointer, and it resets the pointer before the block is
     // freed.
@@ -138,6 +140,8 @@ pub struct SharedAtomic;
 /// Each power-of-two range has 2^7 buckets, as in `hdrhistogram` with two significant figures.
 const SUB_BUCKET_BITS: u32 = 7;
 
+/// Returns the index of the bucket for `value`. Values below 2^8 have one bucket each. A larger
+/// value is shifted right until it has 8 bits, and each bit of shift adds 2^7 to the index.
 #[inline(always)]
 fn bucket_of(value: u64) -> usize {
     let shift = 63 - SUB_BUCKET_BITS - (value | ((1 << (SUB_BUCKET_BITS + 1)) - 1)).leading_zeros();
@@ -219,6 +223,7 @@ impl Rival for HistogramMut {
         Some(Recording::new(
             AtomicU64::new(0),
             |total, lap| {
+                // 2^7 buckets per power of two, for values of up to 64 bits.
                 let mut histogram =
                     histogram::Histogram::new(7, 64).expect("a valid configuration");
                 lap.latencies_mut(&mut histogram, |histogram, ns| {

@@ -1,4 +1,5 @@
-//! `contatori`: each counter has 128 padded atomics, and threads are spread over them.
+//! Benchmarks the `contatori` crate. Each of its counters has 128 padded atomics, and threads are
+//! spread over the atomics.
 //!
 //! `Monotone` is the crate's counter for Prometheus. The crate has no histogram, and its labels are
 //! fixed at compile time (`labeled_group!`), so the lookup and scrape workloads do not apply.
@@ -8,6 +9,7 @@ use contatori::counters::monotone::Monotone;
 
 use crate::harness::{Recording, Rival};
 
+/// The benchmark row for `contatori`.
 pub struct Contatori;
 
 impl Rival for Contatori {

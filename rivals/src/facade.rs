@@ -1,4 +1,5 @@
-//! tachometer through the macros of `metrics`, as used by a program that is instrumented with them.
+//! Benchmarks tachometer's adapter for the `metrics` crate. All updates go through that crate's
+//! macros and handles, as in a program that is instrumented with `metrics`.
 
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use bench_workloads::application::{Group, Library, Register, Tachometer, registe
 
 use crate::harness::{Recording, Rival};
 
+/// The benchmark row for the adapter.
 pub struct Facade;
 
 /// Creates a recorder, and an engine that takes snapshots only on request.
@@ -57,7 +59,8 @@ impl Rival for Facade {
         ))
     }
 
-    /// Uses the `counter!` macro with owned copies of the borrowed values, as in the row `metrics`.
+    /// Copies the borrowed label values for each call of `counter!`. The benchmark of `metrics`
+    /// with `metrics-exporter-prometheus` does the same.
     fn labels(&self) -> Option<Recording> {
         Some(Recording::new(
             recorder(),

@@ -1,5 +1,5 @@
-//! `fast-telemetry`: each counter and histogram has several shards of padded atomics, and threads
-//! are spread over the shards.
+//! Benchmarks the `fast-telemetry` crate. Each of its counters and histograms has several shards of
+//! padded atomics, and threads are spread over the shards.
 //!
 //! Counters and histograms are used directly, which is the crate's fastest path. Labels that are
 //! known only at run time go through `DynamicCounter::inc`, so the measurement includes its
@@ -18,9 +18,11 @@ use crate::harness::workload::{
 };
 use crate::harness::{Recording, Rival, Scrape};
 
-/// The crate's default, which is enough for the two threads used here.
+/// The number of shards per metric. This is the crate's default, and is enough for the two threads
+/// used here.
 const SHARDS: usize = 4;
 
+/// The benchmark row for `fast-telemetry`.
 pub struct FastTelemetry;
 
 fn labels<'a>(rpc: &'a str, peer: &'a str) -> [(&'static str, &'a str); 2] {
@@ -84,15 +86,18 @@ impl Rival for FastTelemetry {
     }
 }
 
+/// Creates a scrape workload from `families`, each of which is a name and a metric. `update`
+/// records a value in the series with the given labels.
 fn scrape<M: PrometheusExport + 'static>(
     families: Rc<[(String, M)]>,
     update: impl Fn(&M, &[(&str, &str)], u64) + 'static,
 ) -> Scrape {
-    let (updated, mut body) = (families.clone(), String::new());
+    let families_to_update = families.clone();
+    let mut body = String::new();
     Scrape {
         update: Box::new(move |family, pair, value| {
             let (rpc, peer) = label_pair(pair);
-            update(&updated[family].1, &labels(rpc, peer), value);
+            update(&families_to_update[family].1, &labels(rpc, peer), value);
         }),
         render: Box::new(move |deliver| {
             body.clear();

@@ -1,8 +1,8 @@
-//! The row for the `fastmetrics` crate.
+//! Benchmarks the `fastmetrics` crate.
 //!
-//! Looking up a series takes a reference to the family's own label set type. In the tight loop,
-//! values that the caller only borrows are therefore copied first. The `shapes` workloads use
-//! `'static` label values, which need no copy.
+//! Looking up a series takes a reference to the family's own label set type. The `labels`
+//! workload only borrows its label values, so it must copy them first. The `shapes` workloads,
+//! which model different kinds of application, use `'static` label values, which need no copy.
 
 use bench_workloads::application::{self, Group};
 use bench_workloads::shapes::{self, Handles};
@@ -14,6 +14,7 @@ use fastmetrics::metrics::histogram::Histogram;
 use crate::harness::workload::{bounds_seconds, label_pairs};
 use crate::harness::{Recording, Rival};
 
+/// The benchmark row for `fastmetrics`.
 pub struct FastMetrics;
 
 fn count_of(histogram: &Histogram) -> u64 {
@@ -112,6 +113,7 @@ impl application::Library for FastMetrics {
 
 type Labelled<M> = Family<[&'static str; 2], M>;
 
+/// The counter, histogram and gauge families of the `shapes` workloads.
 struct Families(Handles<Labelled<Counter>, Labelled<Histogram>, Labelled<Gauge>>);
 
 impl shapes::Library for Families {
@@ -153,6 +155,6 @@ impl shapes::Library for Families {
     }
 
     fn observations(&self, groups: &[Self::Handles]) -> u64 {
-        groups.iter().flat_map(|group| &group.1).map(count_of).sum()
+        groups.iter().flat_map(|(_, histograms, _)| histograms).map(count_of).sum()
     }
 }

@@ -1,4 +1,5 @@
-//! `hdrhistogram`'s `Recorder`: a histogram per thread, sent to the reader on request.
+//! Benchmarks the `Recorder` of the `hdrhistogram` crate. Each thread records in its own histogram,
+//! and sends that histogram to the reader on request.
 //!
 //! The crate has only histograms, without counters, labels or an exporter.
 
@@ -8,11 +9,12 @@ use hdrhistogram::Histogram;
 
 use crate::harness::{Recording, Rival};
 
-/// Two significant figures, from a nanosecond to an hour.
+/// Creates a histogram with two significant figures, for values from a nanosecond to an hour.
 pub fn histogram() -> Histogram<u64> {
     Histogram::new_with_bounds(1, 3_600_000_000_000, 2).expect("valid bounds")
 }
 
+/// The benchmark row for `hdrhistogram`.
 pub struct Recorder;
 
 impl Rival for Recorder {

@@ -1,5 +1,5 @@
-//! Measures tachometer's workloads through the crates a user would choose instead, and prints the
-//! results as tables.
+//! Benchmarks tachometer against other metrics crates, and prints the results as tables. Each row
+//! is a *rival*, which is a measured crate or a lower bound, and each column is a workload.
 //!
 //! `cargo run --release` runs the tight loops and scrapes, and `-- --help` lists the other options.
 //! The README explains how each row uses its crate.
@@ -88,10 +88,15 @@ struct Options {
     /// The workload to run instead of the tight loops and scrapes, if any.
     workload: Option<FreshWorkload>,
     quick: bool,
+    /// How often each measurement is repeated, or `None` for the default.
     rounds: Option<usize>,
+    /// The length of a lap, which is one timed loop.
     lap: Duration,
+    /// Selects the rows whose names contain one of these texts, or all rows if there are none.
     only: Vec<String>,
+    /// Whether `only` must match whole names.
     exact: bool,
+    /// The path of the file for the raw results.
     json: Option<String>,
 }
 
@@ -106,7 +111,7 @@ impl Options {
     }
 }
 
-fn options(mut arguments: impl Iterator<Item = String>) -> Result<Options, String> {
+fn parse_options(mut arguments: impl Iterator<Item = String>) -> Result<Options, String> {
     let mut options = Options {
         workload: None,
         quick: false,
@@ -151,7 +156,7 @@ fn main() -> ExitCode {
         print!("{USAGE}");
         return ExitCode::SUCCESS;
     }
-    let options = match options(std::env::args().skip(1)) {
+    let options = match parse_options(std::env::args().skip(1)) {
         Ok(options) => options,
         Err(error) => {
             eprint!("{error}\n\n{USAGE}");
@@ -191,7 +196,8 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// Prints the table of the application workload, or measures one case of it in a child process.
+/// Prints the table of the application workload. Each case runs in a child process that executes
+/// this program again. In such a child, this function measures that one case instead.
 fn run_application_workload(options: &Options) -> std::io::Result<()> {
     let mut libraries: Vec<(&str, Register)> = vec![("nothing", Nothing::register)];
     if options.is_selected("plain struct") {
@@ -205,7 +211,8 @@ fn run_application_workload(options: &Options) -> std::io::Result<()> {
     }
 }
 
-/// Prints the table of the shapes, or measures one case of it in a child process.
+/// Like [`run_application_workload`], for the `shapes` workloads, each of which models a different
+/// kind of application.
 fn run_shapes(options: &Options) -> std::io::Result<()> {
     let mut libraries: Vec<(&str, shapes::Register)> = vec![("nothing", shapes::Nothing::register)];
     let selected = rivals().into_iter().filter(|rival| options.is_selected(rival.name()));
@@ -235,8 +242,8 @@ fn calibrate_rows(options: &Options) -> Vec<Row> {
 fn measure_round(rows: &mut [Row], round: usize) {
     for (column, workload) in WORKLOADS.iter().enumerate() {
         for position in 0..rows.len() {
-            let row = (position + round) % rows.len();
-            let row = &mut rows[row];
+            let index = (position + round) % rows.len();
+            let row = &mut rows[index];
             if let Some(cell) = &mut row.cells[column] {
                 cell.samples.push(measure::measure(&*row.rival, workload, cell.calls));
             }

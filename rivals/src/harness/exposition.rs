@@ -22,8 +22,8 @@ pub fn sum_of(body: &str, suffix: &str) -> u64 {
     samples(body).filter(|sample| sample.name.ends_with(suffix)).map(|s| s.value as u64).sum()
 }
 
-/// Returns the number and sum of the samples that have a `peer` label and whose name ends with
-/// `suffix`.
+/// Returns the number and sum of the samples whose name ends with `suffix`. Only samples with a
+/// `peer` label count, which selects the workload's series and excludes a crate's own metrics.
 fn count_and_sum(body: &str, suffix: &str) -> (usize, u64) {
     samples(body)
         .filter(|sample| sample.labels.contains("peer=\"") && sample.name.ends_with(suffix))
@@ -36,7 +36,7 @@ pub fn counters(body: &[u8]) -> (usize, u64) {
 }
 
 /// Returns the number of histograms in a response, and the sum of their counts. Panics unless each
-/// has a sum and at least 16 buckets.
+/// has a sum and at least [`BUCKETS`] buckets.
 pub fn histograms(body: &[u8]) -> (usize, u64) {
     let body = std::str::from_utf8(body).expect("UTF-8");
     let (histograms, values) = count_and_sum(body, "_count");

@@ -1,8 +1,9 @@
 //! A lap: one thread's timed loop.
 //!
-//! A rival's closure is called `calls` times between two readings of the clock. All threads of a
-//! workload warm up first and start at a barrier. A thread that finishes keeps calling, untimed,
-//! until all have finished, so that contention lasts for every thread's whole lap.
+//! The measured crate, called a *rival*, provides a closure that makes one update. The closure is
+//! called `calls` times between two readings of the clock. All threads of a workload warm up first
+//! and start at a barrier. A thread that finishes keeps calling, untimed, until all have finished,
+//! so that contention lasts for every thread's whole lap.
 //!
 //! The handle goes through `black_box` on every call, so nothing can be hoisted out of the loop and
 //! every store must reach memory.
@@ -41,6 +42,7 @@ impl LapSync {
 #[derive(Clone, Copy)]
 pub struct LapResult {
     pub elapsed: Duration,
+    /// The number of allocations during the timed calls.
     pub allocations: u64,
     /// The number of times that the thread was preempted during the timed calls.
     pub preemptions: u64,
@@ -52,6 +54,7 @@ pub struct LapResult {
 /// that take a closure.
 pub struct Lap<'a> {
     sync: &'a LapSync,
+    /// The number of timed calls.
     calls: usize,
     result: Option<LapResult>,
 }
@@ -61,7 +64,8 @@ impl<'a> Lap<'a> {
         Self { sync, calls, result: None }
     }
 
-    pub fn time(&self) -> LapResult {
+    /// Returns the measurements. Panics if the lap has not run.
+    pub fn result(&self) -> LapResult {
         self.result.expect("the rival ran its lap")
     }
 
@@ -114,12 +118,13 @@ impl<'a> Lap<'a> {
     fn run(&mut self, mut call: impl FnMut(usize)) {
         call = repeat(call, WARM_UP_CALLS);
         self.sync.start.wait();
-        let (allocations, preemptions) = (allocated(), processor::preemptions());
+        let allocations_before = allocated();
+        let preemptions_before = processor::preemptions();
         let started = Instant::now();
         call = repeat(call, self.calls);
         let elapsed = started.elapsed();
-        let preemptions = processor::preemptions() - preemptions;
-        let allocations = allocated() - allocations;
+        let preemptions = processor::preemptions() - preemptions_before;
+        let allocations = allocated() - allocations_before;
         let mut all_calls = WARM_UP_CALLS + self.calls;
         // Relaxed is enough: the count only signals when to stop, and the threads are joined before
         // any result is read.
@@ -133,8 +138,8 @@ impl<'a> Lap<'a> {
     }
 }
 
-/// The loop itself. It takes and returns the closure by value and is the only place that calls it,
-/// so that the call is inlined once and what the closure captured can stay in registers.
+/// Calls `call` in a loop, and returns it. This is the closure's only call site, so the closure is
+/// inlined once. It is passed by value, so that its captured variables can stay in registers.
 #[inline(never)]
 fn repeat<F: FnMut(usize)>(mut call: F, calls: usize) -> F {
     for iteration in 0..calls {

@@ -29,6 +29,7 @@ pub fn build() -> Value {
     })
 }
 
+/// Returns the CPU's model name, or `unknown`.
 pub fn cpu_model() -> String {
     fs::read_to_string("/proc/cpuinfo")
         .ok()
@@ -79,7 +80,8 @@ fn civil_date(days: i64) -> (i64, i64, i64) {
 
 /// Returns the locked version of a direct dependency, or `None` if `name` is not one.
 pub fn version_of(name: &str) -> Option<String> {
-    // If two versions are locked, this package's entry names the one that it uses directly.
+    // This package's entry lists each dependency as `"name"`, or as `"name version"` if several
+    // versions are locked.
     let this_package = package("tachometer-rivals")?;
     let direct = this_package.lines().find_map(|line| {
         let dependency = line.trim().trim_end_matches(',').trim_matches('"');
@@ -104,6 +106,7 @@ mod tests {
 
     #[test]
     fn days_convert_to_gregorian_dates() {
+        // Check a day with `date -u -d @$((DAYS * 86400))`.
         assert_eq!(civil_date(0), (1970, 1, 1));
         assert_eq!(civil_date(19_782), (2024, 2, 29));
         assert_eq!(civil_date(20_819), (2027, 1, 1));

@@ -1,5 +1,5 @@
-//! Measures one cell of the table, which is one rival in one workload. It calibrates the number of
-//! calls per lap (one timed loop), and times the laps.
+//! Measures one cell of the results table: one rival (a measured crate) in one workload. This
+//! module calibrates the number of calls per lap (one timed loop), and times the laps.
 
 use std::thread;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use super::scrape::Scraper;
 use super::workload::{Kind, Workload};
 use super::{Lap, Recording, Rival, processor};
 
-/// The measurements of one cell in one round.
+/// The measurements of one lap.
 pub struct Sample {
     /// Nanoseconds per call or scrape, for each thread.
     pub ns: Vec<f64>,
@@ -32,7 +32,8 @@ enum Subject {
     Scrape(Scraper),
 }
 
-fn subject(rival: &dyn Rival, workload: &Workload) -> Option<Subject> {
+/// Returns `None` if the rival does not support the workload.
+fn build_subject(rival: &dyn Rival, workload: &Workload) -> Option<Subject> {
     match workload.kind {
         Kind::Counters { count } => rival.counters(count).map(Subject::Recording),
         Kind::Histogram => rival.histogram().map(Subject::Recording),
@@ -46,9 +47,9 @@ fn subject(rival: &dyn Rival, workload: &Workload) -> Option<Subject> {
 /// Returns the number of calls that fill a lap of `length`, or `None` if the rival does not support
 /// the workload. For a scrape workload, also checks that the response has the latest values.
 pub fn calibrate(rival: &dyn Rival, workload: &Workload, length: Duration) -> Option<usize> {
-    let mut subject = subject(rival, workload)?;
-    // The trial is long enough to hide clock overhead and initial page faults, and short enough to
-    // repeat.
+    let mut subject = build_subject(rival, workload)?;
+    // Increase the calls until a trial lasts an eighth of a lap, and then extrapolate. That is long
+    // enough to hide clock overhead and initial page faults, and short enough to repeat.
     let trial_length = length / 8;
     let mut calls = if workload.is_scrape() { 1 } else { 10_000 };
     loop {
@@ -66,8 +67,8 @@ pub fn calibrate(rival: &dyn Rival, workload: &Workload, length: Duration) -> Op
 
 /// Builds the workload afresh and runs one lap of it.
 pub fn measure(rival: &dyn Rival, workload: &Workload, calls: usize) -> Sample {
-    let mut subject =
-        subject(rival, workload).expect("calibration showed that the rival supports the workload");
+    let mut subject = build_subject(rival, workload)
+        .expect("calibration showed that the rival supports the workload");
     time(&mut subject, workload, calls)
 }
 
@@ -78,11 +79,12 @@ fn time(subject: &mut Subject, workload: &Workload, calls: usize) -> Sample {
     }
 }
 
-/// Each lap uses new threads, because some crates let a thread register a name only once.
+/// Runs one lap on each of `threads` threads, and checks that the metrics count every call. Each
+/// lap uses new threads, because some crates let a thread register a name only once.
 fn time_recording(recording: &Recording, threads: usize, calls: usize) -> Sample {
     let before = recording.recorded();
     let sync = LapSync::new(threads);
-    let times: Vec<LapResult> = thread::scope(|scope| {
+    let results: Vec<LapResult> = thread::scope(|scope| {
         let sync = &sync;
         let run = move |thread| {
             if threads > 1 {
@@ -90,19 +92,19 @@ fn time_recording(recording: &Recording, threads: usize, calls: usize) -> Sample
             }
             let mut lap = Lap::new(sync, calls);
             recording.work(&mut lap);
-            lap.time()
+            lap.result()
         };
         let running: Vec<_> = (0..threads).map(|thread| scope.spawn(move || run(thread))).collect();
         running.into_iter().map(|thread| thread.join().expect("a lap does not panic")).collect()
     });
     if let (Some(before), Some(after)) = (before, recording.recorded()) {
-        let calls: u64 = times.iter().map(|time| time.all_calls).sum();
+        let calls: u64 = results.iter().map(|lap| lap.all_calls).sum();
         assert_eq!(after - before, calls, "calls that a reader sees, and calls made");
     }
-    let allocations: u64 = times.iter().map(|time| time.allocations).sum();
+    let allocations: u64 = results.iter().map(|lap| lap.allocations).sum();
     Sample {
-        ns: times.iter().map(|time| time.elapsed.as_nanos() as f64 / calls as f64).collect(),
+        ns: results.iter().map(|lap| lap.elapsed.as_nanos() as f64 / calls as f64).collect(),
         allocations: allocations as f64 / (calls * threads) as f64,
-        preemptions: times.iter().map(|time| time.preemptions).sum(),
+        preemptions: results.iter().map(|lap| lap.preemptions).sum(),
     }
 }

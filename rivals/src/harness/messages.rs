@@ -36,7 +36,8 @@ fn count_and_sum(values: impl Iterator<Item = u64>) -> CountAndSum {
     values.fold((0, 0), |(series, sum), value| (series + 1, sum + value))
 }
 
-/// Returns the series that have two labels, which excludes each crate's internal metrics.
+/// Parses Prometheus protobuf, and returns the series that have two labels. These are the
+/// workload's series, with `rpc` and `peer`, rather than a crate's internal metrics.
 fn prometheus_series(bytes: &[u8]) -> Vec<Metric> {
     let mut input = protobuf::CodedInputStream::from_bytes(bytes);
     let mut series = Vec::new();
@@ -48,7 +49,7 @@ fn prometheus_series(bytes: &[u8]) -> Vec<Metric> {
     series
 }
 
-/// Returns the value or count of each point that has two attributes.
+/// Parses OTLP, and returns the value or count of each data point with the workload's two labels.
 fn otlp_series(bytes: &[u8]) -> Vec<u64> {
     let request = ExportMetricsServiceRequest::decode(bytes).expect("an export request");
     let scopes = request.resource_metrics.iter().flat_map(|part| &part.scope_metrics);

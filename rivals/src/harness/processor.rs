@@ -1,15 +1,15 @@
 //! Pins threads to cores and counts preemptions.
 //!
-//! Two threads that a busy scheduler puts on one core do not contend at all, which would make a
-//! shared atomic look free. So each thread of a multi-threaded workload is pinned to its own core.
-//! A single thread is not pinned, so that it can move away from other work.
+//! A busy scheduler may put two threads on one core. They then do not contend at all, which would
+//! hide the cost of a shared atomic. So each thread of a multi-threaded workload is pinned to its
+//! own core. A single thread is not pinned, so that it can move away from other work.
 
 #[cfg(target_os = "linux")]
 mod system {
     use std::mem::{MaybeUninit, size_of};
 
     /// Pins the calling thread to the `index`th core that it may use. Returns `false` if there is
-    /// no such core.
+    /// no such core, or if a system call fails.
     pub fn pin_to(index: usize) -> bool {
         // SAFETY: a `cpu_set_t` is an array of integers, for which zero is valid.
         let mut allowed: libc::cpu_set_t = unsafe { MaybeUninit::zeroed().assume_init() };
@@ -42,6 +42,7 @@ mod system {
             libc::getrusage(libc::RUSAGE_THREAD, usage.as_mut_ptr());
             usage.assume_init()
         };
+        // The number of involuntary context switches.
         usage.ru_nivcsw as u64
     }
 }

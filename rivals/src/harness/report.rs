@@ -1,4 +1,7 @@
 //! Formats the results of a run: as Markdown tables, and as raw samples in JSON.
+//!
+//! A table has a row for each *rival* (a measured crate) and a column for each workload. A run has
+//! several *rounds*, each of which measures every cell with one *lap* (a timed loop).
 
 use std::fmt::Write;
 
@@ -41,10 +44,13 @@ pub struct Row {
 
 /// The settings and start time of a run.
 pub struct Run {
+    /// Whether the run used `--quick`, which is too short for meaningful results.
     pub quick: bool,
     pub rounds: usize,
     pub lap_ms: f64,
+    /// The date and time in UTC.
     pub started: String,
+    /// The machine's load averages.
     pub load_at_start: String,
 }
 
@@ -67,10 +73,10 @@ fn table_for(rows: &[Row], include: impl Fn(&Workload) -> bool) -> String {
     let columns = || WORKLOADS.iter().enumerate().filter(|(_, workload)| include(workload));
     let mut lines = vec![vec![String::from("rival")]];
     lines[0].extend(columns().map(|(_, workload)| workload.title.to_owned()));
-    for row in rows.iter().filter(|row| columns().any(|(at, _)| row.cells[at].is_some())) {
+    for row in rows.iter().filter(|row| columns().any(|(index, _)| row.cells[index].is_some())) {
         let mut line = vec![row.rival.name().to_owned()];
-        line.extend(columns().map(|(at, workload)| match &row.cells[at] {
-            Some(cell) => text(cell, workload),
+        line.extend(columns().map(|(index, workload)| match &row.cells[index] {
+            Some(cell) => cell_text(cell, workload),
             None => "—".to_owned(),
         }));
         lines.push(line);
@@ -78,8 +84,9 @@ fn table_for(rows: &[Row], include: impl Fn(&Workload) -> bool) -> String {
     render(&lines)
 }
 
-/// Formats a cell with three significant figures, followed by its allocations if there are any.
-fn text(cell: &Cell, workload: &Workload) -> String {
+/// Formats a cell with about three significant figures, in milliseconds for a scrape and in
+/// nanoseconds otherwise. Any allocations follow, as in `12.3 +2a`.
+fn cell_text(cell: &Cell, workload: &Workload) -> String {
     let scale = if workload.is_scrape() { 1e-6 } else { 1.0 };
     let value = cell.median_ns() * scale;
     let decimals = match value {
@@ -112,6 +119,7 @@ fn render(lines: &[Vec<String>]) -> String {
             };
         }
         table.push('\n');
+        // Underline the headings. The colons right-align every column but the first.
         if number == 0 {
             for (column, &width) in widths.iter().enumerate() {
                 _ = match column {

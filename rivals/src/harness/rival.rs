@@ -1,14 +1,14 @@
-//! The trait that each measured crate implements.
+//! The trait that is implemented for each measured crate, called a *rival*.
 //!
-//! A rival builds new state for every measurement, so that none inherits the state of another and
-//! no row depends on one lucky memory layout.
+//! A rival builds new state for every measurement. No measurement therefore inherits the state of
+//! an earlier one, and no result depends on one lucky memory layout.
 
 use bench_workloads::application::Register;
 use bench_workloads::shapes;
 
 use super::Lap;
 
-/// One row of the table: a crate, used in one of the ways its documentation recommends.
+/// One row of the results table: a crate, used in one of the ways its documentation recommends.
 ///
 /// Each method covers a group of columns, and returns `None` if the crate has no such feature.
 pub trait Rival {
@@ -51,7 +51,7 @@ pub trait Rival {
     }
 
     /// Like `scrape_histograms`, in another format. Formats with exponential histograms may use the
-    /// crate's own buckets instead of the 16.
+    /// crate's own buckets instead of the 16 fixed ones.
     fn encode_histograms(&self, _format: Format) -> Option<Scrape> {
         None
     }
@@ -79,13 +79,14 @@ pub enum Format {
     Otlp,
 }
 
-/// The series of a scrape. They start empty, and the harness updates them.
+/// A scrape workload: functions that update and render a set of series. The series start empty.
 pub struct Scrape {
     pub update: Update,
     pub render: Render,
 }
 
-/// Updates one series. The arguments are the family, the index of the label pair and the value.
+/// Updates one series. The arguments are the index of the family, the index of the label pair, and
+/// the value.
 pub type Update = Box<dyn Fn(usize, usize, u64)>;
 
 /// Does everything needed to render the current values, and passes the response to the callback
@@ -102,6 +103,7 @@ trait Task: Sync {
     fn recorded(&self) -> Option<u64>;
 }
 
+/// The arguments of [`Recording::new`].
 struct Parts<S, W, R> {
     state: S,
     work: W,
@@ -124,8 +126,8 @@ where
 }
 
 impl Recording {
-    /// Creates a recording. Each thread calls `work` once to run its lap, and `read` returns the
-    /// number of updates that the metrics report.
+    /// Creates a recording. Each thread calls `work` once to run its [`Lap`], the timed loop.
+    /// `read` returns the number of updates that the metrics report.
     pub fn new<S, W, R>(state: S, work: W, read: R) -> Self
     where
         S: Sync + 'static,

@@ -1,6 +1,6 @@
 //! Times scrapes, with the series updated before each one.
 //!
-//! The updates are not timed, because the recording columns cover them. Everything that a crate
+//! The updates are not timed, because the recording workloads measure them. Everything that a crate
 //! then does to render the new values is timed.
 
 use std::hint::black_box;
@@ -13,17 +13,20 @@ use super::measure::Sample;
 use super::workload::{LABEL_PAIRS, LATENCIES, ScrapeKind, VALUES_PER_HISTOGRAM, latencies_ns};
 use super::{Format, Rival, Scrape, messages, processor};
 
-/// The number of untimed scrapes before a lap, which size a crate's buffers and fill its caches.
+/// The number of untimed scrapes before the timed ones. They grow a crate's buffers and fill its
+/// caches.
 const WARM_UP_SCRAPES: usize = 3;
 
-/// A rival's scrape, and the total that it must report.
+/// The scrape workload of a measured crate, and the total that each scrape must report.
 pub struct Scraper {
     scrape: Scrape,
     scrape_kind: ScrapeKind,
+    /// `None` means Prometheus text.
     format: Option<Format>,
+    /// The share of the series that change between scrapes.
     change: Change,
     /// The number of update rounds so far, which selects the series that change next.
-    scrapes: usize,
+    update_rounds: usize,
     /// The sum of all counters, or the number of values in all histograms.
     total: u64,
 }
@@ -42,7 +45,7 @@ impl Scraper {
             (ScrapeKind::Counters, Some(format)) => rival.encode_counters(format),
             (ScrapeKind::Histograms, Some(format)) => rival.encode_histograms(format),
         }?;
-        let mut scraper = Self { scrape, scrape_kind, format, change, scrapes: 0, total: 0 };
+        let mut scraper = Self { scrape, scrape_kind, format, change, update_rounds: 0, total: 0 };
         for series in 0..scrape_kind.series() {
             match scrape_kind {
                 // Use values of one to eight digits. Multiplying by a prime scatters them.
@@ -69,12 +72,13 @@ impl Scraper {
         let (mut elapsed, mut allocations, mut preemptions) = (Duration::ZERO, 0, 0);
         for _ in 0..scrapes {
             self.update();
-            let before = (allocated(), processor::preemptions());
+            let allocations_before = allocated();
+            let preemptions_before = processor::preemptions();
             let started = Instant::now();
             (self.scrape.render)(&mut |bytes| _ = black_box(bytes));
             elapsed += started.elapsed();
-            allocations += allocated() - before.0;
-            preemptions += processor::preemptions() - before.1;
+            allocations += allocated() - allocations_before;
+            preemptions += processor::preemptions() - preemptions_before;
         }
         Sample {
             ns: vec![elapsed.as_nanos() as f64 / scrapes as f64],
@@ -91,8 +95,8 @@ impl Scraper {
     }
 
     fn update(&mut self) {
-        self.scrapes += 1;
-        for series in self.change.indices(self.scrape_kind.series(), self.scrapes) {
+        self.update_rounds += 1;
+        for series in self.change.indices(self.scrape_kind.series(), self.update_rounds) {
             match self.scrape_kind {
                 ScrapeKind::Counters => self.add(series, 1),
                 ScrapeKind::Histograms => self.record(series),
@@ -100,11 +104,13 @@ impl Scraper {
         }
     }
 
+    /// Adds `value` to a counter.
     fn add(&mut self, series: usize, value: u64) {
         (self.scrape.update)(series / LABEL_PAIRS, series % LABEL_PAIRS, value);
         self.total += value;
     }
 
+    /// Records the next latency in a histogram.
     fn record(&mut self, series: usize) {
         let ns = latencies_ns()[self.total as usize % LATENCIES];
         (self.scrape.update)(series / LABEL_PAIRS, series % LABEL_PAIRS, ns);

@@ -1,5 +1,5 @@
-//! The workloads, which are the table's columns, and their input data, which is the same for every
-//! rival.
+//! The workloads, which are the columns of the results table, and their input data. Every measured
+//! crate gets the same data.
 
 use std::sync::LazyLock;
 
@@ -14,7 +14,7 @@ pub const LATENCIES: usize = 1 << 16;
 /// The number of finite bounds in a histogram with explicit buckets.
 pub const BUCKETS: usize = 16;
 
-/// The number of label value combinations: ten procedures times ten peers.
+/// The number of label value combinations: ten values of `rpc` times ten values of `peer`.
 pub const LABEL_PAIRS: usize = 100;
 
 /// The number of families in the counter scrape. Each has 100 series, for 10,000 in all.
@@ -49,6 +49,7 @@ pub enum ScrapeKind {
 }
 
 impl ScrapeKind {
+    /// Returns the number of series.
     pub fn series(self) -> usize {
         LABEL_PAIRS
             * match self {
@@ -70,8 +71,8 @@ pub struct Workload {
 }
 
 impl Workload {
-    /// Returns `true` for a scrape, reported in milliseconds, and `false` for a call, in
-    /// nanoseconds.
+    /// Returns whether the workload measures scrapes rather than updates. Scrapes are reported in
+    /// milliseconds, and updates in nanoseconds.
     pub fn is_scrape(&self) -> bool {
         self.change().is_some()
     }
@@ -99,7 +100,8 @@ const fn scrape(
     column(id, title, Kind::Scrape { scrape_kind, format, change }, 1)
 }
 
-/// The columns from left to right.
+/// The columns from left to right. In a title, `1T` and `2T` are the number of threads, and `same`
+/// means that every call updates the same counter.
 pub const WORKLOADS: [Workload; 24] = [
     column("counter_1t_same", "counter 1T same", Kind::Counters { count: 1 }, 1),
     column("counter_1t_16", "counter 1T 16", Kind::Counters { count: 16 }, 1),
@@ -154,6 +156,7 @@ pub const WORKLOADS: [Workload; 24] = [
 /// Lognormal latencies in nanoseconds: median 50 µs, sigma 0.8, the same sequence in every run.
 pub fn latencies_ns() -> &'static [u64; LATENCIES] {
     static TABLE: LazyLock<Box<[u64; LATENCIES]>> = LazyLock::new(|| {
+        // A xorshift generator. `uniform` turns its top 53 bits into a number in `0.0..1.0`.
         let mut state = 88_172_645_463_325_252_u64;
         let mut uniform = || {
             state ^= state << 13;
@@ -205,7 +208,7 @@ pub fn bounds_seconds() -> [f64; BUCKETS] {
 /// The names of the two labels.
 pub const LABEL_NAMES: [&str; 2] = ["rpc", "peer"];
 
-/// The combinations of label values, which rivals only borrow.
+/// The `(rpc, peer)` combinations of label values. The measured crates only borrow them.
 pub fn label_pairs() -> &'static [(String, String); LABEL_PAIRS] {
     const RPCS: [&str; 10] = [
         "append_entries",
