@@ -235,7 +235,7 @@ impl<F: Format> Walk<'_, F> {
             Kind::UpDownCounter => {
                 let value = bits as i64;
                 let number = match metric.unit {
-                    Unit::Nanoseconds => Number::Double(value as f64 / divisor),
+                    Unit::Nanoseconds | Unit::Billionths => Number::Double(value as f64 / divisor),
                     _ => Number::Int(value),
                 };
                 (Some(point.created), number)

@@ -129,6 +129,21 @@ fn a_counter_in_billionths_is_exported_in_its_own_unit() {
 }
 
 #[test]
+fn an_up_down_counter_in_billionths_is_exported_in_its_own_unit() {
+    let registry = Registry::new();
+    let metric = registry.metric("balance", "Balance.").unit(Unit::Billionths);
+    let balance = metric.up_down_counter().unwrap();
+    balance.add(-3_500_000_000);
+    let engine = Engine::builder().registry(&registry).own_metrics(false).start().unwrap();
+    for mut encoder in encoders() {
+        let request = request(&mut encoder, &engine.refresh());
+        let metric = &request.resource_metrics[0].scope_metrics[0].metrics[0];
+        let Some(Data::Sum(sum)) = &metric.data else { panic!("{metric:?}") };
+        assert_eq!(sum.data_points[0].value, Some(Number::AsDouble(-3.5)));
+    }
+}
+
+#[test]
 fn random_snapshots_decode_to_the_recorded_values() {
     let temporalities = [Temporality::Cumulative, Temporality::Delta];
     for seed in 0..10 {
