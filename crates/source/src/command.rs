@@ -30,6 +30,8 @@ fn run(_: &std::path::Path, _: &[OsString], _: &PollLimits) -> Result<Vec<u8>, S
 /// If the program times out or exceeds the byte limit, its whole process group is killed. Processes
 /// that have left the group keep running. If the program exits with an error, the poll fails
 /// regardless of its output, and the error message includes the last line of its standard error.
+/// The application must not ignore `SIGCHLD`, because the system then discards the exit status and
+/// every poll fails.
 ///
 /// ```
 /// use tachometer::source::{CommandSource, PollLimits, Source};

@@ -81,6 +81,16 @@ impl Child {
         Ok(Child { id, stdout: Some(stdout), stderr: Some(stderr) })
     }
 
+    /// Returns `true` if the child has been reaped. If the application ignores `SIGCHLD`, the
+    /// system reaps the child as soon as it exits.
+    pub(super) fn is_reaped(&self) -> bool {
+        let id = self.id.as_raw_nonzero().get() as libc::id_t;
+        let options = libc::WEXITED | libc::WNOHANG | libc::WNOWAIT;
+        let mut info = MaybeUninit::<libc::siginfo_t>::zeroed();
+        // SAFETY: `info` is valid for writes.
+        unsafe { libc::waitid(libc::P_PID, id, info.as_mut_ptr(), options) != 0 }
+    }
+
     /// Reaps the child if it has exited. Its ID must not be used after that.
     pub(super) fn try_wait(&mut self) -> io::Result<Option<ExitStatus>> {
         let exited = waitpid(Some(self.id), WaitOptions::NOHANG)?;

@@ -8,6 +8,7 @@ use std::ffi::OsString;
 use std::io::Read;
 use std::os::fd::{AsFd as _, BorrowedFd};
 use std::path::Path;
+use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 use tachometer_net::client::sanitize_message;
 use tachometer_support::limits::MAX_SOURCE_MESSAGE_BYTES;
@@ -25,7 +26,13 @@ pub(super) fn run(
     })?;
     let output = read_output(&mut child, limits, deadline);
     let (stdout, stderr_tail) = output.inspect_err(|_| kill_group(&mut child))?;
-    let Some(status) = wait(&mut child, deadline) else {
+    let status = wait(&mut child, deadline).map_err(|error| {
+        SourceError::failed(format!(
+            "the command's exit status cannot be read: {error}; the application must not ignore \
+             SIGCHLD, or reap processes that it did not start"
+        ))
+    })?;
+    let Some(status) = status else {
         kill_group(&mut child);
         return Err(SourceError::TimedOut { limit: limits.time });
     };
@@ -38,8 +45,11 @@ pub(super) fn run(
     Ok(stdout)
 }
 
-/// Kills the child's process group. The child must not have been reaped yet.
+/// Kills the child's process group, unless the child has already been reaped.
 fn kill_group(child: &mut Child) {
+    if child.is_reaped() {
+        return;
+    }
     // The child has not been reaped, so its ID, which is also the group's, cannot have been reused.
     let _ = kill_process_group(child.id, Signal::KILL);
     // A process in uninterruptible sleep does not die at once, so the wait needs a timeout.
@@ -116,14 +126,15 @@ fn wait_for_pipes(pipes: [Option<BorrowedFd<'_>>; 2], timeout: Duration) -> [boo
     pipes.map(|pipe| pipe.is_some() && readiness.next() == Some(true))
 }
 
-/// Waits for the child to exit. Returns `None` if the deadline passes first.
-fn wait(child: &mut Child, deadline: Option<Instant>) -> Option<std::process::ExitStatus> {
+/// Waits for the child to exit. Returns `None` if the deadline passes first, and an error if the
+/// child was reaped elsewhere.
+fn wait(child: &mut Child, deadline: Option<Instant>) -> std::io::Result<Option<ExitStatus>> {
     loop {
-        if let Ok(Some(status)) = child.try_wait() {
-            return Some(status);
+        if let Some(status) = child.try_wait()? {
+            return Ok(Some(status));
         }
         if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-            return None;
+            return Ok(None);
         }
         std::thread::sleep(WAIT_INTERVAL);
     }

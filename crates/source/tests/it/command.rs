@@ -73,6 +73,17 @@ fn errors_describe_the_failure() {
 }
 
 #[test]
+fn ignoring_sigchld_is_not_reported_as_a_timeout() {
+    test_support::own_process(|| {
+        // SAFETY: no handler is installed.
+        unsafe { libc::signal(libc::SIGCHLD, libc::SIG_IGN) };
+        let error = poll("echo 'a 1'", LONG_TIMEOUT).unwrap_err();
+        assert_eq!(error.reason(), "failed", "{error}");
+        assert!(error.to_string().contains("must not ignore SIGCHLD"), "{error}");
+    });
+}
+
+#[test]
 fn timeout_kills_the_process_group() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let file = folder.join(format!("command-{}", std::process::id()));
