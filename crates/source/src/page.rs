@@ -139,7 +139,9 @@ impl Source for PageSource {
         // The JSON is not a tachometer snapshot. Retry, and stop requesting JSON for a while.
         self.polls_until_json = JSON_RETRY_POLLS;
         let remaining = PollLimits { time: limits.time.saturating_sub(start.elapsed()), ..*limits };
-        let response = http::get(&self.client, &self.accept_header(), &remaining)?;
-        self.read(&response, limits)
+        match http::get(&self.client, &self.accept_header(), &remaining) {
+            Err(SourceError::TimedOut { .. }) => Err(SourceError::TimedOut { limit: limits.time }),
+            response => self.read(&response?, limits),
+        }
     }
 }

@@ -4,7 +4,7 @@ use crate::Fixture;
 use std::sync::{Arc, Mutex};
 use tachometer::source::{
     JsonSource, Mapping, MetricMapping, PageFormat, PageSource, PollLimits, PollSettings, Sample,
-    SampleKind, SampleValue, Source,
+    SampleKind, SampleValue, Source, SourceError,
 };
 use tachometer::{Engine, Listener, Registry, Unit};
 use test_support::manual_engine;
@@ -116,6 +116,21 @@ fn unrelated_json_falls_back_to_another_format() {
     assert!(accepts[0].starts_with("application/json;q=0.9,application/vnd.google.protobuf"));
     assert!(!accepts[1].contains("json") && !accepts[2].contains("json"), "{accepts:?}");
     assert_eq!(requests[0].header("accept-encoding"), Some("gzip"));
+}
+
+#[test]
+fn a_timeout_of_the_fallback_request_reports_the_configured_limit() {
+    let fake = FakeServer::answering("127.0.0.1:0", |request, stream| match request {
+        0 => say(stream, &response("application/json", "{")),
+        _ => {
+            // Block until the source closes the connection.
+            let _ = std::io::Read::read_to_end(stream, &mut Vec::new());
+        }
+    });
+    let mut source = PageSource::new("s", format!("http://{}/metrics", fake.address)).unwrap();
+    let mut limits = PollLimits::default();
+    limits.time = std::time::Duration::from_millis(300);
+    assert_eq!(source.poll(&limits).unwrap_err(), SourceError::TimedOut { limit: limits.time });
 }
 
 #[test]
