@@ -88,9 +88,11 @@ impl Binary {
     fn operator(&self) -> String {
         let mut text = self.op.name().to_owned();
         text += if self.return_bool { " bool" } else { "" };
+        // `group_left` and `group_right` are only valid after `on` or `ignoring`.
+        let is_one_to_one = self.matching.side == ManySide::None;
         text += &match &self.matching.labels {
             Grouping::Only(names) => format!(" on ({})", format_labels(names)),
-            Grouping::Without(names) if names.is_empty() => String::new(),
+            Grouping::Without(names) if names.is_empty() && is_one_to_one => String::new(),
             Grouping::Without(names) => format!(" ignoring ({})", format_labels(names)),
         };
         let include = || format_labels(&self.matching.include);
@@ -181,4 +183,22 @@ fn quoted(text: &str) -> String {
         out = out.replace(character, escape);
     }
     format!("\"{out}\"")
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Query;
+    use crate::syntax::Inspect;
+
+    #[test]
+    fn an_empty_ignoring_clause_is_kept_before_a_group_modifier() {
+        for (text, expected) in [
+            ("a * ignoring() group_left b", "a * ignoring () group_left () b"),
+            ("a * ignoring() group_right(x) b", "a * ignoring () group_right (x) b"),
+            ("a * ignoring() b", "a * b"),
+        ] {
+            assert_eq!(Query::parse(text).unwrap().root().to_string(), expected);
+            assert!(Query::parse(expected).is_ok(), "{expected}");
+        }
+    }
 }
