@@ -19,6 +19,11 @@ const DEFAULT_INFO_METRIC: &str = "target_info";
 pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let base = evaluation.vector(&args[0])?;
     let (name_matchers, label_matchers) = match args.get(1).map(Node::bare) {
+        Some(Node::Selector(selector)) if !selector.others.is_empty() => {
+            let reason =
+                "the second argument of info() cannot contain `or`; use a regular expression";
+            return Err(QueryError::invalid(reason));
+        }
         Some(Node::Selector(selector)) => {
             let all = selector.matchers.iter().cloned();
             all.partition(|matcher| matcher.name() == METRIC_NAME)

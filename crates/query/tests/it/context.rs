@@ -42,6 +42,13 @@ fn a_query_keeps_the_dialect_that_it_was_parsed_in() {
 }
 
 #[test]
+fn info_rejects_alternatives_in_its_second_argument() {
+    let experimental = context().language(Language { experimental: true, prometheus_2: false });
+    let error = value(r#"info(up, {a="1" or b="2"})"#, &experimental).unwrap_err();
+    assert!(error.to_string().contains("cannot contain `or`"), "{error}");
+}
+
+#[test]
 fn queries_share_the_limits_of_their_context() {
     // Each query reads two samples, so the second query exceeds the limit.
     let limited = Context::new(Settings { max_samples: 3, ..Settings::default() });
