@@ -79,10 +79,10 @@ fn format_arg(letter: char, verb: &Verb<'_>, arg: &Value) -> String {
         ('q', Value::Text(text)) => format!("{:?}", truncate(text, verb.precision)),
         ('t', Value::Bool(value)) => value.to_string(),
         ('T', other) => other.type_name().to_owned(),
-        ('x', Value::Int(value)) => format!("{value:x}"),
-        ('X', Value::Int(value)) => format!("{value:X}"),
-        ('o', Value::Int(value)) => format!("{value:o}"),
-        ('b', Value::Int(value)) => format!("{value:b}"),
+        ('x', Value::Int(value)) => with_sign(verb, *value, |n| format!("{n:x}")),
+        ('X', Value::Int(value)) => with_sign(verb, *value, |n| format!("{n:X}")),
+        ('o', Value::Int(value)) => with_sign(verb, *value, |n| format!("{n:o}")),
+        ('b', Value::Int(value)) => with_sign(verb, *value, |n| format!("{n:b}")),
         ('c', Value::Int(value)) => {
             u32::try_from(*value).ok().and_then(char::from_u32).unwrap_or('\u{fffd}').to_string()
         }
@@ -107,13 +107,20 @@ fn signed(verb: &Verb<'_>, text: String) -> String {
     }
 }
 
+/// Formats an integer as a sign and the `digits` of its magnitude. Rust would print a negative
+/// number in two's complement.
+fn with_sign(verb: &Verb<'_>, value: i64, digits: fn(u64) -> String) -> String {
+    let sign = if value < 0 { "-" } else { "" };
+    signed(verb, format!("{sign}{}", digits(value.unsigned_abs())))
+}
+
 fn padded(text: String, verb: &Verb<'_>, is_number: bool) -> String {
     let padding = verb.width.saturating_sub(text.chars().count());
     if verb.flags.contains('-') {
         return text + &" ".repeat(padding);
     }
     let pads_with_zeros = verb.flags.contains('0');
-    if pads_with_zeros && is_number && text.bytes().any(|byte| byte.is_ascii_digit()) {
+    if pads_with_zeros && is_number && !text.ends_with("Inf") && !text.ends_with("NaN") {
         let (sign, digits) = text.split_at(usize::from(text.starts_with(['-', '+', ' '])));
         return format!("{sign}{}{digits}", "0".repeat(padding));
     }

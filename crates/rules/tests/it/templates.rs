@@ -123,6 +123,12 @@ fn templates_expand_as_in_prometheus_3() {
 }
 
 #[test]
+fn printf_writes_a_sign_and_a_magnitude_in_every_base() {
+    let text = r#"{{ printf "%x %X %o %b %+x %05x" -255 -255 -8 -5 255 -255 }}"#;
+    assert_eq!(expand(&one_series(), text), "-ff -FF -10 -101 +ff -00ff");
+}
+
+#[test]
 fn invalid_arguments_of_slice_and_of_time_methods_are_errors() {
     for (text, expected) in [
         (r#"{{ slice "abc" 0 1 2 }}"#, "cannot 3-index slice a string"),
