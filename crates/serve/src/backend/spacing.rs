@@ -24,9 +24,8 @@ impl Backend {
         let run_query =
             |query: &str| self.run_query(query, Some(Times::Instant(time_ms)), timeout, None);
         // First find one series, and then fetch its recent samples.
-        let sample_query =
-            format!("topk(1, {{__name__=~\"{}\"}}) or topk(1, {UP})", names.join("|"));
-        let (Answer::Vector(mut found), _) = run_query(&sample_query)? else { return Ok(None) };
+        let query = sample_query(names);
+        let (Answer::Vector(mut found), _) = run_query(&query)? else { return Ok(None) };
         // Prefer one of `names` to `up`.
         found.sort_by_key(|sample| sample.labels.metric() == Some(UP));
         let Some(sample) = found.first() else { return Ok(None) };
@@ -36,5 +35,25 @@ impl Backend {
             return Ok(None);
         };
         Ok(ranges.first().and_then(|range| typical_spacing(&range.floats)))
+    }
+}
+
+/// Returns a query for one series of the metrics in `names`, and one series of `up`.
+fn sample_query(names: &[&str]) -> String {
+    // PromQL rejects the selector `{__name__=~""}`.
+    if names.is_empty() {
+        return format!("topk(1, {UP})");
+    }
+    format!("topk(1, {{__name__=~\"{}\"}}) or topk(1, {UP})", names.join("|"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::sample_query;
+
+    #[test]
+    fn a_probe_without_names_queries_only_up() {
+        assert_eq!(sample_query(&[]), "topk(1, up)");
+        assert_eq!(sample_query(&["a", "b"]), r#"topk(1, {__name__=~"a|b"}) or topk(1, up)"#);
     }
 }
