@@ -130,14 +130,28 @@ impl Backend {
         timeout: Duration,
         check: impl FnOnce(&str) -> Result<(), String>,
     ) -> Result<String, CallError> {
+        self.fetch(path, form, is_post, timeout, |body| {
+            check(&body).map_err(|reason| format!("{reason}: {}", describe_body(&body)))?;
+            Ok(body)
+        })
+    }
+
+    /// Like [`Backend::call`], but returns what `parse` makes of the body. If `parse` fails, the
+    /// call counts as malformed.
+    pub(super) fn fetch<T>(
+        &self,
+        path: &str,
+        form: &[(&str, &str)],
+        is_post: bool,
+        timeout: Duration,
+        parse: impl FnOnce(String) -> Result<T, String>,
+    ) -> Result<T, CallError> {
         let started = Instant::now();
         let timeout = timeout.min(self.server.time_limit);
         let sent = self.server.send(path, form, is_post, timeout);
         let response = sent.map_err(CallError::from).and_then(|(status, body)| {
             let body = self.server.classify(status, body)?;
-            let explain = |reason| format!("{reason}: {}", describe_body(&body));
-            check(&body).map_err(|reason| self.server.malformed(explain(reason)))?;
-            Ok(body)
+            parse(body).map_err(|reason| CallError::from(self.server.malformed(reason)))
         });
         if let Some(metrics) = &self.metrics {
             let error = response.as_ref().err().map(|failure| &failure.error);

@@ -192,9 +192,8 @@ impl Backend {
         let form = form.iter().map(|(name, value)| (*name, &**value));
         let form: Vec<_> = [("query", query)].into_iter().chain(form).collect();
         let is_post = true;
-        let response = self.call(path, &form, is_post, timeout, |_| Ok(()));
-        let body = response.map_err(|failure| failure.error)?;
-        read::answer(&body).map_err(|reason| self.server.malformed(reason))
+        let response = self.fetch(path, &form, is_post, timeout, |body| read::answer(&body));
+        response.map_err(|failure| failure.error)
     }
 
     /// Sends a GET request for an arbitrary path on the server, and returns the status code and the

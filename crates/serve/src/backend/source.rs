@@ -70,8 +70,8 @@ impl Source for Backend {
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
         let form: Vec<_> = metric.map(|metric| ("metric", metric)).into_iter().collect();
         let is_post = false;
-        let answer = self.call("/api/v1/metadata", &form, is_post, self.time_limit(), |_| Ok(()));
-        answer.ok().and_then(|body| read::metadata(&body).ok()).unwrap_or_default()
+        let parse = |body: String| read::metadata(&body);
+        self.fetch("/api/v1/metadata", &form, is_post, self.time_limit(), parse).unwrap_or_default()
     }
 
     /// Evaluates the query on the backend, with the backend's own limits. The backend also uses its
@@ -137,9 +137,8 @@ impl Backend {
         if !matchers.is_empty() {
             form.push(("match[]", &selector));
         }
-        let response = self.call(path, &form, is_post, self.time_limit(), |_| Ok(()));
-        let body = response.map_err(|failure| failure.error)?;
-        Ok(read::names(&body).map_err(|reason| self.server.malformed(reason))?)
+        let names = self.fetch(path, &form, is_post, self.time_limit(), |body| read::names(&body));
+        Ok(names.map_err(|failure| failure.error)?)
     }
 }
 

@@ -133,6 +133,17 @@ fn unexpected_responses_become_api_errors() {
 }
 
 #[test]
+fn invalid_json_counts_as_malformed_in_calls_that_are_not_forwarded() {
+    let fake = FakeServer::answering("127.0.0.1:0", |_, stream| {
+        say(stream, &http_response("200 OK", "{"))
+    });
+    let proxy = Proxy::for_address(fake.address);
+    // Aggregation requests metadata and then samples.
+    assert_ne!(proxy.get("/metrics/aggregated").0, 200);
+    assert_eq!((proxy.call_count("malformed"), proxy.call_count("answered")), (2, 0));
+}
+
+#[test]
 fn slow_backend_times_out_without_blocking_other_requests() {
     // This backend sends only the start of its response.
     let fake = FakeServer::answering("127.0.0.1:0", |_, stream| {
