@@ -115,7 +115,7 @@ pub(crate) fn min_spacing(
 }
 
 /// Returns the largest sample spacing among the scrape targets whose series `query` reads with a
-/// range selector. Only the first such selector that has enough samples is examined.
+/// range selector.
 pub(crate) fn max_spacing(
     source: &dyn Source,
     query: &Query,
@@ -123,10 +123,10 @@ pub(crate) fn max_spacing(
 ) -> Option<Duration> {
     let from_ms = from_ms.min(to_ms.saturating_sub(SCRAPE_LOOKBACK_MS));
     let mut widest = None;
-    // `back_ms` is how far back the selector reads. Returning `true` ends the search.
-    query.any_selector(|matchers, back_ms| {
+    // `back_ms` is how far back the selector reads.
+    for (matchers, back_ms) in query.selectors() {
         if back_ms <= 0 {
-            return false;
+            continue;
         }
         let selected = source.select(matchers, from_ms, to_ms).unwrap_or_default();
         // All series of a target have the same interval, so measure only the target's first series
@@ -141,8 +141,7 @@ pub(crate) fn max_spacing(
                 widest = widest.max(Some(spacing));
             }
         }
-        widest.is_some()
-    });
+    }
     widest
 }
 
@@ -189,6 +188,21 @@ mod tests {
         assert_eq!(spacing_ms(&[0, 1_004, 2_001, 3_010, 60_000, 61_003]), Some(1_000));
         assert_eq!(spacing_ms(&[0, 203, 399, 601]), Some(200));
         assert_eq!(spacing_ms(&[0, 3, 5]), Some(100));
+    }
+
+    #[test]
+    fn max_spacing_covers_every_range_selector() {
+        let source = test_support::promql::memory::Memory::default()
+            .with(&[("__name__", "fast")], &[(0, 0.0), (1_000, 0.0)])
+            .with(&[("__name__", "slow")], &[(0, 0.0), (60_000, 0.0)]);
+        for (text, seconds) in [
+            ("rate(fast[1m]) / rate(slow[1m])", 60),
+            ("rate(slow[1m]) / rate(fast[1m])", 60),
+            ("rate(fast[1m]) / slow", 1),
+        ] {
+            let spacing = max_spacing(&source, &Query::parse(text).unwrap(), (0, 60_000));
+            assert_eq!(spacing, Some(Duration::from_secs(seconds)), "{text}");
+        }
     }
 
     #[test]
