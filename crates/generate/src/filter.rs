@@ -70,13 +70,26 @@ fn write_identifier<'a>(out: &mut String, token: &str, rest: &'a str, matchers: 
     rest
 }
 
-/// Inserts `matchers` at the start of a selector's braces.
+/// Inserts `matchers` at the start of a selector's braces, and after each `or` in them.
 fn prepend_matchers(braces: &str, matchers: &str) -> String {
-    let existing = braces[1..].trim_end_matches('}').trim();
-    match existing {
-        "" => format!("{{{matchers}}}"),
-        existing => format!("{{{matchers},{existing}}}"),
+    let mut rest = braces[1..].trim_end_matches('}').trim();
+    if rest.is_empty() {
+        return format!("{{{matchers}}}");
     }
+    let mut out = format!("{{{matchers},");
+    // Each matcher ends with a string. An `or` that does not follow a string is a label name.
+    while let Some(start) = rest.find(['"', '\'', '`']) {
+        let end = start + quoted(&rest[start..]);
+        out += &rest[..end];
+        rest = &rest[end..];
+        let next = rest.trim_start();
+        let (word, after) = next.split_at(word_len(next, is_of_name));
+        if word.eq_ignore_ascii_case("or") {
+            out += &format!(" or {matchers},");
+            rest = after.trim_start();
+        }
+    }
+    format!("{out}{rest}}}")
 }
 
 fn is_name_start(c: char) -> bool {
@@ -149,6 +162,17 @@ mod tests {
             ),
         ] {
             assert_eq!(filtered(plain, "i=\"1\""), expected);
+        }
+    }
+
+    #[test]
+    fn every_alternative_of_a_selector_is_filtered() {
+        for (plain, expected) in [
+            ("up{a='1' or b='2',c='3'}", "up{i='1',a='1' or i='1',b='2',c='3'}"),
+            ("{'a' OR 'b' or c='3'}", "{i='1','a' or i='1','b' or i='1',c='3'}"),
+            ("up{a='x or y', or='2'}", "up{i='1',a='x or y', or='2'}"),
+        ] {
+            assert_eq!(filtered(plain, "i='1'"), expected);
         }
     }
 
