@@ -102,16 +102,21 @@ impl OwnMetrics {
         elapsed: Duration,
     ) {
         let Some(metrics) = &self.in_memory else { return };
-        let now = store.counts;
         metrics.bytes.set(store.bytes() as f64);
         metrics.series.set(store.by_key.len() as f64);
         metrics.chunks.set(store.chunks() as f64);
+        metrics.steps_back.add(store.axis.steps_back - steps_back_before);
+        metrics.append.record_duration(elapsed);
+        self.record_counts(store.counts, before);
+    }
+
+    /// Adds the increase of the store's counts to the counters.
+    pub(super) fn record_counts(&self, now: Counts, before: Counts) {
+        let Some(metrics) = &self.in_memory else { return };
         metrics.dropped.at(Deleted::Age).add(now.expired - before.expired);
         metrics.dropped.at(Deleted::Bytes).add(now.displaced_chunks - before.displaced_chunks);
         metrics.refused.add(now.refused - before.refused);
         metrics.early.add(now.early_rows - before.early_rows);
-        metrics.steps_back.add(store.axis.steps_back - steps_back_before);
-        metrics.append.record_duration(elapsed);
     }
 
     /// Updates the metrics of the log.

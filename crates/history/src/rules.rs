@@ -43,7 +43,9 @@ pub fn record(history: &History, samples: &[Record]) {
         return;
     }
     let mut store = history.shared.owner.lock();
+    let counts_before = store.counts;
     store.record_all(samples);
+    history.shared.metrics.record_counts(store.counts, counts_before);
     // While the history is loading from disk, also keep the samples for the loaded store.
     if let Some(backlog) = &mut store.backlog {
         backlog.items.push(BacklogItem::Recorded(samples.to_vec()));

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::time::Duration;
+use tachometer::query::{Labels, Sample};
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Counter, Engine, Gauge, History, ManualClock, Registry};
 use test_support::manual_engine_with_clock;
@@ -122,4 +123,26 @@ fn a_full_history_refuses_no_series_while_groups_are_replaced_for_hours() {
     // The last minute has 30 steps, each of which replaces a group.
     let all = history.window("level_0", &[], Duration::from_secs(60)).unwrap();
     assert!(all.series().count() >= GROUPS + 29, "the ended series that the rule reads remain");
+}
+
+#[test]
+fn refused_output_of_recording_rules_is_counted() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(START));
+    let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(true);
+    let engine = engine.start().unwrap();
+    let history = History::builder().max_bytes(2 << 20).start(&engine).unwrap();
+    let now_ms = engine.refresh().unix_time().as_millis() as i64;
+    let mut samples = Vec::new();
+    for key in 0..5_000 {
+        let key = format!("{key}");
+        let labels = Labels::new([("__name__", "recorded"), ("key", key.as_str())]);
+        samples.push((labels, now_ms, Sample::Float(1.0)));
+    }
+    let series_before = history.series();
+    tachometer_history::rules::record(&history, &samples);
+    let refused = samples.len() - (history.series() - series_before);
+    assert!(refused > 0);
+    clock.advance(Duration::from_secs(1));
+    let counted = engine.refresh().counter("tachometer_history_refused_series_total");
+    assert_eq!(counted, Ok(refused as u64));
 }
