@@ -80,7 +80,8 @@ impl Window {
     /// of the snapshot just before the window's data, and the end is the time of its last snapshot.
     ///
     /// If the history does not reach back to the requested start, the window starts at the oldest
-    /// available snapshot.
+    /// available snapshot. If series began with that snapshot, the window includes their values in
+    /// it.
     pub fn bounds(&self) -> (Duration, Duration) {
         let since_epoch = |time: Option<i64>| duration_from_millis(time.unwrap_or_default());
         (since_epoch(self.times().next()), since_epoch(self.times().last()))

@@ -76,7 +76,10 @@ fn windows_contain_whole_groups_and_lose_no_updates_while_threads_record() {
             // The finest tier may drop rows between these reads, which changes the bounds of a
             // window. Compare the counts only if all windows have the same bounds.
             let starts = history.between("started_total", &[], low, high).unwrap();
-            if starts.bounds() == (low, high) && history.kept().is_some_and(|kept| low >= kept.0) {
+            // A window that reaches back beyond the oldest row also counts that row's updates,
+            // whereas `between` only uses the row at `low` as its baseline.
+            let has_baseline = history.kept().is_some_and(|(oldest, _)| low > oldest);
+            if starts.bounds() == (low, high) && has_baseline {
                 let ended = between("ended_total");
                 let begun = starts.increase().unwrap();
                 let ends = history.between("ended_total", &[], low, high).unwrap();
