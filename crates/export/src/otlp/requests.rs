@@ -85,7 +85,7 @@ impl OtlpRequests {
 
     /// Reports whether the request at `index` was delivered or lost. With delta temporality, the
     /// next requests include the lost data. With cumulative temporality, they repeat only the
-    /// markers for ended series.
+    /// markers for ended series, and only if no request of the snapshot was delivered before.
     pub fn settle(&mut self, index: usize, delivered: bool) {
         if !self.is_delta() {
             return if delivered { self.encoder.commit() } else { self.encoder.rollback() };
