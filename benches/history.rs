@@ -427,7 +427,8 @@ fn reading(criterion: &mut Criterion) {
     }
     group.bench_function("rate of 1,000 series over 5 min, generations of 1 s", |bencher| {
         let rates = || -> Result<Vec<f64>, tachometer::Error> {
-            let window = many_counters.history.window("work_total", &[], black_box(five_minutes))?;
+            let window =
+                many_counters.history.window("work_total", &[], black_box(five_minutes))?;
             let seconds = window.span().as_secs_f64();
             window.series().map(|series| Ok(series.increase()? as f64 / seconds)).collect()
         };

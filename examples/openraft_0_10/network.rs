@@ -82,6 +82,10 @@ impl RaftNetworkV2<Types> for Link {
         _: impl Future<Output = ReplicationClosed> + openraft::OptionalSend + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
-        Ok(self.connect()?.install_full_snapshot(vote, snapshot).await.map_err(unreachable_error)?)
+        Ok(self
+            .connect()?
+            .install_full_snapshot(vote, snapshot)
+            .await
+            .map_err(unreachable_error)?)
     }
 }

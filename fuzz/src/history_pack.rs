@@ -37,10 +37,7 @@ pub enum Plan {
         damage: Option<(u16, u8)>,
     },
     /// Arbitrary bytes to decode as histograms in the dense encoding.
-    Bytes {
-        figures: u8,
-        bytes: Vec<u8>,
-    },
+    Bytes { figures: u8, bytes: Vec<u8> },
     /// Numbers to encode and decode.
     Numbers {
         values: Vec<u64>,
@@ -48,10 +45,7 @@ pub enum Plan {
         floats: bool,
     },
     /// Arbitrary bytes to decode as `count` numbers.
-    NumberBytes {
-        bytes: Vec<u8>,
-        count: u8,
-    },
+    NumberBytes { bytes: Vec<u8>, count: u8 },
 }
 
 /// Runs one input.

@@ -324,14 +324,17 @@ impl SeriesStore {
             }
             return Some((handle.clone(), false));
         }
-        let resolved = self.names.find_or_register_slot(M::KIND, key.name(), key.labels(), bounds)?;
+        let resolved =
+            self.names.find_or_register_slot(M::KIND, key.name(), key.labels(), bounds)?;
         let is_overflow = resolved.is_overflow;
         let key = key.retained().into_any();
         let handle = Arc::new(Handle::new(key.clone(), resolved, self.names.clone()));
         if !is_overflow {
             store.cache.insert(key.hash(), key, handle.clone());
-            by_series
-                .insert(name_and_labels, StoredHandle { handle: Some(handle.clone()), is_cached: true });
+            by_series.insert(
+                name_and_labels,
+                StoredHandle { handle: Some(handle.clone()), is_cached: true },
+            );
         }
         Some((handle, is_overflow))
     }

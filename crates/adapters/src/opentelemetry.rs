@@ -364,7 +364,12 @@ impl Instruments {
             }
             // Keep an earlier description if this instrument has neither a description nor a unit.
             if help.is_some() || unit.is_some() || !names.is_described(M::KIND, &name) {
-                names.describe(M::KIND, &name, help.as_deref().unwrap_or_default(), Some(effective_measure));
+                names.describe(
+                    M::KIND,
+                    &name,
+                    help.as_deref().unwrap_or_default(),
+                    Some(effective_measure),
+                );
             }
             let instrument: Arc<dyn Any + Send + Sync> =
                 Arc::new(Instrument::<M, F> { names, name, measure, series: Cache::new(), record });

@@ -42,7 +42,9 @@ impl Connection {
     ) -> Result<(), String> {
         let mut urls = urls.into_iter().peekable();
         if urls.peek().is_none() && self != Connection::default() {
-            return Err(format!("a proxy, certificate or user is set, but there is no `{url_key}`"));
+            return Err(format!(
+                "a proxy, certificate or user is set, but there is no `{url_key}`"
+            ));
         }
         for url in urls {
             *url.connection = self.clone();

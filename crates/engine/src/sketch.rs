@@ -77,7 +77,8 @@ impl Sketch {
         if ordered > self.max.load(SeqCst) {
             self.max.fetch_max(ordered, SeqCst);
         }
-        buckets[(ordered >> (MANTISSA_BITS - self.bucket_bits)) as usize % buckets.len()].fetch_add(n, SeqCst);
+        buckets[(ordered >> (MANTISSA_BITS - self.bucket_bits)) as usize % buckets.len()]
+            .fetch_add(n, SeqCst);
     }
 
     /// Returns the buckets of `octave`, and allocates them if necessary. Returns `None` instead of
@@ -98,7 +99,8 @@ impl Sketch {
         for (group, octaves) in initialized_entries(&self.octaves) {
             for (octave, buckets) in initialized_entries(octaves) {
                 let first = (group * FAN_OUT + octave) << self.bucket_bits;
-                for (index, cell) in buckets.iter().enumerate().filter(|cell| cell.1.load(SeqCst) > 0)
+                for (index, cell) in
+                    buckets.iter().enumerate().filter(|cell| cell.1.load(SeqCst) > 0)
                 {
                     let n = cell.swap(0, SeqCst);
                     let bucket = slice.buckets.entry((first + index) as u32).or_default();

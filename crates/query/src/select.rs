@@ -92,8 +92,14 @@ impl Evaluation<'_> {
                 evaluation.last_samples(&lookups, offset_ms, &floats, &histograms, timestamps);
             if selector.ends == Ends::Smoothed && !timestamps {
                 floats.retain(|(_, value)| !is_stale(*value));
-                points = evaluation
-                    .smooth_points(selector, &labels, &lookups, &floats, &histograms, points);
+                points = evaluation.smooth_points(
+                    selector,
+                    &labels,
+                    &lookups,
+                    &floats,
+                    &histograms,
+                    points,
+                );
             }
             evaluation.count_work(lookups.count)?;
             if fixed_time.is_some() {

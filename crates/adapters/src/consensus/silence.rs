@@ -108,7 +108,8 @@ impl Silence {
     /// Returns how long the leader has waited for a response.
     pub fn duration(&self) -> Duration {
         let uncounted = Duration::from_nanos(self.counted_at().elapsed_ns());
-        Duration::from_nanos(self.waited_ns.load(Relaxed)) + uncounted.min(self.max_uncounted_wait())
+        Duration::from_nanos(self.waited_ns.load(Relaxed))
+            + uncounted.min(self.max_uncounted_wait())
     }
 
     /// Returns the maximum time since `counted_at` that may count as waiting.

@@ -125,7 +125,8 @@ impl Batches {
 
     /// Adds a finished log write to `log_ticks`, except for the part that overlaps earlier writes.
     fn add_log_time(&mut self, from: Stamp, to: Stamp) {
-        self.log_ticks += to.to_bits().saturating_sub(from.to_bits().max(self.last_write_end_ticks));
+        self.log_ticks +=
+            to.to_bits().saturating_sub(from.to_bits().max(self.last_write_end_ticks));
         self.last_write_end_ticks = self.last_write_end_ticks.max(to.to_bits());
     }
 

@@ -82,9 +82,12 @@ impl<M: NativeMetric> Handle<M> {
         let mut registration = self.registration.lock();
         if registration.slot.is_none() {
             let bounds = self.buckets.as_ref().map(|buckets| buckets.bounds());
-            let Some(resolved) =
-                self.names.find_or_register_slot(M::KIND, self.key.name(), self.key.labels(), bounds)
-            else {
+            let Some(resolved) = self.names.find_or_register_slot(
+                M::KIND,
+                self.key.name(),
+                self.key.labels(),
+                bounds,
+            ) else {
                 return false;
             };
             let total_at_expiry = registration.idle.counted();

@@ -172,7 +172,12 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
         let Some(first) = self.first_index else { return };
         shared.append_history.lock().append(first, entry_count, self.bytes, started);
         if let Some(number) = self.number {
-            shared.writes.appended(number, first..first + entry_count, started, self.is_durable_on_return);
+            shared.writes.appended(
+                number,
+                first..first + entry_count,
+                started,
+                self.is_durable_on_return,
+            );
         }
     }
 }

@@ -183,7 +183,9 @@ impl<T> AsyncInstrument<T> for Observer<'_, T> {
             return names.refused.limit.inc();
         }
         *live_counts[self.position].get_or_insert(0) += 1;
-        if let Some((_, previous_position)) = values.insert(labels, ((self.to_f64)(value), self.position)) {
+        if let Some((_, previous_position)) =
+            values.insert(labels, ((self.to_f64)(value), self.position))
+        {
             live_counts[previous_position] = live_counts[previous_position].map(|count| count - 1);
         }
     }

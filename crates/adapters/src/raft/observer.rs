@@ -243,7 +243,8 @@ impl Observer {
         }
         // Also accept an append from an unknown sender if its term is current, because a node that
         // has just joined receives appends from its leader before it learns the membership.
-        let is_tracked_sender = self.contacts.contains_key(&from) || is_append && message.term >= raft.term;
+        let is_tracked_sender =
+            self.contacts.contains_key(&from) || is_append && message.term >= raft.term;
         if !is_tracked_sender || from == self.id {
             return;
         }

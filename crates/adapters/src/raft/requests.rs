@@ -80,8 +80,10 @@ impl Requests {
             self.fail(self.pending.keys().next().copied(), peer, RpcError::Timeout);
         }
         self.last_number += 1;
-        self.pending
-            .insert(self.last_number, Request { key, prev_log_index: message.index, tick, sent: now });
+        self.pending.insert(
+            self.last_number,
+            Request { key, prev_log_index: message.index, tick, sent: now },
+        );
         self.by_key.insert((key, self.last_number));
     }
 
@@ -159,7 +161,8 @@ impl Requests {
         // that index. Otherwise, choose the next append if it contains that index.
         let covered = self.by_key.range(..key).next_back().filter(|_| !response.reject);
         let next = self.by_key.range(key..=(Key::Append(u64::MAX), u64::MAX)).next();
-        let overlapping = next.filter(|(_, number)| self.pending[number].prev_log_index < response.index);
+        let overlapping =
+            next.filter(|(_, number)| self.pending[number].prev_log_index < response.index);
         covered.or(overlapping).map(|(_, number)| *number)
     }
 

@@ -27,7 +27,8 @@ pub(super) fn track_body<R>(
     }
     #[cfg(feature = "tonic")]
     if let Some(response) = cast::<R, tonic::body::Body>(&mut response)
-        && let Some(streaming) = in_flight.take().and_then(|in_flight| in_flight.start_streaming(response))
+        && let Some(streaming) =
+            in_flight.take().and_then(|in_flight| in_flight.start_streaming(response))
     {
         let body = FollowedBody::new(std::mem::take(response.body_mut()), streaming);
         *response.body_mut() = tonic::body::Body::new(body);
@@ -76,7 +77,8 @@ mod axum_body {
         let rest = std::mem::take(response.body_mut());
         let mut body = ReadAhead { first_poll: None, size: rest.size_hint(), rest };
         if body.size.exact().is_some() {
-            body.first_poll = Some(Pin::new(&mut body.rest).poll_frame(context)).filter(Poll::is_ready);
+            body.first_poll =
+                Some(Pin::new(&mut body.rest).poll_frame(context)).filter(Poll::is_ready);
         }
         *response.body_mut() = match body.first_data() {
             Some(data) if body.rest.is_end_stream() => {

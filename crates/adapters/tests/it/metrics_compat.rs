@@ -78,7 +78,9 @@ fn apply_random_operations(seed: u64, with_summaries: bool, upkeep: impl Fn()) {
             11 => gauge!("2nd").increment(value),
             12 => histogram!("signed").record([value, -value, 0.0][below(3) as usize]),
             8 => histogram!(HISTOGRAMS[8], &labels).record(1.0 - value),
-            index => histogram!(HISTOGRAMS[index], &labels).record_many(value, 1 + below(2) as usize),
+            index => {
+                histogram!(HISTOGRAMS[index], &labels).record_many(value, 1 + below(2) as usize)
+            }
         }
     }
 }

@@ -266,13 +266,19 @@ fn bound_instruments_record_in_the_series_of_their_attributes() {
     let sample =
         |name: &str, labels: &[(&str, &str)]| value(&samples, name, labels).unwrap().to_owned();
     assert_eq!(sample("queue", &[("a", "x")]), "3");
-    assert_eq!((sample("balance", &[]), sample("euros", &[])), ("1.25".to_owned(), "1.5".to_owned()));
+    assert_eq!(
+        (sample("balance", &[]), sample("euros", &[])),
+        ("1.25".to_owned(), "1.5".to_owned())
+    );
     assert_eq!(sample("temperature", &[]), "21.5");
     assert_eq!((sample("level", &[]), sample("depth", &[])), ("3".to_owned(), "-3".to_owned()));
     assert_eq!(sample("duration_seconds_count", &[]), "2");
     assert_eq!(sample("wait_seconds_sum", &[("b", "7")]), "0.25");
     let refused = |reason| {
-        sample("tachometer_facade_refused_total", &[("facade", "opentelemetry"), ("reason", reason)])
+        sample(
+            "tachometer_facade_refused_total",
+            &[("facade", "opentelemetry"), ("reason", reason)],
+        )
     };
     // The refused values are NaN for `balance`, -0.25 and NaN for `euros`, and -1 for `latency`.
     assert_eq!((refused("conflict").as_str(), refused("value").as_str()), ("1", "4"));

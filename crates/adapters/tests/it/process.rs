@@ -26,7 +26,8 @@ fn a_requested_snapshot_has_current_values() {
         let interval = Duration::from_millis(10);
         let engine = tachometer::Engine::builder().registry(&registry).interval(interval).start();
         let engine = engine.unwrap();
-        let open_fds = |snapshot: &tachometer::Snapshot| snapshot.gauge("process_open_fds").unwrap();
+        let open_fds =
+            |snapshot: &tachometer::Snapshot| snapshot.gauge("process_open_fds").unwrap();
         let cpu_ns = |snapshot: &tachometer::Snapshot| {
             snapshot.counter("process_cpu_seconds_total").unwrap()
         };

@@ -139,7 +139,11 @@ impl Registration {
         borrowed: BorrowedSlots,
         labels: Labels,
     ) -> Arc<Registration> {
-        Registration::new(definition, None, Content::rare(0, RareContent::Borrowed(labels, borrowed)))
+        Registration::new(
+            definition,
+            None,
+            Content::rare(0, RareContent::Borrowed(labels, borrowed)),
+        )
     }
 
     /// The slots of a standalone series.
@@ -219,7 +223,12 @@ impl Registration {
     /// The slots that this registration owns, if any.
     fn range(&self) -> Option<Range> {
         let len = match self.rare_content() {
-            Some(RareContent::Source(..) | RareContent::Borrowed(..) | RareContent::Sink | RareContent::Owners(_)) => {
+            Some(
+                RareContent::Source(..)
+                | RareContent::Borrowed(..)
+                | RareContent::Sink
+                | RareContent::Owners(_),
+            ) => {
                 return None;
             }
             Some(RareContent::Slots(len)) => *len,

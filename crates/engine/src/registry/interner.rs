@@ -52,7 +52,8 @@ impl Bucket {
     fn split(&mut self) -> (u64, Bucket) {
         let mut all: Vec<_> = self.by_hash.drain().collect();
         self.len_after_pruning = all.len() / 2;
-        let (_, &mut (start, _), _) = all.select_nth_unstable_by_key(self.len_after_pruning, |(hash, _)| *hash);
+        let (_, &mut (start, _), _) =
+            all.select_nth_unstable_by_key(self.len_after_pruning, |(hash, _)| *hash);
         let mut by_hash = HashMap::with_capacity_and_hasher(MAX_SETS, RandomState::default());
         by_hash.extend(all.drain(self.len_after_pruning..));
         self.by_hash.extend(all);

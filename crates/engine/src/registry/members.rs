@@ -276,7 +276,8 @@ impl Members {
     /// The labels of a member apart from the constant ones, in the canonical form: see
     /// [`checked_labels`](super::checked_labels).
     fn own_labels<'a>(&'a self, texts: &'a [impl AsRef<str>]) -> Vec<(&'a str, &'a str)> {
-        let all = self.config.label_names.iter().map(String::as_str).zip(texts.iter().map(AsRef::as_ref));
+        let all =
+            self.config.label_names.iter().map(String::as_str).zip(texts.iter().map(AsRef::as_ref));
         let mut own: Vec<_> = all.filter(|(_, value)| !value.is_empty()).collect();
         own.sort_unstable();
         own
@@ -289,7 +290,9 @@ impl Members {
     /// Marks the members whose `label` has `value` for removal. A sweep removes them once they have
     /// no handles and are no longer updated.
     pub(crate) fn forget(&self, label: &str, value: &str) {
-        let Some(nth) = self.config.label_names.iter().position(|name| name == label) else { return };
+        let Some(nth) = self.config.label_names.iter().position(|name| name == label) else {
+            return;
+        };
         let Some(value) = self.encoding(nth).parse(value) else { return };
         let _setup = locks::setup();
         let mut entries = self.lock();

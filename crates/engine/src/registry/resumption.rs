@@ -55,10 +55,12 @@ impl Resumption {
     /// Makes `registration` continue its series' previous registration, if the series was
     /// unregistered earlier and its value has not decreased since.
     pub(super) fn resume(&mut self, registration: &Arc<Registration>) {
-        let Some(borrowed) = registration.borrowed().filter(|_| !self.unregistered.is_empty()) else {
+        let Some(borrowed) = registration.borrowed().filter(|_| !self.unregistered.is_empty())
+        else {
             return;
         };
-        if let Some((_, predecessor)) = self.unregistered.remove(&unregistered_key(registration, borrowed))
+        if let Some((_, predecessor)) =
+            self.unregistered.remove(&unregistered_key(registration, borrowed))
             && !is_below(borrowed, borrowed.series().bits(), &predecessor)
         {
             borrowed.state().predecessor = Some(predecessor);

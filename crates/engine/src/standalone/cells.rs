@@ -207,7 +207,8 @@ impl Series {
     pub(super) fn count_updates(&self, epoch: u64, n: u32) {
         let recent_updates = self.recent_updates.load(Ordering::Relaxed);
         let epoch = u32::from(epoch as u16);
-        let updates = if recent_updates >> 16 == epoch { u32::from(recent_updates as u16) + n } else { n };
+        let updates =
+            if recent_updates >> 16 == epoch { u32::from(recent_updates as u16) + n } else { n };
         self.recent_updates.store(epoch << 16 | updates, Ordering::Relaxed);
         if updates >= HOT_UPDATES {
             self.make_dense();

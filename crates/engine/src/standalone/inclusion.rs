@@ -168,8 +168,9 @@ impl View {
 
     /// Returns the current values of the refused series, and forgets those that were removed.
     fn read_refused(&self) -> CollectedFamily {
-        let is_included =
-            |series: &Series| self.only_series.is_some() || !series.is_removed.load(Ordering::Relaxed);
+        let is_included = |series: &Series| {
+            self.only_series.is_some() || !series.is_removed.load(Ordering::Relaxed)
+        };
         let all = self.refused.retain(is_included);
         let read = |series: &Arc<Series>| {
             let labels = self.labels(series).map(|(name, value)| (name.into(), value.into()));

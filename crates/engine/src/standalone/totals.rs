@@ -58,7 +58,12 @@ impl Totals {
             other => !other.is_gauge() && series.len() > MAX_DIRECT_READS,
         });
         if !needs_cut {
-            return Totals { first_slot: 0, words: Vec::new(), created_series: 0, reads_directly: true };
+            return Totals {
+                first_slot: 0,
+                words: Vec::new(),
+                created_series: 0,
+                reads_directly: true,
+            };
         }
         let slots = || series.iter().map(|series| series.slots()).filter(|range| !range.is_empty());
         let first = slots().map(|range| range.start).min();

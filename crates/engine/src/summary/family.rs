@@ -276,8 +276,11 @@ impl Summaries {
 
     fn compute_value(&self, series: &Series) -> CollectedValue {
         let requested = &self.settings.quantiles;
-        let values =
-            series.window.quantiles(series.recorded.sketch.bucket_bits, requested).into_iter().flatten();
+        let values = series
+            .window
+            .quantiles(series.recorded.sketch.bucket_bits, requested)
+            .into_iter()
+            .flatten();
         let if_empty = std::iter::repeat(if self.like_exporter { 0.0 } else { f64::NAN });
         let quantiles = requested.iter().copied().zip(values.chain(if_empty)).collect();
         CollectedValue::Summary { quantiles, sum: series.sum, count: series.count }

@@ -51,11 +51,7 @@ enum Values<'a> {
     /// All rows repeat this value.
     Same(u64),
     /// The values are in the series' `slot` in `staged`, from the tier's row number `first_row` on.
-    Staged {
-        staged: &'a Staged,
-        slot: usize,
-        first_row: u64,
-    },
+    Staged { staged: &'a Staged, slot: usize, first_row: u64 },
 }
 
 impl Series {

@@ -280,7 +280,9 @@ impl Run<'_> {
         let fail = |reason| Err(Failure::at_arg(first, reason));
         let function = match &first.kind {
             ArgKind::Function(function) => function,
-            _ if !rest.is_empty() || piped.is_some() => return self.method(first, rest, piped, dot),
+            _ if !rest.is_empty() || piped.is_some() => {
+                return self.method(first, rest, piped, dot);
+            }
             ArgKind::Constant(Value::Nil) => return fail("nil is not a command".to_owned()),
             _ => return self.arg(first, dot),
         };

@@ -42,7 +42,8 @@ impl Observer {
             return;
         }
         self.last_seen = state;
-        let has_campaigned_in_term = self.campaign.as_ref().is_some_and(|campaign| campaign.term == term);
+        let has_campaigned_in_term =
+            self.campaign.as_ref().is_some_and(|campaign| campaign.term == term);
         self.end_campaign(term, role);
         if matches!(role, StateRole::Candidate | StateRole::Leader) && !has_campaigned_in_term {
             let voters = BTreeSet::from([self.id]);

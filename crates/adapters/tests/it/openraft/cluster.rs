@@ -161,7 +161,12 @@ impl Cluster {
 }
 
 /// Returns the value of the series `raft_{name}` of node `id`, if that series is exported.
-pub fn sample_value(samples: &Samples, id: u64, name: &str, labels: &[(&str, &str)]) -> Option<f64> {
+pub fn sample_value(
+    samples: &Samples,
+    id: u64,
+    name: &str,
+    labels: &[(&str, &str)],
+) -> Option<f64> {
     let replica = id.to_string();
     let labels = [&[("group", "sums/0"), ("replica", replica.as_str())], labels].concat();
     value(samples, &format!("raft_{name}"), &labels)?.parse().ok()

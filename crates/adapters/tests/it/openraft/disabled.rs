@@ -2,7 +2,7 @@
 //! paused or off.
 
 use super::TIMEOUT;
-use super::cluster::{Cluster, sample_value, is_state};
+use super::cluster::{Cluster, is_state, sample_value};
 use super::network::Switchboard;
 use super::store::{Log, Machine, Types};
 use openraft::{Config, Raft};
@@ -51,8 +51,12 @@ async fn a_paused_probe_records_nothing_and_resumes_cleanly() {
         tokio::time::sleep(Duration::from_millis(20)).await;
         for follower in (1..=3).filter(|id| *id != leader) {
             let name = follower.to_string();
-            let exported = sample_value(&cluster.scrape(), leader, "node_state", &[("node", &name)]);
-            assert!(exported.is_some_and(is_state(NodeState::Follower)), "{follower}: {exported:?}");
+            let exported =
+                sample_value(&cluster.scrape(), leader, "node_state", &[("node", &name)]);
+            assert!(
+                exported.is_some_and(is_state(NodeState::Follower)),
+                "{follower}: {exported:?}"
+            );
         }
     }
 }

@@ -2,7 +2,7 @@
 //! nodes' own metrics.
 
 use super::TIMEOUT;
-use super::cluster::{Cluster, at_least, equals, sample_value, is_state, wait_for_matching_gauges};
+use super::cluster::{Cluster, at_least, equals, is_state, sample_value, wait_for_matching_gauges};
 use openraft::Vote;
 use openraft::network::{RPCOption, RaftNetwork, RaftNetworkFactory};
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
@@ -55,12 +55,21 @@ async fn the_metrics_of_three_nodes_stay_accurate_through_failures() {
             .wait_for_sample(leader, "follower_lag_entries", &[("follower", &name)], equals(0))
             .await;
         cluster
-            .wait_for_sample(leader, "node_state", &[("node", &name)], is_state(NodeState::Follower))
+            .wait_for_sample(
+                leader,
+                "node_state",
+                &[("node", &name)],
+                is_state(NodeState::Follower),
+            )
             .await;
         let requests = [("peer", name.as_str()), ("result", "ok"), ("rpc", "append_entries")];
         let answered = sample_value(&cluster.scrape(), leader, "rpc_requests_total", &requests);
-        let sent =
-            sample_value(&cluster.scrape(), leader, "append_entries_sent_total", &[("peer", &name)]);
+        let sent = sample_value(
+            &cluster.scrape(),
+            leader,
+            "append_entries_sent_total",
+            &[("peer", &name)],
+        );
         assert!(answered >= Some(1.0) && sent >= answered, "{answered:?} of {sent:?}");
         answered_appends += answered.unwrap_or_default();
         let leader = leader.to_string();
@@ -97,7 +106,12 @@ async fn the_metrics_of_three_nodes_stay_accurate_through_failures() {
         .wait_for_sample(current_leader, "follower_lag_seconds", &follower, covers_whole_outage)
         .await;
     cluster
-        .wait_for_sample(current_leader, "node_state", &[("node", &name)], is_state(NodeState::None))
+        .wait_for_sample(
+            current_leader,
+            "node_state",
+            &[("node", &name)],
+            is_state(NodeState::None),
+        )
         .await;
     let refused = [("error", "connection_refused"), ("peer", &name), ("rpc", "append_entries")];
     cluster.wait_for_sample(current_leader, "rpc_errors_total", &refused, at_least(1)).await;
@@ -148,7 +162,8 @@ async fn the_metrics_of_three_nodes_stay_accurate_through_failures() {
         sample_value(samples, id, "leader_changes_total", &[]).expect("the series is exported")
     };
     let followers: Vec<u64> = (1..=3).filter(|id| *id != current_leader).collect();
-    let changes_before: Vec<f64> = followers.iter().map(|id| changes(&cluster.scrape(), *id)).collect();
+    let changes_before: Vec<f64> =
+        followers.iter().map(|id| changes(&cluster.scrape(), *id)).collect();
     cluster.stop(current_leader).await;
     let samples = cluster.scrape();
     assert_eq!(sample_value(&samples, current_leader, "running", &[]), Some(0.0));
@@ -231,7 +246,11 @@ async fn check_last_response_times(cluster: &Cluster) {
                 sample_value(&samples, id, name, &[("follower", &follower.to_string())])
             };
             let mut followers = (1..=3).filter(|id| *id != leader);
-            followers.all(|id| response_time(leader, id) > Some(1.0) && response_time(id, leader) == Some(0.0)).then_some(())
+            followers
+                .all(|id| {
+                    response_time(leader, id) > Some(1.0) && response_time(id, leader) == Some(0.0)
+                })
+                .then_some(())
         })
         .await;
 }

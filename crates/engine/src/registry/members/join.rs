@@ -107,7 +107,13 @@ impl Members {
             // it has no slot, as for a callback gauge, return without marking the family as full.
             Some(series) => Some(series.hold()?),
             None => Allocation::new(&mut slots, &self.definition, 1).ok().map(|allocation| {
-                new_series(self.definition.clone(), allocation, &self.home_scope, &self.constant_labels, own_labels)
+                new_series(
+                    self.definition.clone(),
+                    allocation,
+                    &self.home_scope,
+                    &self.constant_labels,
+                    own_labels,
+                )
             }),
         };
         // Without a slot, either the family is at its limit or the process has run out of slots.

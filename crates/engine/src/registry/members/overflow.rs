@@ -66,7 +66,8 @@ impl Members {
     fn balance(&self, cutter: &mut Cutter) {
         let overflow = self.overflow.slot();
         let value_of = |cutter: &Cutter, slot| cutter.scalar(slot) as i64;
-        let Some(filter) = self.overflowed_hashes.get().filter(|_| value_of(cutter, overflow) > 0) else {
+        let Some(filter) = self.overflowed_hashes.get().filter(|_| value_of(cutter, overflow) > 0)
+        else {
             return;
         };
         let entries = self.lock();

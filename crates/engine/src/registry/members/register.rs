@@ -63,7 +63,9 @@ impl Members {
     ) -> Result<Arc<Members>, Error> {
         let labelled =
             if constant.is_empty() { home_scope.clone() } else { home_scope.scope(constant)? };
-        retry_after_reclaim(|| Self::try_register(home_scope, &labelled, definition, label_names, options))
+        retry_after_reclaim(|| {
+            Self::try_register(home_scope, &labelled, definition, label_names, options)
+        })
     }
 
     /// Makes one attempt at [`Members::register`]. `registry` is `home_scope` with the constant
@@ -78,7 +80,10 @@ impl Members {
         definition.check()?;
         // Validate the label names and their number once for all members, including the family's
         // own "overflow" label.
-        registry.own_labels(label_names.iter().chain([&"overflow"]).map(|name| (*name, "")), definition)?;
+        registry.own_labels(
+            label_names.iter().chain([&"overflow"]).map(|name| (*name, "")),
+            definition,
+        )?;
         for (name, encoding) in label_names.iter().zip(options.encodings) {
             encoding.check(name)?;
         }
@@ -91,7 +96,9 @@ impl Members {
         if let Some(found) = found.map(|entry| &entry.members) {
             let has_same_encoding =
                 |nth| found.encoding(nth) == Encoding::nth(options.encodings, nth);
-            if *found.config.label_names == *label_names && (0..label_names.len()).all(has_same_encoding) {
+            if *found.config.label_names == *label_names
+                && (0..label_names.len()).all(has_same_encoding)
+            {
                 found.warn_if_options_differ(options);
                 return Ok(found.clone());
             }
@@ -117,7 +124,8 @@ impl Members {
         let sibling = family.dynamic.iter().next().map(|entry| &entry.members.config);
         let config =
             sibling.filter(|other| ***other == config).cloned().unwrap_or_else(|| Arc::new(config));
-        let overflow = new_series(registered, allocation, &home_scope, &constant_labels, overflow_labels);
+        let overflow =
+            new_series(registered, allocation, &home_scope, &constant_labels, overflow_labels);
         // The overflow series counts the label values beyond the limit. Pin it, so that it can be
         // unregistered only together with its family.
         overflow.registration().set(Flag::Pinned);

@@ -43,7 +43,8 @@ impl Members {
         let dropped_handles = self.home_scope.dropped_handles();
         // Without expiry, skip the sweep if no member waits for removal, or if all waiting members
         // had handles at the last sweep and no handle has been dropped since.
-        if self.config.expire_after.is_none() && [NO_REMOVALS, dropped_handles].contains(&pending_removals)
+        if self.config.expire_after.is_none()
+            && [NO_REMOVALS, dropped_handles].contains(&pending_removals)
         {
             return;
         }
@@ -93,8 +94,10 @@ impl Members {
                 && pending_removals != NO_REMOVALS
                 && entries.sweep_requests == initial_requests
             {
-                self.pending_removals
-                    .store(if all_await_handle_drop { dropped_handles } else { MUST_SWEEP }, Ordering::Relaxed);
+                self.pending_removals.store(
+                    if all_await_handle_drop { dropped_handles } else { MUST_SWEEP },
+                    Ordering::Relaxed,
+                );
             }
             drop(entries);
             if !due.is_empty() {
