@@ -209,5 +209,9 @@ impl Base {
 pub(crate) fn histogram_bytes(histogram: &HistogramSnapshot) -> usize {
     let explicit =
         histogram.explicit().map_or(0, |buckets| size_of_val(buckets.cumulative()) + SHARED);
-    explicit + histogram.counts().heap() + size_of::<HistogramSnapshot>() + SHARED + 3 * ALLOCATION
+    explicit
+        + histogram.counts().heap_bytes()
+        + size_of::<HistogramSnapshot>()
+        + SHARED
+        + 3 * ALLOCATION
 }

@@ -6,7 +6,7 @@
 //! 3. [`setup`]: the allocator of slots (the storage positions of series), and every registry's
 //!    tables.
 //! 4. The list of *retired* slots and memory, which wait for a cut to free them.
-//! 5. The locks that dependent crates register with [`join`], one at a time.
+//! 5. The locks that dependent crates register with [`hold_across_forks`], one at a time.
 //!
 //! An update of an existing series takes none of them. `fork` takes them all, so a child never
 //! inherits a held lock.
@@ -25,7 +25,7 @@ use std::time::Duration;
 static EXTERNAL: ForkLock<()> = ForkLock::new(());
 static CUTTER: ForkLock<Cutter> = ForkLock::new(Cutter::new(0));
 static SETUP: ForkLock<Slots> = ForkLock::new(Slots::new());
-/// The locks that were registered with [`join`].
+/// The locks that were registered with [`hold_across_forks`].
 static JOINED_LOCKS: OnceLock<&'static [&'static dyn AcrossForks]> = OnceLock::new();
 
 // These two counters use relaxed accesses. `FORKS` changes only in a child that has one thread, and
@@ -101,7 +101,7 @@ pub fn reclaim_if_due() {
 
 /// Makes `fork` hold `locks` too. Call this function before any of them is taken. Only the
 /// first call has an effect.
-pub fn join(locks: &'static [&'static dyn AcrossForks]) {
+pub fn hold_across_forks(locks: &'static [&'static dyn AcrossForks]) {
     if JOINED_LOCKS.get().is_none() {
         watch_forks();
         // `fork` takes this lock too, so the list cannot be set between `before_fork` and

@@ -142,7 +142,10 @@ fn flips_without_a_barrier() {
     assert!(cut.is_complete());
     let values = [grouped, plain].map(|series| process.value(series));
     assert!(values[0] == 2 || values[1] == 0, "an update without an earlier group");
-    assert_reachable("a flip has no barrier", cut.read == 3 && cut.barriers == 2 && values[1] == 1);
+    assert_reachable(
+        "a flip has no barrier",
+        cut.banks_read == 3 && cut.barriers == 2 && values[1] == 1,
+    );
     finish(thread);
     process.assert_totals(&[(grouped, 2), (plain, 1)]);
 }

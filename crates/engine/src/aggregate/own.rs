@@ -152,13 +152,13 @@ impl OwnMetrics {
     pub(crate) fn record_snapshot(&self, snapshot: &Snapshot, cut: &Cut, elapsed: Duration) {
         self.generations.inc();
         self.incomplete_cuts.add(u64::from(!cut.is_complete()));
-        self.moving_shards.add(cut.moving as u64);
+        self.moving_shards.add(cut.stragglers as u64);
         self.cut_wait.record_duration(cut.waited);
         self.snapshot_duration.record_duration(elapsed);
         let usage = Usage::now();
         self.shards.set(usage.shards as f64);
         self.shards_in_use.set(usage.owned as f64);
-        self.shards_read.set(cut.read as f64);
+        self.shards_read.set(cut.banks_read as f64);
         self.arena_bytes.set(usage.reserved_bytes as f64);
         self.series.set(snapshot.len() as f64);
         self.rejected_registrations.set(snapshot.rejected_records().len() as f64);

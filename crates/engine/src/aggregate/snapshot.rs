@@ -119,7 +119,7 @@ impl SnapshotBuilder {
         let header = Header {
             generation: last.generation() + 1,
             moment,
-            moving: cut.moving,
+            moving: cut.stragglers,
             deferred: cut.deferred,
             stragglers: stragglers_of(&cut, moment.elapsed, last.stragglers()),
             slowest: slowest.resolve(&layout, moment.unix),

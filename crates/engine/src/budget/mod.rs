@@ -20,7 +20,7 @@ static BUDGET_LOCKS: [&dyn AcrossForks; 2] = [&memory::LEDGER, &processor::PLANN
 /// inherits one that is held.
 fn lock_budget<T>(lock: &'static ForkLock<T>) -> Held<'static, T> {
     // Make `fork` wait for the budget's locks. Only the first call has an effect.
-    locks::join(&BUDGET_LOCKS);
+    locks::hold_across_forks(&BUDGET_LOCKS);
     lock.lock()
 }
 

@@ -173,6 +173,6 @@ pub(crate) fn reset(pool: Pool<'_>, bytes: usize) {
 
 /// Returns the position of the tail, in bytes from [`JOURNAL`]. Once all entries have been read,
 /// the tail equals the head, so the result is how far the writer has got in its current lap.
-pub(crate) fn written(bank: Cells) -> usize {
+pub(crate) fn tail_position(bank: Cells) -> usize {
     bank.load(JOURNAL_TAIL) as usize
 }

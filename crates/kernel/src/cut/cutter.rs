@@ -45,14 +45,14 @@ const SATURATED_VALUES: u64 = 1 << 20;
 pub struct Cut {
     /// The number of stragglers: threads that the cut stopped waiting for, or whose groups the last
     /// flip tore. All guests count as one.
-    pub moving: usize,
+    pub stragglers: usize,
     /// The thread IDs of the first stragglers. Zero stands for the guests.
     pub threads: [u32; MAX_STRAGGLERS],
     /// The number of staged groups that were open across the last flip, and are left to the next
     /// cut.
     pub deferred: usize,
     /// The number of banks that the cut read.
-    pub read: usize,
+    pub banks_read: usize,
     /// The number of heavy barriers that the cut issued. Each one interrupts every running thread
     /// of the process.
     pub barriers: usize,
@@ -67,7 +67,7 @@ pub struct Cut {
 impl Cut {
     /// Whether the totals are a consistent cut.
     pub fn is_complete(&self) -> bool {
-        self.moving == 0
+        self.stragglers == 0
     }
 
     /// Whether the totals include every update that had looked up its slot before the cut began.
@@ -223,7 +223,7 @@ impl Cutter {
             }
         });
         cut.waited += began.elapsed();
-        cut.read += quiescent.len();
+        cut.banks_read += quiescent.len();
         quiescent.retain(|bank| stuck.banks.iter().all(|(other, _)| other.key() != bank.key()));
 
         // Collect the reports of groups that were open across the flip. Guests report in the shared
@@ -352,7 +352,7 @@ impl Cutter {
             self.recycle();
             threads.clone_from(&round.torn);
         }
-        cut.moving = threads.len();
+        cut.stragglers = threads.len();
         cut.threads.iter_mut().zip(threads).for_each(|(id, thread)| *id = thread);
         if cut.is_settled {
             self.retired.memory.clear();

@@ -54,7 +54,7 @@ impl Trimmer {
     ) {
         let unused = BankUsage { bank, last_cut: cut, is_large: false, backlog: 0 };
         let usage = self.banks.entry(bank.key()).or_insert(unused);
-        let written = journal::written(bank.cells()).max(journal_bytes);
+        let written = journal::tail_position(bank.cells()).max(journal_bytes);
         usage.last_cut = cut;
         usage.is_large |= written > KEPT_JOURNAL_BYTES || pool_bytes > 0;
         usage.backlog = usage.backlog.max(journal_bytes);

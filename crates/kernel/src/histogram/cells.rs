@@ -145,7 +145,7 @@ impl CellVec {
     }
 
     /// The size of the allocation in bytes.
-    pub(super) fn heap(&self) -> usize {
+    pub(super) fn heap_bytes(&self) -> usize {
         fn bytes<T>(cells: &Vec<T>) -> usize {
             cells.capacity() * size_of::<T>()
         }

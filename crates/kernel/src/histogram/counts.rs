@@ -101,12 +101,12 @@ impl Counts {
     }
 
     /// The size of the heap allocations in bytes.
-    pub fn heap(&self) -> usize {
-        self.entries.capacity() * size_of::<Entry>() + self.cells.heap()
+    pub fn heap_bytes(&self) -> usize {
+        self.entries.capacity() * size_of::<Entry>() + self.cells.heap_bytes()
     }
 
-    /// Returns the size in bytes that [`Counts::heap`] would report if every count were 64 bits
-    /// wide.
+    /// Returns the size in bytes that [`Counts::heap_bytes`] would report if every count were 64
+    /// bits wide.
     pub fn heap_bytes_at_full_width(&self) -> usize {
         self.entries.capacity() * size_of::<Entry>() + self.cells.len() * size_of::<u64>()
     }

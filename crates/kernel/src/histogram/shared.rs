@@ -106,9 +106,9 @@ impl SharedCounts {
 
     /// Returns the size in bytes of the allocations that clones share, excluding the cached merged
     /// buckets.
-    pub fn heap(&self) -> usize {
+    pub fn heap_bytes(&self) -> usize {
         // The two words are the `Arc`'s reference counts.
-        2 * size_of::<usize>() + size_of_val(&*self.inner) + self.inner.counts.heap()
+        2 * size_of::<usize>() + size_of_val(&*self.inner) + self.inner.counts.heap_bytes()
     }
 
     /// For each of the ascending `bounds`, the number of values in the buckets up to and including

@@ -42,7 +42,7 @@ fn journal_entries_wrap_around_at_any_word() {
     ];
     for start in (JOURNAL_BYTES - 96..JOURNAL_BYTES).step_by(8) {
         journal::rewind(bank);
-        assert_eq!(journal::written(bank), 0);
+        assert_eq!(journal::tail_position(bank), 0);
         bank.store(JOURNAL_HEAD, start as u64);
         bank.store(JOURNAL_TAIL, start as u64);
         for (slot, value, n) in written {
@@ -50,7 +50,7 @@ fn journal_entries_wrap_around_at_any_word() {
             assert!(is_appended || journal::append(bank, slot, value, n));
         }
         assert_eq!(entries(bank), (written.to_vec(), 88));
-        assert_eq!(journal::written(bank), (start + 88) % JOURNAL_BYTES);
+        assert_eq!(journal::tail_position(bank), (start + 88) % JOURNAL_BYTES);
         assert_eq!(entries(bank), (vec![], 0));
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A *direct* group writes its thread's bank at once, and is *torn* if it is open across a flip. A
 //! *staged* group holds its updates back until it closes, and is *deferred* if it is open across a
-//! flip. `Cut::moving` counts the threads that a cut gave up on, or whose groups it left torn.
+//! flip. `Cut::stragglers` counts the threads that a cut gave up on, or whose groups it left torn.
 
 use super::*;
 use crate::Usage;
@@ -74,7 +74,7 @@ fn nested_groups_stay_open_until_the_last_one_closes() {
         for (worker, sum) in [(guest, 3), (Worker::new(), 6)] {
             (0..3).for_each(|_| worker.run(open_group));
             for _ in 0..3 {
-                assert_eq!(cut().moving, 1);
+                assert_eq!(cut().stragglers, 1);
                 worker.run(move || add(slot, 1));
                 worker.run(close_group);
             }
@@ -242,7 +242,7 @@ fn a_deferred_group_makes_the_cut_flip_again() {
         wait_for_epoch(3, &cut);
         close_group();
         let cut = cut.join().unwrap();
-        assert_eq!((cut.moving, cut.deferred, epoch()), (0, 0, 4));
+        assert_eq!((cut.stragglers, cut.deferred, epoch()), (0, 0, 4));
         assert_eq!((total(slot), gauge_value(gauge)), (1, 2.0));
     });
 }
@@ -268,7 +268,7 @@ fn groups_that_overlap_without_a_gap_are_left_whole_to_the_next_cut() {
         }
         let last = running.join().unwrap();
         // Each group adds 2, and the last group is left to the next cut.
-        assert_eq!((last.moving, last.deferred, total(slot)), (0, 1, 126));
+        assert_eq!((last.stragglers, last.deferred, total(slot)), (0, 1, 126));
         assert!(last.is_settled());
         // The first two flips each need a barrier. A later flip needs one only after a wait of more
         // than a millisecond, during which the gates reopen.
@@ -294,7 +294,7 @@ fn gates_open_again_during_a_long_wait() {
         workers[1].run(close_group);
         let cut = running.join().unwrap();
         // The gates had reopened, so the third flip needed a barrier like the first two.
-        assert_eq!((cut.moving, cut.barriers, total(slot), epoch()), (0, 3, 2, 4));
+        assert_eq!((cut.stragglers, cut.barriers, total(slot), epoch()), (0, 3, 2, 4));
         add(slot, 1);
         assert_eq!(update(Update::Add { slot, n: 1 }), has_fast_paths());
     });
@@ -329,7 +329,7 @@ fn the_flips_of_one_cut_are_limited() {
                 guests.leave(old_epoch, SectionKind::Update);
             }
             let cut = cut.join().unwrap();
-            assert_eq!((epoch(), (cut.moving, cut.deferred)), (first + flips, outcome));
+            assert_eq!((epoch(), (cut.stragglers, cut.deferred)), (first + flips, outcome));
             assert!(cut.is_settled() && !cut.waited.is_zero());
         }
     });

@@ -132,7 +132,7 @@ fn a_shard_passes_to_the_next_thread() {
             assert_eq!(Usage::now(), usage(3, 3));
         }
         assert_eq!((Usage::now(), domain().shards.len()), (usage(3, 1), 3));
-        assert_eq!((cut().read, total(slot)), (2, 6));
+        assert_eq!((cut().banks_read, total(slot)), (2, 6));
     });
 }
 

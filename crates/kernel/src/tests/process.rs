@@ -26,7 +26,7 @@ fn a_forked_child_starts_from_zero() {
     in_new_process(|| {
         static OUTER_LOCK: ForkLock<u8> = ForkLock::new(7);
         static LOCKS: [&dyn AcrossForks; 1] = [&OUTER_LOCK];
-        locks::join(&LOCKS);
+        locks::hold_across_forks(&LOCKS);
         let (counter, gauge, histogram) = (new_scalar(), new_scalar(), new_histogram());
         let record = move || {
             add(counter, 1);
@@ -57,7 +57,7 @@ fn a_forked_child_starts_from_zero() {
             assert_eq!((statistic(Statistic::OverflowRecords), locks::cutter().cuts()), (0, 2));
             assert!(Busy::begin().is_some());
             check(0);
-            assert_eq!(cut().read, 0);
+            assert_eq!(cut().banks_read, 0);
             record();
             assert!(cut().is_complete());
             check(1);
@@ -91,13 +91,13 @@ fn a_group_stays_open_in_a_forked_child() {
                 add(slot, 1);
                 in_child(|| {
                     add(slot, 10);
-                    assert_eq!(cut().moving, 1);
+                    assert_eq!(cut().stragglers, 1);
                     close_group();
                     assert!(cut().is_complete());
                     assert_eq!(total(slot), 10);
                 });
                 close_group();
-                in_child(|| assert_eq!((cut().read, cut().moving), (0, 0)));
+                in_child(|| assert_eq!((cut().banks_read, cut().stragglers), (0, 0)));
             });
         }
         cut();

@@ -43,14 +43,14 @@ fn the_first_update_of_an_epoch_opens_the_gates() {
                     record::apply(next);
                 }
             }
-            assert_eq!(cut().read, 1);
+            assert_eq!(cut().banks_read, 1);
         }
         // Each update was made twice in each of the three epochs, and once more as `first`.
         assert_eq!(
             (total(counter), gauge_value(gauge), count_and_sum(histogram)),
             (7, 7.0, (7, 7))
         );
-        assert_eq!((cut().read, statistic(Statistic::OverflowRecords)), (0, 0));
+        assert_eq!((cut().banks_read, statistic(Statistic::OverflowRecords)), (0, 0));
         assert!(has_recorded());
     });
 }
@@ -351,6 +351,6 @@ fn the_state_of_the_closed_bank_is_ignored() {
         // fast paths race on its state, so that state can have any value.
         Cells::closed().store(STATE, UPDATING);
         add(slot, 1);
-        assert_eq!((cut().read, total(slot)), (1, 1));
+        assert_eq!((cut().banks_read, total(slot)), (1, 1));
     });
 }

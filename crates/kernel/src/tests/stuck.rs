@@ -1,8 +1,8 @@
 //! Tests of cuts that stop waiting for a thread that is stuck in an update or a group.
 //!
-//! `Cut::moving` counts such threads and `Cut::threads` has their IDs, where zero stands for the
-//! *guests*, the threads that record in the shared storage. A cut that leaves no such thread behind
-//! is *complete*. See also [`Cut::is_settled`].
+//! `Cut::stragglers` counts such threads and `Cut::threads` has their IDs, where zero stands for
+//! the *guests*, the threads that record in the shared storage. A cut that leaves no such thread
+//! behind is *complete*. See also [`Cut::is_settled`].
 
 use super::*;
 use crate::limits::MAX_STRAGGLERS;
@@ -36,7 +36,7 @@ fn provisional_totals_are_counted_once() {
             guest.run(record);
             record();
             let cut = cut();
-            assert_eq!((cut.moving, cut.threads[0], cut.read), (1, stuck.id(), 2));
+            assert_eq!((cut.stragglers, cut.threads[0], cut.banks_read), (1, stuck.id(), 2));
             assert!(!cut.is_complete() && cut.is_settled());
             // `record` ran twice before the loop, and runs three times in each round.
             check(2 + 3 * round);
@@ -61,16 +61,16 @@ fn a_stuck_guest_is_in_the_next_complete_cut() {
         guest.run(begin_update);
         let incomplete = cut();
         assert_eq!(
-            (incomplete.moving, incomplete.threads[0], incomplete.is_settled()),
+            (incomplete.stragglers, incomplete.threads[0], incomplete.is_settled()),
             (1, 0, false)
         );
         // Even and odd epochs each have a shared bank, and the guest is stuck in epoch 1. Until its
         // bank is drained, each cut advances by two epochs, so that it also ends an odd epoch.
-        assert_eq!((cut().moving, epoch()), (1, 4));
+        assert_eq!((cut().stragglers, epoch()), (1, 4));
         guest.run(move || end_update(Update::Add { slot, n: 1 }));
         assert!(cut().is_complete());
         assert_eq!((total(slot), epoch()), (1, 6));
-        assert_eq!((cut().moving, epoch()), (0, 7));
+        assert_eq!((cut().stragglers, epoch()), (0, 7));
     });
 }
 
@@ -83,7 +83,7 @@ fn a_cut_gives_up_on_blocked_threads_and_names_up_to_max_stragglers() {
         workers[0].run(begin_update);
         let incomplete = locks::cut(&mut locks::cutter(), Duration::from_micros(100));
         let newest: Vec<_> = workers[1..].iter().rev().map(Worker::id).collect();
-        assert_eq!((incomplete.moving, &incomplete.threads[..]), (workers.len(), &newest[..]));
+        assert_eq!((incomplete.stragglers, &incomplete.threads[..]), (workers.len(), &newest[..]));
         assert!(!incomplete.is_settled());
         workers[0].run(|| end_update(NO_OP));
         assert!(cut().is_settled());
@@ -96,7 +96,7 @@ fn a_cut_does_not_wait_for_the_group_of_its_own_thread() {
         new_scalar();
         open_group();
         let cut = locks::cut(&mut locks::cutter(), FOREVER);
-        assert_eq!((cut.moving, cut.threads[0]), (1, platform::thread::id()));
+        assert_eq!((cut.stragglers, cut.threads[0]), (1, platform::thread::id()));
     });
 }
 
@@ -112,7 +112,7 @@ fn a_thread_whose_banks_are_both_old_is_a_guest() {
             domain().epoch.store(domain().epoch.load().flipped().finished());
         }
         assert_eq!(crate::statistic(crate::Statistic::OverflowRecords), 1);
-        assert_eq!((cut().read, cut().read, total(slot)), (2, 0, 3));
+        assert_eq!((cut().banks_read, cut().banks_read, total(slot)), (2, 0, 3));
     });
 }
 

@@ -28,8 +28,8 @@ pub struct Straggler {
 /// Returns the stragglers of a cut made at `now`, longest delay first. `previous` holds the
 /// stragglers of the previous cut.
 pub fn stragglers_of(cut: &Cut, now: Duration, previous: &[Straggler]) -> Vec<Straggler> {
-    // `cut.moving` is the number of stragglers. The array entries after them are unused.
-    let threads = cut.threads.iter().take(cut.moving);
+    // `cut.stragglers` is the number of stragglers. The array entries after them are unused.
+    let threads = cut.threads.iter().take(cut.stragglers);
     let mut stragglers: Vec<_> = threads
         .map(|&thread| {
             // Keep the existing entry, even if the thread has since exited or been renamed.

@@ -107,9 +107,12 @@ fn cells_widen_when_a_count_needs_it() {
         // The value 5 is in octave 0, which has 256 buckets. Every other octave has 128.
         let heap = |width: usize| 2 * size_of::<Entry>() + (256 + 128) * width;
         counts.record_all(&[1_000]);
-        assert_eq!((counts.heap(), counts.heap_bytes_at_full_width()), (heap(width), heap(8)));
+        assert_eq!(
+            (counts.heap_bytes(), counts.heap_bytes_at_full_width()),
+            (heap(width), heap(8))
+        );
         counts.record_all(&[4, 1_001, 6]);
-        assert_eq!(counts.heap(), heap(2 * width));
+        assert_eq!(counts.heap_bytes(), heap(2 * width));
         assert_matches(&counts, &[(1_000, max_count), (1_001, 1), (4, 1), (5, 7), (6, 1)]);
         // The 9 checks that `append_to` keeps the existing contents.
         let mut cells = vec![9];
@@ -136,7 +139,7 @@ fn adding_nothing_changes_nothing() {
     counts.add_bucket(7, 0, 7);
     counts.add_block(0, &[], 0, NO_EXTREMES, true);
     counts.add_block(256, &[0; 128], 300, Extremes::new(300, 300), false);
-    assert_eq!((counts.heap(), counts), (0, Counts::new(SHAPE)));
+    assert_eq!((counts.heap_bytes(), counts), (0, Counts::new(SHAPE)));
 }
 
 #[test]
