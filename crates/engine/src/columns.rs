@@ -32,7 +32,7 @@ pub use tachometer_model::snapshot::hdr_v2;
 #[cfg(feature = "hdr-v2")]
 pub use tachometer_model::snapshot::histogram::parts::octaves_of;
 pub use tachometer_model::snapshot::histogram::parts::{
-    HistogramCells, Parts, Sums, bucket_count_of, ends,
+    HistogramCells, Parts, Sums, bucket_count_of, bucket_range,
 };
 pub use tachometer_model::snapshot::histogram::{HistogramExt, bucket_bounds};
 pub use tachometer_model::snapshot::outgoing::{Outgoing, RemovedSeries};

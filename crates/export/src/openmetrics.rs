@@ -184,7 +184,7 @@ impl OpenMetricsEncoder {
                 }
                 ("histogram", _) => {
                     for series in &family.series {
-                        self.histogram_families[series.value] = Some(at);
+                        self.histogram_families[series.value_index] = Some(at);
                         let definition = &family.definition;
                         for suffix in HISTOGRAM_SUFFIXES {
                             renderer.template.push_histogram_lines(definition, series, suffix);
@@ -215,7 +215,7 @@ impl Renderer<'_> {
             "info" => "_info",
             _ => "",
         };
-        let value = Number::Scalar(series.value, definition.kind, definition.unit);
+        let value = Number::Scalar(series.value_index, definition.kind, definition.unit);
         self.template.push_line((&header.name, suffix), series, None, value);
         if header.kind == "counter" {
             self.render_created_line(&header.name, series);
@@ -229,7 +229,7 @@ impl Renderer<'_> {
                 quantiles.chain([("_count", &point.count), ("_sum", &point.sum)])
             {
                 let Scalar { series, kind, unit } = sample;
-                let value = Number::Scalar(series.value, *kind, *unit);
+                let value = Number::Scalar(series.value_index, *kind, *unit);
                 self.template.push_line((name, suffix), series, None, value);
             }
             self.render_created_line(name, &point.count.series);

@@ -166,11 +166,17 @@ impl Encoder for ProtobufEncoder {
                     let length = &mut family_lengths[at];
                     *length = sink.buffer.delimited_with_hint(*length, |out| {
                         out.extend_from_slice(fixed);
-                        for &SeriesLayout { value, .. } in &family.series {
+                        for &SeriesLayout { value_index, .. } in &family.series {
                             let mut part = || parts.next().map_or(&[][..], |(fixed, _)| fixed);
                             let labels_and_created = [part(), part()];
-                            cache.append(snapshot, value, out, |out| {
-                                writer.write(out, labels_and_created, family, value, snapshot);
+                            cache.append(snapshot, value_index, out, |out| {
+                                writer.write(
+                                    out,
+                                    labels_and_created,
+                                    family,
+                                    value_index,
+                                    snapshot,
+                                );
                             });
                         }
                     });
@@ -209,7 +215,7 @@ fn render_scalar_family(template: &mut Template<Mark>, family: &FamilyLayout) {
     for (series, end) in family.series.iter().zip(ends) {
         // Leave out the value, which comes last.
         template.fixed.extend_from_slice(&encoded[from..end - size_of::<f64>()]);
-        template.mark(Mark::Scalar(series.value, kind, unit));
+        template.mark(Mark::Scalar(series.value_index, kind, unit));
         from = end;
     }
 }

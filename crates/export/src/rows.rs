@@ -115,7 +115,7 @@ impl Rows {
                     render(&mut self.fixed, series_name);
                 }
                 let Definition { kind, unit, .. } = *definition;
-                self.mark(Row { kind, unit, at: series.value, family: index });
+                self.mark(Row { kind, unit, at: series.value_index, family: index });
             }
         }
         true

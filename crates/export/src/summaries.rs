@@ -145,7 +145,7 @@ impl SummaryPoint {
     /// The number of observations, for formats in which it is an integer.
     pub(crate) fn count(&self, snapshot: &Snapshot) -> u64 {
         match self.count.kind {
-            Kind::Counter => snapshot.columns().scalars[self.count.series.value],
+            Kind::Counter => snapshot.columns().scalars[self.count.series.value_index],
             _ => self.count.value(snapshot) as u64,
         }
     }
@@ -159,6 +159,6 @@ impl Scalar {
 
     /// The value, in the exported unit.
     pub(crate) fn value(&self, snapshot: &Snapshot) -> f64 {
-        exported(snapshot.columns().scalars[self.series.value], self.kind, self.unit)
+        exported(snapshot.columns().scalars[self.series.value_index], self.kind, self.unit)
     }
 }

@@ -127,7 +127,7 @@ impl Template<Number> {
         suffix: &str,
     ) {
         let name = (definition.name.as_str(), suffix);
-        let at = series.value;
+        let at = series.value_index;
         match suffix {
             "_count" => self.push_line(name, series, None, Number::Count(at)),
             "_sum" => self.push_line(name, series, None, Number::Sum(at)),

@@ -112,7 +112,7 @@ fn render_samples(template: &mut Template<Number>, family: &FamilyLayout) {
                 template.push_histogram_lines(definition, series, suffix);
             }
         } else {
-            let value = Number::Scalar(series.value, definition.kind, definition.unit);
+            let value = Number::Scalar(series.value_index, definition.kind, definition.unit);
             template.push_line((&definition.name, ""), series, None, value);
         }
     }

@@ -7,7 +7,9 @@
 use crate::explicit::{self, Split};
 use crate::packing::plain::ShortGain;
 use std::ops::Range;
-use tachometer_engine::columns::{Gain, Parts, Sums, bucket_count_of, ends, recorded_bounds};
+use tachometer_engine::columns::{
+    Gain, Parts, Sums, bucket_count_of, bucket_range, recorded_bounds,
+};
 use tachometer_engine::{Definition, HistogramSnapshot, Precision};
 
 /// The sum of several increases of a histogram.
@@ -153,7 +155,7 @@ impl Total {
                 let negative_bounds =
                     to.buckets.bounds(to.unit).partition_point(|bound| *bound < 0.0);
                 for (ordinal, count) in self.populated() {
-                    let (low, _) = ends(from.precision, ordinal);
+                    let (low, _) = bucket_range(from.precision, ordinal);
                     add(bounds.partition_point(|bound| *bound < low).max(negative_bounds), count);
                 }
                 (self.populated().collect(), self.sum as f64 / from_divisor as f64)
@@ -186,13 +188,13 @@ fn convert_buckets(
     }
     let mut converted_buckets: Vec<(usize, u64)> = Vec::new();
     for (ordinal, count) in buckets {
-        let (low, high) = ends(from.precision, ordinal);
+        let (low, high) = bucket_range(from.precision, ordinal);
         let value = (low as f64 + high as f64) / 2.0 * (to_divisor as f64 / from_divisor as f64);
         // Binary search for the target bucket that contains `value`, the source bucket's midpoint.
         let (mut index, mut last_candidate) = (0, bucket_count_of(to.precision) - 1);
         while index < last_candidate {
             let middle = (index + last_candidate) / 2;
-            let is_before = (ends(to.precision, middle).1 as f64) < value.floor();
+            let is_before = (bucket_range(to.precision, middle).1 as f64) < value.floor();
             if is_before { index = middle + 1 } else { last_candidate = middle }
         }
         match converted_buckets.last_mut().filter(|last| last.0 == index) {

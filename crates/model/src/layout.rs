@@ -168,9 +168,9 @@ pub struct Layout {
 
 /// How a layout differs from the one before it.
 ///
-/// A series that is in both layouts keeps its [`SeriesLayout::value`] index. A new series can reuse
-/// the index of a removed one. If a series was replaced by another with the same labels, it is
-/// listed as both removed and added.
+/// A series that is in both layouts keeps its [`SeriesLayout::value_index`]. A new series can
+/// reuse the index of a removed one. If a series was replaced by another with the same labels, it
+/// is listed as both removed and added.
 #[derive(Debug, Default)]
 pub struct Changes {
     /// The ID of the earlier layout.
@@ -222,7 +222,7 @@ pub struct SeriesLayout {
     /// [`SeriesLayout::created`] in nanoseconds. All engine clocks count 64-bit nanoseconds.
     pub created_ns: u64,
     /// The index of the series' value among the snapshot's scalars, or among its histograms.
-    pub value: usize,
+    pub value_index: usize,
 }
 
 /// Identifies a series within the process. Labels are not enough for this, because a series that
@@ -241,7 +241,7 @@ impl Identity {
 }
 
 impl SeriesLayout {
-    /// Creates a series whose [`value`](SeriesLayout::value) index is not assigned yet.
+    /// Creates a series whose [`value_index`](SeriesLayout::value_index) is not assigned yet.
     pub fn new(
         labels: Labels,
         source: ValueSource,
@@ -252,7 +252,7 @@ impl SeriesLayout {
         let created_ns = source
             .predecessor()
             .map_or(created_ns, |predecessor| predecessor.created_ns.min(created_ns));
-        SeriesLayout { labels, source, registration_id, created_ns, value: 0 }
+        SeriesLayout { labels, source, registration_id, created_ns, value_index: 0 }
     }
 
     /// The start time of the series: the time of the last snapshot that lacked it, or of the
@@ -359,7 +359,7 @@ impl Layout {
             for (index, family) in (0..).zip(&self.families) {
                 if is_histogram(family.definition.kind) {
                     for series in &family.series {
-                        families[series.value] = index;
+                        families[series.value_index] = index;
                     }
                 }
             }

@@ -63,6 +63,6 @@ pub fn flush_queue() {
 
 /// Waits briefly for pending messages to reach the application's logger. Call this before the
 /// process may exit.
-pub fn settle() {
+pub fn wait_for_logger() {
     tachometer_support::worker::wait_for_log_threads();
 }

@@ -16,8 +16,8 @@ pub const SCRAPE_TIME: &str = "scrape_timestamp_seconds";
 /// source adds to all of its series.
 pub const SCRAPE_TIME_SOURCE: &str = "scrape_source";
 
-/// The value of [`ExternalSeries::read`] until a snapshot has read the series. No histogram has
-/// this version, and as an `f64` it is an unusual NaN.
+/// The value of [`ExternalSeries::last_read_fingerprint`] until a snapshot has read the series. No
+/// histogram has this version, and as an `f64` it is an unusual NaN.
 pub const UNREAD: u64 = u64::MAX;
 
 /// The position of a value in a page.
@@ -49,7 +49,7 @@ pub struct ExternalSeries {
     /// read instead of `page`, so later updates of the source do not change the final value.
     pub last_page: OnceBox<Page>,
     /// The scalar bits or the histogram version that the latest snapshot read, or [`UNREAD`].
-    pub read: AtomicU64,
+    pub last_read_fingerprint: AtomicU64,
     /// The position of the value in the page.
     pub place: Place,
     /// The special meaning of the series, if any.
@@ -63,8 +63,16 @@ pub struct ExternalSeries {
 impl ExternalSeries {
     /// Creates a series that no snapshot has read yet.
     pub fn new(page: Arc<Page>, place: Place, role: Role) -> ExternalSeries {
-        let (last_page, read) = (OnceBox::new(), AtomicU64::new(UNREAD));
-        ExternalSeries { page, last_page, read, place, role, starts_at_zero: false, baseline: None }
+        let (last_page, last_read_fingerprint) = (OnceBox::new(), AtomicU64::new(UNREAD));
+        ExternalSeries {
+            page,
+            last_page,
+            last_read_fingerprint,
+            place,
+            role,
+            starts_at_zero: false,
+            baseline: None,
+        }
     }
 }
 
@@ -151,8 +159,9 @@ impl Page {
     }
 }
 
-// Accesses to `read` are `Relaxed`. At worst, a stale value keeps an ended series for one more
-// snapshot. A thread that holds the lock under which snapshots are taken never sees a stale value.
+// Accesses to `last_read_fingerprint` are `Relaxed`. At worst, a stale value keeps an ended series
+// for one more snapshot. A thread that holds the lock under which snapshots are taken never sees a
+// stale value.
 impl ExternalSeries {
     /// Returns a number that changes whenever the series' value does.
     fn fingerprint_in(&self, values: &Values) -> u64 {
@@ -164,14 +173,15 @@ impl ExternalSeries {
 
     /// Returns `true` if any snapshot has read the series.
     pub fn was_read(&self) -> bool {
-        self.read.load(Ordering::Relaxed) != UNREAD
+        self.last_read_fingerprint.load(Ordering::Relaxed) != UNREAD
     }
 
     /// If no snapshot has read the current value, keeps that value in
     /// [`last_page`](ExternalSeries::last_page) and returns `true`.
     pub fn freeze_if_unread(&self) -> bool {
         let values = self.page.values();
-        let is_unread = self.read.load(Ordering::Relaxed) != self.fingerprint_in(&values);
+        let is_unread =
+            self.last_read_fingerprint.load(Ordering::Relaxed) != self.fingerprint_in(&values);
         if is_unread {
             let last = || Box::new(Page { values: ArcSwap::new(values), is_scraped: false });
             self.last_page.get_or_init(last);
@@ -225,7 +235,7 @@ impl PageReader {
     pub fn values(&mut self, external: &ExternalSeries) -> &Values {
         let page = Page::of(external);
         let values = self.0.entry(std::ptr::from_ref(page)).or_insert_with(|| page.values());
-        external.read.store(external.fingerprint_in(values), Ordering::Relaxed);
+        external.last_read_fingerprint.store(external.fingerprint_in(values), Ordering::Relaxed);
         values
     }
 }

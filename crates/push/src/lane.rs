@@ -224,7 +224,7 @@ impl Lane {
         let mut ended = std::mem::take(&mut self.ended);
         ended.omit_sent(&self.sent_gauges);
         self.sent_gauges.advance(snapshot);
-        let (snapshot, has_withheld_series) = self.outgoing.of(snapshot, &ended, is_final);
+        let (snapshot, has_withheld_series) = self.outgoing.prepare(snapshot, &ended, is_final);
         self.has_withheld_series = has_withheld_series;
         // If the protocol waits for each delivery, or newer payloads replace older ones, remember
         // the ended series so that they can be resent if the payload is lost. Other targets get the

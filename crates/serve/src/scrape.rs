@@ -180,7 +180,7 @@ impl ScrapeRenderer {
             let mut encoder = encoder.unwrap_or_else(|| self.formats.encoder(key.format));
             let mut bytes = self.take_buffer(key.format);
             // A scrape includes no removed series, so the `is_final` argument has no effect.
-            let (outgoing, _) = self.outgoing.of(snapshot, &RemovedSeries::default(), false);
+            let (outgoing, _) = self.outgoing.prepare(snapshot, &RemovedSeries::default(), false);
             encoder.encode(&outgoing, &mut bytes);
             let content_type = encoder.content_type().into();
             self.encoders.insert(key.format, encoder);

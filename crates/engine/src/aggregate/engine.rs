@@ -5,7 +5,7 @@ use super::core::Core;
 use super::own::OwnMetrics;
 use super::sleeper::WakeState;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_INTERVAL, MIN_INTERVAL};
-use crate::logging::{flush_queue, settle};
+use crate::logging::{flush_queue, wait_for_logger};
 use crate::peaks::{HistogramPeaks, Peaks, check_peaks, with_configured};
 use crate::registry::{Registry, checked_labels};
 use crate::time::engine_clock::ManualClock;
@@ -166,7 +166,7 @@ impl Engine {
         self.stop();
         let is_done = self.core.is_foreign() || self.core.subscribers.finish(limit);
         // Give pending log messages time to reach the application's logger.
-        settle();
+        wait_for_logger();
         is_done
     }
 }

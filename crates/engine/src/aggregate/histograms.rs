@@ -45,14 +45,14 @@ pub(super) fn carry_over(sources: &Sources, columns: &mut Columns) {
         // Any series may have moved. Start with empty rows, and copy each old row to its new index.
         let old_columns = std::mem::replace(columns, Columns::with_capacity_for(layout.clone()));
         let old_indices: HashMap<_, _> = histogram_series(&old_columns.layout)
-            .map(|series| (series.identity(), series.value))
+            .map(|series| (series.identity(), series.value_index))
             .collect();
         for index in 0..layout.histograms {
             columns.push(empty_rows.row(index));
         }
         for series in histogram_series(layout) {
             if let Some(&index) = old_indices.get(&series.identity()) {
-                columns.set(series.value, old_columns.histogram(index));
+                columns.set(series.value_index, old_columns.histogram(index));
             }
         }
     }

@@ -130,7 +130,8 @@ impl Losses {
 fn adapter_refusal(snapshot: &Snapshot, last: &Snapshot) -> Option<String> {
     let count = |value| if let Some(Value::Counter(count)) = value { count } else { 0 };
     let mut refusals = snapshot.select(ADAPTER_REFUSALS, &[]);
-    let increased = refusals.find(|series| count(Some(series.value)) > count(last.same(series)))?;
+    let increased = refusals
+        .find(|series| count(Some(series.value)) > count(last.value_of_same_series(series)))?;
     let description = match increased.label("reason")? {
         "limit" => {
             "has reached a metric's limit, so further series are dropped or merged into \

@@ -109,7 +109,7 @@ impl SnapshotBuilder {
             layout_of(&registry, reusable_layout, &self.constant_labels, previous_layout, since);
         self.sources.set_layout(&layout);
         let (mut columns, callbacks) = self.read_totals(&mut cutter, &cut, moment, base, columns);
-        let (rejected, reasons) = self.rejected(&cutter);
+        let (rejected, rejection_errors) = self.rejected(&cutter);
         registry.keep_final_values(ended_count, &columns);
         let removed = registry.remove_ended(ended_count);
         drop(cutter);
@@ -119,12 +119,12 @@ impl SnapshotBuilder {
         let header = Header {
             generation: last.generation() + 1,
             moment,
-            moving: cut.stragglers,
+            straggler_count: cut.stragglers,
             deferred: cut.deferred,
             stragglers: stragglers_of(&cut, moment.elapsed, last.stragglers()),
             slowest: slowest.resolve(&layout, moment.unix),
             rejected,
-            reasons,
+            rejection_errors,
         };
         let panics = self.read_callback_gauges(&mut columns, callbacks);
         self.peaks.update(&mut columns, moment.elapsed);

@@ -131,11 +131,11 @@ impl Sources {
                 if self.scalar_by_slot.get(slot).is_none_or(|index| *index == NONE) =>
             {
                 grow(&mut self.scalar_by_slot, slot + 1, || NONE);
-                self.slot_by_scalar[series.value] = slot as u32;
-                self.scalar_by_slot[slot] = series.value as u32;
+                self.slot_by_scalar[series.value_index] = slot as u32;
+                self.scalar_by_slot[slot] = series.value_index as u32;
             }
-            _ if is_histogram(kind) => self.histograms[series.value] = Some(source()),
-            _ => self.individual_scalars.push((series.value, source())),
+            _ if is_histogram(kind) => self.histograms[series.value_index] = Some(source()),
+            _ => self.individual_scalars.push((series.value_index, source())),
         }
     }
 
@@ -168,7 +168,7 @@ impl Sources {
 
 fn column_of(layout: &Layout, Position { family, at }: Position) -> Column {
     let family = &layout.families[family];
-    let index = family.series[at].value as u32;
+    let index = family.series[at].value_index as u32;
     if is_histogram(family.definition.kind) {
         Column::Histogram(index)
     } else {

@@ -159,7 +159,7 @@ impl HistogramPeaks {
             let by_labels = self.tracked.entry(name.clone()).or_default();
             for series in &histograms.series {
                 let tracked = by_labels.entry(series.labels.clone()).or_default();
-                tracked.histogram_index = Some(series.value);
+                tracked.histogram_index = Some(series.value_index);
             }
         }
         match (&self.publisher, conflicting_name) {
@@ -179,7 +179,7 @@ impl HistogramPeaks {
             let gauges = layout.family(&name).filter(|gauges| gauges.definition.help == help);
             for series in gauges.into_iter().flat_map(|gauges| &gauges.series) {
                 if let Some(tracked) = by_labels.get_mut(&series.labels) {
-                    tracked.gauge_index = Some(series.value);
+                    tracked.gauge_index = Some(series.value_index);
                 }
             }
             by_labels.retain(|_, tracked| {

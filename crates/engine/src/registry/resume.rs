@@ -45,9 +45,9 @@ pub(crate) fn note_discontinuity(_locked: &Cutter) {
 fn final_state(kind: Kind, series: &SeriesLayout, columns: &Columns) -> Predecessor {
     let mut predecessor = series.to_predecessor();
     predecessor.baseline = Some(match kind {
-        Kind::Counter => Baseline::Integer(columns.scalars[series.value]),
-        Kind::FloatCounter => Baseline::Count(f64::from_bits(columns.scalars[series.value])),
-        _ => Baseline::Histogram(columns.histograms[series.value].clone()),
+        Kind::Counter => Baseline::Integer(columns.scalars[series.value_index]),
+        Kind::FloatCounter => Baseline::Count(f64::from_bits(columns.scalars[series.value_index])),
+        _ => Baseline::Histogram(columns.histograms[series.value_index].clone()),
     });
     predecessor
 }
@@ -98,7 +98,7 @@ impl Inner {
         let is_widened =
             self.lock().families.get(name).is_some_and(|family| family.definition.kind != kind);
         let has_decreased = |series: &SeriesLayout| {
-            let previous = last.scalars[series.value];
+            let previous = last.scalars[series.value_index];
             match (series.source.storage(), kind) {
                 (ValueSource::Scalar(slot), Kind::Counter) => cutter.scalar(*slot) < previous,
                 (ValueSource::Scalar(slot), _) => {

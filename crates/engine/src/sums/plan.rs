@@ -54,13 +54,13 @@ impl Plan {
             let mut series = Vec::new();
             let mut add_sum = |mut sum: SeriesLayout, parts: &[usize]| {
                 if is_histogram(definition.kind) {
-                    sum.value = plan.histograms.len();
+                    sum.value_index = plan.histograms.len();
                     plan.histograms.push(parts.to_vec());
                 } else {
-                    sum.value = layout.scalars;
+                    sum.value_index = layout.scalars;
                     layout.scalars += 1;
                     for part in parts.iter() {
-                        plan.scalars[*part] = sum.value;
+                        plan.scalars[*part] = sum.value_index;
                     }
                 }
                 series.push(sum);
@@ -68,7 +68,7 @@ impl Plan {
             let ended = state.ended_of(definition);
             if ended.is_none() && !rule.affects(family) {
                 for recorded in &family.series {
-                    add_sum(recorded.clone(), &[recorded.value]);
+                    add_sum(recorded.clone(), &[recorded.value_index]);
                 }
             } else {
                 // Maps the labels of each sum to its oldest series and the indices of its parts.
@@ -82,7 +82,7 @@ impl Plan {
                     if recorded.created_ns < oldest.created_ns {
                         *oldest = recorded;
                     }
-                    parts.push(recorded.value);
+                    parts.push(recorded.value_index);
                 }
                 for (labels, (oldest, parts)) in sums {
                     let labels = labels.into_iter().cloned().collect();
@@ -108,8 +108,8 @@ impl Plan {
         for (definition, series) in
             source.layout.series().filter(|(definition, _)| !is_histogram(definition.kind))
         {
-            let sum = &mut columns.scalars[self.scalars[series.value]];
-            *sum = add_scalars(definition.kind, *sum, source.scalars[series.value]);
+            let sum = &mut columns.scalars[self.scalars[series.value_index]];
+            *sum = add_scalars(definition.kind, *sum, source.scalars[series.value_index]);
         }
         for family in &self.layout.families {
             let ended = state.ended_of(&family.definition);
@@ -117,9 +117,14 @@ impl Plan {
                 let ended =
                     ended.and_then(|ended| ended.sums.get(&series.labels)).map(|sum| &sum.total);
                 if is_histogram(family.definition.kind) {
-                    columns.push(sum_of(family, source, &self.histograms[series.value], ended));
+                    columns.push(sum_of(
+                        family,
+                        source,
+                        &self.histograms[series.value_index],
+                        ended,
+                    ));
                 } else if let Some(bits) = ended.and_then(Amount::bits) {
-                    let sum = &mut columns.scalars[series.value];
+                    let sum = &mut columns.scalars[series.value_index];
                     *sum = add_scalars(family.definition.kind, *sum, bits);
                 }
             }

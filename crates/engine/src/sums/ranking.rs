@@ -242,7 +242,7 @@ impl Scores {
         }
         let mut totals: HashMap<String, Amount> = HashMap::new();
         for (group, entry) in series {
-            let amount = Amount::read(definition, snapshot.columns(), entry.value);
+            let amount = Amount::read(definition, snapshot.columns(), entry.value_index);
             totals
                 .entry(group.to_owned())
                 .and_modify(|total| total.add(&amount, definition))

@@ -106,7 +106,7 @@ impl Split {
             } else {
                 self.split_gauges(&metric, plan, columns)
             };
-            layout_key.1.extend(series.iter().map(|entry| (entry.identity(), entry.value)));
+            layout_key.1.extend(series.iter().map(|entry| (entry.identity(), entry.value_index)));
             series.extend(ungrouped.into_iter().cloned());
             series.sort_by(|a, b| a.labels.cmp(&b.labels));
             // Avoid a duplicate if the application itself uses the labels of a remainder.
@@ -146,22 +146,22 @@ impl Split {
         let mut combined = BTreeMap::new();
         let mut series = Vec::new();
         for (group, entry) in metric.grouped() {
-            let bits = values[entry.value];
+            let bits = values[entry.value_index];
             if self.ranking.is_selected(group) {
-                series.push(SeriesLayout { value: columns.scalars.len(), ..entry.clone() });
+                series.push(SeriesLayout { value_index: columns.scalars.len(), ..entry.clone() });
                 columns.scalars.push(bits);
             } else if how != Combine::Omit {
-                let current = combined.entry(plan.scalars[entry.value]);
+                let current = combined.entry(plan.scalars[entry.value_index]);
                 current
                     .and_modify(|current| *current = combine(how, definition.kind, *current, bits))
                     .or_insert(bits);
             }
         }
         for sum in &metric.sums {
-            if let Some(&bits) = combined.get(&sum.value) {
-                columns.scalars[sum.value] = bits;
+            if let Some(&bits) = combined.get(&sum.value_index) {
+                columns.scalars[sum.value_index] = bits;
                 let entry = derived_series(definition, sum.labels.clone(), sum.created());
-                series.push(SeriesLayout { value: sum.value, ..entry });
+                series.push(SeriesLayout { value_index: sum.value_index, ..entry });
             }
         }
         series
@@ -184,7 +184,7 @@ impl Split {
             let account = old_accounts.remove(&key).and_then(|old| old.converted(definition));
             let mut account = account.unwrap_or_else(|| Account::new(definition, sum.created()));
             let readings = readings.remove(&sum.labels).unwrap_or_default();
-            let total = Amount::read(definition, columns, sum.value);
+            let total = Amount::read(definition, columns, sum.value_index);
             account.update(total, readings, now, self.worst.handover);
 
             let entry = derived_series(definition, sum.labels.clone(), account.created);
@@ -219,7 +219,7 @@ impl Split {
                 exemplars: exemplars_of(definition, columns, entry),
             });
             reading.sources.push(entry.identity());
-            reading.amount.add(&Amount::read(definition, columns, entry.value), definition);
+            reading.amount.add(&Amount::read(definition, columns, entry.value_index), definition);
         }
         readings
     }
@@ -249,7 +249,7 @@ fn exemplars_of(
     columns: &Columns,
     entry: &SeriesLayout,
 ) -> Option<Arc<[Exemplar]>> {
-    is_histogram(definition.kind).then(|| columns.exemplars[entry.value].clone()).flatten()
+    is_histogram(definition.kind).then(|| columns.exemplars[entry.value_index].clone()).flatten()
 }
 
 /// Returns a series that exists only in exports. Its identity, which delta exporters use to
@@ -299,9 +299,9 @@ fn append(
                 extremes: Extremes::default(),
                 exemplars: exemplars.filter(|_| !histogram.is_empty()),
             });
-            return SeriesLayout { value: columns.histograms.len() - 1, ..series };
+            return SeriesLayout { value_index: columns.histograms.len() - 1, ..series };
         }
     };
     columns.scalars.push(bits);
-    SeriesLayout { value: columns.scalars.len() - 1, ..series }
+    SeriesLayout { value_index: columns.scalars.len() - 1, ..series }
 }

@@ -41,7 +41,8 @@ impl Ended {
         let empty = || EndedSum { series: series.clone(), total: Amount::zero(&self.definition) };
         let sum = self.sums.entry(labels).or_insert_with(empty);
         sum.series.created_ns = sum.series.created_ns.min(series.created_ns);
-        sum.total.add(&Amount::read(&self.definition, columns, series.value), &self.definition);
+        sum.total
+            .add(&Amount::read(&self.definition, columns, series.value_index), &self.definition);
     }
 
     /// Subtracts the baseline of `series` from its sum. The *baseline* is the final value that the

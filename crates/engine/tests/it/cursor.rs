@@ -118,18 +118,18 @@ proptest! {
             let mut rolled_back = Vec::new();
             for (index, (definition, series)) in columns.layout.series().enumerate() {
                 let (added, total) = if is_histogram(definition.kind) {
-                    prop_assert_ne!(diff.histogram(series.value, &mut increase), Change::Reset);
+                    prop_assert_ne!(diff.histogram(series.value_index, &mut increase), Change::Reset);
                     let in_cells: u64 = increase.octaves().flat_map(|range| range.1).sum();
                     prop_assert_eq!(in_cells, increase.count());
-                    (increase.sum() as u64, columns.histograms[series.value].sum() as u64)
+                    (increase.sum() as u64, columns.histograms[series.value_index].sum() as u64)
                 } else {
-                    (diff.counter(series.value).amount(), columns.scalars[series.value])
+                    (diff.counter(series.value_index).amount(), columns.scalars[series.value_index])
                 };
                 let received = totals.entry(series.identity()).or_insert(0);
                 prop_assert_eq!(*received + added, total);
                 match lost {
                     Some(lost) if lost >> (index % 8) & 1 == 0 => *received = total,
-                    _ => rolled_back.push((definition.kind, series.value)),
+                    _ => rolled_back.push((definition.kind, series.value_index)),
                 }
             }
             cursor.stage(&snapshot);
@@ -157,7 +157,7 @@ fn a_change_of_constant_labels_does_not_reset_a_series() {
     counter.add(4);
     let mut outgoing = Outgoing::new([("a".to_owned(), "b".to_owned())].into());
     let is_final = false;
-    let (labelled, _) = outgoing.of(&engine.refresh(), &Default::default(), is_final);
+    let (labelled, _) = outgoing.prepare(&engine.refresh(), &Default::default(), is_final);
     let diff = cursor.diff(&labelled);
     assert_eq!(diff.counter(0), CounterIncrease { change: Change::Increased, from: 3, to: 7 });
     let flags = diff.ended().iter().map(|ended| (ended.is_replaced, ended.is_renamed));
@@ -181,7 +181,7 @@ fn a_float_counter_is_counted_once_through_nan_resets_and_interruptions() {
             table.update(|update| update.set(key, kind, ExternalValue::Number(value), describe));
         assert!(refused.is_empty());
         let snapshot = engine.refresh();
-        let at = snapshot.columns().layout.families[0].series[0].value;
+        let at = snapshot.columns().layout.families[0].series[0].value_index;
         let increase = deltas.diff(&snapshot).float_counter(at);
         // A cursor that retains no values always reports the whole value.
         assert_eq!(

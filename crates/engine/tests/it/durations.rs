@@ -286,7 +286,7 @@ fn a_removed_series_is_sent_in_the_new_unit() {
     assert!(last.is_empty());
     wait.at(["right"]).record_duration(QUARTER_SECOND);
     let is_final = false;
-    let (sent, _) = Outgoing::default().of(&engine.refresh(), &removed, is_final);
+    let (sent, _) = Outgoing::default().prepare(&engine.refresh(), &removed, is_final);
     let text = String::from_utf8(tachometer::TextEncoder::new().to_vec(&sent)).unwrap();
     let samples = page::parse(&text);
     let left = |name, le: &[_]| page::value(&samples, name, &[le, &[("side", "left")]].concat());

@@ -207,7 +207,7 @@ fn a_removed_float_series_shows_its_final_value_once() {
     assert_totals(0.75, 2);
     let last = engine.snapshot();
     assert_totals(4.75, 3);
-    assert!(engine.snapshot().series().all(|series| last.same(&series).is_none()));
+    assert!(engine.snapshot().series().all(|series| last.value_of_same_series(&series).is_none()));
 
     remove();
     record(0.5);

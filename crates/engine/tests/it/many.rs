@@ -30,7 +30,7 @@ fn values(snapshot: &Snapshot, name: &str) -> Vec<u64> {
     let family = all.layout.families.iter().find(|family| family.definition.name == name).unwrap();
     let series = family.series.iter().map(|series| {
         let at: usize = series.labels[0].1.parse().unwrap();
-        (at, all.scalars[series.value])
+        (at, all.scalars[series.value_index])
     });
     let mut series: Vec<_> = series.collect();
     series.sort_unstable();

@@ -185,7 +185,7 @@ fn render_family(
         });
         // Writing to a `Vec` cannot fail.
         let _ = write!(fixed, "}},\"created_ns\":\"{}\",\"value\":", entry.created().as_nanos());
-        template.mark((definition.kind, entry.value));
+        template.mark((definition.kind, entry.value_index));
         template.fixed.push(b'}');
     }
     template.fixed.extend_from_slice(b"]}");

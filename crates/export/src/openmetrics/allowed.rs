@@ -29,7 +29,7 @@ pub(super) fn invalid_families(
     let families = columns.layout.families.iter().enumerate();
     families.filter_map(move |(family_index, family)| {
         let definition = &family.definition;
-        let mut value_indexes = family.series.iter().map(|series| series.value);
+        let mut value_indexes = family.series.iter().map(|series| series.value_index);
         let is_allowed = match definition.kind {
             Kind::FloatCounter => {
                 value_indexes.all(|at| is_valid_total(f64::from_bits(columns.scalars[at])))

@@ -180,7 +180,7 @@ impl RequestPlan {
                     format.render_metric(&family.definition, temporality, series, &mut texts);
                 points.extend(series.iter().zip(texts).map(|(series, text)| Point {
                     text,
-                    value: series.value,
+                    value: series.value_index,
                     created: nanoseconds(series.created()),
                 }));
                 metrics.push(Metric { kind, unit, text, points: from..points.len() });

@@ -348,7 +348,8 @@ impl PlanBuilder {
                 }
             }
             let created = if has_start_time { series.created().as_millis() as u64 } else { 0 };
-            let item = Item { series: first, kind, at: series.value, family: Some(index), created };
+            let item =
+                Item { series: first, kind, at: series.value_index, family: Some(index), created };
             self.plan.items.push(item);
         }
     }

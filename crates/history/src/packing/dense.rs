@@ -31,7 +31,7 @@ use model::Model;
 pub(crate) use packer::{Packer, ROW_WORK};
 use std::ops::Range;
 use tachometer_engine::Precision;
-use tachometer_engine::columns::{Gain, bucket_count_of, ends};
+use tachometer_engine::columns::{Gain, bucket_count_of, bucket_range};
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The number of buckets in a stretch.
@@ -170,7 +170,7 @@ fn sum_range(gained: &[(u32, u64)], precision: Precision) -> (u128, u128) {
     let limit = bucket_count_of(precision) as u32;
     let present = gained.iter().filter(|bucket| bucket.0 < limit);
     present.fold((0, 0), |(min_sum, max_excess), &(ordinal, count)| {
-        let (low, high) = ends(precision, ordinal as usize);
+        let (low, high) = bucket_range(precision, ordinal as usize);
         let times = |each: u64| u128::from(each).wrapping_mul(count.into());
         (u128::wrapping_add(min_sum, times(low)), u128::wrapping_add(max_excess, times(high - low)))
     })

@@ -6,7 +6,7 @@ use super::QuerySeries;
 use crate::explicit;
 use crate::store::series::Series as StoredSeries;
 use std::sync::Arc;
-use tachometer_engine::columns::{Gain, ends, recorded_bounds};
+use tachometer_engine::columns::{Gain, bucket_range, recorded_bounds};
 use tachometer_engine::naming::canonical_bound;
 use tachometer_engine::{Buckets, Definition, Kind};
 use tachometer_query::current::{charge, selects};
@@ -158,7 +158,7 @@ impl Histogram {
                 Some(buckets) if ordinal as usize >= buckets => break,
                 Some(_) => self.bounds.len().min(ordinal as usize),
                 None => {
-                    let (low, _) = ends(definition.precision, ordinal as usize);
+                    let (low, _) = bucket_range(definition.precision, ordinal as usize);
                     // A bound includes the whole HDR bucket that contains it.
                     self.bounds.partition_point(|bound| *bound < low).max(self.negative_bounds)
                 }

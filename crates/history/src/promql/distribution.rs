@@ -2,7 +2,7 @@
 
 use crate::explicit::{self, Split};
 use tachometer_engine::Definition;
-use tachometer_engine::columns::ends;
+use tachometer_engine::columns::bucket_range;
 use tachometer_query::{Bucket, Distribution, explicit_distribution};
 
 /// Converts stored bucket counts and their `sum` to a distribution in the exported unit.
@@ -34,6 +34,6 @@ pub(super) fn distribution(
 /// Returns the lower and upper bound of an HDR bucket, in the exported unit.
 #[inline]
 pub(super) fn exported_bounds(definition: &Definition, ordinal: usize) -> [f64; 2] {
-    let (low, high) = ends(definition.precision, ordinal);
+    let (low, high) = bucket_range(definition.precision, ordinal);
     [low, high].map(|end| end as f64 / definition.unit.divisor() as f64)
 }

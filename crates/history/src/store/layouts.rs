@@ -43,13 +43,13 @@ pub(super) struct Ids {
 impl Ids {
     fn get(&self, (definition, series): Entry<'_>) -> u32 {
         let ids = if is_histogram(definition.kind) { &self.histograms } else { &self.scalars };
-        ids[series.value]
+        ids[series.value_index]
     }
 
     fn set(&mut self, (definition, series): Entry<'_>, id: u32) {
         let ids =
             if is_histogram(definition.kind) { &mut self.histograms } else { &mut self.scalars };
-        ids[series.value] = id;
+        ids[series.value_index] = id;
     }
 
     fn resize(&mut self, layout: &Layout) {
@@ -76,7 +76,7 @@ impl Relayout<'_> {
     pub(super) fn added_scalars(&self) -> impl Iterator<Item = u32> {
         let all = self.added.iter().map(|(entry, _)| entry);
         let scalars = all.filter(|(definition, _)| !is_histogram(definition.kind));
-        scalars.map(|(_, series)| series.value as u32)
+        scalars.map(|(_, series)| series.value_index as u32)
     }
 }
 

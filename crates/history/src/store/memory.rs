@@ -30,7 +30,7 @@ impl Store {
         let tier_bytes: usize = self.tiers.iter().map(Tier::heap).sum();
         let log = self.log.as_ref().map_or(0, Log::heap);
         let packing: usize = self.packing.iter().map(Packing::heap).sum();
-        let other_bytes = self.gain.heap() + self.axis.heap();
+        let other_bytes = self.gain.heap_bytes() + self.axis.heap();
         #[cfg(feature = "promql")]
         let other_bytes = other_bytes + self.recorded.heap();
         let series_bytes = self.fixed_bytes() + self.vacant_bytes() + self.definition_bytes;

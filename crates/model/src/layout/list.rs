@@ -240,9 +240,9 @@ mod tests {
     use proptest::prelude::*;
     use std::collections::BTreeSet;
 
-    fn series(value: usize) -> SeriesLayout {
+    fn series(value_index: usize) -> SeriesLayout {
         let (labels, source) = (Labels::default(), ValueSource::One);
-        SeriesLayout { labels, source, registration_id: 1, created_ns: 0, value }
+        SeriesLayout { labels, source, registration_id: 1, created_ns: 0, value_index }
     }
 
     #[test]
@@ -278,11 +278,11 @@ mod tests {
                 let mut all = list.iter();
                 for (at, &value) in model.iter().enumerate() {
                     prop_assert_eq!(all.len(), model.len() - at);
-                    prop_assert_eq!((all.next().unwrap().value, list[at].value), (value, value));
+                    prop_assert_eq!((all.next().unwrap().value_index, list[at].value_index), (value, value));
                 }
                 prop_assert_eq!((all.next().is_none(), list.len()), (true, model.len()));
                 for value in 0..150 {
-                    let found = list.binary_search_by(|item| item.value.cmp(&value));
+                    let found = list.binary_search_by(|item| item.value_index.cmp(&value));
                     prop_assert_eq!(found, model.binary_search(&value));
                 }
             }

@@ -12,8 +12,8 @@ use std::sync::{Arc, OnceLock};
 use tachometer_kernel::histogram::Extremes;
 use tachometer_kernel::prefetch;
 
-/// The columns of a snapshot. `SeriesLayout::value` is the index of a series in `scalars` or, for a
-/// histogram, in each of the histogram columns.
+/// The columns of a snapshot. `SeriesLayout::value_index` is the index of a series in `scalars` or,
+/// for a histogram, in each of the histogram columns.
 #[derive(Debug, Default)]
 pub struct Columns {
     /// The series, and the index of each in the other columns.
@@ -241,7 +241,7 @@ impl Columns {
                     for &Position { family, at } in positions {
                         let family = &layout.families[family];
                         if !is_histogram(family.definition.kind) {
-                            let index = family.series[at].value;
+                            let index = family.series[at].value_index;
                             self.scalars[index] = newer.scalars[index];
                         }
                     }

@@ -158,8 +158,8 @@ impl Cursor {
         let families = snapshot.columns.layout.families.iter();
         let counters = families.filter(|family| family.definition.kind == Kind::FloatCounter);
         for series in counters.flat_map(|family| &family.series) {
-            if f64::from_bits(snapshot.columns.scalars[series.value]).is_nan() {
-                self.rollback_series(Kind::FloatCounter, series.value);
+            if f64::from_bits(snapshot.columns.scalars[series.value_index]).is_nan() {
+                self.rollback_series(Kind::FloatCounter, series.value_index);
             }
         }
     }
@@ -210,7 +210,7 @@ impl Cursor {
     /// has since been replaced by another.
     pub(super) fn committed_scalar(&self, name: &str, labels: &Labels) -> Option<u64> {
         let family = self.committed.layout.family(name)?;
-        let value = self.committed.scalars.get(family.find(labels)?.value).copied();
+        let value = self.committed.scalars.get(family.find(labels)?.value_index).copied();
         value.filter(|_| !is_histogram(family.definition.kind))
     }
 }

@@ -133,7 +133,7 @@ impl<'a> Delta<'a> {
         definition: &'a Definition,
         series: &'a SeriesLayout,
     ) -> Option<Value<'a>> {
-        let earlier = self.earlier.same(&self.later.view(definition, series));
+        let earlier = self.earlier.value_of_same_series(&self.later.view(definition, series));
         let earlier = earlier.map(|value| match value {
             // An integer counter becomes a float counter when a float series with the same name is
             // added. If that happened between the snapshots, convert the earlier value.

@@ -38,14 +38,14 @@ impl Snapshot {
                 if !keep(&definition.name, candidate.labels.in_buffer(&mut buffer)) {
                     continue;
                 }
-                let value = if is_histogram(definition.kind) {
-                    subset.push(unfiltered.histogram(candidate.value));
+                let value_index = if is_histogram(definition.kind) {
+                    subset.push(unfiltered.histogram(candidate.value_index));
                     subset.histograms.len() - 1
                 } else {
-                    subset.scalars.push(unfiltered.scalars[candidate.value]);
+                    subset.scalars.push(unfiltered.scalars[candidate.value_index]);
                     subset.scalars.len() - 1
                 };
-                selected.push(SeriesLayout { value, ..candidate.clone() });
+                selected.push(SeriesLayout { value_index, ..candidate.clone() });
             }
             if !selected.is_empty() {
                 let (definition, bounds) = (definition.clone(), bounds.clone());

@@ -24,7 +24,7 @@ impl Gain {
     }
 
     /// Returns the heap memory in use, in bytes.
-    pub fn heap(&self) -> usize {
+    pub fn heap_bytes(&self) -> usize {
         self.buckets.capacity() * size_of::<(u32, u64)>()
     }
 

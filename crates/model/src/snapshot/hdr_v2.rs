@@ -10,7 +10,7 @@ use crate::definition::precision_of;
 use crate::limits::MAX_JSON_COUNT;
 use crate::snapshot::HistogramSnapshot;
 use crate::snapshot::histogram::HistogramExt as _;
-use crate::snapshot::histogram::parts::{Parts, Sums, bucket_count_of, ends};
+use crate::snapshot::histogram::parts::{Parts, Sums, bucket_count_of, bucket_range};
 use crate::{Error, Precision, Unit};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -199,7 +199,7 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, DecodeError> {
 /// Maps a bucket whose values are in units of 2^`magnitude` to the bucket that holds its midpoint.
 /// The target buckets are no wider, so the order is preserved.
 fn rescale(precision: Precision, ordinal: usize, magnitude: u32) -> Option<usize> {
-    let (low, high) = ends(precision, ordinal);
+    let (low, high) = bucket_range(precision, ordinal);
     let middle = (u128::from(low) + u128::from(high) + 1) << (magnitude - 1);
     let (octave, index) = precision.shape().locate(middle.try_into().ok()?);
     Some(precision.shape().first_ordinal(octave) + index)
@@ -329,5 +329,5 @@ impl HistogramSnapshot {
 /// Returns the lower bound of the first bucket and the upper bound of the last.
 pub fn extremes(precision: Precision, buckets: &[(usize, u64)]) -> Option<(u64, u64)> {
     let (first, last) = (buckets.first()?, buckets.last()?);
-    Some((ends(precision, first.0).0, ends(precision, last.0).1))
+    Some((bucket_range(precision, first.0).0, bucket_range(precision, last.0).1))
 }

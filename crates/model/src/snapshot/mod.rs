@@ -73,7 +73,7 @@ impl Snapshot {
     /// [`Snapshot::stragglers`] names them. An incomplete snapshot still has every finished update,
     /// but it may have part of an unfinished one, so values may disagree.
     pub fn is_complete(&self) -> bool {
-        self.header.moving == 0
+        self.header.straggler_count == 0
     }
 
     /// Returns the number of threads whose open `Group` was deferred to the next snapshot. It is
@@ -93,7 +93,7 @@ impl Snapshot {
     /// Returns the number of shards that were read while a thread was in the middle of an update. A
     /// *shard* is the storage in which one thread records its updates.
     pub fn moving_shards(&self) -> usize {
-        self.header.moving
+        self.header.straggler_count
     }
 
     /// Returns the slowest operations that were timed with `Stages` since the engine's previous
@@ -119,9 +119,12 @@ impl Snapshot {
     }
 
     fn view<'a>(&'a self, definition: &'a Definition, series: &'a SeriesLayout) -> SeriesView<'a> {
-        let extremes = is_histogram(definition.kind).then(|| self.columns.extremes[series.value]);
+        let extremes =
+            is_histogram(definition.kind).then(|| self.columns.extremes[series.value_index]);
         let exemplars = match definition.kind {
-            Kind::Histogram => self.columns.exemplars[series.value].as_deref().unwrap_or_default(),
+            Kind::Histogram => {
+                self.columns.exemplars[series.value_index].as_deref().unwrap_or_default()
+            }
             _ => &[],
         };
         let identity = series.identity();
@@ -294,10 +297,10 @@ impl Snapshot {
     fn no_such_series(&self, name: &str, labels: &[(&str, &str)], kind: Kind) -> Error {
         let pairs: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
         let asked = format!("{name}{{{}}} of type {}", pairs.join(","), kind.name());
-        let Header { rejected, reasons, .. } = &self.header;
+        let Header { rejected, rejection_errors, .. } = &self.header;
         let refusal = rejected.iter().position(|(rejected_name, _)| rejected_name == name);
         let advice = match (refusal, self.select(name, &[]).next()) {
-            (Some(index), _) => format!("the metric is refused: {}", reasons[index]),
+            (Some(index), _) => format!("the metric is refused: {}", rejection_errors[index]),
             (None, Some(series)) if !is_read_as(series.definition.kind, kind) => {
                 format!("{name} is of type {}", series.definition.kind.name())
             }
@@ -344,7 +347,7 @@ pub struct Header {
     /// When the snapshot was taken.
     pub moment: Moment,
     /// See [`Snapshot::moving_shards`].
-    pub moving: usize,
+    pub straggler_count: usize,
     /// See [`Snapshot::deferred_groups`].
     pub deferred: usize,
     /// See [`Snapshot::stragglers`].
@@ -354,7 +357,7 @@ pub struct Header {
     /// See [`Snapshot::rejected_records`].
     pub rejected: Vec<(String, u64)>,
     /// The registration error of each entry in `rejected`.
-    pub reasons: Vec<Error>,
+    pub rejection_errors: Vec<Error>,
 }
 
 /// The methods of a [`Snapshot`] that are not part of the public API.
@@ -382,7 +385,7 @@ pub trait SnapshotExt {
 
     /// Looks up `series`, which comes from another snapshot of the same engine, and returns its
     /// value in this snapshot. A series that was recreated with the same labels does not match.
-    fn same(&self, series: &SeriesView<'_>) -> Option<Value<'_>>;
+    fn value_of_same_series(&self, series: &SeriesView<'_>) -> Option<Value<'_>>;
 }
 
 impl SnapshotExt for Snapshot {
@@ -400,16 +403,18 @@ impl SnapshotExt for Snapshot {
 
     fn value(&self, definition: &Definition, series: &SeriesLayout) -> Value<'_> {
         match definition.kind {
-            Kind::Counter => Value::Counter(self.columns.scalars[series.value]),
-            Kind::UpDownCounter => Value::UpDownCounter(self.columns.scalars[series.value] as i64),
+            Kind::Counter => Value::Counter(self.columns.scalars[series.value_index]),
+            Kind::UpDownCounter => {
+                Value::UpDownCounter(self.columns.scalars[series.value_index] as i64)
+            }
             Kind::FloatCounter => {
-                Value::FloatCounter(f64::from_bits(self.columns.scalars[series.value]))
+                Value::FloatCounter(f64::from_bits(self.columns.scalars[series.value_index]))
             }
             Kind::Gauge | Kind::Info | Kind::StateSet | Kind::Summary => {
-                Value::Gauge(f64::from_bits(self.columns.scalars[series.value]))
+                Value::Gauge(f64::from_bits(self.columns.scalars[series.value_index]))
             }
             Kind::Histogram | Kind::FloatHistogram => {
-                Value::Histogram(&self.columns.histograms[series.value])
+                Value::Histogram(&self.columns.histograms[series.value_index])
             }
         }
     }
@@ -427,7 +432,7 @@ impl SnapshotExt for Snapshot {
         self.header.moment
     }
 
-    fn same(&self, series: &SeriesView<'_>) -> Option<Value<'_>> {
+    fn value_of_same_series(&self, series: &SeriesView<'_>) -> Option<Value<'_>> {
         let family = self.columns.layout.family(&series.definition.name)?;
         let found = family.series.binary_search_by(|s| s.labels.iter().cmp(series.labels)).ok()?;
         let same = &family.series[found];

@@ -138,7 +138,7 @@ impl RemovedSeries {
             let has_final_value =
                 !matches!(series.source, ValueSource::One | ValueSource::External(_));
             if accumulates || has_final_value || is_summary(definition) {
-                let value = StoredValue::read(earlier_columns, definition.kind, series.value);
+                let value = StoredValue::read(earlier_columns, definition.kind, series.value_index);
                 let (definition, bounds) = (definition.clone(), bounds.clone());
                 let key = (definition.name.clone(), series.labels.clone());
                 let all = if accumulates { &mut removed.series } else { &mut removed.gauges };
@@ -244,7 +244,7 @@ fn remove_zero_series(family: &mut FamilyDraft, scalars: &[u64]) {
         *registration_sizes.entry(member.registration_id).or_default() += 1;
     }
     family.series.retain(|member| {
-        scalars[member.value] > 0 || registration_sizes[&member.registration_id] == 1
+        scalars[member.value_index] > 0 || registration_sizes[&member.registration_id] == 1
     });
 }
 
@@ -258,7 +258,7 @@ impl Outgoing {
     /// Returns `now` with the final values in `removed_series` added, and whether any live series
     /// was deferred to the next snapshot. If `is_final` is set, nothing is deferred. Instead, the
     /// value of a live series is added to that of the removed series with the same labels.
-    pub fn of(
+    pub fn prepare(
         &mut self,
         now: &Arc<Snapshot>,
         removed_series: &RemovedSeries,
@@ -271,7 +271,7 @@ impl Outgoing {
             .iter()
             .filter(|family| is_internal_counter(&family.definition))
             .flat_map(|family| &family.series);
-        let zero_series = internal.filter(|series| source.scalars[series.value] == 0).count();
+        let zero_series = internal.filter(|series| source.scalars[series.value_index] == 0).count();
         if removed_series.is_empty() && self.constant.is_empty() && zero_series == 0 {
             return (now.clone(), false);
         }
@@ -373,7 +373,7 @@ impl FinalValue {
         }
         let mut value = self.value.clone();
         if let (Ok(live), true) = (live, is_final) {
-            let live_value = StoredValue::read(columns, definition.kind, series[live].value);
+            let live_value = StoredValue::read(columns, definition.kind, series[live].value_index);
             value.add(&live_value, definition, &series[live]);
         }
         let index = match value {
@@ -386,7 +386,7 @@ impl FinalValue {
                 columns.histograms.len() - 1
             }
         };
-        let member = SeriesLayout { value: index, ..self.series.clone() };
+        let member = SeriesLayout { value_index: index, ..self.series.clone() };
         match live {
             Ok(live) => series[live] = member,
             Err(_) => ended.push(member),

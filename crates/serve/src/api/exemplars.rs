@@ -27,7 +27,7 @@ impl Api {
         let series =
             columns.layout.series().filter(|(definition, _)| is_histogram(definition.kind));
         let found = series.filter_map(|(definition, series)| {
-            let exemplars = columns.exemplars[series.value].as_deref()?;
+            let exemplars = columns.exemplars[series.value_index].as_deref()?;
             // Try both names, because a query for a classic histogram selects `NAME_bucket`.
             let name = &definition.name;
             let labels = [name.clone(), format!("{name}_bucket")].into_iter().find_map(|name| {

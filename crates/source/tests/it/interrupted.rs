@@ -77,7 +77,7 @@ fn pushed_snapshots(all: &[Arc<Snapshot>], every: usize) -> Vec<Arc<Snapshot>> {
         removed.add(&all[index.saturating_sub(1)], now, max_removed_series);
         let is_last = index + 1 == all.len();
         if is_last || (index + 1) % every == 0 {
-            sent.push(outgoing.of(now, &std::mem::take(&mut removed), is_last).0);
+            sent.push(outgoing.prepare(now, &std::mem::take(&mut removed), is_last).0);
         }
     }
     sent

@@ -59,7 +59,7 @@ fn a_total_that_is_mirrored_by_resetting_increases_only_by_its_growth() {
         let diff = cursor.diff(&now);
         let families = &now.columns().layout.families;
         assert_eq!(
-            (diff.float_counter(families[0].series[0].value).amount(), diff.ended()),
+            (diff.float_counter(families[0].series[0].value_index).amount(), diff.ended()),
             (1.0, &[][..])
         );
         cursor.advance(&now);

@@ -146,7 +146,7 @@ impl<'a> Reader<'a> {
                 carry_over(&mut series, &previous.series);
             }
             for entry in series.iter_mut() {
-                entry.value = layout.take_index(definition.kind);
+                entry.value_index = layout.take_index(definition.kind);
             }
             layout.push_family(definition, series.into());
         }

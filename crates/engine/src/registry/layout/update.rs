@@ -103,7 +103,7 @@ impl Updater<'_> {
         edits.removed_indices.dedup();
         for &at in &edits.removed_indices {
             self.changes.removed.push(Position { family, at });
-            self.layout.free_index(definition.kind, series[at].value);
+            self.layout.free_index(definition.kind, series[at].value_index);
         }
     }
 
@@ -149,7 +149,7 @@ impl Updater<'_> {
 
         let family = self.layout.families.len();
         for (added_before, (at, entry)) in added.iter_mut().enumerate() {
-            entry.value = self.layout.take_index(definition.kind);
+            entry.value_index = self.layout.take_index(definition.kind);
             // Convert the position in the old list to a position in the new list.
             let at = *at + added_before - removed_indices.partition_point(|removed| removed < at);
             self.changes.added.push(Position { family, at });

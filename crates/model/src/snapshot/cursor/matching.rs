@@ -83,7 +83,7 @@ impl Matching {
             let (definition, series) = (&family.definition, &family.series[at]);
             // An added series is not new if it continues a registration of the earlier layout.
             match series.source.predecessor().and_then(|_| find_same(earlier, definition, series)) {
-                Some(same) => self.link(definition, series, Some(same.value)),
+                Some(same) => self.link(definition, series, Some(same.value_index)),
                 None => self.mark_started(definition, series),
             }
         }
@@ -118,7 +118,7 @@ impl Matching {
                         && (&metric.name, &next.labels) == key
                 });
                 match same {
-                    Some((metric, same)) => self.link(metric, same, Some(series.value)),
+                    Some((metric, same)) => self.link(metric, same, Some(series.value_index)),
                     None => unmatched_earlier.push((Position { family, at }, definition, series)),
                 }
             }
@@ -138,7 +138,7 @@ impl Matching {
             };
             renamed.insert(series.identity());
             if is_same_type(old_definition, definition) {
-                self.link(definition, series, Some(old.value));
+                self.link(definition, series, Some(old.value_index));
             } else {
                 self.mark_started(definition, series);
             }
@@ -155,18 +155,18 @@ impl Matching {
         } else {
             &mut self.scalars.earlier
         };
-        column[series.value] = earlier.map(|at| at as u32);
+        column[series.value_index] = earlier.map(|at| at as u32);
     }
 
     /// Records that `series` is new, and stores its baseline if it has one.
     fn mark_started(&mut self, definition: &Definition, series: &SeriesLayout) {
         self.link(definition, series, None);
         if let Some(histogram) = series.baseline_histogram() {
-            self.histograms.baselines.insert(series.value, histogram.clone());
+            self.histograms.baselines.insert(series.value_index, histogram.clone());
         } else if is_counter(definition.kind)
             && let Some(count) = series.baseline_count(definition)
         {
-            self.scalars.baselines.insert(series.value, count);
+            self.scalars.baselines.insert(series.value_index, count);
         }
     }
 

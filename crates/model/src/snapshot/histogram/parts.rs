@@ -82,7 +82,7 @@ impl Parts<'_> {
         let Parts { precision, unit, buckets, sums, extremes } = self;
         let mut counts = Counts::new(precision.shape());
         for &(ordinal, count) in buckets {
-            let (low, high) = ends(precision, ordinal);
+            let (low, high) = bucket_range(precision, ordinal);
             let middle = low + (high - low).div_ceil(2);
             counts.add_bucket(low, count, u128::from(middle) * u128::from(count));
         }
@@ -140,7 +140,7 @@ fn distribute_sum(counts: &Counts, total: u128) -> Vec<u128> {
 
 /// Returns the smallest and the largest value of a bucket.
 #[inline]
-pub fn ends(precision: Precision, ordinal: usize) -> (u64, u64) {
+pub fn bucket_range(precision: Precision, ordinal: usize) -> (u64, u64) {
     let (octave, index) = locate(precision, ordinal);
     precision.shape().bounds(octave, index)
 }

@@ -31,7 +31,7 @@ type Row = (String, Labels, Identity);
 /// Returns the series at a position, and the index of its value in the columns.
 fn row(layout: &Layout, Position { family, at }: Position) -> (Row, usize) {
     let (family, entry) = (&layout.families[family], &layout.families[family].series[at]);
-    ((family.definition.name.clone(), entry.labels.clone(), entry.identity()), entry.value)
+    ((family.definition.name.clone(), entry.labels.clone(), entry.identity()), entry.value_index)
 }
 
 fn positions(layout: &Layout) -> impl Iterator<Item = Position> {
@@ -62,7 +62,7 @@ fn check_changes(old: &Layout, new: &Layout, changes: &Changes) {
 fn check_indices(layout: &Layout) {
     let mut columns = layout.unused.clone();
     for (definition, entry) in layout.series() {
-        columns[usize::from(definition.kind == Kind::Histogram)].push(entry.value);
+        columns[usize::from(definition.kind == Kind::Histogram)].push(entry.value_index);
     }
     for (mut column, len) in columns.into_iter().zip([layout.scalars, layout.histograms]) {
         column.sort_unstable();
