@@ -50,7 +50,7 @@ impl LabelSums {
     pub fn new(engine: &EngineHandle, sum_over: &SumOver) -> Option<LabelSums> {
         let tracker = SumTracker::new(engine, engine.latest(), sum_over, Part::Http)?;
         let subscriber = Arc::downgrade(&tracker);
-        engine.add_subscriber(subscriber);
+        engine.subscribe_without_gains(subscriber);
         Some(LabelSums::with_tracker(tracker))
     }
 

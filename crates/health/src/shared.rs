@@ -13,7 +13,7 @@ use tachometer_engine::runtime::{EngineHandle, EngineStatus};
 use tachometer_support::sync::Mutex;
 
 pub(super) struct Shared {
-    /// The monitored engine. Its `is_foreign` method detects a forked child process, where a lock
+    /// The monitored engine. Its `is_inherited` method detects a forked child process, where a lock
     /// may be held by a thread that no longer exists.
     pub(super) engine: EngineHandle,
     pub(super) rollup: Mutex<RollUp>,
@@ -33,7 +33,7 @@ impl Shared {
     /// Reads the engine's current state. Do not call this with a lock held: it briefly holds a
     /// reference to the engine, and drops the engine if that reference is the last.
     fn vitals(&self) -> Vitals {
-        match self.engine.if_alive().filter(|_| !self.engine.is_foreign()) {
+        match self.engine.if_alive().filter(|_| !self.engine.is_inherited()) {
             Some(engine) => Vitals::new(engine),
             None => Vitals::stopped(self.engine.now(), self.engine.interval()),
         }
@@ -43,7 +43,7 @@ impl Shared {
     /// start time of any state that has changed.
     fn prepare(&self, vitals: &Vitals, onset_ms: Option<i64>) -> Arc<PreparedReport> {
         let onset_ms = onset_ms.unwrap_or_else(|| unix_ms(vitals.now));
-        if self.engine.is_foreign() {
+        if self.engine.is_inherited() {
             // In a forked child, the `rollup` lock may never be released, so use a new `RollUp`.
             let declared = BTreeSet::from([METRICS.to_owned()]);
             return RollUp::new(declared, Vec::new(), None).prepare(vitals, onset_ms);
@@ -121,7 +121,7 @@ impl Shared {
     /// Records the result of the rule evaluation at `now_ms`.
     #[cfg(feature = "rules")]
     pub(super) fn evaluated(&self, now_ms: i64, rules: &tachometer_rules::Rules) {
-        if self.engine.is_foreign() {
+        if self.engine.is_inherited() {
             return;
         }
         let vitals = self.vitals();
@@ -153,7 +153,7 @@ impl Shared {
 
     /// Runs the checks that have no threads of their own.
     pub(super) fn run_checks(&self) {
-        if self.engine.is_foreign() {
+        if self.engine.is_inherited() {
             return;
         }
         // Return at once if the checks are already running. Waiting would deadlock if a check

@@ -16,7 +16,7 @@ use std::ops::Range;
 use std::path::Path;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
-use tachometer_engine::resources::{Claim, Kept};
+use tachometer_engine::resources::{Claim, MemoryPart};
 use tachometer_records::{Checksum, FRAME, seal};
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
@@ -106,7 +106,7 @@ pub fn history(tiers: &[(i64, i64)], max_bytes: usize, segments: &[&[u8]]) -> (H
     let mut damaged = segments.len() - readers.len();
     load_segments(&mut store, &mut readers, &mut |_, _| {});
     damaged += readers.iter().filter(|reader| reader.stopped.is_some()).count();
-    (History::detached(store, Claim::new(Kept::History, max_bytes)), damaged)
+    (History::detached(store, Claim::new(MemoryPart::History, max_bytes)), damaged)
 }
 
 /// Builds a segment with valid checksums from arbitrary row payloads. `step` is its tier's step in

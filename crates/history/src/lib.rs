@@ -113,7 +113,7 @@ impl Subscriber for SharedStore {
         // Values are cumulative, so skipping a snapshot loses nothing unless a series ends with it.
         // While `pace` throttles the history, a snapshot is therefore skipped if the set of series
         // is unchanged. Only its slowest operations are kept, for the next row.
-        if !self.pace.wait().is_zero() {
+        if !self.pace.time_until_next_run().is_zero() {
             let mut store = self.owner.lock();
             if store.layout.id == snapshot.columns().layout.id {
                 return store.offer_slowest(snapshot.slowest());
@@ -136,7 +136,7 @@ impl Subscriber for SharedStore {
             log.queue.count_dropped(dropped_snapshots, is_unwritten.into());
             log.queue.counts()
         });
-        self.claim.hold(store.bytes());
+        self.claim.set_used(store.bytes());
         self.metrics.record_append(&store, counts_before, steps_back_before, start.elapsed());
         if let Some(counts) = &log_counts {
             self.metrics.record_log_counts(counts, self.owner.load_report.get());

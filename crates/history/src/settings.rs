@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 #[cfg(feature = "promql")]
 use tachometer_engine::external::request_scrape_times;
-use tachometer_engine::resources::{Claim, Kept, Pace, Work, within_cgroup};
+use tachometer_engine::resources::{Claim, MemoryPart, Pace, Work, within_cgroup};
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{Subscriber, registry_age, registry_id};
 use tachometer_engine::{Engine, Error};
@@ -99,7 +99,7 @@ impl HistoryBuilder {
     pub fn start(self, engine: &Engine) -> Result<History, Error> {
         let tiers = self.validated_tiers()?;
         // The process's memory budget may grant less than `max_bytes`.
-        let claim = Claim::new(Kept::History, self.max_bytes);
+        let claim = Claim::new(MemoryPart::History, self.max_bytes);
         let store = Store::new(&tiers, claim.limit());
         #[cfg(feature = "promql")]
         request_scrape_times(engine.registry());
@@ -200,9 +200,9 @@ impl HistoryBuilder {
     pub fn open_with_progress(self, mut progress: impl FnMut(u64, u64)) -> Result<History, Error> {
         let reason = "no directory is set; specify the history directory of a process".to_owned();
         let path = self.directory.ok_or(Error::InvalidSetting { setting: "directory", reason })?;
-        let claim = Claim::new(Kept::History, self.max_bytes);
+        let claim = Claim::new(MemoryPart::History, self.max_bytes);
         let (store, load_report) = load_read_only(&path, claim.limit(), &mut progress)?;
-        claim.hold(store.bytes());
+        claim.set_used(store.bytes());
         let history = History::detached(store, claim);
         let _ = history.shared.owner.load_report.set(load_report);
         Ok(history)

@@ -188,7 +188,7 @@ impl Monitor {
             // Loading new bundles and evaluating the rules may each use a quarter of the timeout.
             // Skip the loading in a forked child, where the inherited engine is "foreign".
             if let Some(bundles) = self.alerting.as_ref().and_then(|it| it.bundles.as_ref())
-                && !self.engine.handle().is_foreign()
+                && !self.engine.handle().is_inherited()
             {
                 bundles.load_new_bundles(timeout / 4);
             }

@@ -77,7 +77,7 @@ impl Notifier {
     /// Returns the status of each endpoint, in the order in which the handlers were added. An
     /// [`Alertmanager`] has one endpoint per URL, and every other handler has exactly one.
     pub fn status(&self) -> Vec<HandlerStatus> {
-        if self.engine.is_foreign() {
+        if self.engine.is_inherited() {
             return Vec::new();
         }
         let status = |endpoint: &Endpoint| endpoint.worker.mailbox().lock().queue.status();
@@ -93,7 +93,7 @@ impl Notifier {
     /// Notifications that are still queued at the end are dropped, as are any that arrive later.
     /// Calling this method again returns the final status.
     pub fn shutdown(&self, limit: Duration) -> Flush {
-        if self.engine.is_foreign() {
+        if self.engine.is_inherited() {
             return Flush::default();
         }
         let deadline = Deadline::after(limit);
@@ -112,7 +112,7 @@ impl Notifier {
 
 impl RuleObserver for Notifier {
     fn evaluated(&self, now_ms: i64, evaluation: &Evaluation, rules: &Rules) {
-        if self.engine.is_foreign() {
+        if self.engine.is_inherited() {
             return;
         }
         // The lock is held throughout, so that the queues stay in evaluation order.

@@ -357,7 +357,7 @@ impl PusherBuilder {
         let (engine, flush) = (self.engine, OnceLock::new());
         let inner = Arc::new(Inner { engine, events, shared, thread, flush });
         let subscriber = Arc::downgrade(&inner);
-        inner.engine.add_subscriber(subscriber);
+        inner.engine.subscribe_without_gains(subscriber);
         // Pick up a snapshot that was published before the subscription began.
         inner.shared.record_snapshot(inner.engine.latest());
         Ok(Pusher(inner))

@@ -10,7 +10,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Weak;
 use std::time::Duration;
-use tachometer_engine::resources::{Room, query_wait};
+use tachometer_engine::resources::{Reservation, query_wait};
 
 /// How often a query that is waiting for CPU budget wakes to check for cancellation and retry.
 const BUDGET_POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -45,8 +45,8 @@ pub struct Request {
     peak_bytes: Cell<usize>,
     response: RefCell<Option<ResponseLimit>>,
     /// The request's share of the memory budget for all requests.
-    room: RefCell<Room>,
-    /// The most bytes reserved in `room` so far. The reservation never shrinks.
+    reservation: RefCell<Reservation>,
+    /// The most bytes reserved in `reservation` so far. The reservation never shrinks.
     reserved_bytes: Cell<usize>,
     /// Whether a memory limit was exceeded, so that the data read may be incomplete.
     is_exhausted: Cell<bool>,
@@ -67,7 +67,7 @@ impl Request {
             bytes: Cell::new(0),
             peak_bytes: Cell::new(0),
             response: RefCell::default(),
-            room: RefCell::default(),
+            reservation: RefCell::default(),
             reserved_bytes: Cell::new(0),
             is_exhausted: Cell::new(false),
             is_incomplete: Cell::new(None),
@@ -167,7 +167,7 @@ impl Request {
     /// memory exceeds the shared budget or the request's own limit.
     fn reserve(&self) -> Result<()> {
         if !self.is_exhausted.get() && self.bytes() <= self.max_bytes.get() {
-            let result = self.reserve_in(&mut self.room.borrow_mut(), self.bytes());
+            let result = self.reserve_in(&mut self.reservation.borrow_mut(), self.bytes());
             result.inspect_err(|_| self.is_exhausted.set(true))?;
             self.reserved_bytes.set(self.bytes());
             return Ok(());
@@ -185,17 +185,17 @@ impl Request {
     }
 
     /// Reserves memory for a response, which outlives its request.
-    pub fn reserve_response(&self, bytes: usize) -> Result<Room> {
-        let mut room = Room::default();
-        self.reserve_in(&mut room, bytes)?;
-        Ok(room)
+    pub fn reserve_response(&self, bytes: usize) -> Result<Reservation> {
+        let mut reservation = Reservation::default();
+        self.reserve_in(&mut reservation, bytes)?;
+        Ok(reservation)
     }
 
-    fn reserve_in(&self, room: &mut Room, bytes: usize) -> Result<()> {
+    fn reserve_in(&self, reservation: &mut Reservation, bytes: usize) -> Result<()> {
         // Requests from clients may fill half of the budget. Queries from rules and from the
         // application may fill three quarters. The rest is reserved for scrapes.
         let quarters = if self.client.is_some() { 2 } else { 3 };
-        room.hold(bytes, quarters).map_err(|limit| QueryError::Unavailable {
+        reservation.grow_to(bytes, quarters).map_err(|limit| QueryError::Unavailable {
             reason: format!(
                 "the memory budget is exhausted: queries and responses may use {limit} bytes in total; retry later, or raise \
                  the budget's memory limit"

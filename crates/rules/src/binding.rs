@@ -35,7 +35,7 @@ impl BindingBudget {
     /// last call.
     pub(crate) fn recount<'a>(&mut self, slots: impl Iterator<Item = &'a BindingSlot>) {
         self.bytes = slots.filter_map(|slot| Some(slot.0.lock().as_ref()?.bytes())).sum();
-        self.allowance.hold(self.bytes);
+        self.allowance.set_used(self.bytes);
     }
 
     /// Calls `evaluate` with the bindings in `slot`, and then frees them if they exceed the limit.
@@ -50,7 +50,7 @@ impl BindingBudget {
         let result = evaluate(&mut bindings);
         self.bytes = other_bytes + bindings.bytes();
         if self.bytes > other_bytes
-            && self.bytes > self.allowance.ask(self.bytes, within_cgroup(MAX_BINDING_BYTES))
+            && self.bytes > self.allowance.request(self.bytes, within_cgroup(MAX_BINDING_BYTES))
         {
             bindings.release();
             self.bytes = other_bytes;

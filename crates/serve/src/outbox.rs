@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Write};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
-use tachometer_engine::resources::Room;
+use tachometer_engine::resources::Reservation;
 
 /// Bodies up to this size, in bytes, are copied into the head's buffer.
 const MAX_INLINE_BYTES: usize = 16 << 10;
@@ -28,7 +28,7 @@ pub(crate) struct Outbox {
     /// The number of bytes of `buffer` and `shared_body` that have been sent.
     sent: usize,
     /// This response's share of the memory budget for requests.
-    _reservation: Option<Arc<Room>>,
+    _reservation: Option<Arc<Reservation>>,
 }
 
 impl Outbox {

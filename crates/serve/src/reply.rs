@@ -2,7 +2,7 @@
 
 use crate::metrics::Code;
 use std::sync::Arc;
-use tachometer_engine::resources::Room;
+use tachometer_engine::resources::Reservation;
 
 /// An HTTP response.
 pub(crate) struct Reply {
@@ -11,7 +11,7 @@ pub(crate) struct Reply {
     pub(crate) body: Body,
     /// The memory that is reserved for the body in the budget for requests. The reservation is held
     /// until the body has been sent.
-    pub(crate) reservation: Option<Arc<Room>>,
+    pub(crate) reservation: Option<Arc<Reservation>>,
     /// If this is the response to a scrape, the ID of the body. Responses that share a body have
     /// the same ID.
     pub(crate) scrape_id: Option<u64>,

@@ -8,7 +8,7 @@ use crate::request::{Request, Route};
 use crate::service::Service;
 use std::sync::Arc;
 use std::time::Instant;
-use tachometer_engine::resources::Room;
+use tachometer_engine::resources::Reservation;
 use tachometer_engine::{Engine, Error};
 
 /// Handles requests like a [`Listener`](crate::Listener), for use in an existing HTTP server.
@@ -56,7 +56,7 @@ pub struct Answer {
     headers: Vec<(&'static str, String)>,
     body: Arc<Vec<u8>>,
     /// The body's share of the memory budget for requests.
-    _reservation: Option<Arc<Room>>,
+    _reservation: Option<Arc<Reservation>>,
 }
 
 impl Answer {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{LabelSums, Outgoing, RemovedSeries};
-use tachometer_engine::resources::{Cache, Room, register_cache};
+use tachometer_engine::resources::{Cache, Reservation, register_cache};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_export::Encoder;
 use tachometer_support::sync::Mutex;
@@ -54,7 +54,7 @@ pub(super) struct Scrape {
     /// When the snapshot was taken.
     taken_at: Instant,
     /// The memory that is reserved for `bytes` in the budget for requests.
-    reservation: Arc<Room>,
+    reservation: Arc<Reservation>,
 }
 
 #[derive(Debug)]
@@ -217,13 +217,13 @@ impl ScrapeRenderer {
 }
 
 /// Reserves memory for `bytes` in the budget for requests. Returns the bytes and the reservation.
-fn reserve(mut bytes: Vec<u8>) -> Result<(Arc<Vec<u8>>, Arc<Room>), ScrapeError> {
+fn reserve(mut bytes: Vec<u8>) -> Result<(Arc<Vec<u8>>, Arc<Reservation>), ScrapeError> {
     // Keep only a little spare capacity: a sixteenth of the length, plus 4 KiB. The buffer is
     // reused for the next response, which is rarely much longer.
     bytes.shrink_to(bytes.len() + bytes.len() / 16 + 4096);
-    let mut reservation = Room::default();
+    let mut reservation = Reservation::default();
     // The second argument is the number of quarters of the budget that this kind of request may
     // fill. Unlike queries, scrapes may use all four.
-    reservation.hold(bytes.capacity(), 4).map_err(|_| ScrapeError::BudgetExhausted)?;
+    reservation.grow_to(bytes.capacity(), 4).map_err(|_| ScrapeError::BudgetExhausted)?;
     Ok((Arc::new(bytes), Arc::new(reservation)))
 }

@@ -139,7 +139,7 @@ impl Sources {
     /// - the operating system cannot start a thread.
     pub fn add(&self, source: impl Source + 'static, settings: PollSettings) -> Result<(), Error> {
         let shared = &self.shared;
-        if shared.engine.is_foreign() {
+        if shared.engine.is_inherited() {
             return Err(Error::NotRunning("these sources belong to the parent process"));
         }
         let name = source.name().to_owned();
@@ -196,7 +196,7 @@ impl Sources {
     ///
     /// The result of a poll in progress is discarded.
     pub fn remove(&self, name: &str) -> bool {
-        if self.shared.engine.is_foreign() {
+        if self.shared.engine.is_inherited() {
             return false;
         }
         let mut entries = self.shared.entries.lock();
@@ -255,7 +255,7 @@ impl Sources {
 impl SourceSet {
     /// Returns a copy of the list of sources, or an empty list in a forked child.
     fn entries(&self) -> Vec<Arc<PolledSource>> {
-        if self.engine.is_foreign() {
+        if self.engine.is_inherited() {
             // In a forked child, the lock may be held by a thread that no longer exists.
             return Vec::new();
         }
@@ -326,7 +326,7 @@ impl SourceSet {
     /// Updates the sources' self-monitoring gauges. With a manual clock, also does the watchdog's
     /// checks.
     fn before_snapshot(&self) {
-        if self.engine.is_foreign() {
+        if self.engine.is_inherited() {
             // Sources are not polled in a forked child, so end their series. Do not block: a lock
             // held at the time of the fork is never released.
             if let Some(entries) = self.entries.try_lock() {

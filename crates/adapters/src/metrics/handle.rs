@@ -90,7 +90,7 @@ impl<M: NativeMetric> Handle<M> {
             ) else {
                 return false;
             };
-            let total_at_expiry = registration.idle.counted();
+            let total_at_expiry = registration.idle.last_count();
             *registration = Registration::new(resolved.metric);
             self.renew(&registration);
             // Restore the old total of a counter that is set with `absolute`, because later calls
@@ -100,7 +100,7 @@ impl<M: NativeMetric> Handle<M> {
                 self.lease.add(total_at_expiry);
             }
         }
-        registration.idle.keep();
+        registration.idle.cancel_expiry();
         self.renew(&registration);
         true
     }
@@ -129,7 +129,7 @@ impl<M: NativeMetric> Handle<M> {
         let Some(count) = registration.slot.as_ref().map(|slot| generation.count_of(slot)) else {
             return true;
         };
-        let was_updated = registration.idle.count(count);
+        let was_updated = registration.idle.update_count(count);
         match registration.idle.step(generation, was_updated, |idle_time| idle_time >= timeout) {
             Step::Keep => {}
             Step::Revoke => self.lease.revoke(),
@@ -144,7 +144,7 @@ impl<M: NativeMetric> Handle<M> {
                 // The series was just used, or has another owner, or the table of names is locked.
                 // Cancel the expiry; a later snapshot starts it again if the series stays idle.
                 registration.slot = Some(slot);
-                registration.idle.keep();
+                registration.idle.cancel_expiry();
                 self.renew(&registration);
             }
         }

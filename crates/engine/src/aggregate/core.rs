@@ -237,7 +237,7 @@ impl Core {
     }
 
     /// Returns whether the engine was inherited through `fork`.
-    pub(super) fn is_foreign(&self) -> bool {
+    pub(super) fn is_inherited(&self) -> bool {
         self.fork_generation != locks::forks()
     }
 
@@ -266,7 +266,7 @@ impl Core {
 
     pub(super) fn status(&self) -> EngineStatus {
         match &self.heartbeat {
-            _ if self.is_stopped() || self.is_foreign() => EngineStatus::Stopped,
+            _ if self.is_stopped() || self.is_inherited() => EngineStatus::Stopped,
             None => EngineStatus::Manual,
             Some(heartbeat) => heartbeat.status(self.interval),
         }
@@ -275,7 +275,7 @@ impl Core {
     /// Returns a snapshot that contains every update made before this call. If the engine has
     /// stopped or was inherited through `fork`, returns its last snapshot.
     pub(super) fn refresh(&self) -> Arc<Snapshot> {
-        if self.is_foreign() {
+        if self.is_inherited() {
             return self.publisher.latest();
         }
         // SeqCst, pairs with `barrier::heavy` in a later cut: either we see that the cut has
@@ -338,7 +338,7 @@ impl Core {
 impl Drop for Core {
     fn drop(&mut self) {
         // Only an engine that failed to start gets here without `finish`.
-        if !self.is_stopped() && !self.is_foreign() {
+        if !self.is_stopped() && !self.is_inherited() {
             self.release_registry();
         }
     }

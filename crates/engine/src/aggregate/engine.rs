@@ -118,7 +118,7 @@ impl Engine {
     /// Returns `true` if the engine has not been stopped and was started in this process, not
     /// inherited through `fork`.
     pub fn is_running(&self) -> bool {
-        !self.core.is_stopped() && !self.core.is_foreign()
+        !self.core.is_stopped() && !self.core.is_inherited()
     }
 
     /// Stops the background thread and returns a final snapshot.
@@ -164,7 +164,7 @@ impl Engine {
     /// ```
     pub fn shutdown(&self, limit: Duration) -> bool {
         self.stop();
-        let is_done = self.core.is_foreign() || self.core.subscribers.finish(limit);
+        let is_done = self.core.is_inherited() || self.core.subscribers.finish(limit);
         // Give pending log messages time to reach the application's logger.
         wait_for_logger();
         is_done

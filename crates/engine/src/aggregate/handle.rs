@@ -86,7 +86,7 @@ impl EngineHandle {
 
     /// Returns `true` in a forked child of the process that started the engine. The engine's thread
     /// does not exist there, and its locks may still be held.
-    pub fn is_foreign(&self) -> bool {
+    pub fn is_inherited(&self) -> bool {
         self.fork_generation != locks::forks()
     }
 
@@ -201,7 +201,7 @@ impl EngineHandle {
     ///
     /// Unlike [`subscribe`](EngineHandle::subscribe), this does not wait for a snapshot that is in
     /// progress, and does not make snapshots precompute the increase of each histogram.
-    pub fn add_subscriber(&self, subscriber: Weak<dyn Subscriber>) {
+    pub fn subscribe_without_gains(&self, subscriber: Weak<dyn Subscriber>) {
         if let Some(core) = self.core.upgrade() {
             core.subscribers.add(subscriber);
         }

@@ -6,7 +6,7 @@
 //! A *shard* is the storage in which one thread records. A *cut* reads all shards for a snapshot. A
 //! *straggler* is a thread that was still inside an update or a group when a cut timed out.
 
-use crate::budget::memory::{Kept, Memory};
+use crate::budget::memory::{Memory, MemoryPart};
 use crate::budget::processor::{Processor, WORK_KINDS, Work};
 use crate::declaration::{Bundle, Label};
 use crate::degraded::{Degradation, Part};
@@ -64,7 +64,7 @@ crate::bundle! {
         /// CPU time used by the threads of all engines in the process.
         cpu_time: EnumFamily<Counter, Work> = "processor_seconds_total", unit(Unit::Nanoseconds);
         /// Memory used by the histories, queues and requests of all engines in the process.
-        memory_bytes: EnumFamily<Gauge, Kept> = "kept_bytes", unit(Unit::Bytes);
+        memory_bytes: EnumFamily<Gauge, MemoryPart> = "kept_bytes", unit(Unit::Bytes);
         /// Panics in gauge callbacks, whose gauges then show NaN, and in callbacks that run before
         /// snapshots.
         pub(super) callback_panics: Counter = "callback_panics_total";

@@ -83,7 +83,7 @@ impl SnapshotBuilder {
         let slowest_tables = registry.lock().slowest.all();
         let moment = clock.now();
         let slowest = DrainedOperations::from_tables(&slowest_tables);
-        let ended_count = registry.ended();
+        let ended_count = registry.ended_count();
         let cut = locks::cut(&mut cutter, self.cut_timeout);
         // The series that ended before the cut have their final values, unless a thread is stuck in
         // an update. In that case, leave all of them to a later snapshot.
@@ -254,12 +254,12 @@ fn count_or_value(cutter: &Cutter, slot: usize, kind: Kind) -> u64 {
 /// Returns the number of updates made through a rejected handle, across all of its series. This is
 /// zero for metrics that can decrease, whose value is unrelated to the number of updates.
 fn rejected_updates(cutter: &Cutter, rejected: &Rejected) -> u64 {
-    let Rejected { bound, kind, .. } = rejected;
-    match bound.range() {
+    let Rejected { slots, kind, .. } = rejected;
+    match slots.range() {
         _ if matches!(kind, Kind::Gauge | Kind::StateSet | Kind::UpDownCounter) => 0,
         Some(range) => (0..range.len)
             .map(|index| count_or_value(cutter, range.slot + index, *kind))
             .fold(0, u64::wrapping_add),
-        None => count_or_value(cutter, bound.slot(), *kind),
+        None => count_or_value(cutter, slots.slot(), *kind),
     }
 }

@@ -1,7 +1,7 @@
 //! A claim on the part of the memory budget that is reserved for histories. The claim grows on
 //! demand, so that a small consumer leaves more memory for the others.
 
-use super::memory::{Claim, Kept};
+use super::memory::{Claim, MemoryPart};
 
 /// Up to this many bytes need no claim.
 const BYTES_WITHOUT_CLAIM: usize = 256 << 10;
@@ -16,22 +16,22 @@ pub struct Allowance {
 
 impl Allowance {
     /// Requests `wanted` bytes and returns how many may be used, which is at most `max`.
-    pub fn ask(&mut self, wanted: usize, max: usize) -> usize {
+    pub fn request(&mut self, wanted: usize, max: usize) -> usize {
         // Under a budget, a claim may be granted only a fraction of its size, so double the claim
         // until the grant is enough.
         while self.limit() < wanted && self.requested_bytes < max {
             self.requested_bytes = (2 * self.requested_bytes.max(BYTES_WITHOUT_CLAIM)).min(max);
             // Release the old claim first, so that it does not compete with the new one.
             self.claim = None;
-            self.claim = Some(Claim::new(Kept::History, self.requested_bytes));
+            self.claim = Some(Claim::new(MemoryPart::History, self.requested_bytes));
         }
         self.limit().min(max)
     }
 
     /// Reports how many bytes are in use.
-    pub fn hold(&self, bytes: usize) {
+    pub fn set_used(&self, bytes: usize) {
         if let Some(claim) = &self.claim {
-            claim.hold(bytes);
+            claim.set_used(bytes);
         }
     }
 

@@ -1,6 +1,6 @@
 //! Accounts for the memory that components use. A long-lived consumer (a history or a queue) has a
 //! [`Claim`] with its own limit. Requests share the remainder, each through a reservation called a
-//! [`Room`]. A [`Cache`] releases its memory when a request needs it.
+//! [`Reservation`]. A [`Cache`] releases its memory when a request needs it.
 
 use super::lock_budget;
 use crate::limits::DEFAULT_REQUESTS_BYTES;
@@ -13,7 +13,7 @@ use tachometer_kernel::sync::held::Held;
 
 crate::labels! {
     /// A part of the memory budget.
-    pub enum Kept("part") {
+    pub enum MemoryPart("part") {
         /// Histories.
         History = "history",
         /// Queues for push targets and for the disk.
@@ -32,7 +32,7 @@ pub struct Claim(Arc<Share>);
 
 #[derive(Debug)]
 struct Share {
-    part: Kept,
+    part: MemoryPart,
     /// The configured maximum. Like the other sizes, it is in bytes.
     max: usize,
     /// The part of `max` that the budget allows.
@@ -89,10 +89,10 @@ pub(super) fn set(total: Option<usize>) {
     release_caches();
 }
 
-/// A cache that holds [`Room`] for data that can be recomputed.
+/// A cache that holds a [`Reservation`] for data that can be recomputed.
 pub trait Cache: Send + Sync {
-    /// Drops the cached data. [`Room::hold`] calls this method on any thread, so it must not wait
-    /// for a thread that may be inside `Room::hold`.
+    /// Drops the cached data. [`Reservation::grow_to`] calls this method on any thread, so it must
+    /// not wait for a thread that may be inside `Reservation::grow_to`.
     fn release(&self);
 }
 
@@ -138,7 +138,7 @@ impl Ledger {
     /// queues. Requests get the rest.
     fn distribute(&self) {
         let mut claimed = 0;
-        for (part, divisor) in [(Kept::History, 2), (Kept::Queues, 4)] {
+        for (part, divisor) in [(MemoryPart::History, 2), (MemoryPart::Queues, 4)] {
             let shares = || self.shares.iter().filter(|share| share.part == part);
             let requested: u128 = shares().map(|share| share.max as u128).sum();
             let available = self.total.map_or(u128::MAX, |total| (total / divisor) as u128);
@@ -160,7 +160,7 @@ impl Ledger {
 
 impl Claim {
     /// Claims up to `max` bytes for `part`. The budget may allow less.
-    pub fn new(part: Kept, max: usize) -> Claim {
+    pub fn new(part: MemoryPart, max: usize) -> Claim {
         let share = Share { part, max, limit: AtomicUsize::new(max), used: AtomicUsize::new(0) };
         let share = Arc::new(share);
         let mut ledger = ledger();
@@ -175,7 +175,7 @@ impl Claim {
     }
 
     /// Reports the number of bytes in use.
-    pub fn hold(&self, bytes: usize) {
+    pub fn set_used(&self, bytes: usize) {
         self.0.used.store(bytes, Ordering::Relaxed);
     }
 }
@@ -191,7 +191,7 @@ impl Drop for Claim {
 /// Memory that one request has reserved from the pool that all requests share. Dropping it releases
 /// the memory.
 #[derive(Debug, Default)]
-pub struct Room {
+pub struct Reservation {
     /// The size of the reservation, in steps of [`STEP_BYTES`].
     steps: u64,
     /// The part of `steps` that counts in [`QUERY_STEPS`].
@@ -200,7 +200,7 @@ pub struct Room {
     process: u64,
 }
 
-impl Room {
+impl Reservation {
     /// Grows the reservation to a total of `bytes`, releasing caches if necessary. If that exceeds
     /// the limit, the error is the limit in bytes.
     ///
@@ -211,11 +211,11 @@ impl Room {
     ///
     /// The extra quarter lets rules run while scrape responses are still being sent. Queries other
     /// than rules never get the last quarter of the pool.
-    pub fn hold(&mut self, bytes: usize, quarters: usize) -> Result<(), usize> {
+    pub fn grow_to(&mut self, bytes: usize, quarters: usize) -> Result<(), usize> {
         let process = process_tag();
         if self.process != process {
             // The reservation is new, or was inherited through `fork`. Start from zero.
-            *self = Room { steps: 0, query_steps: 0, process };
+            *self = Reservation { steps: 0, query_steps: 0, process };
         }
         let extra_steps = (bytes.div_ceil(STEP_BYTES) as u64).saturating_sub(self.steps);
         if extra_steps == 0 {
@@ -241,7 +241,7 @@ impl Room {
     }
 }
 
-impl Drop for Room {
+impl Drop for Reservation {
     fn drop(&mut self) {
         unreserve(&REQUEST_STEPS, self.steps, self.process);
         unreserve(&QUERY_STEPS, self.query_steps, self.process);
@@ -254,7 +254,7 @@ pub struct Memory {
     /// The limit for all parts together, in bytes.
     pub limit: usize,
     /// Each part, with the bytes that it uses and its limit.
-    pub parts: [(Kept, usize, usize); 3],
+    pub parts: [(MemoryPart, usize, usize); 3],
 }
 
 impl Memory {
@@ -270,8 +270,8 @@ impl Memory {
         };
         let steps = reserved_steps(REQUEST_STEPS.load(Ordering::Relaxed), process_tag());
         let requests_limit = REQUESTS_LIMIT.load(Ordering::Relaxed);
-        let requests = (Kept::Requests, steps as usize * STEP_BYTES, requests_limit);
-        let parts = [usage(Kept::History), usage(Kept::Queues), requests];
+        let requests = (MemoryPart::Requests, steps as usize * STEP_BYTES, requests_limit);
+        let parts = [usage(MemoryPart::History), usage(MemoryPart::Queues), requests];
         let limit = ledger.total.unwrap_or_else(|| parts.iter().map(|&(_, _, limit)| limit).sum());
         Memory { limit, parts }
     }

@@ -130,7 +130,7 @@ impl Pace {
     }
 
     /// Returns the time until the next run is allowed, which is usually zero.
-    pub fn wait(&self) -> Duration {
+    pub fn time_until_next_run(&self) -> Duration {
         let plan = planner().plan;
         let step = if self.work == Work::Rules { plan.rules_step } else { plan.rows_step };
         let last = *self.last_run.lock();

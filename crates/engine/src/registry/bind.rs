@@ -60,7 +60,7 @@ impl Registry {
         }
         let allocation = Allocation::new(&mut slots, definition, labels.len())?;
         // Create the family only now, so that a failed allocation does not claim the name.
-        let registered = tables.checked_family(definition).definition.clone();
+        let registered = tables.family_unchecked(definition).definition.clone();
         let contents = self.contents(&mut tables.scopes);
         let held = HeldSlot::owning(registered, allocation, &contents.scope, &labels);
         contents.add(held.registration());
@@ -179,10 +179,10 @@ impl Registry {
         let class = class_of(definition);
         let is_same = |entry: &&Rejected| {
             (&entry.name, entry.kind) == (&definition.name, definition.kind)
-                && entry.bound.range().is_some_and(|range| range.class == class && range.len == len)
+                && entry.slots.range().is_some_and(|range| range.class == class && range.len == len)
         };
         if let Some(existing) = tables.rejected.iter().find(is_same) {
-            return (existing.bound.clone(), false);
+            return (existing.slots.clone(), false);
         }
         let has_capacity = tables.rejected.len() < MAX_REJECTED;
         let range = has_capacity.then(|| slots.allot(class, len).ok()).flatten();
@@ -197,15 +197,15 @@ impl Registry {
         // histograms and one for all other kinds. The updates of a sink are exported under the name
         // of its first handle, so only that handle is added to the list.
         let shares_sink = |entry: &Rejected| {
-            entry.bound.range().is_none()
+            entry.slots.range().is_none()
                 && (entry.kind == Kind::Histogram) == (class != Class::Scalar)
         };
         let is_new = range.is_some() || !tables.rejected.iter().any(shares_sink);
         if is_new {
             let (name, kind) = (definition.name.clone(), definition.kind);
-            tables.rejected.push(Rejected { name, error, bound: held.clone(), kind });
+            tables.rejected.push(Rejected { name, error, slots: held.clone(), kind });
             // Make the next snapshot rebuild its list of series, so that it includes the new entry.
-            tables.edits.stop();
+            tables.edits.discard();
         }
         (held, is_new)
     }

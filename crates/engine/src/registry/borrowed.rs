@@ -4,7 +4,7 @@
 
 use super::borrowed_slots::BorrowedSlots;
 use super::held::Flag;
-use super::resume::note_discontinuity;
+use super::resume::count_discontinuity;
 use super::{Family, Registration, Registry};
 use crate::{Definition, Kind};
 use std::sync::Arc;
@@ -97,8 +97,8 @@ impl Registry {
                 borrowed.state().is_widened = true;
             }
             // Make the next snapshot rebuild its list of series, and check its counters for resets.
-            tables.edits.stop();
-            note_discontinuity(&cutter);
+            tables.edits.discard();
+            count_discontinuity(&cutter);
         }
         true
     }

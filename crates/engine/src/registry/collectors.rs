@@ -165,7 +165,7 @@ impl Inner {
             let _setup = locks::setup();
             let mut tables = self.lock();
             let Some(hook) = tables.collectors.remove(id) else { return };
-            let scope = tables.scopes.leave(&hook.scope, |contents| {
+            let scope = tables.scopes.remove_from(&hook.scope, |contents| {
                 contents.collectors.retain(|other| *other != id);
             });
             (hook, scope)

@@ -93,7 +93,7 @@ impl Scopes {
     /// The result must be dropped after the registry's locks are released, because the destructor
     /// of an attached value may use the registry.
     #[must_use]
-    pub(super) fn leave(
+    pub(super) fn remove_from(
         &mut self,
         labels: &Labels,
         remove: impl FnOnce(&mut Contents),

@@ -5,7 +5,7 @@
 //! integers in whole units and one for durations in billionths of the unit.
 
 use super::Inner;
-use super::scan::{CHUNK, Cursor, Progress, after};
+use super::scan::{CHUNK, Cursor, Progress, entries_after};
 use crate::logging::{Level, log_message};
 use crate::{Definition, Unit};
 use std::sync::Arc;
@@ -23,7 +23,7 @@ impl Inner {
         loop {
             // Scan in chunks, so that the lock is held only briefly.
             let tables = self.lock();
-            let chunk = after(&tables.paired, last_name.as_deref()).take(CHUNK);
+            let chunk = entries_after(&tables.paired, last_name.as_deref()).take(CHUNK);
             let (mut without_durations, mut resume_after) = (Vec::new(), None);
             for (index, (name, paired_definition)) in chunk.enumerate() {
                 // A histogram gets its paired definition with its first duration.
@@ -65,7 +65,7 @@ impl Inner {
         }
         tables.paired.insert(name.clone(), Some(paired_definition));
         // Make the next snapshot rebuild its list of series, with the new definition.
-        tables.edits.stop();
+        tables.edits.discard();
         drop(tables);
         if self.any_slot(definition, has_values) {
             let message = format!(

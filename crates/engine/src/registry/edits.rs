@@ -72,13 +72,13 @@ impl EditLog {
     pub(super) fn push(&mut self, edit: impl FnOnce() -> Edit) {
         match self.since {
             Some(_) if self.edits.len() < self.capacity => self.edits.push(edit()),
-            Some(_) => self.stop(),
+            Some(_) => self.discard(),
             None => {}
         }
     }
 
     /// Discards the log, so that the next layout is built from scratch.
-    pub(super) fn stop(&mut self) {
+    pub(super) fn discard(&mut self) {
         *self = EditLog::default();
     }
 

@@ -152,7 +152,7 @@ impl Inner {
 
     /// The number of registrations that have ended and are still exported. The caller holds
     /// [`locks::cutter`].
-    pub(crate) fn ended(&self) -> usize {
+    pub(crate) fn ended_count(&self) -> usize {
         self.lock().ended.len()
     }
 
@@ -281,7 +281,7 @@ impl Tables {
         self.push_ended(registration);
         if let Some(scope) = &registration.scope {
             let leave = |contents: &mut Contents| contents.remove(registration);
-            removed.scopes.extend(self.scopes.leave(&scope.labels, leave));
+            removed.scopes.extend(self.scopes.remove_from(&scope.labels, leave));
         }
         true
     }

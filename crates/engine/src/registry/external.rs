@@ -243,7 +243,7 @@ impl Tables {
         let family = match self.families.get_mut(&definition.name) {
             Some(family) => family,
             None => {
-                let family = self.checked_family(&definition);
+                let family = self.family_unchecked(&definition);
                 family.is_external = true;
                 family
             }
@@ -268,7 +268,7 @@ impl Tables {
             Registration::without_slot(family.definition.clone(), source, None, labels);
         if has_new_bounds {
             // The definition has changed, so the next layout must be built from scratch.
-            self.edits.stop();
+            self.edits.discard();
         }
         self.insert(&registration);
         Ok(ExternalHandle { registration })
@@ -297,7 +297,7 @@ impl Tables {
             family.waiting.clear();
         }
         // These removals were not logged as edits, so the next layout must be built from scratch.
-        self.edits.stop();
+        self.edits.discard();
         self.remove_family_if_unused(name);
     }
 

@@ -84,24 +84,24 @@ pub enum Step {
 
 impl Idle {
     /// Stores the current count of the series, and returns `true` if it has changed.
-    pub fn count(&mut self, value: u64) -> bool {
-        let has_changed = self.counted() != value;
+    pub fn update_count(&mut self, value: u64) -> bool {
+        let has_changed = self.last_count() != value;
         self.last_count = value;
         has_changed
     }
 
     /// Returns the count at the last snapshot.
-    pub fn counted(&self) -> u64 {
+    pub fn last_count(&self) -> u64 {
         self.last_count
     }
 
     /// Cancels a pending expiry, because the series was looked up.
-    pub fn keep(&mut self) {
+    pub fn cancel_expiry(&mut self) {
         self.is_expiring = false;
     }
 
     /// Restarts the idle time at the next snapshot.
-    pub fn renew(&mut self) {
+    pub fn restart_idle_time(&mut self) {
         self.active_ns = 0;
     }
 

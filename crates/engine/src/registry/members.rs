@@ -333,7 +333,7 @@ impl MemberList {
 impl MemberState {
     /// Cancels any pending removal, because the series was looked up.
     fn cancel_removal(&mut self) {
-        self.idle.keep();
+        self.idle.cancel_expiry();
         self.member.lease.renew(self.held.slot() as u32);
         self.is_forgotten = false;
     }

@@ -241,7 +241,7 @@ pub fn registered_names(registry: &Registry) -> Vec<String> {
     let definition_after = |last: Option<&Arc<Definition>>| {
         let _setup = locks::setup();
         let tables = registry.inner.lock();
-        let mut rest = scan::after(&tables.families, last.map(|last| last.name.as_str()));
+        let mut rest = scan::entries_after(&tables.families, last.map(|last| last.name.as_str()));
         rest.next().map(|(_, family)| family.definition.clone())
     };
     let first = definition_after(None);

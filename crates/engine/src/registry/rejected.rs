@@ -11,6 +11,6 @@ pub struct Rejected {
     /// Why it was refused.
     pub error: Error,
     /// The storage slots that the handle is bound to, in which its updates are counted.
-    pub(crate) bound: HeldSlot,
+    pub(crate) slots: HeldSlot,
     pub(crate) kind: Kind,
 }

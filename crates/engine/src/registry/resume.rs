@@ -37,7 +37,7 @@ static DISCONTINUITIES: AtomicU64 = AtomicU64::new(0);
 
 /// Records that a standalone counter was reset or widened. After its next cut, each engine then
 /// compares its counters with its last snapshot. `_locked` proves that the cutter's lock is held.
-pub(crate) fn note_discontinuity(_locked: &Cutter) {
+pub(crate) fn count_discontinuity(_locked: &Cutter) {
     DISCONTINUITIES.fetch_add(1, Ordering::Relaxed);
 }
 

@@ -15,7 +15,7 @@ use std::sync::Arc;
 pub(super) const CHUNK: usize = 256;
 
 /// Returns the entries of `map` whose names come after `name`, or all entries if `name` is `None`.
-pub(super) fn after<'a, V>(
+pub(super) fn entries_after<'a, V>(
     map: &'a BTreeMap<String, V>,
     name: Option<&str>,
 ) -> impl Iterator<Item = (&'a String, &'a V)> + use<'a, V> {

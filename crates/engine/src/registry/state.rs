@@ -177,7 +177,7 @@ impl Inner {
         tables.engine_fork_generation = None;
         tables.last_snapshot =
             last_snapshot.map(|last_snapshot| (fork_generation, last_snapshot as _));
-        tables.edits.stop();
+        tables.edits.discard();
         let removed = tables.remove_ended(usize::MAX);
         // Unlock before dropping the removed series, because the destructor of a gauge callback may
         // use the registry.
@@ -214,12 +214,12 @@ impl Tables {
     /// Returns the family of `definition`, creating it if its name is free.
     pub(crate) fn family(&mut self, definition: &Definition) -> Result<&mut Family, Error> {
         self.check(definition)?;
-        Ok(self.checked_family(definition))
+        Ok(self.family_unchecked(definition))
     }
 
     /// Returns the family of a `definition` that has passed [`Tables::check`]. Creates the family
     /// if necessary, and clears its `is_external` flag.
-    pub(super) fn checked_family(&mut self, definition: &Definition) -> &mut Family {
+    pub(super) fn family_unchecked(&mut self, definition: &Definition) -> &mut Family {
         let family = self.families.entry(definition.name.clone()).or_insert_with(|| {
             for claim in definition.claims() {
                 self.claims.insert(claim, definition.name.clone());

@@ -20,7 +20,7 @@ use crate::record::gauge;
 use crate::registry::allocation::{NO_DETAIL, retire_detail};
 use crate::registry::borrowed_slots::StandaloneSeries;
 use crate::registry::members::key::{Field, Packed, bytes_of, hash_of, key_of, values_of};
-use crate::registry::resume::note_discontinuity;
+use crate::registry::resume::count_discontinuity;
 use std::any::Any;
 use std::fmt;
 use std::ops::Range;
@@ -284,7 +284,7 @@ impl Series {
             self.drain(&mut cutter);
         }
         cutter.clear(self.slot as usize);
-        note_discontinuity(&cutter);
+        count_discontinuity(&cutter);
     }
 
     /// Whether each HDR bucket has at least as many values as the same bucket of `old`.

@@ -13,7 +13,7 @@ use tachometer::{
     UpDownCounter, group,
 };
 use tachometer_engine::adapter::when_running;
-use tachometer_engine::resources::{Memory, Processor, Room};
+use tachometer_engine::resources::{Memory, Processor, Reservation};
 use test_support::forked::{End, in_child};
 use test_support::manual_engine;
 use test_support::own_process;
@@ -313,15 +313,15 @@ fn a_child_does_not_inherit_request_memory() {
         Budget::new().memory(1 << 20).apply().unwrap();
         // Part 2 is the pool for requests, and its field 1 is the number of bytes in use.
         let bytes = || Memory::now().parts[2].1;
-        // A `Room` is a reservation in that pool. Priority 4 lets it use the whole pool.
-        let mut parent_reservation = Room::default();
-        parent_reservation.hold(1 << 20, 4).unwrap();
-        assert_eq!(Room::default().hold(1, 4), Err(1 << 20), "the pool is exhausted");
+        // A `Reservation` takes memory from that pool. Priority 4 lets it use the whole pool.
+        let mut parent_reservation = Reservation::default();
+        parent_reservation.grow_to(1 << 20, 4).unwrap();
+        assert_eq!(Reservation::default().grow_to(1, 4), Err(1 << 20), "the pool is exhausted");
         let mut parent_reservation = Some(parent_reservation);
         let end = in_child(|| {
             assert_eq!(bytes(), 0);
-            let mut child_reservation = Room::default();
-            child_reservation.hold(512 << 10, 4).unwrap();
+            let mut child_reservation = Reservation::default();
+            child_reservation.grow_to(512 << 10, 4).unwrap();
             drop(parent_reservation.take());
             assert_eq!(bytes(), 512 << 10, "the parent's reservation must not be released here");
             drop(child_reservation);

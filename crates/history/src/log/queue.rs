@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
-use tachometer_engine::resources::{Claim, Kept};
+use tachometer_engine::resources::{Claim, MemoryPart};
 use tachometer_support::limits::{
     HISTORY_LOG_RETRY, MAX_HISTORY_QUEUE_BYTES, MAX_HISTORY_QUEUE_ROWS,
 };
@@ -98,7 +98,7 @@ impl Queue {
     pub(crate) fn new(tiers: usize) -> Queue {
         let state =
             QueueState { tiers: vec![TierStatus::default(); tiers], ..QueueState::default() };
-        let claim = Claim::new(Kept::Queues, MAX_HISTORY_QUEUE_BYTES);
+        let claim = Claim::new(MemoryPart::Queues, MAX_HISTORY_QUEUE_BYTES);
         let (work, progress) = Default::default();
         Queue { state: Mutex::new(state), claim, work, progress }
     }
@@ -160,7 +160,7 @@ impl Queue {
         let mut state = self.lock();
         state.queued_bytes += job.record.len();
         state.jobs.push_back(job);
-        self.claim.hold(state.queued_bytes);
+        self.claim.set_used(state.queued_bytes);
         drop(state);
         self.work.notify_one();
     }

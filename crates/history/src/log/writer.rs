@@ -74,7 +74,7 @@ impl Writer {
         loop {
             if let Some(mut job) = state.jobs.pop_front() {
                 state.queued_bytes -= job.record.len();
-                queue.claim.hold(state.queued_bytes);
+                queue.claim.set_used(state.queued_bytes);
                 state.is_writing = true;
                 drop(state);
                 self.process(&mut job);

@@ -136,9 +136,9 @@ impl SeriesCache {
         // The window cache is counted twice, so that it has space to grow after the store's lock is
         // released.
         let wanted = used + extra_bytes + sizes[Part::Windows as usize];
-        let allowed = self.allowance.ask(wanted, store.max_bytes / 64 * total_shares);
+        let allowed = self.allowance.request(wanted, store.max_bytes / 64 * total_shares);
         // Report the current size to the memory budget.
-        self.allowance.hold(used);
+        self.allowance.set_used(used);
         // The allowance covers only what is needed so far, so a proportional share of it can be too
         // small. A part may therefore also use what the other parts leave unused, up to the part's
         // share of the history's memory limit.

@@ -21,7 +21,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tachometer_engine::diagnostics;
-use tachometer_engine::resources::{Claim, Kept};
+use tachometer_engine::resources::{Claim, MemoryPart};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_records::WriteStatus;
 
@@ -77,7 +77,7 @@ impl Spool {
             entries: VecDeque::new(),
             bytes: 0,
             bounds,
-            claim: Claim::new(Kept::Queues, 2 * bounds.bytes),
+            claim: Claim::new(MemoryPart::Queues, 2 * bounds.bytes),
             next_number: 0,
             file: None,
             location: None,
@@ -220,7 +220,7 @@ impl Spool {
             self.release(&entry);
             dropped.push((entry.part, DropReason::Full));
         }
-        self.claim.hold(self.bytes);
+        self.claim.set_used(self.bytes);
         dropped
     }
 
@@ -255,7 +255,7 @@ impl Spool {
     /// the file.
     fn release(&mut self, entry: &Entry) {
         self.bytes -= entry.bytes;
-        self.claim.hold(self.bytes);
+        self.claim.set_used(self.bytes);
         if let Some(file) = &mut self.file {
             let waiting = self.entries.iter().map(|entry| (entry.number, &*entry.payload));
             let append_failed = file.append_settled(entry.number).is_err();

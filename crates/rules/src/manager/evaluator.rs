@@ -167,7 +167,7 @@ impl Evaluator {
     ///
     /// Does nothing in a forked child process.
     pub fn flush(&self, limit: Duration) {
-        if !self.engine.is_foreign() {
+        if !self.engine.is_inherited() {
             self.mailbox.mark_engine_stopping();
             self.engine.refresh();
             self.mailbox.wait_until_idle(limit);

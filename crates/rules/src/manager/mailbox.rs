@@ -102,7 +102,7 @@ impl Mailbox {
         loop {
             // The final snapshot is evaluated without delay.
             let is_urgent = inner.is_engine_stopping || inner.is_stopping;
-            let wait = if is_urgent { Duration::ZERO } else { self.pace.wait() };
+            let wait = if is_urgent { Duration::ZERO } else { self.pace.time_until_next_run() };
             if let Some((generation, time_ms)) = inner.snapshot.take_if(|_| wait.is_zero()) {
                 inner.is_busy = true;
                 return Message::Snapshot(generation, time_ms);

@@ -189,7 +189,7 @@ impl RuleManager {
 impl Drop for RuleManager {
     fn drop(&mut self) {
         // Report a drop without a call to `stop`, except in a forked child process.
-        if !self.evaluator.engine.is_foreign() && !self.evaluator.mailbox.is_stopping() {
+        if !self.evaluator.engine.is_inherited() && !self.evaluator.mailbox.is_stopping() {
             self.evaluator.conditions.report_dropped_manager();
         }
         self.stop();

@@ -43,7 +43,7 @@ impl RecordedTable {
             self.trims_floats = true;
             (bytes, first_ms) = self.trim(now_ms, oldest_ms, oldest_ms);
         }
-        let limit = self.allowance.ask(bytes, within_cgroup(MAX_RECORDED_BYTES));
+        let limit = self.allowance.request(bytes, within_cgroup(MAX_RECORDED_BYTES));
         let mut age_ms = now_ms.saturating_sub(first_ms);
         self.losses += u64::from(bytes > limit);
         // Shorten the retention by a quarter at a time until the samples fit.
@@ -52,7 +52,7 @@ impl RecordedTable {
             (bytes, _) = self.trim(now_ms, oldest_ms, now_ms - age_ms);
         }
         self.is_full = bytes > limit;
-        self.allowance.hold(bytes);
+        self.allowance.set_used(bytes);
     }
 
     /// Calls [`RecordedSeries::trim`] on each series, and removes the series that become empty.

@@ -10,7 +10,7 @@ use tachometer::rules::{AlertState, RuleFile, RuleManager};
 use tachometer::serve::Responder;
 use tachometer::{Budget, Encoder, History, Listener, ManualClock, Registry, Sink, Snapshot};
 use tachometer_engine::diagnostics::{Level, Part};
-use tachometer_engine::resources::Room;
+use tachometer_engine::resources::Reservation;
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::http::client::Client;
 use test_support::loopback::wait_until;
@@ -223,16 +223,21 @@ fn cached_scrapes_are_evicted_for_rules_queries_and_other_scrapes() {
 fn scrapes_in_flight_leave_memory_for_rules() {
     own_process(|| {
         Budget::new().memory(4 << 20).apply().unwrap();
-        // A `Room` reserves memory for a request. The second argument of `hold` is the priority: 4
-        // for scrapes, 3 for rules and 2 for other queries. Its error is the limit in bytes.
-        let mut scrape = Room::default();
-        scrape.hold(3 << 20, 4).unwrap();
-        assert_eq!(Room::default().hold(1, 2), Err(2 << 20), "the last quarter is for rules");
-        assert_eq!(Room::default().hold(1 << 20, 3), Ok(()));
-        assert_eq!(Room::default().hold((1 << 20) + 1, 3), Err(3 << 20));
+        // A `Reservation` reserves memory for a request. The second argument of `grow_to` is the
+        // priority: 4 for scrapes, 3 for rules and 2 for other queries. Its error is the limit in
+        // bytes.
+        let mut scrape = Reservation::default();
+        scrape.grow_to(3 << 20, 4).unwrap();
+        assert_eq!(
+            Reservation::default().grow_to(1, 2),
+            Err(2 << 20),
+            "the last quarter is for rules"
+        );
+        assert_eq!(Reservation::default().grow_to(1 << 20, 3), Ok(()));
+        assert_eq!(Reservation::default().grow_to((1 << 20) + 1, 3), Err(3 << 20));
         drop(scrape);
         assert_eq!(
-            Room::default().hold(2 << 20, 2),
+            Reservation::default().grow_to(2 << 20, 2),
             Ok(()),
             "a failed reservation must hold no memory"
         );

@@ -16,7 +16,7 @@
 use super::update::apply_edits;
 use crate::Definition;
 use crate::registry::Inner;
-use crate::registry::scan::{Cursor, Progress, after};
+use crate::registry::scan::{Cursor, Progress, entries_after};
 use crate::registry::series_labels::{Labelled as _, SeriesLabels};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -125,7 +125,9 @@ impl<'a> Reader<'a> {
     fn start_family(&mut self) -> bool {
         let tables = self.registry.lock();
         let last = self.families.last().map(|(definition, _)| definition.name.as_str());
-        let Some((name, family)) = after(&tables.families, last).next() else { return false };
+        let Some((name, family)) = entries_after(&tables.families, last).next() else {
+            return false;
+        };
         let with_durations = tables.paired.get(name).and_then(Option::as_ref);
         self.current = Some((Cursor::new(family.definition.clone()), with_durations.is_some()));
         let definition = with_durations.unwrap_or(&family.definition).clone();

@@ -87,7 +87,7 @@ impl Members {
             if creates_handle {
                 // Restart the idle time here, because updates through the handle will not mark the
                 // member as used.
-                entry.idle.renew();
+                entry.idle.restart_idle_time();
             } else {
                 member.touch();
             }

@@ -109,7 +109,7 @@ impl Members {
         let allocation = Allocation::new(&mut slots, definition, 1)?;
         options.limit.get_or_insert_with(|| tables.settings.family_limit(&definition.name));
         let overflow_labels = tables.labels.intern_pairs(&[("overflow", "true")]);
-        let registered = tables.checked_family(definition).definition.clone();
+        let registered = tables.family_unchecked(definition).definition.clone();
         let Tables { families, scopes, labels, .. } = &mut *tables;
         let family = families.get_mut(&definition.name).expect("made above");
         let contents = home_scope.contents(scopes);

@@ -53,7 +53,7 @@ impl Members {
             self.end(tables, removed);
             let remove_ended =
                 |contents: &mut Contents| contents.families.retain(|family| !family.has_ended());
-            removed.scopes.extend(tables.scopes.leave(&self.home_scope.labels, remove_ended));
+            removed.scopes.extend(tables.scopes.remove_from(&self.home_scope.labels, remove_ended));
         });
     }
 

@@ -120,8 +120,8 @@ impl Members {
         let take_touch = || entry.member.is_touched.swap(false, Ordering::Relaxed);
         let is_updated = match kind {
             Kind::Gauge => take_touch(),
-            _ if is_float(kind) => take_touch() | entry.idle.count(value),
-            _ => entry.idle.count(value),
+            _ if is_float(kind) => take_touch() | entry.idle.update_count(value),
+            _ => entry.idle.update_count(value),
         };
         if kind == Kind::Gauge && is_updated {
             // The gauge was set after it was forgotten, so its value is still valid.

@@ -106,7 +106,7 @@ proptest! {
             // again.
             inner.lock().edits.restart(derived.id, 0);
             last = derived;
-            drop(inner.remove_ended(inner.ended()));
+            drop(inner.remove_ended(inner.ended_count()));
         }
     }
 
@@ -123,7 +123,7 @@ proptest! {
                 apply_operation(from_scratch.registry(), operation, group, host);
             }
             // Discard the edit log, which forces a build from scratch.
-            from_scratch.registry().inner.lock().edits.stop();
+            from_scratch.registry().inner.lock().edits.discard();
             let now = derived.refresh();
             prop_assert_eq!(values(&now), values(&from_scratch.refresh()));
             // Keep some snapshots alive, as a slow reader would.
