@@ -177,7 +177,7 @@ impl Base {
     pub(crate) fn gain(&self) -> Option<Gain> {
         match self {
             Base::None => None,
-            Base::Live(histogram) => Some(explicit::whole(histogram)),
+            Base::Live(histogram) => Some(explicit::cumulative_gain(histogram)),
             Base::Packed(bytes) => Some(plain::decode_cumulative(bytes)),
         }
     }
@@ -190,7 +190,7 @@ impl Base {
     /// Returns the same value in a compact encoding that is fast to decode.
     pub(crate) fn packed(&self) -> Base {
         match self {
-            Base::Live(histogram) => Base::pack(&explicit::whole(histogram)),
+            Base::Live(histogram) => Base::pack(&explicit::cumulative_gain(histogram)),
             _ => self.clone(),
         }
     }

@@ -156,8 +156,8 @@ impl Conditions {
              raise disk_bytes, or shorten its tiers"
                 .to_owned()
         });
-        let is_behind =
-            std::mem::replace(&mut last.unwritten_rows, log.dropped_waiting) < log.dropped_waiting;
+        let is_behind = std::mem::replace(&mut last.unwritten_rows, log.dropped_queue_full)
+            < log.dropped_queue_full;
         set_condition(&self.unwritten, log.failing.is_some() || is_behind, || {
             let reason = log.failing.as_deref().unwrap_or("the disk is too slow");
             format!("{reason}: new rows of the history are only in memory")

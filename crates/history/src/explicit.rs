@@ -16,7 +16,7 @@ use tachometer_engine::{Definition, ExplicitBuckets, HistogramSnapshot, Kind, Pr
 
 /// The number of explicit buckets, including `+Inf`, or `None` if `definition` is not that of a
 /// float histogram.
-pub(crate) fn buckets(definition: &Definition) -> Option<usize> {
+pub(crate) fn explicit_bucket_count(definition: &Definition) -> Option<usize> {
     (definition.kind == Kind::FloatHistogram)
         .then(|| definition.buckets.bounds(definition.unit).len() + 1)
 }
@@ -29,7 +29,7 @@ pub(crate) fn ordinal_limit(precision: Precision) -> usize {
 /// Returns the number of values in a gain of the histogram `definition`.
 pub(crate) fn count(gain: &Gain, definition: &Definition) -> u64 {
     // A float histogram's HDR buckets count the same values again, so add only the explicit ones.
-    let end = buckets(definition).unwrap_or(usize::MAX);
+    let end = explicit_bucket_count(definition).unwrap_or(usize::MAX);
     let counted = gain.buckets.iter().take_while(|bucket| (bucket.0 as usize) < end);
     counted.fold(0, |count, (_, more)| count.wrapping_add(*more))
 }
@@ -45,7 +45,7 @@ pub(crate) fn bits(sum: f64) -> u128 {
 }
 
 /// Returns the cumulative value of a histogram of either kind as a single gain.
-pub(crate) fn whole(histogram: &HistogramSnapshot) -> Gain {
+pub(crate) fn cumulative_gain(histogram: &HistogramSnapshot) -> Gain {
     let mut gain = Gain::whole(histogram);
     if let Some(now) = histogram.explicit() {
         prepend(&mut gain, now, per_bucket(now));
@@ -56,13 +56,17 @@ pub(crate) fn whole(histogram: &HistogramSnapshot) -> Gain {
 
 /// Returns `true` if all counts and the sum of a histogram of either kind are zero.
 pub(crate) fn is_zero(histogram: &HistogramSnapshot) -> bool {
-    histogram.is_empty() && whole(histogram).is_empty()
+    histogram.is_empty() && cumulative_gain(histogram).is_empty()
 }
 
 /// Adds the increases of the explicit buckets and of the sum to a `gain` that has only HDR buckets.
 /// `now` and `before` are the explicit buckets in the current and the previous row. Returns `false`
 /// and leaves `gain` unchanged if any bucket's count has decreased.
-pub(crate) fn complete(gain: &mut Gain, now: &ExplicitBuckets, before: &ExplicitBuckets) -> bool {
+pub(crate) fn add_explicit_increase(
+    gain: &mut Gain,
+    now: &ExplicitBuckets,
+    before: &ExplicitBuckets,
+) -> bool {
     let pairs = || per_bucket(now).zip(per_bucket(before));
     if pairs().any(|(now, before)| now < before) {
         return false;

@@ -113,7 +113,7 @@ pub fn history(tiers: &[(i64, i64)], max_bytes: usize, segments: &[&[u8]]) -> (H
 /// milliseconds, `finest` is whether that tier is the finest, and `number` is the segment's
 /// sequence number.
 pub fn segment(step: i64, finest: bool, number: u64, payloads: &[Vec<u8>]) -> Vec<u8> {
-    let mut bytes = Header { step, span: step, finest, number, run: 0 }.write();
+    let mut bytes = Header { step, span: step, finest, number, registry_id: 0 }.write();
     let mut checksum = Checksum::chained(&bytes);
     for payload in payloads {
         let mut record = [&[0; FRAME], &payload[..]].concat();

@@ -153,7 +153,7 @@ impl Subscriber for SharedStore {
         if let Some(log) = self.log.get() {
             // Wait until loading has finished, and then until all rows are written and synced.
             drop(self.owner.lock_loaded(limit));
-            log.queue.wait(true, limit.saturating_sub(start.elapsed()));
+            log.queue.wait_until_written(true, limit.saturating_sub(start.elapsed()));
         }
     }
 }
@@ -315,7 +315,7 @@ impl History {
         let Some(log) = self.shared.log.get() else { return Ok(()) };
         let start = Instant::now();
         self.loaded(limit)?;
-        if !log.queue.wait(sync, limit.saturating_sub(start.elapsed())) {
+        if !log.queue.wait_until_written(sync, limit.saturating_sub(start.elapsed())) {
             return Err(Error::TimedOut(limit));
         }
         let Some(reason) = log.queue.counts().failing else { return Ok(()) };
@@ -336,7 +336,7 @@ impl History {
             segments: counts.segments,
             written_bytes: counts.written_bytes,
             written_rows: counts.rows,
-            dropped_rows: counts.dropped_waiting + counts.dropped_failed,
+            dropped_rows: counts.dropped_queue_full + counts.dropped_failed,
             deleted_segments: counts.expired_segments + counts.displaced_segments,
             errors: counts.errors,
             failing: counts.failing,

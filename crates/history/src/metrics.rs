@@ -130,7 +130,10 @@ impl OwnMetrics {
         metrics.bytes.set(now.bytes as f64);
         metrics.segments.set(now.segments as f64);
         metrics.written.add(now.written_bytes - last.written_bytes);
-        metrics.dropped.at(Unwritten::Waiting).add(now.dropped_waiting - last.dropped_waiting);
+        metrics
+            .dropped
+            .at(Unwritten::Waiting)
+            .add(now.dropped_queue_full - last.dropped_queue_full);
         metrics.dropped.at(Unwritten::Failed).add(now.dropped_failed - last.dropped_failed);
         metrics.deleted.at(Deleted::Age).add(now.expired_segments - last.expired_segments);
         metrics.deleted.at(Deleted::Bytes).add(now.displaced_segments - last.displaced_segments);

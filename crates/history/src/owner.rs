@@ -48,12 +48,12 @@ pub(crate) struct StartState {
     pub(crate) latest: Option<Arc<Snapshot>>,
     /// Whether this is the first engine to take snapshots of the registry. Meaningful only if
     /// `latest` is `None`.
-    pub(crate) fresh: bool,
-    /// The time at which the series started from zero, if `fresh` is set.
+    pub(crate) is_first_engine: bool,
+    /// The time at which the series started from zero, if `is_first_engine` is set.
     pub(crate) start_time: StartTime,
     /// Whether the last rows on disk were written for this engine's registry, and therefore by this
     /// process.
-    pub(crate) same_run: bool,
+    pub(crate) is_same_registry: bool,
 }
 
 /// The backlog that accumulates while the persisted history loads.
@@ -194,7 +194,7 @@ impl StoreOwner {
 impl Store {
     /// Attaches the store to an engine, whose snapshots are appended next.
     pub(crate) fn begin(&mut self, start: &StartState) {
-        let StartState { now, latest, fresh, start_time, same_run } = start;
+        let StartState { now, latest, is_first_engine, start_time, is_same_registry } = start;
         if let Some(last) = self.replayed {
             self.axis.resume(*now, last);
             for pair in self.tiers.windows(2) {
@@ -208,17 +208,17 @@ impl Store {
                 }
             }
         }
-        let follows_other_process = self.replayed.is_some() && !same_run;
+        let follows_other_process = self.replayed.is_some() && !is_same_registry;
         // The series of an earlier process end before those of this process start.
-        self.resumed_origin = if *same_run { Origin::Unknown } else { Origin::New };
+        self.resumed_origin = if *is_same_registry { Origin::Unknown } else { Origin::New };
         let origin = if follows_other_process { Origin::New } else { Origin::Unknown };
-        self.start_time =
-            Some(*start_time).filter(|_| *fresh && latest.is_none() && self.replayed.is_none());
+        self.start_time = Some(*start_time)
+            .filter(|_| *is_first_engine && latest.is_none() && self.replayed.is_none());
         match latest {
             Some(latest) => self.append(latest, origin),
-            // Unless `fresh` is set, the first snapshot includes updates made under an earlier
-            // engine, at unknown times, so its series cannot simply be treated as new.
-            None => self.first_origin = if *fresh { Origin::New } else { origin },
+            // Unless `is_first_engine` is set, the first snapshot includes updates made under an
+            // earlier engine, at unknown times, so its series cannot simply be treated as new.
+            None => self.first_origin = if *is_first_engine { Origin::New } else { origin },
         }
     }
 }

@@ -60,7 +60,7 @@ fn write_final_snapshots() {
             engine.refresh();
             if let Some(log) = history.log.get() {
                 // `false`: wait for the write, but not for a sync to disk.
-                log.queue.wait(false, WRITE_TIMEOUT);
+                log.queue.wait_until_written(false, WRITE_TIMEOUT);
             }
         }
         drop(done_sender);

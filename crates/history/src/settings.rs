@@ -103,13 +103,14 @@ impl HistoryBuilder {
         let store = Store::new(&tiers, claim.limit());
         #[cfg(feature = "promql")]
         request_scrape_times(engine.registry());
-        // `run` is a random ID of the registry. The directory records it, which shows whether the
-        // stored rows come from this same registry.
-        let (handle, run) = (engine.handle(), registry_id(engine.registry()));
+        // The ID of a registry is random. The directory records it, which shows whether the stored
+        // rows come from this same registry.
+        let (handle, registry_id) = (engine.handle(), registry_id(engine.registry()));
         // An inner error is a temporary failure, such as a full disk. The history starts anyway.
         let directory = self.directory.as_deref().map(Directory::open).transpose()?;
         let open_directory = directory.as_ref().and_then(|directory| directory.as_ref().ok());
-        let same_run = open_directory.is_some_and(|directory| directory.run() == Some(run));
+        let is_same_registry =
+            open_directory.is_some_and(|directory| directory.registry_id() == Some(registry_id));
         let conditions = Conditions::new(&handle);
         if let Some(Err(reason)) = &directory {
             conditions.report_open_failure(reason);
@@ -136,9 +137,15 @@ impl HistoryBuilder {
         handle.keep_peaks_for(Duration::from_millis(2 * coarsest_step_ms));
         let weak: Weak<SharedStore> = Arc::downgrade(&shared);
         let subscriber: Weak<dyn Subscriber> = weak;
-        handle.subscribe(subscriber, |latest, fresh| {
+        handle.subscribe(subscriber, |latest, is_first_engine| {
             let latest = latest.map(|_| handle.latest());
-            let start = StartState { now: handle.now(), latest, fresh, start_time, same_run };
+            let start = StartState {
+                now: handle.now(),
+                latest,
+                is_first_engine,
+                start_time,
+                is_same_registry,
+            };
             let mut store = shared.owner.lock();
             store.begin(&start);
             let (engine, items) = (handle.clone(), Vec::new());
@@ -147,7 +154,7 @@ impl HistoryBuilder {
         });
         if let Some((path, directory)) = self.directory.zip(directory) {
             let queue = Arc::new(Queue::new(shared.owner.lock().tiers.len()));
-            let settings = LogSettings { path, disk_bytes: self.disk_bytes, run, queue };
+            let settings = LogSettings { path, disk_bytes: self.disk_bytes, registry_id, queue };
             let _ = shared.log.set(LogThread::start(shared.owner.clone(), settings, directory)?);
             // The panic hook takes a snapshot. With a manual clock, only the caller may do that.
             if !handle.is_manual() {

@@ -348,7 +348,8 @@ fn a_directory_that_is_opened_late_does_not_continue_the_previous_process() {
         };
         step();
         let (directory, queue) = (Directory::open(&path).unwrap(), Arc::new(Queue::new(1)));
-        let settings = LogSettings { path: path.clone(), disk_bytes: 64 << 20, run: start, queue };
+        let settings =
+            LogSettings { path: path.clone(), disk_bytes: 64 << 20, registry_id: start, queue };
         let _log = LogThread::start(owner.clone(), settings, directory).unwrap();
         wait_until("the store has a log", || owner.lock().log.is_some());
         for _ in 0..3 {
@@ -415,5 +416,5 @@ fn loading_closes_a_block_filled_by_the_final_pending_changes() {
     std::fs::remove_dir_all(&path).unwrap();
     let coarse = &opened.store().tiers[1];
     assert!(coarse.rows >= 60);
-    assert_eq!(coarse.first_closed(), coarse.newest());
+    assert_eq!(coarse.oldest_block_end(), coarse.newest());
 }

@@ -119,7 +119,7 @@ impl Total {
     /// those of `from`.
     pub(crate) fn converted(&self, from: &Definition, to: &Definition) -> HistogramSnapshot {
         let [from_divisor, to_divisor] = [from, to].map(|definition| definition.unit.divisor());
-        let Some(explicit_len) = explicit::buckets(to) else {
+        let Some(explicit_len) = explicit::explicit_bucket_count(to) else {
             // `to` is an integer histogram. Convert the whole exported units of the sum separately
             // from the rest, so that multiplying by `to_divisor` does not overflow needlessly.
             let whole = self.sum / u128::from(from_divisor);
@@ -135,7 +135,7 @@ impl Total {
         let mut counts = vec![0_u64; explicit_len];
         let mut add =
             |index: usize, count: u64| counts[index] = counts[index].saturating_add(count);
-        let (detail, sum) = match explicit::buckets(from) {
+        let (detail, sum) = match explicit::explicit_bucket_count(from) {
             Some(from_explicit_len) => {
                 let [from_bounds, bounds] =
                     [from, to].map(|definition| definition.buckets.bounds(definition.unit));
@@ -168,7 +168,7 @@ impl Total {
 
     /// Converts the total to a histogram, whose minimum and maximum are derived from its buckets.
     pub(crate) fn histogram(&self, definition: &Definition) -> HistogramSnapshot {
-        match explicit::buckets(definition) {
+        match explicit::explicit_bucket_count(definition) {
             Some(explicit_len) => Split::new(self.populated(), explicit_len)
                 .histogram(definition, explicit::float(self.sum)),
             None => self.converted(definition, definition),

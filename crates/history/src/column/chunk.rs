@@ -280,14 +280,14 @@ impl Chunk {
     /// Calls `each` for every row of `block` in which the histogram has a gain. `rows` is
     /// `(range, may_merge)`: the rows to visit, and whether the gains of several rows may be added
     /// up and passed to `each` in one call.
-    pub(crate) fn gained(
+    pub(crate) fn for_each_gain(
         &self,
         block: u32,
         precision: Precision,
         rows: (Range<usize>, bool),
         each: impl FnMut(u32, &Gain),
     ) {
-        self.gained_from(&mut plain::Cursor::default(), block, precision, rows, each);
+        self.for_each_gain_from(&mut plain::Cursor::default(), block, precision, rows, each);
     }
 
     /// Adds up the `sum` fields of a histogram's gains in the given `rows` of `block`.
@@ -296,12 +296,15 @@ impl Chunk {
             return plain::sum(&gains.rows, rows.start as u32..rows.end as u32);
         }
         let mut sum = 0_u128;
-        self.gained(block, precision, (rows, true), |_, gain| sum = sum.wrapping_add(gain.sum));
+        self.for_each_gain(block, precision, (rows, true), |_, gain| {
+            sum = sum.wrapping_add(gain.sum)
+        });
         sum
     }
 
-    /// Like [`Chunk::gained`], but continues where an earlier call for this block left `cursor`.
-    pub(crate) fn gained_from(
+    /// Like [`Chunk::for_each_gain`], but continues where an earlier call for this block left
+    /// `cursor`.
+    pub(crate) fn for_each_gain_from(
         &self,
         cursor: &mut plain::Cursor,
         block: u32,

@@ -275,7 +275,7 @@ impl Decoder {
             let definition = &row.definitions[index];
             let labels_len = encoded_labels(input)?.len();
             let class = Class::of(definition.kind);
-            let explicit = explicit::buckets(definition).unwrap_or(0);
+            let explicit = explicit::explicit_bucket_count(definition).unwrap_or(0);
             let max_buckets = (explicit + bucket_count_of(definition.precision)) as u32;
             self.series.push(SeriesState { class, is_present: false, max_buckets, bits: 0 });
             let end = payload.len() - input.0.len();

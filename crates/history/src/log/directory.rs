@@ -104,8 +104,8 @@ impl Directory {
     }
 
     /// The ID of the registry that wrote the last segment.
-    pub(crate) fn run(&self) -> Option<u64> {
-        self.segments.last().map(|last| last.header.run)
+    pub(crate) fn registry_id(&self) -> Option<u64> {
+        self.segments.last().map(|last| last.header.registry_id)
     }
 
     /// Reads the header of a segment, and adds the segment to `segments` or reports it as damaged.

@@ -276,7 +276,7 @@ impl Encoder {
             put(out, self.time.saturating_sub(state.start_time) as u64);
             match value {
                 Value::Scalar(value, _) => out.extend_from_slice(&value.to_le_bytes()),
-                Value::Histogram(now, _) => put_gain(out, &explicit::whole(now)),
+                Value::Histogram(now, _) => put_gain(out, &explicit::cumulative_gain(now)),
             }
         }
         if let Value::Scalar(value, _) = value {

@@ -41,7 +41,7 @@ pub(crate) struct Header {
     /// The sequence number of the segment, counted across all tiers.
     pub(crate) number: u64,
     /// The random ID of the registry that wrote the segment.
-    pub(crate) run: u64,
+    pub(crate) registry_id: u64,
 }
 
 /// Why a file is not a segment of a known version.
@@ -84,7 +84,7 @@ impl Header {
         bytes.extend_from_slice(&self.span.to_le_bytes());
         bytes.push(self.finest.into());
         bytes.extend_from_slice(&self.number.to_le_bytes());
-        bytes.extend_from_slice(&self.run.to_le_bytes());
+        bytes.extend_from_slice(&self.registry_id.to_le_bytes());
         bytes.extend_from_slice(&crc32fast::hash(&bytes[PRELUDE_BYTES..]).to_le_bytes());
         bytes
     }
@@ -115,7 +115,7 @@ impl Header {
             span: i64::from_le_bytes(first_bytes(&body[8..])),
             finest: body[16] == 1,
             number: u64::from_le_bytes(first_bytes(&body[17..])),
-            run: u64::from_le_bytes(first_bytes(&body[25..])),
+            registry_id: u64::from_le_bytes(first_bytes(&body[25..])),
         };
         if crc32fast::hash(&body[..33]).to_le_bytes() != body[33..] || header.step <= 0 {
             return Err(HeaderError::Damaged);

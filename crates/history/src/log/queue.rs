@@ -34,7 +34,7 @@ pub(crate) struct Counts {
     /// The number of rows written.
     pub(crate) rows: u64,
     /// The number of rows dropped because too many earlier rows were waiting to be written.
-    pub(crate) dropped_waiting: u64,
+    pub(crate) dropped_queue_full: u64,
     /// The number of rows dropped because of an I/O error or the size limit.
     pub(crate) dropped_failed: u64,
     /// The number of segments deleted because they were older than their tier's retention.
@@ -131,7 +131,7 @@ impl Queue {
         match (admitted, status.failed) {
             (true, _) => status.failed = false,
             (false, true) => state.counts.dropped_failed += 1,
-            (false, false) => state.counts.dropped_waiting += 1,
+            (false, false) => state.counts.dropped_queue_full += 1,
         }
         admitted.then_some(starts_segment)
     }
@@ -212,7 +212,7 @@ impl Queue {
     /// arrived while the log was loading. `failed` rows had no open log or segment to go to.
     pub(crate) fn count_dropped(&self, waiting: u64, failed: u64) {
         let mut state = self.lock();
-        state.counts.dropped_waiting += waiting;
+        state.counts.dropped_queue_full += waiting;
         state.counts.dropped_failed += failed;
     }
 
@@ -225,7 +225,7 @@ impl Queue {
 
     /// Waits until the writer is idle and, if `sync` is set, has synced. Returns `false` if that
     /// takes longer than `timeout`.
-    pub(crate) fn wait(&self, sync: bool, timeout: Duration) -> bool {
+    pub(crate) fn wait_until_written(&self, sync: bool, timeout: Duration) -> bool {
         let mut state = self.lock();
         state.syncs_requested += u64::from(sync);
         let syncs_needed = state.syncs_requested;

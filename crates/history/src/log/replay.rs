@@ -357,7 +357,7 @@ impl<'a> Replay<'a> {
     /// Enforces the memory limit, and forgets any evicted series, because their IDs may be reused.
     /// Their entries in `ids` become [`REFUSED`]. All pending changes must have been flushed.
     fn enforce_limit(&mut self, time: i64, ids: &mut [u32]) {
-        self.store.settle(time);
+        self.store.finish_expiry_and_packing(time);
         let series_before = self.store.by_key.len();
         if !self.store.make_space(time) || self.store.by_key.len() == series_before {
             return;

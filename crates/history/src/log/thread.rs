@@ -18,7 +18,7 @@ pub(crate) struct LogSettings {
     /// The limit on the total size of the files.
     pub(crate) disk_bytes: u64,
     /// The random ID of the registry whose snapshots are written.
-    pub(crate) run: u64,
+    pub(crate) registry_id: u64,
     pub(crate) queue: Arc<Queue>,
 }
 

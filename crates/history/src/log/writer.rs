@@ -182,7 +182,7 @@ impl Writer {
             span: tier.span,
             finest: job.tier == 0,
             number: self.next_number,
-            run: self.settings.run,
+            registry_id: self.settings.registry_id,
         };
         let mut header_and_row = header.write();
         let mut checksum = Checksum::chained(&header_and_row);

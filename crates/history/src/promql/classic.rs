@@ -148,7 +148,7 @@ impl Histogram {
     /// Adds `gain`, the histogram's increase in one row, to `cumulative`.
     fn add(&self, cumulative: &mut Cumulative, gain: &Gain) {
         let definition = &self.histogram.reading.key.definition;
-        let explicit = explicit::buckets(definition);
+        let explicit = explicit::explicit_bucket_count(definition);
         cumulative.counts.resize(self.bounds.len() + 1, 0);
         for &(ordinal, count) in &gain.buckets {
             // Find the lowest bound that includes this bucket. A float histogram stores its

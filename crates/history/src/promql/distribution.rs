@@ -20,7 +20,7 @@ pub(super) fn distribution(
         Bucket { lower, upper, count: bucket_count as f64 }
     };
     // A float histogram stores its explicit buckets first, and then its HDR buckets (the `detail`).
-    if let Some(explicit_len) = explicit::buckets(definition) {
+    if let Some(explicit_len) = explicit::explicit_bucket_count(definition) {
         let Split { counts, detail } = Split::new(populated, explicit_len);
         let (bounds, detail) =
             (definition.buckets.bounds(definition.unit), detail.into_iter().map(to_bucket));

@@ -186,7 +186,7 @@ fn each_gain(
             View::Closed(chunk) => {
                 let (precision, rows) = (series.key.definition.precision, start.into()..end.into());
                 // `true` allows the gains of several rows to be merged into one call.
-                chunk.gained_from(cursor, span.block, precision, (rows, true), each);
+                chunk.for_each_gain_from(cursor, span.block, precision, (rows, true), each);
             }
             View::Open(Some(head), _) => {
                 plain::rows_from(head.encoded(), cursor, start.into()..end.into(), each);

@@ -188,7 +188,7 @@ impl SeriesData {
                     continue;
                 }
                 // `true` allows the gains of several rows to be merged into one call.
-                chunk?.gained_from(cursor, new.block, precision, (rows, true), |_, gain| {
+                chunk?.for_each_gain_from(cursor, new.block, precision, (rows, true), |_, gain| {
                     // A linear search is faster than a binary one here, because the list is not in
                     // the CPU's cache.
                     let mut buckets = gained.buckets.iter_mut().peekable();

@@ -5,8 +5,8 @@
 //! the previous row. A [`Run`] is a range of consecutive rows that contain the series, and a
 //! [`Part`] is the range of a block's rows that is being read.
 //!
-//! [`Chunk::gained`] takes a range of rows and a flag. If the flag is `true`, the gains of several
-//! rows may be merged into one.
+//! [`Chunk::for_each_gain`] takes a range of rows and a flag. If the flag is `true`, the gains of
+//! several rows may be merged into one.
 
 use super::{Cell, SeriesData};
 use crate::column::chunk::Chunk;
@@ -29,9 +29,12 @@ impl SeriesData {
             if let Some(base) = chunk.base_at(start, run.origin, definition.precision) {
                 total.add(&base);
             }
-            chunk.gained(part.block, definition.precision, (start..row + 1, true), |_, gain| {
-                total.add(gain)
-            });
+            chunk.for_each_gain(
+                part.block,
+                definition.precision,
+                (start..row + 1, true),
+                |_, gain| total.add(gain),
+            );
             Some(total.converted(definition, target))
         };
         let mut gained = Vec::new();
@@ -94,7 +97,7 @@ impl SeriesData {
             next = rows.end;
             batch_rows *= 4;
             let add = |_, gain: &Gain| total = total.wrapping_add(count(gain));
-            chunk.gained(part.block, precision, (rows, true), add);
+            chunk.for_each_gain(part.block, precision, (rows, true), add);
         }
         total
     }
@@ -136,10 +139,12 @@ impl SeriesData {
                     total.sub(&base(chunk));
                 }
                 if lo > 0 {
-                    chunk.gained(part.block, precision, (0..lo, true), |_, gain| total.sub(gain));
+                    chunk.for_each_gain(part.block, precision, (0..lo, true), |_, gain| {
+                        total.sub(gain)
+                    });
                 }
                 match latest {
-                    Some(latest) => total.add(&explicit::whole(latest)),
+                    Some(latest) => total.add(&explicit::cumulative_gain(latest)),
                     None => pending_base = Some(index + 1),
                 }
             } else {
@@ -147,7 +152,9 @@ impl SeriesData {
                     total.add(&base(chunk));
                 }
                 if lo < hi {
-                    chunk.gained(part.block, precision, (lo..hi, true), |_, gain| total.add(gain));
+                    chunk.for_each_gain(part.block, precision, (lo..hi, true), |_, gain| {
+                        total.add(gain)
+                    });
                 }
             }
         }
@@ -232,7 +239,7 @@ impl SeriesData {
                 }
             };
             let gained = |row: u32, gain: &Gain| advance_to(row as usize, Some(gain));
-            chunk.gained(part.block, precision, (0..part.hi, false), gained);
+            chunk.for_each_gain(part.block, precision, (0..part.hi, false), gained);
             advance_to(part.hi, None);
         }
     }

@@ -198,7 +198,7 @@ impl Columns {
     /// the HDR buckets of a float histogram decreased.
     ///
     /// `precomputed` has the gains that the engine computed, and the histogram's index in them.
-    pub(super) fn gained(
+    pub(super) fn compute_gain(
         &self,
         origin: Origin,
         now: &Arc<HistogramSnapshot>,
@@ -214,8 +214,8 @@ impl Columns {
                 let (Some(explicit), Some(before)) = (now.explicit(), last.explicit()) else {
                     return if is_monotonic { origin } else { Origin::New };
                 };
-                if !explicit::complete(gain, explicit, before) {
-                    *gain = explicit::whole(now);
+                if !explicit::add_explicit_increase(gain, explicit, before) {
+                    *gain = explicit::cumulative_gain(now);
                     return Origin::New;
                 }
                 if !is_monotonic {
@@ -226,7 +226,7 @@ impl Columns {
                 }
             }
             (Origin::Unknown, _) => gain.clear(),
-            _ => *gain = explicit::whole(now),
+            _ => *gain = explicit::cumulative_gain(now),
         }
         origin
     }

@@ -47,7 +47,7 @@ impl Store {
         for tier in 0..self.tiers.len() {
             let cutoff = self.axis.without_gaps(now).saturating_sub(self.tiers[tier].span);
             let is_expired = |last| self.axis.without_gaps(last) < cutoff;
-            while self.tiers[tier].first_closed().is_some_and(is_expired) {
+            while self.tiers[tier].oldest_block_end().is_some_and(is_expired) {
                 self.tiers[tier].drop_oldest(self.series.len());
             }
             let limit = self.series.len().div_ceil(HISTORY_AGING_GENERATIONS);
@@ -57,7 +57,7 @@ impl Store {
 
     /// Does all expiry and compression that is due at `now`, instead of one snapshot's share. Used
     /// while the store is being loaded.
-    pub(crate) fn settle(&mut self, now: i64) {
+    pub(crate) fn finish_expiry_and_packing(&mut self, now: i64) {
         self.expire(now);
         for tier in 0..self.tiers.len() {
             self.counts.expired += self.drop_expired_chunks(tier, usize::MAX);
@@ -141,7 +141,7 @@ impl Store {
         let has_rules = read_from.is_some();
         while self.bytes() > self.max_bytes {
             let is_droppable = |&index: &usize| {
-                let last = self.tiers[index].first_closed();
+                let last = self.tiers[index].oldest_block_end();
                 last.is_some_and(|last| index > 0 || read_from.is_none_or(|from| last < from))
             };
             let has_rows = |&index: &usize| has_rules && self.tiers[index].oldest().is_some();
@@ -158,7 +158,7 @@ impl Store {
                 && (self.trim(now) || self.shed(self.next_shed_target(), Eviction::Unread))
             {
                 continue;
-            } else if self.tiers[0].first_closed().is_some() {
+            } else if self.tiers[0].oldest_block_end().is_some() {
                 self.drop_block(0, now);
             } else {
                 for tier in 1..self.tiers.len() {

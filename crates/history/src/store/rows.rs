@@ -147,7 +147,7 @@ impl Store {
             } else {
                 tier.append(id, class, |columns, tier| {
                     let precomputed = Some((precomputed, series.snapshot_index as usize));
-                    origin = columns.gained(origin, now, gain, precomputed);
+                    origin = columns.compute_gain(origin, now, gain, precomputed);
                     columns.push_histogram(tier, id, origin, now.clone(), gain);
                 });
             }
@@ -303,7 +303,7 @@ impl Store {
         tier.append(id, class, |columns, tier| {
             columns.catch_up(staged_end(tier, class, state), tier, class, state);
             if let Some(now) = held {
-                let origin = columns.gained(Origin::Continues, &now, gain, None);
+                let origin = columns.compute_gain(Origin::Continues, &now, gain, None);
                 columns.push_histogram(tier, id, origin, now, gain);
             }
         });

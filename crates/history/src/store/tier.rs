@@ -230,7 +230,7 @@ impl Tier {
     }
 
     /// The time of the last row of the oldest closed block.
-    pub(crate) fn first_closed(&self) -> Option<i64> {
+    pub(crate) fn oldest_block_end(&self) -> Option<i64> {
         self.blocks.front().map(|closed| closed.last)
     }
 

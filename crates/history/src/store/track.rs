@@ -391,7 +391,7 @@ impl Tier {
         // has not been computed yet. Compute the increase for this copy.
         if let Some(held) = self.staged.held(id).filter(|_| block == self.open_block()) {
             let mut gain = Gain::default();
-            let origin = columns.gained(Origin::Continues, held, &mut gain, None);
+            let origin = columns.compute_gain(Origin::Continues, held, &mut gain, None);
             let base = || Base::of(columns.last_histogram.clone());
             head.push_histogram(self.last_row(), id, &gain, origin, base);
         }
