@@ -42,7 +42,7 @@ impl Display for Selector {
         // If `is_named` is set, the first matcher is the metric name, which precedes the braces.
         let name = self.matchers.first().filter(|_| self.is_named);
         f.write_str(name.map_or("", Matcher::value))?;
-        if self.matchers.len() == usize::from(self.is_named) && self.others.is_empty() {
+        if self.matchers.len() == usize::from(self.is_named) && self.or_matchers.is_empty() {
             return Ok(());
         }
         let text = |matcher: &Matcher| {

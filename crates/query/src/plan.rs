@@ -103,7 +103,7 @@ impl Node {
         match self.bare() {
             Node::Number(_) => true,
             Node::Selector(expr) | Node::Matrix(expr, _) => {
-                expr.others.is_empty()
+                expr.or_matchers.is_empty()
                     && expr.matchers.iter().any(|matcher| matcher.metric().is_some())
             }
             Node::Aggregate(expr) => expr.param.is_none() && expr.inner.is_infallible(),
@@ -195,7 +195,7 @@ pub struct Selector {
     pub matchers: Arc<[Matcher]>,
     /// The alternative matcher lists that follow each `or` in the braces, as in
     /// `up{a="1" or b="2"}`. A metric name before the braces is repeated in each list.
-    pub others: Vec<Arc<[Matcher]>>,
+    pub or_matchers: Vec<Arc<[Matcher]>>,
     /// Whether the first matcher is a metric name that was written before the braces.
     pub is_named: bool,
     /// The `offset` and `@` modifiers.
@@ -207,10 +207,10 @@ pub struct Selector {
 }
 
 impl Selector {
-    /// Returns `matchers` and each list in `others`. A series is selected if it satisfies any one
-    /// of these lists.
+    /// Returns `matchers` and each list in `or_matchers`. A series is selected if it satisfies any
+    /// one of these lists.
     pub(crate) fn alternatives(&self) -> impl Iterator<Item = &[Matcher]> {
-        std::iter::once(&self.matchers).chain(&self.others).map(|matchers| &**matchers)
+        std::iter::once(&self.matchers).chain(&self.or_matchers).map(|matchers| &**matchers)
     }
 }
 

@@ -24,13 +24,13 @@ impl Evaluation<'_> {
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>> {
         let mut series = self.source.select(&selector.matchers, from_ms, to_ms)?;
-        for matchers in &selector.others {
+        for matchers in &selector.or_matchers {
             series.append(&mut self.source.select(matchers, from_ms, to_ms)?);
         }
         self.request.charge(series.capacity() * size_of::<Arc<dyn Series>>())?;
         self.count_work(series.len())?;
         sort_by_labels(&mut series, |series| series.labels());
-        if !selector.others.is_empty() {
+        if !selector.or_matchers.is_empty() {
             series.dedup_by(|a, b| a.labels() == b.labels());
         }
         Ok(series)
@@ -56,7 +56,7 @@ impl Evaluation<'_> {
         let (_, margin_after) = self.margin(selector.ends);
         if lookups.count == 1
             && margin_after == 0
-            && selector.others.is_empty()
+            && selector.or_matchers.is_empty()
             && let Some(latest) = self.source.latest(&selector.matchers, from_ms, last_ms)?
         {
             return self.latest_to_vector(latest, timestamps);
@@ -212,7 +212,7 @@ impl Evaluation<'_> {
     /// shortcuts such as `Source::ends`. Returns `None` if the selector has `or` alternatives,
     /// `anchored` or `smoothed`, because those shortcuts do not support them.
     pub(crate) fn simple_span(&self, selector: &Selector, length_ms: i64) -> Option<Span> {
-        if selector.ends != Ends::Samples || !selector.others.is_empty() {
+        if selector.ends != Ends::Samples || !selector.or_matchers.is_empty() {
             return None;
         }
         let time = self.fixed_time(&selector.shift).unwrap_or(self.steps.start_ms);

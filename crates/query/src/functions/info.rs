@@ -19,7 +19,7 @@ const DEFAULT_INFO_METRIC: &str = "target_info";
 pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let base = evaluation.vector(&args[0])?;
     let (name_matchers, label_matchers) = match args.get(1).map(Node::bare) {
-        Some(Node::Selector(selector)) if !selector.others.is_empty() => {
+        Some(Node::Selector(selector)) if !selector.or_matchers.is_empty() => {
             let reason =
                 "the second argument of info() cannot contain `or`; use a regular expression";
             return Err(QueryError::invalid(reason));

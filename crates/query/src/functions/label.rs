@@ -154,7 +154,7 @@ pub(crate) fn absent_labels(node: &Node) -> Labels {
         return Labels::empty();
     };
     // A selector with `or` alternatives has no single set of labels.
-    if !selector.others.is_empty() {
+    if !selector.or_matchers.is_empty() {
         return Labels::empty();
     }
     let mut labels: Vec<(&str, &str)> = Vec::new();

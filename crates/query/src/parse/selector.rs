@@ -33,7 +33,7 @@ impl<'a> Parser<'a> {
         alternatives.push(self.validate_matchers(start, matchers, is_named)?);
         let matchers = alternatives.remove(0);
         let at = start.at as u32;
-        Ok(Selector { matchers, others: alternatives, is_named, at, ..Selector::default() })
+        Ok(Selector { matchers, or_matchers: alternatives, is_named, at, ..Selector::default() })
     }
 
     /// Rejects matchers that select every series or that set the metric name twice. `is_named` is

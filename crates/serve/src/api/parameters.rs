@@ -93,7 +93,7 @@ fn selector(text: &str) -> Result<Vec<Matcher>, String> {
     let Some(matchers) = query.matchers().filter(|_| !is_parenthesized) else {
         return Err(format!("{} is not a series selector", excerpt(text)));
     };
-    if matches!(query.root(), Node::Selector(selector) if !selector.others.is_empty()) {
+    if matches!(query.root(), Node::Selector(selector) if !selector.or_matchers.is_empty()) {
         return Err("`or` is not supported here; pass each alternative as its own match[]".into());
     }
     if matchers.iter().all(|matcher| matcher.matches_value("")) {
