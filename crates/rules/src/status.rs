@@ -5,7 +5,7 @@ pub use crate::evaluate::millis;
 #[cfg(feature = "history")]
 pub use crate::manager::{Evaluator, Follower, Round, own_declarations};
 pub use crate::reach::beyond_retention;
-pub use crate::stored::{StoredAlert, showing, stored_alerts};
+pub use crate::stored::{StoredAlert, file_of_stored_alerts, stored_alerts};
 
 use crate::{Rule, RuleFile, Rules};
 use tachometer_query::syntax::Inspect;

@@ -66,7 +66,11 @@ pub fn stored_alerts(source: &dyn Source, time_ms: i64) -> Result<Vec<StoredAler
 ///
 /// Each alert is assigned to the first alerting rule with the same name in `definitions`, and is
 /// omitted if there is none.
-pub fn showing(name: &str, alerts: &[StoredAlert], definitions: &[RuleFile]) -> RuleFile {
+pub fn file_of_stored_alerts(
+    name: &str,
+    alerts: &[StoredAlert],
+    definitions: &[RuleFile],
+) -> RuleFile {
     let all_rules = definitions.iter().flat_map(RuleFile::groups).flat_map(Group::rules);
     // The first rule with a name removes it from this set, so later rules of that name are skipped.
     let mut names: BTreeSet<&str> = alerts.iter().map(StoredAlert::name).collect();

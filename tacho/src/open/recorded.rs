@@ -12,7 +12,7 @@ use tachometer::limits::MAX_HEALTH_COMPONENTS;
 use tachometer::query::{Answer, InstantSample, Labels, MatchOp, Matcher, Query, Settings, Source};
 use tachometer::rules::{AlertState, RuleFile};
 use tachometer_health::probe::state_of_severity;
-use tachometer_rules::status::{StoredAlert, showing, stored_alerts};
+use tachometer_rules::status::{StoredAlert, file_of_stored_alerts, stored_alerts};
 
 use super::{ms, rule_file};
 
@@ -107,7 +107,7 @@ impl RecordedState {
         let placeholders = names.into_iter().map(placeholder).collect::<anyhow::Result<_>>()?;
         let mut definitions = generate::rules(bundles)?;
         definitions.extend(rule_file(NAME, placeholders)?);
-        Ok(showing(NAME, &alerts, &definitions))
+        Ok(file_of_stored_alerts(NAME, &alerts, &definitions))
     }
 
     /// Returns a builder with health checks that reproduce the recorded state of each component

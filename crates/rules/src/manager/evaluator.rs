@@ -42,7 +42,7 @@ pub struct Round<'a> {
 /// quick.
 pub trait Follower: Send + Sync {
     /// Called after each evaluation.
-    fn followed(&self, round: &Round<'_>);
+    fn on_round(&self, round: &Round<'_>);
 }
 
 /// Evaluates the rules of a [`RuleManager`](super::RuleManager). It is shared by the manager, the
@@ -284,12 +284,12 @@ impl Evaluator {
         let alive: Vec<_> = followers.iter().filter_map(Weak::upgrade).collect();
         drop(followers);
         for follower in &alive {
-            follower.followed(round);
+            follower.on_round(round);
         }
     }
 
     /// Adds a follower, from the next evaluation on.
-    pub fn follow(&self, follower: Weak<dyn Follower>) {
+    pub fn add_follower(&self, follower: Weak<dyn Follower>) {
         self.followers.lock().push(follower);
     }
 
@@ -303,7 +303,7 @@ impl Evaluator {
     }
 
     /// Sets the base URL for links to the rules, unless the settings already have an external URL.
-    pub fn served_at(&self, url: &str) {
+    pub fn set_default_external_url(&self, url: &str) {
         let mut rules = self.rules();
         if rules.settings.external_url.is_empty() {
             url.clone_into(&mut rules.settings.external_url);

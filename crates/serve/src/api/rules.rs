@@ -31,7 +31,7 @@ impl RulesApi {
         let events = Arc::new(Events::new());
         // Subscribe the event log to the result of each evaluation.
         let follower: Arc<dyn Follower> = events.clone();
-        evaluator.follow(Arc::downgrade(&follower));
+        evaluator.add_follower(Arc::downgrade(&follower));
         RulesApi { evaluator, source: manager.source(), events }
     }
 }
@@ -46,7 +46,7 @@ impl RulesProvider for RulesApi {
     }
 
     fn set_url(&self, url: &str) {
-        self.evaluator.served_at(url);
+        self.evaluator.set_default_external_url(url);
     }
 
     fn rules(&self, form: &Form) -> Data {
@@ -96,7 +96,7 @@ impl RulesProvider for RulesApi {
 impl Follower for Events {
     /// Publishes an `alert` event for each state change in one evaluation of the rules, and a
     /// `generation` event with the sequence number of the evaluated snapshot, if there was one.
-    fn followed(&self, round: &Round<'_>) {
+    fn on_round(&self, round: &Round<'_>) {
         let changes = round.evaluation.transitions.iter().map(alert_event).collect();
         let now_ms = round.now_ms;
         let generation = round.generation.map(|number| -> LazyEvent {
