@@ -184,7 +184,7 @@ mod tests {
         fs::create_dir_all(&directory).unwrap();
         fs::write(directory.join("token"), "one").unwrap();
         let credential = Credential::File(directory.join("token"));
-        (directory, credential.follow("bearer_token", |text| Ok(text.to_owned())).unwrap())
+        (directory, credential.reloading("bearer_token", |text| Ok(text.to_owned())).unwrap())
     }
 
     /// Simulates that the metadata has been stable for longer than `TIMESTAMP_RESOLUTION`.
@@ -219,7 +219,7 @@ mod tests {
             _ => Ok(text.to_owned()),
         };
         let credential = Credential::File(directory.join("token"));
-        let value = credential.follow("bearer_token", fail_second_load).unwrap();
+        let value = credential.reloading("bearer_token", fail_second_load).unwrap();
         fs::write(directory.join("token"), "two").unwrap();
         let start = Instant::now();
         let get_after = |delay| value.get_with(stamps(&value.paths), || start + delay);

@@ -69,7 +69,7 @@ impl Credential {
     /// # Errors
     /// Returns an error that names `setting` if the file cannot be read or is empty, or if
     /// `convert` fails.
-    pub fn follow<T: Clone>(
+    pub fn reloading<T: Clone>(
         &self,
         setting: &'static str,
         convert: impl Fn(&str) -> Result<T, String> + Send + Sync + 'static,

@@ -197,7 +197,7 @@ impl ListenerBuilder {
     fn accept_password(mut self, user: &str, password: &Credential) -> Self {
         let user = user.to_owned();
         // The closure runs now, and again whenever the password file changes.
-        let pair = password.follow("basic_auth", move |password| {
+        let pair = password.reloading("basic_auth", move |password| {
             if user.contains(':') || password.is_empty() {
                 let reason =
                     "the user must not contain a colon, and the password must not be empty";
@@ -224,7 +224,7 @@ impl ListenerBuilder {
 
     fn accept_token(mut self, token: &Credential) -> Self {
         // The closure runs now, and again whenever the token file changes.
-        let token = token.follow("bearer_token", |token| {
+        let token = token.reloading("bearer_token", |token| {
             let is_printable = |byte: u8| byte.is_ascii_graphic() || byte == b' ';
             if token.is_empty() || !token.bytes().all(is_printable) {
                 let reason = "a token must consist of one or more visible ASCII characters";

@@ -39,7 +39,7 @@ impl Headers {
             })?;
             let (header_name, scheme) = (name.clone(), scheme.clone());
             let convert = move |text: &str| header_value(&header_name, &scheme, text);
-            values.push((name, secret.follow("header", convert)?));
+            values.push((name, secret.reloading("header", convert)?));
         }
         let has_files = headers.iter().any(|header| matches!(header.secret, Credential::File(_)));
         Ok(Headers { values, redactor, has_files })
