@@ -237,7 +237,7 @@ fn expected_series(snapshot: &Snapshot, classic: bool) -> BTreeMap<(bool, Labels
 /// Checks that a remote write 2.0 request keeps its contents when converted to 1.0. `body` is the
 /// compressed request, and `v2` its decoded form.
 fn check_downgrade(v2: &Request, body: &[u8]) {
-    let v1 = downgrade::body(body).expect("a request");
+    let v1 = downgrade::convert_body(body).expect("a request");
     let message = snap::raw::Decoder::new().decompress_vec(&v1).expect("snappy");
     let v1 = read(RemoteWriteVersion::V1, &message);
     assert_eq!(v1.series.len(), v2.series.len());

@@ -27,10 +27,10 @@ pub fn run(plan: &Answer) {
     match plan {
         Answer::Raw(json, bytes) => _ = response::otlp_answer(*json, bytes),
         Answer::Request(bytes) => {
-            let _ = downgrade::body(bytes);
+            let _ = downgrade::convert_body(bytes);
             // Arbitrary bytes are rarely valid Snappy, so also compress them to reach the parser.
             let compressed = snap::raw::Encoder::new().compress_vec(bytes).expect("memory");
-            if let Some(v1) = downgrade::body(&compressed) {
+            if let Some(v1) = downgrade::convert_body(&compressed) {
                 assert!(snap::raw::Decoder::new().decompress_vec(&v1).is_ok());
             }
         }

@@ -238,7 +238,7 @@ impl FormatsConfig {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn apply(&self) {
-        tachometer_export::created_by_default(self.created);
+        tachometer_export::set_created_by_default(self.created);
     }
 }
 

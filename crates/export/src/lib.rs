@@ -8,7 +8,7 @@
 //!
 //! The `tachometer` crate re-exports only the encoders and their types. The crates that send and
 //! parse these formats also use this crate's public modules, as well as [`OtlpRequests`] and
-//! [`end_of_lines`]. The code that applies the configuration uses [`created_by_default`].
+//! [`end_of_lines`]. The code that applies the configuration uses [`set_created_by_default`].
 
 #![warn(missing_docs)]
 
@@ -44,7 +44,7 @@ pub use graphite::GraphiteEncoder;
 pub use influx::InfluxEncoder;
 #[cfg(feature = "json")]
 pub use json::{JsonEncoder, JsonFamily, JsonSeries, JsonSnapshot, JsonValue};
-pub use openmetrics::{OpenMetricsEncoder, created_by_default};
+pub use openmetrics::{OpenMetricsEncoder, set_created_by_default};
 pub use otlp::{OtlpEncoder, OtlpRequests, Temporality};
 pub use protobuf::ProtobufEncoder;
 #[cfg(feature = "remote-write")]

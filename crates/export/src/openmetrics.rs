@@ -81,7 +81,7 @@ static CREATED_BY_DEFAULT: AtomicBool = AtomicBool::new(true);
 
 /// Sets whether the OpenMetrics encoders that this process creates afterwards write `_created`
 /// lines.
-pub fn created_by_default(enabled: bool) {
+pub fn set_created_by_default(enabled: bool) {
     CREATED_BY_DEFAULT.store(enabled, Ordering::Relaxed);
 }
 

@@ -70,7 +70,7 @@ fn rejected_points(payload: &Payload, answer: &Answer<'_>) -> Option<u64> {
     if answer.status != 400 || written == 0 || version_of(payload) == RemoteWriteVersion::V1 {
         return None;
     }
-    downgrade::points(&payload.body)?.checked_sub(written)
+    downgrade::count_points(&payload.body)?.checked_sub(written)
 }
 
 impl Protocol for RemoteWrite {
@@ -109,7 +109,7 @@ impl Protocol for RemoteWrite {
             RemoteWriteAnswer::FallBack => {
                 // The receiver does not support 2.0. Use 1.0 from now on, and convert this payload.
                 self.encoder.set_version(RemoteWriteVersion::V1);
-                let v1_body = downgrade::body(&payload.body);
+                let v1_body = downgrade::convert_body(&payload.body);
                 let fallback = v1_body.map(|body| self::payload(RemoteWriteVersion::V1, body));
                 fallback.map_or(Verdict::Refused, Verdict::Instead)
             }

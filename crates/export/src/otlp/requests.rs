@@ -13,7 +13,8 @@ pub struct OtlpRequests {
     encoder: OtlpEncoder,
     /// The requests of the last snapshot.
     requests: Vec<SentRequest>,
-    /// The number of those requests whose outcome has not been [reported](Self::settle) yet.
+    /// The number of those requests whose outcome has not been [reported](Self::report_outcome)
+    /// yet.
     unreported: usize,
 }
 
@@ -36,7 +37,7 @@ impl OtlpRequests {
     }
 
     /// Returns `true` if requests contain deltas. In that case, the outcome of every request must
-    /// be [reported](Self::settle) before the next snapshot is encoded.
+    /// be [reported](Self::report_outcome) before the next snapshot is encoded.
     pub fn is_delta(&self) -> bool {
         self.encoder.is_delta()
     }
@@ -86,7 +87,7 @@ impl OtlpRequests {
     /// Reports whether the request at `index` was delivered or lost. With delta temporality, the
     /// next requests include the lost data. With cumulative temporality, they repeat only the
     /// markers for ended series, and only if no request of the snapshot was delivered before.
-    pub fn settle(&mut self, index: usize, delivered: bool) {
+    pub fn report_outcome(&mut self, index: usize, delivered: bool) {
         if !self.is_delta() {
             return if delivered { self.encoder.commit() } else { self.encoder.rollback() };
         }

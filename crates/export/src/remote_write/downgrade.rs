@@ -12,12 +12,12 @@ use std::collections::HashSet;
 
 /// Converts a compressed 2.0 body to a compressed 1.0 body. Returns `None` if `body` is not a valid
 /// 2.0 request.
-pub fn body(body: &[u8]) -> Option<Vec<u8>> {
+pub fn convert_body(body: &[u8]) -> Option<Vec<u8>> {
     snap::raw::Encoder::new().compress_vec(&convert_message(&decompress(body)?)?).ok()
 }
 
 /// Counts the samples and histograms in the compressed body of a 2.0 request.
-pub fn points(body: &[u8]) -> Option<u64> {
+pub fn count_points(body: &[u8]) -> Option<u64> {
     let message = decompress(body)?;
     // Field 5 of a request is a series. In a series, field 2 is a sample and field 3 a histogram.
     let series = Fields::of(&message).filter_map(|field| field.bytes(5));
@@ -35,7 +35,7 @@ pub(super) fn decompress(body: &[u8]) -> Option<Vec<u8>> {
     snap::raw::Decoder::new().decompress_vec(body).ok()
 }
 
-/// Like [`body`], but for an uncompressed message.
+/// Like [`convert_body`], but for an uncompressed message.
 pub(super) fn convert_message(v2_request: &[u8]) -> Option<Vec<u8>> {
     // In a 2.0 request, field 4 is a symbol and field 5 a series. In 1.0, field 1 is a series.
     let symbols: Vec<&[u8]> = Fields::of(v2_request).filter_map(|field| field.bytes(4)).collect();
@@ -235,7 +235,7 @@ mod tests {
             })
         });
         assert_eq!(convert_message(&dangling), None, "a reference to a missing symbol");
-        assert_eq!(body(b"\xff\xff\xff\xff\x0f"), None, "a length of 4 GiB");
-        assert_eq!(body(b"not snappy"), None);
+        assert_eq!(convert_body(b"\xff\xff\xff\xff\x0f"), None, "a length of 4 GiB");
+        assert_eq!(convert_body(b"not snappy"), None);
     }
 }

@@ -185,7 +185,7 @@ fn remote_write_describes_a_summary_once_after_falling_back() {
     let engine = manual_engine(&registry);
     registry.summary("queue_count", "Queued.", SummarySettings::new()).unwrap().record(2.0);
     let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V2);
-    let body = downgrade::body(encoder.encode(&engine.refresh()).next().unwrap()).unwrap();
+    let body = downgrade::convert_body(encoder.encode(&engine.refresh()).next().unwrap()).unwrap();
     let message = snap::raw::Decoder::new().decompress_vec(&body).unwrap();
     let metadata = protobuf::request_v1(&message).unwrap().metadata;
     // The metadata is the name, the type (5 is a summary), the help text and the unit.

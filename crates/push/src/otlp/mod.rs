@@ -95,7 +95,7 @@ impl Protocol for OtlpProtocol {
 
     fn acknowledged(&mut self, part: Part, _answer: &[u8]) {
         let is_delivered = true;
-        self.requests.settle(part.index, is_delivered);
+        self.requests.report_outcome(part.index, is_delivered);
     }
 
     /// Retries only 429, 502, 503 and 504, as the specification requires
@@ -126,7 +126,7 @@ impl Protocol for OtlpProtocol {
 
     fn lost(&mut self, part: Part) {
         let is_delivered = false;
-        self.requests.settle(part.index, is_delivered);
+        self.requests.report_outcome(part.index, is_delivered);
     }
 }
 
