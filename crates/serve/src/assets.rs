@@ -116,8 +116,9 @@ impl Asset {
         let reply = if tags.any(|tag| tag == "*" || tag == etag) {
             Reply::new(Code::NotModified, String::new())
         } else {
-            coding
-                .label(Reply::new(Code::Ok, Body::Bytes(bytes)).with("Content-Type", content_type))
+            coding.add_header(
+                Reply::new(Code::Ok, Body::Bytes(bytes)).with("Content-Type", content_type),
+            )
         };
         reply
             .with("ETag", etag)

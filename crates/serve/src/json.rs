@@ -11,7 +11,7 @@ use tachometer_support::limits::MAX_HTTP_ANSWER_BYTES;
 pub(super) struct Json {
     pub(super) text: String,
     /// Lists are truncated once the text exceeds this many bytes.
-    pub(super) max: usize,
+    pub(super) max_bytes: usize,
     /// Whether a list was truncated.
     pub(super) is_truncated: bool,
 }
@@ -35,8 +35,8 @@ pub(super) fn to_string(value: impl Value) -> String {
 
 impl Json {
     /// Returns a buffer that truncates lists after about `max` bytes.
-    pub(super) fn new(max: usize) -> Json {
-        Json { text: String::with_capacity(256), max, is_truncated: false }
+    pub(super) fn new(max_bytes: usize) -> Json {
+        Json { text: String::with_capacity(256), max_bytes, is_truncated: false }
     }
 
     /// Adds a field to the object that is being written.
@@ -116,7 +116,7 @@ pub(super) fn list(items: impl IntoIterator<Item = impl Value>) -> impl Value {
         {
             out.separate();
             item.write(out);
-            out.is_truncated |= out.text.len() > out.max;
+            out.is_truncated |= out.text.len() > out.max_bytes;
         }
         out.text.push(']');
     }

@@ -75,7 +75,7 @@ impl Scrape {
             .with("X-Tachometer-Complete", self.is_complete.to_string());
         reply.reservation = Some(self.reservation.clone());
         reply.scrape_id = Some(self.id);
-        self.coding.label(reply)
+        self.coding.add_header(reply)
     }
 }
 

@@ -30,9 +30,9 @@ pub(super) struct Config {
     pub(super) health: Option<Arc<dyn NodeHealth>>,
     pub(super) custom: CustomEndpoints,
     /// Whether the query API is served.
-    pub(super) api: bool,
+    pub(super) serves_api: bool,
     /// Whether local rules and alerts are served.
-    pub(super) alerts: bool,
+    pub(super) serves_alerts: bool,
     /// Whether queries are forwarded to a remote server (a backend), which may have its own rules.
     pub(super) has_backend: bool,
     pub(super) dashboard_disabled: bool,
@@ -41,7 +41,9 @@ pub(super) struct Config {
 impl Config {
     /// Whether the dashboard is served. Without queries or rules, it would have nothing to show.
     pub(super) fn has_dashboard(&self) -> bool {
-        cfg!(feature = "page") && !self.dashboard_disabled && (self.api || self.alerts)
+        cfg!(feature = "page")
+            && !self.dashboard_disabled
+            && (self.serves_api || self.serves_alerts)
     }
 
     /// Returns the endpoint at `path`, if it is enabled.
@@ -50,12 +52,12 @@ impl Config {
             return Some(Endpoint::Custom);
         }
         Endpoint::from_path(path).filter(|endpoint| match endpoint {
-            Endpoint::Rules | Endpoint::Alerts => self.alerts || self.has_backend,
+            Endpoint::Rules | Endpoint::Alerts => self.serves_alerts || self.has_backend,
             Endpoint::Bundles | Endpoint::Heatmap | Endpoint::Live => self.has_dashboard(),
             // Clients request the build information before anything else, so it is served even if
             // the listener serves only rules.
-            Endpoint::BuildInfo => self.api || self.alerts,
-            _ => self.api,
+            Endpoint::BuildInfo => self.serves_api || self.serves_alerts,
+            _ => self.serves_api,
         })
     }
 
@@ -70,7 +72,7 @@ impl Config {
             (None, "/metrics") => Path::Metrics,
             (None, "/health" | "/health/ready" | "/health/live") => Path::Health,
             (None, "/stats") => Path::Stats,
-            (None, "/api/v1/events") if self.alerts => Path::Events,
+            (None, "/api/v1/events") if self.serves_alerts => Path::Events,
             _ if self.has_dashboard() && Asset::from_path(path, "").is_some() => Path::Dashboard,
             _ => Path::Other,
         }

@@ -62,7 +62,8 @@ pub fn rate_window(
 ) -> Duration {
     // Do not measure the spacing in a source that evaluates queries remotely, because the source
     // would have to send all of the metric's samples.
-    let Some(matchers) = equal_to([(METRIC_NAME, metric)]).filter(|_| !source.evaluates()) else {
+    let Some(matchers) = equality_matchers([(METRIC_NAME, metric)]).filter(|_| !source.evaluates())
+    else {
         return step;
     };
     let spacing_from =
@@ -71,7 +72,7 @@ pub fn rate_window(
 }
 
 /// Returns an equality matcher for each name and value in `labels`, or `None` if any is invalid.
-pub(crate) fn equal_to<'a>(
+pub(crate) fn equality_matchers<'a>(
     labels: impl IntoIterator<Item = (&'a str, &'a str)>,
 ) -> Option<Vec<Matcher>> {
     labels.into_iter().map(|(name, value)| Matcher::new(name, MatchOp::Equal, value).ok()).collect()

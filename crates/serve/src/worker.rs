@@ -324,7 +324,8 @@ impl Worker {
         }
         let generation = self.service.generation();
         let interval = self.service.engine.if_alive().map(EngineHandle::interval);
-        let pace = Pace::new(interval, self.service.config.alerts, self.service.config.has_backend);
+        let pace =
+            Pace::new(interval, self.service.config.serves_alerts, self.service.config.has_backend);
         let deadline = now + HTTP_LIVE_TIME_LIMIT + HTTP_QUERY_GRACE;
         for (id, connection) in &mut self.connections {
             if let Some(call) = connection.take_due_tick(now, generation, pace) {

@@ -192,7 +192,7 @@ fn write_series(range: &SampleRange, first: usize, size: usize, out: &mut Json) 
 /// Serializes the complete `data`, for embedding in another response.
 pub(super) fn data(answer: &Answer) -> JsonResult {
     to_json(|out: &mut Json| {
-        out.is_truncated |= write_data(answer, START, out.max, out).is_some();
+        out.is_truncated |= write_data(answer, START, out.max_bytes, out).is_some();
         out.text.push('}');
     })
 }

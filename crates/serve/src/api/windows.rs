@@ -96,7 +96,7 @@ impl Api {
             scalars.take(PROBED_SERIES).find_map(|series| {
                 let labels = series.labels.iter().map(|(name, value)| (&**name, &**value));
                 let pairs = labels.chain([(METRIC_NAME, &*series.definition.name)]);
-                window::min_spacing(&*self.source, &window::equal_to(pairs)?, range)
+                window::min_spacing(&*self.source, &window::equality_matchers(pairs)?, range)
             })
         };
         found.or(self.interval()).unwrap_or_default()

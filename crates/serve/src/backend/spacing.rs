@@ -2,7 +2,7 @@
 
 use super::source::selector;
 use super::{Backend, BackendError};
-use crate::window::{equal_to, typical_spacing};
+use crate::window::{equality_matchers, typical_spacing};
 use std::time::Duration;
 use tachometer_query::{Answer, Times};
 
@@ -29,7 +29,7 @@ impl Backend {
         // Prefer one of `names` to `up`.
         found.sort_by_key(|sample| sample.labels.metric() == Some(UP));
         let Some(sample) = found.first() else { return Ok(None) };
-        let Some(matchers) = equal_to(sample.labels.iter()) else { return Ok(None) };
+        let Some(matchers) = equality_matchers(sample.labels.iter()) else { return Ok(None) };
         let Ok(series) = selector(&matchers) else { return Ok(None) };
         let (Answer::Matrix(ranges), _) = run_query(&format!("{series}[{WINDOW}]"))? else {
             return Ok(None);

@@ -52,7 +52,7 @@ impl ListenerBuilder {
     #[cfg(feature = "promql")]
     pub fn query(mut self, source: Arc<dyn Source>, settings: Settings) -> Self {
         self.queries.source = Some((source, settings));
-        self.config.api = true;
+        self.config.serves_api = true;
         self.config.has_backend = false;
         self
     }
@@ -172,7 +172,7 @@ impl ListenerBuilder {
     #[cfg(all(feature = "history", feature = "rules"))]
     pub fn rules(mut self, manager: &RuleManager) -> Self {
         self.queries.rules = Some(Arc::new(RulesApi::new(manager)));
-        self.config.alerts = true;
+        self.config.serves_alerts = true;
         self
     }
 
@@ -219,7 +219,7 @@ impl ListenerBuilder {
     #[cfg(feature = "backend")]
     pub fn query_backend(mut self, backend: crate::backend::Backend) -> Self {
         self.queries.backend = Some(backend);
-        self.config.api = true;
+        self.config.serves_api = true;
         self.config.has_backend = true;
         self
     }
