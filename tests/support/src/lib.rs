@@ -69,7 +69,7 @@ pub fn manual_engine_with_own_metrics(registry: &Registry) -> Engine {
 }
 
 /// Takes a snapshot and encodes it in the Prometheus text format.
-pub fn page_of(engine: &Engine) -> String {
+pub fn render_page(engine: &Engine) -> String {
     let mut page = Vec::new();
     tachometer::TextEncoder::new().encode(&engine.refresh(), &mut page);
     String::from_utf8(page).expect("a page is UTF-8")

@@ -5,15 +5,15 @@ use std::time::{Duration, Instant};
 
 /// How long a test waits for a condition before it fails. It is long, so that a slow machine fails
 /// no test.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Polls `probe` until it succeeds. On timeout, panics with its last error.
 pub fn wait<T>(mut probe: impl FnMut() -> Result<T, String>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + WAIT_TIMEOUT;
     loop {
         match probe() {
             Ok(found) => return found,
-            Err(error) => assert!(Instant::now() < deadline, "after {PATIENCE:?}: {error}"),
+            Err(error) => assert!(Instant::now() < deadline, "after {WAIT_TIMEOUT:?}: {error}"),
         }
         std::thread::sleep(Duration::from_millis(10));
     }
@@ -82,7 +82,7 @@ pub fn free_address() -> SocketAddr {
 
 /// Returns an address on 127.0.0.2. It always refuses connections, because test servers bind only
 /// 127.0.0.1.
-pub fn nobody() -> SocketAddr {
+pub fn refusing_address() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 2], free_address().port()))
 }
 

@@ -1,7 +1,7 @@
 //! Starts real servers on free ports and sends them HTTP requests. Also provides a registry of
 //! values that are hard to encode.
 
-pub use crate::loopback::{PATIENCE, wait_for};
+pub use crate::loopback::{WAIT_TIMEOUT, wait_for};
 
 use crate::loopback::{free_addresses, wait};
 use std::fs::{self, File};
@@ -164,7 +164,7 @@ pub fn http_request(
     body: &[u8],
 ) -> io::Result<(u16, String)> {
     let mut stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(WAIT_TIMEOUT))?;
     write!(
         stream,
         "{method} {path} HTTP/1.0\r\nHost: {address}\r\nContent-Length: {}\r\n{headers}\r\n",
@@ -183,7 +183,7 @@ pub fn http_request(
 /// response is not a successful event stream.
 pub fn first_event(address: SocketAddr, target: &str) -> String {
     let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
     write!(stream, "GET {target} HTTP/1.1\r\nHost: {address}\r\n\r\n").unwrap();
     let mut lines = BufReader::new(stream).lines().map(Result::unwrap);
     let status = lines.next().unwrap();

@@ -18,14 +18,14 @@ use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use tachometer::{History, ManualClock, Registry, catalogue};
-use test_support::{manual_engine, manual_engine_with_clock, page_of};
+use test_support::{manual_engine, manual_engine_with_clock, render_page};
 
 /// Records through every handle once, and returns the resulting scrape response.
 fn record_and_scrape() -> (Recording, String) {
     let registry = Registry::new();
     let mut recording = Recording::default();
     drive::record_all(&registry, &mut recording);
-    let page = page_of(&manual_engine(&registry));
+    let page = render_page(&manual_engine(&registry));
     (recording, page)
 }
 

@@ -2,7 +2,7 @@
 
 use tachometer::config::Config;
 use tachometer::source::PollLimits;
-use test_support::push::fake::{FakeServer, say};
+use test_support::push::fake::{FakeServer, send_text};
 
 /// For each kind of section: its first lines, which set an `https://` URL, and the prefix of its
 /// connection keys.
@@ -59,7 +59,7 @@ fn a_source_uses_its_proxy_and_rereads_its_token() {
     let token = test_support::http::tools::folder("config-token").join("token");
     std::fs::write(&token, "one").unwrap();
     let proxy = FakeServer::answering("127.0.0.1:0", |_, stream| {
-        say(
+        send_text(
             stream,
             "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 4\r\n\r\nx 1\n",
         );
@@ -70,7 +70,7 @@ fn a_source_uses_its_proxy_and_rereads_its_token() {
     );
     let (mut source, _) = Config::parse_all(&text).unwrap().0.sources["s"].source("s").unwrap();
     let mut limits = PollLimits::default();
-    limits.time = test_support::loopback::PATIENCE;
+    limits.time = test_support::loopback::WAIT_TIMEOUT;
     for (index, secret) in ["one", "two"].into_iter().enumerate() {
         std::fs::write(&token, secret).unwrap();
         assert_eq!(source.poll(&limits).unwrap().len(), 1);

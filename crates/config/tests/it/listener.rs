@@ -73,7 +73,7 @@ fn every_setting_takes_effect() {
     let (_restricted, address) = listen(&engine, "allow = [\"192.0.2.0/24\"]\n");
     let mut client = Client::connect(address);
     client.send("GET /metrics HTTP/1.1\r\nHost: test\r\n\r\n");
-    assert!(client.drained().is_empty());
+    assert!(client.read_to_end().is_empty());
 }
 
 /// Returns the engine's scrape response, which includes the listener's own metrics.

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tachometer::{Engine, Error, Mode, ProcessSettings, Registry, barrier_mode};
 use test_support::own_process;
 use test_support::random::Random;
-use test_support::{causality, conservation, page, page_of, stress_time};
+use test_support::{causality, conservation, page, render_page, stress_time};
 
 fn fast_engine(registry: &Registry) -> Engine {
     Engine::builder().registry(registry).interval(Duration::from_millis(1)).start().unwrap()
@@ -28,7 +28,7 @@ fn check_fence_mode() {
     causality::tokens(&engine, &registry, stress_time() / 3);
     let group_threads = 2;
     causality::groups(&engine, &registry, group_threads, stress_time() / 3);
-    let samples = page::parse(&page_of(&engine));
+    let samples = page::parse(&render_page(&engine));
     let info = page::value(&samples, "tachometer_info", &[("barrier", "fence")]);
     assert_eq!(info, Some("1"), "the mode must be exported");
     let sampled = registry.histogram("sampled", "One in many.").unwrap();
@@ -81,7 +81,7 @@ fn the_mode_is_chosen_once() {
         let error = ProcessSettings::new().barrier(Mode::Fence).apply().unwrap_err();
         assert!(error.to_string().contains("another mode is already in use"), "{error}");
         let registry = Registry::new();
-        let page = page_of(&fast_engine(&registry));
+        let page = render_page(&fast_engine(&registry));
         let samples = page::parse(&page);
         let info = page::value(&samples, "tachometer_info", &[("barrier", "membarrier")]);
         assert_eq!(info, Some("1"));

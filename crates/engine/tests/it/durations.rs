@@ -12,7 +12,7 @@ use tachometer::{
 use tachometer::{JsonEncoder, JsonSnapshot, JsonValue};
 use tachometer_engine::columns::{Outgoing, RemovedSeries};
 use test_support::process::stderr_of;
-use test_support::{manual_engine, manual_engine_with_clock, own_process, page, page_of};
+use test_support::{manual_engine, manual_engine_with_clock, own_process, page, render_page};
 
 tachometer::labels! { enum Side("side") { Left = "left", Right = "right" } }
 
@@ -109,7 +109,7 @@ fn buckets_and_sums_have_fractional_seconds() {
     let fixed = registry.metric("fixed_seconds", "F.").buckets(Buckets::Fixed(&[0.1, 0.5]));
     fixed.unit(Unit::Seconds).histogram().unwrap().record_duration(QUARTER_SECOND);
     registry.histogram("auto_seconds", "A.").unwrap().record_duration(QUARTER_SECOND);
-    let samples = page::parse(&page_of(&manual_engine(&registry)));
+    let samples = page::parse(&render_page(&manual_engine(&registry)));
     for name in ["fixed_seconds", "auto_seconds"] {
         let at = |part, labels| page::value(&samples, &format!("{name}_{part}"), labels);
         assert_eq!(at("sum", &[]), Some("0.25"));

@@ -15,7 +15,7 @@ use tachometer::{
 };
 use test_support::own_process;
 use test_support::random::Random;
-use test_support::{manual_engine, page, page_of};
+use test_support::{manual_engine, page, render_page};
 
 #[test]
 fn a_zero_count_records_nothing() {
@@ -330,7 +330,7 @@ proptest! {
         for values in rounds {
             for value in values.iter() { histogram.record(*value); }
             all.extend(values);
-            let samples = page::parse(&page_of(&engine));
+            let samples = page::parse(&render_page(&engine));
             for bound in bounds {
                 // The bucket that contains the bound is counted in full.
                 let highest = bucket_upper_bound(&hdr, *bound as u64);

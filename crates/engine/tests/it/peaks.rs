@@ -5,7 +5,7 @@ use std::time::Duration;
 use tachometer::{Engine, Family, Histogram, ManualClock, Peaks, Registry, Snapshot, Unit};
 use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
 use tachometer_engine::runtime::EngineExt as _;
-use test_support::loopback::PATIENCE;
+use test_support::loopback::WAIT_TIMEOUT;
 use test_support::random::Random;
 
 /// The window of the peaks. A peak may outlast the window by a sixteenth, which is one second here.
@@ -16,7 +16,7 @@ const WINDOW_SECONDS: u64 = 16;
 fn start(registry: &Registry, histograms: &str) -> (Engine, ManualClock) {
     let clock = ManualClock::at(Duration::ZERO);
     let peaks = Peaks::new().window(Duration::from_secs(WINDOW_SECONDS)).histograms([histograms]);
-    let engine = Engine::builder().registry(registry).manual(&clock).cut_timeout(PATIENCE);
+    let engine = Engine::builder().registry(registry).manual(&clock).cut_timeout(WAIT_TIMEOUT);
     (engine.label("node", "1").peaks(peaks).start().unwrap(), clock)
 }
 
@@ -76,7 +76,7 @@ fn a_peak_gauge_has_labels_a_unit_and_the_lifetime_of_its_scope() {
     assert!(metric().peak_gauge().is_err());
     [2.5e9, f64::NAN, f64::NEG_INFINITY, 1e9].into_iter().for_each(|value| age.set(value));
     drop(age);
-    let page = test_support::page_of(&engine);
+    let page = test_support::render_page(&engine);
     for (suffix, value) in [("", "1"), ("_min", "-Inf"), ("_max", "2.5")] {
         let line = format!("age_seconds{suffix}{{group=\"a\",node=\"1\",of=\"log\"}} {value}\n");
         assert!(page.contains(&line), "{page}");

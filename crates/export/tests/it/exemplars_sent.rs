@@ -338,7 +338,7 @@ fn post<'a>(address: SocketAddr, bodies: impl Iterator<Item = &'a [u8]>) {
             body.len()
         ));
         client.send(body);
-        assert_eq!(client.bare_answer().status, 204);
+        assert_eq!(client.read_head().status, 204);
     }
 }
 

@@ -6,7 +6,7 @@ use tachometer::catalogue::{node::NodeMetrics, process::ProcessMetrics, system::
 use tachometer::source::{HostSource, PollSettings, Sources};
 use tachometer::{Engine, Listener, Registry, facade::process, generate};
 use test_support::loopback::wait;
-use test_support::prometheus::panels::Open;
+use test_support::prometheus::panels::PendingQueries;
 use test_support::prometheus::server::Prometheus;
 
 /// The metrics of the three bundles that `/proc` does not provide, and why.
@@ -33,12 +33,12 @@ fn every_host_panel_query_returns_data() {
     let dashboards: Vec<_> =
         generate::grafana(&bundles).iter().map(generate::Dashboard::to_json).collect();
     // `pending` holds the queries that have not returned data yet. Each poll removes those that do.
-    let mut pending = Open::of(&dashboards, "5s");
+    let mut pending = PendingQueries::of(&dashboards, "5s");
     assert!(pending.len() > 20, "{} queries", pending.len());
     // The queries of metrics that `/proc` lacks are expected to stay empty. The same
     // holds for `ALERTS`, because this Prometheus has no rules.
     let names: Vec<_> = NOT_IN_PROC.iter().map(|(name, _)| *name).chain(["ALERTS"]).collect();
-    let expected_empty = pending.with(&names);
+    let expected_empty = pending.containing(&names);
     wait(|| match pending.poll(prometheus.address()) {
         empty if *empty == expected_empty => Ok(()),
         empty => {

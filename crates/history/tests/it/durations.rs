@@ -4,7 +4,7 @@
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Sample, Settings};
 use tachometer::{History, ManualClock, Registry};
-use test_support::loopback::PATIENCE;
+use test_support::loopback::WAIT_TIMEOUT;
 use test_support::manual_engine_with_clock;
 
 /// Records the integer 3 (seconds) in each of `integers` snapshots, and then a duration of 250 ms
@@ -68,7 +68,7 @@ fn stored_durations_keep_their_length_after_a_restart() {
         let names = ["wait_seconds", "wait_ms"];
         let waits = names.map(|name| registry.histogram(name, "Wait.").unwrap());
         let history = History::builder().directory(&folder).start(&engine).unwrap();
-        history.loaded(PATIENCE).unwrap();
+        history.loaded(WAIT_TIMEOUT).unwrap();
         for _ in 0..10 {
             for wait in waits.iter().filter(|_| should_record) {
                 wait.record_duration(quarter);
@@ -87,6 +87,6 @@ fn stored_durations_keep_their_length_after_a_restart() {
                 "{name} at {start_seconds}: {median:?}"
             );
         }
-        history.sync(PATIENCE).unwrap();
+        history.sync(WAIT_TIMEOUT).unwrap();
     }
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 use tachometer::{Engine, History, ManualClock, Peaks, Registry};
-use test_support::loopback::PATIENCE;
+use test_support::loopback::WAIT_TIMEOUT;
 
 #[test]
 fn a_tier_keeps_a_peak_from_anywhere_in_a_step_longer_than_the_peak_window() {
@@ -14,7 +14,7 @@ fn a_tier_keeps_a_peak_from_anywhere_in_a_step_longer_than_the_peak_window() {
         let (registry, clock) = (Registry::new(), ManualClock::at(seconds(1_700_000_000)));
         let queue = registry.metric("queue", "Jobs.").peak_gauge().unwrap();
         let sizes = registry.histogram("size", "Sizes.").unwrap();
-        let engine = Engine::builder().registry(&registry).manual(&clock).cut_timeout(PATIENCE);
+        let engine = Engine::builder().registry(&registry).manual(&clock).cut_timeout(WAIT_TIMEOUT);
         let engine = engine.peaks(Peaks::new().window(seconds(2)).histograms(["size"]));
         let engine = engine.start().unwrap();
         let history = History::builder().tier(seconds(1), seconds(2 * STEP));

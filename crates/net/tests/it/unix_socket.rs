@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::net::UnixListener;
 use tachometer_net::client::{Client, Method};
 use tachometer_net::settings::Settings;
-use test_support::loopback::PATIENCE;
+use test_support::loopback::WAIT_TIMEOUT;
 
 #[test]
 fn a_connection_is_reused_until_the_server_closes_it() {
@@ -25,7 +25,7 @@ fn a_connection_is_reused_until_the_server_closes_it() {
     });
     let client = Client::at_socket(&path, "/", &Settings::default()).unwrap();
     for expected in [b"0", b"0", b"1", b"1"] {
-        let mut response = client.send(Method::GET, "", &[], &[], PATIENCE).unwrap();
+        let mut response = client.send(Method::GET, "", &[], &[], WAIT_TIMEOUT).unwrap();
         assert_eq!(response.body(1).unwrap(), expected);
     }
     std::fs::remove_file(path).unwrap();

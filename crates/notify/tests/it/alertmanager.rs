@@ -12,7 +12,7 @@ use std::time::Duration;
 use tachometer::notify::{Alertmanager, Notifier, Webhook};
 use tachometer::query::Labels;
 use tachometer::rules::RuleSettings;
-use test_support::loopback::{PATIENCE, free_address, wait, wait_until};
+use test_support::loopback::{WAIT_TIMEOUT, free_address, wait, wait_until};
 use test_support::push::fake::FakeServer;
 use test_support::push::real::{Real, get};
 
@@ -195,7 +195,7 @@ fn no_alert_is_lost_during_an_alertmanager_outage() {
         active_groups(addresses[1]) == ["b", "c"]
     });
     wait_for_message(&hook_after_outage, "c", "firing");
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     // Each endpoint received four alerts: a, b and c firing, and a resolved.
     assert!(notifier.status().iter().all(|status| status.dropped == 0 && status.sent == 4));
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tachometer::notify::{Alertmanager, Callback, Webhook};
 use tachometer::rules::AlertState;
 use tachometer_engine::runtime::EngineExt as _;
-use test_support::loopback::{PATIENCE, free_address, wait_until};
+use test_support::loopback::{WAIT_TIMEOUT, free_address, wait_until};
 use test_support::push::fake::FakeServer;
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -43,7 +43,7 @@ fn full_queue_drops_resolved_alerts_first_then_the_oldest() {
     assert_eq!(metric("last_success_timestamp_seconds", None), 0.0);
 
     let server = FakeServer::always_ok(&address.to_string());
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     let [request] = &server.requests()[..] else { panic!("one request") };
     let body: Vec<Value> = serde_json::from_str(&request.body).unwrap();
     let summarize = |alert: &Value| {
@@ -92,7 +92,7 @@ fn dropped_firing_alerts_are_resent() {
     });
     let delivered_count = delivered().len();
     node.step(&notifier, &["a", "b", "c"]);
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     assert_eq!(delivered().len(), delivered_count, "each alert is resent only once");
 }
 
@@ -117,7 +117,7 @@ fn each_alert_in_a_message_counts_against_the_capacity() {
         "the last message, with one changed alert, evicts the others"
     );
     let server = FakeServer::always_ok(&address.to_string());
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     let [request] = &server.requests()[..] else { panic!("one request") };
     let body: Value = serde_json::from_str(&request.body).unwrap();
     let alerts: Vec<_> = body["alerts"].as_array().unwrap().iter().collect();
@@ -140,7 +140,7 @@ fn alertmanager_batches_preserve_event_order() {
     node.step(&notifier, &all);
     node.step(&notifier, &["first"]);
     let server = FakeServer::always_ok(&address.to_string());
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     let bodies: Vec<Vec<Value>> =
         server.requests().iter().map(|r| serde_json::from_str(&r.body).unwrap()).collect();
     // A batch has at most 64 alerts (`MAX_NOTIFY_BATCH`).

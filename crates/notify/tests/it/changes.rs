@@ -10,7 +10,7 @@ use tachometer::notify::{Alertmanager, Callback, Notice, Notifier};
 use tachometer::query::{MatchOp, Matcher};
 use tachometer::rules::AlertState::{self, Firing, Inactive, Pending, Resolved};
 use tachometer::rules::{RuleFile, RuleSettings, Rules, Silence};
-use test_support::loopback::PATIENCE;
+use test_support::loopback::WAIT_TIMEOUT;
 use test_support::push::fake::FakeServer;
 
 /// Silences the alerts with the given `group` label for the next `seconds`.
@@ -27,7 +27,7 @@ fn silence(node: &mut Node, group: &str, seconds: i64) {
 
 /// Flushes the notifier and returns everything that the callback received.
 fn flush(notifier: &Notifier, received: &Received) -> Vec<(String, AlertState)> {
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     received.lock().unwrap().clone()
 }
 

@@ -9,9 +9,9 @@ use std::time::Duration;
 use tachometer::notify::{Alertmanager, Callback, Notifier, Webhook};
 use tachometer::rules::AlertState::{Firing, Resolved};
 use tachometer_engine::runtime::EngineExt as _;
-use test_support::loopback::{PATIENCE, free_address, nobody, wait_until};
+use test_support::loopback::{WAIT_TIMEOUT, free_address, refusing_address, wait_until};
 use test_support::process::{thread_id, wait_until_blocked};
-use test_support::push::fake::{FakeServer, say};
+use test_support::push::fake::{FakeServer, send_text};
 
 const MS: Duration = Duration::from_millis(1);
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -48,19 +48,21 @@ fn unresponsive_server() -> (FakeServer, mpsc::Sender<()>) {
 fn failing_handlers_do_not_delay_others() {
     let (silent, end) = unresponsive_server();
     let failing = FakeServer::answering("127.0.0.1:0", |_, stream| {
-        say(
+        send_text(
             stream,
             "HTTP/1.1 500 Internal Server Error\r\ncontent-length: 9\r\n\r\nno\x1b[31m\r\n",
         );
     });
-    let garbage =
-        FakeServer::answering("127.0.0.1:0", |_, stream| say(stream, "\x00\x01 SSH-2.0\r\n\r\n"));
+    let garbage = FakeServer::answering("127.0.0.1:0", |_, stream| {
+        send_text(stream, "\x00\x01 SSH-2.0\r\n\r\n")
+    });
     let closing = FakeServer::answering("127.0.0.1:0", |_, _| {});
     let busy = FakeServer::answering("127.0.0.1:0", |_, stream| {
-        say(stream, "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 3600\r\n\r\n");
+        send_text(stream, "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 3600\r\n\r\n");
     });
     let good = FakeServer::always_ok("127.0.0.1:0");
-    let unreachable = Webhook::new(format!("http://{}/", nobody())).retry(10 * MS, 20 * MS);
+    let unreachable =
+        Webhook::new(format!("http://{}/", refusing_address())).retry(10 * MS, 20 * MS);
     let (release, released) = mpsc::channel::<()>();
     let stuck = Callback::new(move |_| {
         let _ = released.recv();
@@ -132,7 +134,7 @@ fn failed_deliveries_are_retried_in_order() {
     let server = FakeServer::answering("127.0.0.1:0", |number, stream| {
         let status = ["503 Service Unavailable", "429 Too Many Requests", "408 Request Timeout"];
         let status = status.get(number).unwrap_or(&"204 No Content");
-        say(stream, &format!("HTTP/1.1 {status}\r\nRetry-After: 0\r\n\r\n"));
+        send_text(stream, &format!("HTTP/1.1 {status}\r\nRetry-After: 0\r\n\r\n"));
     });
     let mut node = node();
     let notifier = node.notifier().handler("hook", webhook(&server)).start().unwrap();
@@ -141,7 +143,7 @@ fn failed_deliveries_are_retried_in_order() {
     node.step(&notifier, &["b"]);
     // Three failed attempts, and then three messages.
     server.wait_for(6);
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     let requests = server.requests();
     let bodies: Vec<Value> =
         requests.iter().map(|r| serde_json::from_str(&r.body).unwrap()).collect();
@@ -163,7 +165,7 @@ fn rejected_notifications_are_dropped() {
         ("422 Unprocessable Entity", "rejected the message"),
     ] {
         let server = FakeServer::answering("127.0.0.1:0", move |_, stream| {
-            say(stream, &format!("HTTP/1.1 {response}\r\n\r\nsecret path"));
+            send_text(stream, &format!("HTTP/1.1 {response}\r\n\r\nsecret path"));
         });
         let mut node = node();
         let hook = webhook(&server).bearer_token("hunter2");
@@ -173,7 +175,7 @@ fn rejected_notifications_are_dropped() {
         assert!(error.contains(advice) && !error.contains("/push"), "{error}");
         assert_eq!(server.requests()[0].header("authorization"), Some("Bearer hunter2"));
         assert!(!format!("{notifier:?}").contains("hunter2"));
-        assert!(notifier.shutdown(PATIENCE).is_complete());
+        assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
         assert_eq!(notifier.status()[0].dropped, 1);
         assert_eq!(server.requests().len(), 1, "{response}");
     }
@@ -181,8 +183,9 @@ fn rejected_notifications_are_dropped() {
 
 #[test]
 fn invalid_alert_does_not_drop_the_rest_of_its_batch() {
-    let server =
-        FakeServer::answering("127.0.0.1:0", |_, stream| say(stream, "HTTP/1.1 200 OK\r\n\r\n"));
+    let server = FakeServer::answering("127.0.0.1:0", |_, stream| {
+        send_text(stream, "HTTP/1.1 200 OK\r\n\r\n")
+    });
     // `FakeServer` cannot choose its response by the request body, so this test has its own server.
     let validating = validating_server();
     let mut node = node();
@@ -190,7 +193,7 @@ fn invalid_alert_does_not_drop_the_rest_of_its_batch() {
     let both = Alertmanager::new(both).retry(10 * MS, 20 * MS);
     let notifier = node.notifier().handler("am", both).start().unwrap();
     node.step(&notifier, &["a", "bad", "c"]);
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     let [validating_status, status] = &notifier.status()[..] else { panic!("two endpoints") };
     assert_eq!((validating_status.sent, validating_status.dropped), (2, 1));
     assert_eq!((status.sent, status.dropped), (3, 0));
@@ -278,9 +281,9 @@ fn attempt_that_fails_as_the_final_flush_begins_is_retried() {
     let server = FakeServer::answering("127.0.0.1:0", move |number, stream| {
         if number == 0 {
             let _ = failing.lock().unwrap().recv();
-            return say(stream, "HTTP/1.1 503 Busy\r\n\r\n");
+            return send_text(stream, "HTTP/1.1 503 Busy\r\n\r\n");
         }
-        say(stream, "HTTP/1.1 200 OK\r\n\r\n");
+        send_text(stream, "HTTP/1.1 200 OK\r\n\r\n");
     });
     let mut node = node();
     let hook = Webhook::new(server.url()).retry(HOUR, HOUR);
@@ -292,7 +295,7 @@ fn attempt_that_fails_as_the_final_flush_begins_is_retried() {
         let notifier = &notifier;
         let flush = scope.spawn(move || {
             about_to_flush.send(thread_id()).unwrap();
-            notifier.shutdown(PATIENCE)
+            notifier.shutdown(WAIT_TIMEOUT)
         });
         // Let the first attempt fail only once `shutdown` has begun and is waiting for delivery.
         wait_until_blocked(thread.recv().unwrap());
@@ -311,7 +314,7 @@ fn final_flush_cuts_the_backoff_short() {
     node.step(&notifier, &["a"]);
     wait_for_failure(&notifier, "hook");
     let server = FakeServer::always_ok(&address.to_string());
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     assert_eq!(server.requests().len(), 1);
     // Notifications after the shutdown are counted as dropped.
     node.step(&notifier, &[]);
@@ -323,7 +326,7 @@ fn final_flush_cuts_the_backoff_short() {
 #[test]
 fn final_flush_respects_retry_after() {
     let busy = FakeServer::answering("127.0.0.1:0", |_, stream| {
-        say(stream, "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 120\r\n\r\n");
+        send_text(stream, "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 120\r\n\r\n");
     });
     let mut node = node();
     let notifier = node.notifier().handler("hook", webhook(&busy)).start().unwrap();
@@ -343,13 +346,13 @@ fn callback_can_shut_down_its_own_notifier() {
     let callback_slot = slot.clone();
     let callback = Callback::new(move |_| {
         let notifier = callback_slot.lock().unwrap().take().unwrap();
-        done.send(notifier.shutdown(PATIENCE).handlers.len()).unwrap();
+        done.send(notifier.shutdown(WAIT_TIMEOUT).handlers.len()).unwrap();
     });
     let mut node = node();
     let notifier = Arc::new(node.notifier().handler("mine", callback).start().unwrap());
     *slot.lock().unwrap() = Some(notifier.clone());
     node.step(&notifier, &["a"]);
-    assert_eq!(handler_counts.recv_timeout(PATIENCE), Ok(1));
+    assert_eq!(handler_counts.recv_timeout(WAIT_TIMEOUT), Ok(1));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tachometer::limits::MAX_NOTIFY_LINE_BYTES;
 use tachometer::notify::Log;
 use tachometer::rules::RuleSettings;
-use test_support::loopback::{PATIENCE, wait_until};
+use test_support::loopback::{WAIT_TIMEOUT, wait_until};
 
 const RULES: &str = r#"
 groups:
@@ -70,7 +70,7 @@ fn each_change_is_one_escaped_line() {
     let notifier = node.notifier().handler("log", Log::to(writer.clone())).start().unwrap();
     node.step(&notifier, &["a b"]);
     node.step(&notifier, &[]);
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     let rest = r#"labels.group="a b" annotations.equal="a=b" annotations.summary="no leader in a b" annotations.text="two\nlines, a \"quote\", a \u001b[31m and a \\""#;
     let since = "since=2023-11-14T22:13:21.250Z value=0";
     let expected = format!(
@@ -101,7 +101,7 @@ fn failed_write_resumes_where_it_stopped() {
         &evaluation,
         &node.rules,
     );
-    assert!(reference_notifier.shutdown(PATIENCE).is_complete());
+    assert!(reference_notifier.shutdown(WAIT_TIMEOUT).is_complete());
     wait_until("the whole line", || writer.text() == reference.text());
     let status = notifier.status()[0].clone();
     assert_eq!((status.dropped, status.sent <= 1), (0, true));
@@ -138,7 +138,7 @@ fn long_lines_are_truncated() {
     let writer = mock_writer(usize::MAX, |_| false);
     let notifier = node.notifier().handler("log", Log::to(writer.clone())).start().unwrap();
     node.step(&notifier, &["a"]);
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     assert!(writer.text().ends_with("labels.group=a cut=true\n"), "{}", writer.text());
 }
 
@@ -149,7 +149,7 @@ fn names_and_values_have_no_raw_control_characters() {
     let writer = mock_writer(usize::MAX, |_| false);
     let notifier = node.notifier().handler("log", Log::to(writer.clone())).start().unwrap();
     node.step(&notifier, &["a"]);
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     let text = writer.text();
     assert!(text.ends_with(" annotations.k\\u001b\\n=\"v\\u202e\\u009b\"\n"), "{text}");
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tachometer::notify::Alertmanager;
 use tachometer::query::Labels;
 use tachometer::rules::RuleSettings;
-use test_support::loopback::{PATIENCE, wait, wait_until};
+use test_support::loopback::{WAIT_TIMEOUT, wait, wait_until};
 use test_support::push::fake::FakeServer;
 use test_support::servers::Server;
 
@@ -137,7 +137,7 @@ fn alerts_match_those_of_prometheus() {
         // Wait for delivery, or the next resend would replace the queued copy.
         wait_until("delivery", || notifier.status()[0].waiting == 0);
     }
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     let ours = sample_alerts(&ours).expect("all four alerts were sent");
     for (theirs, ours) in theirs.iter().zip(&ours) {
         let names = |alert: &Map<String, Value>| alert.keys().cloned().collect::<Vec<_>>();

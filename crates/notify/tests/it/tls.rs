@@ -5,7 +5,7 @@ use crate::node::node;
 use std::path::Path;
 use std::time::Duration;
 use tachometer::notify::Alertmanager;
-use test_support::loopback::{PATIENCE, free_address, wait_until};
+use test_support::loopback::{WAIT_TIMEOUT, free_address, wait_until};
 use test_support::push::authority::{Authority, CURRENTLY_VALID};
 use test_support::push::fake::FakeServer;
 
@@ -78,5 +78,5 @@ fn delivery_requires_a_trusted_certificate_and_valid_credentials() {
     let restarted = node.notifier();
     let restarted =
         restarted.handler("x", handler_for("https", "hunter2").ca_file(&authority.certificate));
-    assert!(restarted.start().unwrap().shutdown(PATIENCE).is_complete(), "nothing was due");
+    assert!(restarted.start().unwrap().shutdown(WAIT_TIMEOUT).is_complete(), "nothing was due");
 }

@@ -9,8 +9,8 @@ use tachometer::limits::MAX_WEBHOOK_ALERTS;
 use tachometer::notify::Webhook;
 use tachometer::query::Labels;
 use tachometer::rules::RuleSettings;
-use test_support::loopback::PATIENCE;
-use test_support::push::fake::{FakeServer, say};
+use test_support::loopback::WAIT_TIMEOUT;
+use test_support::push::fake::{FakeServer, send_text};
 
 fn bodies(server: &FakeServer) -> Vec<Value> {
     server.requests().iter().map(|r| serde_json::from_str(&r.body).unwrap()).collect()
@@ -38,7 +38,7 @@ fn message_contains_changed_and_firing_alerts() {
     node.step(&notifier, &["b"]);
     node.step(&notifier, &["b"]);
     node.step(&notifier, &[]);
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     let requests = server.requests();
     assert!(requests[0].head.starts_with("POST /push?key=1 HTTP/1.1\r\n"), "{}", requests[0].head);
     let bodies = bodies(&server);
@@ -119,7 +119,7 @@ fn large_changes_are_split_into_several_messages() {
     node.step(&notifier, &groups);
     groups.push("one more");
     node.step(&notifier, &groups);
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     let lengths: Vec<_> = bodies(&server)
         .iter()
         .map(|body| (body["alerts"].as_array().unwrap().len(), body["truncatedAlerts"].clone()))
@@ -137,7 +137,7 @@ fn the_text_for_slack_is_escaped_and_short() {
     let notifier = node.notifier().handler("slack", Webhook::new(server.url())).start().unwrap();
     let groups: Vec<_> = (0..25).map(|index| format!("<!channel> & {index}")).collect();
     node.step(&notifier, &groups.iter().map(String::as_str).collect::<Vec<_>>());
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     let body = bodies(&server).remove(0);
     let text = body["text"].as_str().unwrap();
     assert!(text.contains("&lt;!channel&gt; &amp; ") && !text.contains('<'), "{text}");
@@ -152,7 +152,7 @@ fn a_rejected_token_from_a_file_is_retried_until_it_is_replaced() {
     let file = token.clone();
     let server = FakeServer::answering("127.0.0.1:0", move |number, stream| {
         std::fs::write(&file, "renewed").unwrap();
-        say(
+        send_text(
             stream,
             if number == 0 { "HTTP/1.1 401 No\r\n\r\n" } else { "HTTP/1.1 200 OK\r\n\r\n" },
         );
@@ -161,7 +161,7 @@ fn a_rejected_token_from_a_file_is_retried_until_it_is_replaced() {
     let hook = Webhook::new(server.url()).bearer_token_file(token);
     let notifier = node.notifier().handler("pager", hook).start().unwrap();
     node.step(&notifier, &["a"]);
-    assert!(notifier.shutdown(PATIENCE).is_complete());
+    assert!(notifier.shutdown(WAIT_TIMEOUT).is_complete());
     let requests = server.requests();
     let sent: Vec<_> =
         requests.iter().filter_map(|request| request.header("authorization")).collect();

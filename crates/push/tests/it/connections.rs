@@ -13,7 +13,7 @@ use test_support::http::tools;
 use test_support::loopback::NEVER;
 use test_support::process::{run_in, this_test};
 use test_support::push::authority::{self, Authority, CURRENTLY_VALID, Identity};
-use test_support::push::fake::{FakeServer, say, wait_until};
+use test_support::push::fake::{FakeServer, send_text, wait_until};
 
 /// An HTTPS server whose certificate and accepted token can be replaced.
 struct RotatingServer {
@@ -226,8 +226,9 @@ fn a_self_signed_certificate_is_trusted_only_if_it_is_listed_and_valid() {
 #[test]
 fn a_name_is_resolved_again_after_an_error_status() {
     let node = Node::new();
-    let old =
-        FakeServer::answering("127.0.0.1:0", |_, stream| say(stream, "HTTP/1.1 503 Gone\r\n\r\n"));
+    let old = FakeServer::answering("127.0.0.1:0", |_, stream| {
+        send_text(stream, "HTTP/1.1 503 Gone\r\n\r\n")
+    });
     let new = FakeServer::always_ok("127.0.0.1:0");
     let (addresses, lookups) = ([old.address, new.address], AtomicUsize::new(0));
     let builder = Pusher::builder(&node.engine).target("t", text_target("http://store.example/"));
@@ -274,7 +275,7 @@ fn an_encrypted_request_goes_through_a_tunnel() {
             .take_while(|line| !line.is_empty())
             .collect();
         assert_eq!(head[0], "CONNECT store.invalid:443 HTTP/1.1");
-        say(client, "HTTP/1.1 200 Connection established\r\n\r\n");
+        send_text(client, "HTTP/1.1 200 Connection established\r\n\r\n");
         let (client, upstream) = (&*client, &TcpStream::connect(address).unwrap());
         std::thread::scope(|scope| {
             scope.spawn(move || std::io::copy(&mut &*client, &mut &*upstream));

@@ -44,7 +44,7 @@ fn value(call: &Call) -> i64 {
 }
 
 fn grpc(server: &Server) -> Target {
-    with_short_delays(Target::otlp_grpc(server.url())).time_limit(fake::PATIENCE)
+    with_short_delays(Target::otlp_grpc(server.url())).time_limit(fake::WAIT_TIMEOUT)
 }
 
 fn accept() -> Reply {
@@ -244,7 +244,7 @@ fn failing_servers_do_not_delay_a_healthy_one() {
     let plain = FakeServer::start(
         "127.0.0.1:0",
         |_, stream| {
-            fake::say(stream, "HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n");
+            fake::send_text(stream, "HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n");
             // Drain the request. Closing with unread data would reset the connection and lose the
             // response.
             while std::io::Read::read(stream, &mut [0; 4096]).is_ok_and(|len| len > 0) {}
@@ -416,12 +416,12 @@ fn collector_outage_loses_and_duplicates_nothing() {
     let target = |service: &str, temporality: Temporality| {
         let target = Target::otlp_grpc(format!("http://{}", addresses[1]));
         let target = target.resource("service.name", service).temporality(temporality);
-        with_short_delays(target).retry(SHORT_DELAY, SHORT_DELAY * 5).time_limit(fake::PATIENCE)
+        with_short_delays(target).retry(SHORT_DELAY, SHORT_DELAY * 5).time_limit(fake::WAIT_TIMEOUT)
     };
     let builder = Pusher::builder(&engine)
         .target("all", target("all", Temporality::Cumulative))
         .target("deltas", target("deltas", Temporality::Delta).gzip(true));
-    let pusher = builder.flush_within(fake::PATIENCE).start().unwrap();
+    let pusher = builder.flush_within(fake::WAIT_TIMEOUT).start().unwrap();
     let work = || {
         count.add(3);
         clock.advance(Duration::from_secs(1));
@@ -496,8 +496,8 @@ fn large_requests_reach_a_collector_behind_tls() {
     let engine = test_support::manual_engine(&registry);
     let target = Target::otlp_grpc(format!("https://localhost:{}", proxy.port()));
     let target = target.resource("service.name", "large").ca_file(&authority.certificate);
-    let target = with_short_delays(target).time_limit(fake::PATIENCE);
-    let builder = Pusher::builder(&engine).target("t", target).flush_within(fake::PATIENCE);
+    let target = with_short_delays(target).time_limit(fake::WAIT_TIMEOUT);
+    let builder = Pusher::builder(&engine).target("t", target).flush_within(fake::WAIT_TIMEOUT);
     let pusher = builder.start().unwrap();
     count.add(7);
     let flush = pusher.stop();

@@ -13,14 +13,14 @@ use std::time::Instant;
 use tachometer::limits;
 use tachometer::{Counter, Family, Pusher, Target, Unit};
 use test_support::push::fake;
-use test_support::push::fake::{FakeServer, free_address, say, wait_until};
-use test_support::push::steps::{Steps, delivered, eager};
+use test_support::push::fake::{FakeServer, free_address, send_text, wait_until};
+use test_support::push::steps::{Steps, eager, wait_until_delivered};
 
 #[test]
 fn requests_to_influxdb_are_as_documented() {
     let steps = Steps::new();
     let server = FakeServer::answering("127.0.0.1:0", |_, stream| {
-        say(stream, "HTTP/1.1 204 No Content\r\n\r\n");
+        send_text(stream, "HTTP/1.1 204 No Content\r\n\r\n");
     });
     let url = format!("http://{}/p/?u=a", server.address);
     let v2 = Target::influx_v2(&url, "my org", "b/c").token("hunter2");
@@ -89,7 +89,7 @@ impl StatsdTotals {
 
     /// Receives datagrams until `is_done` returns `true`.
     fn receive_until(&mut self, socket: &UdpSocket, is_done: impl Fn(&StatsdTotals) -> bool) {
-        socket.set_read_timeout(Some(fake::PATIENCE)).unwrap();
+        socket.set_read_timeout(Some(fake::WAIT_TIMEOUT)).unwrap();
         let mut datagram = [0; 65_536];
         while !is_done(self) {
             let len = socket.recv(&mut datagram).expect("a datagram in time");
@@ -199,7 +199,7 @@ fn accepted_datagrams_are_not_sent_again() {
     let error = || pusher.status()[0].last_error.clone();
     wait_until("a refused datagram", || error().is_some_and(|error| error.contains("refused")));
     let socket = UdpSocket::bind(address).unwrap();
-    delivered(&pusher);
+    wait_until_delivered(&pusher);
     assert_eq!(pusher.status()[0].dropped, 0, "{:?}", pusher.status());
     increment_all();
     steps.work();
@@ -243,7 +243,7 @@ fn many_datagrams_are_sent_in_bursts_with_pauses() {
     }
     // The socket's buffer holds all of these lines, so none is lost however late they are read.
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    socket.set_read_timeout(Some(test_support::loopback::PATIENCE)).unwrap();
+    socket.set_read_timeout(Some(test_support::loopback::WAIT_TIMEOUT)).unwrap();
     let started = Instant::now();
     let pusher = steps.push(Target::statsd(socket.local_addr().unwrap().to_string()));
     steps.work();

@@ -15,8 +15,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer::{Counter, Family, Pusher, Target, Temporality};
 use test_support::push::fake;
-use test_support::push::fake::{FakeServer, Request, say, wait_until};
-use test_support::push::steps::{Steps, delivered, eager};
+use test_support::push::fake::{FakeServer, Request, send_text, wait_until};
+use test_support::push::steps::{Steps, eager, wait_until_delivered};
 
 const OK: &str = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
 /// A protobuf response: `{partial_success: {rejected_data_points: 3, error_message: "too old"}}`
@@ -86,9 +86,12 @@ fn rejected_points_are_counted_and_not_resent() {
         let body = if json { json_body.as_bytes() } else { PARTIAL }.to_vec();
         move |number: usize, stream: &mut std::net::TcpStream| {
             if number > 0 {
-                return say(stream, OK);
+                return send_text(stream, OK);
             }
-            say(stream, &format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", body.len()));
+            send_text(
+                stream,
+                &format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", body.len()),
+            );
             stream.write_all(&body).unwrap();
         }
     };
@@ -99,7 +102,7 @@ fn rejected_points_are_counted_and_not_resent() {
     for _ in 1..=3 {
         steps.step(&pusher);
     }
-    delivered(&pusher);
+    wait_until_delivered(&pusher);
     for (status, server) in pusher.status().iter().zip(&servers) {
         assert_eq!((status.sent, status.dropped, status.rejected), (3, 0, 3), "{status:?}");
         assert_eq!(status.last_rejection.as_deref(), Some("too old"));
@@ -126,13 +129,13 @@ fn rejected_points_are_counted_and_not_resent() {
 fn deltas_sum_to_the_total_despite_failed_requests() {
     let steps = Steps::new();
     let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
-        0 => say(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
-        1 => say(stream, "HTTP/1.1 503 Busy\r\nRetry-After: 1\r\n\r\n"),
-        2 => say(stream, "this is no answer"),
+        0 => send_text(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
+        1 => send_text(stream, "HTTP/1.1 503 Busy\r\nRetry-After: 1\r\n\r\n"),
+        2 => send_text(stream, "this is no answer"),
         3 => {}
         // The body is invalid, but the status confirms delivery.
-        4 => say(stream, "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n\n\u{7f}x"),
-        _ => say(stream, OK),
+        4 => send_text(stream, "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n\n\u{7f}x"),
+        _ => send_text(stream, OK),
     });
     let target = Target::otlp(url(server.address)).temporality(Temporality::Delta).gzip(true);
     let pusher = steps.push(eager(target));
@@ -167,11 +170,11 @@ fn deltas_sum_to_the_total_despite_failed_requests() {
 fn only_retryable_statuses_are_retried_and_long_responses_are_accepted() {
     let steps = Steps::new();
     let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
-        0 => say(stream, "HTTP/1.1 500 Oops\r\n\r\nno such tenant"),
-        1 => say(stream, "HTTP/1.1 502 Bad Gateway\r\n\r\n"),
-        2 => say(stream, "HTTP/1.1 504 Gateway Timeout\r\n\r\n"),
-        3 => say(stream, &format!("HTTP/1.1 200 OK\r\n\r\n{}", "x".repeat(1 << 20))),
-        _ => say(stream, OK),
+        0 => send_text(stream, "HTTP/1.1 500 Oops\r\n\r\nno such tenant"),
+        1 => send_text(stream, "HTTP/1.1 502 Bad Gateway\r\n\r\n"),
+        2 => send_text(stream, "HTTP/1.1 504 Gateway Timeout\r\n\r\n"),
+        3 => send_text(stream, &format!("HTTP/1.1 200 OK\r\n\r\n{}", "x".repeat(1 << 20))),
+        _ => send_text(stream, OK),
     });
     let target = Target::otlp(url(server.address)).temporality(Temporality::Delta);
     let pusher = steps.push(eager(target));
@@ -203,14 +206,15 @@ fn large_snapshot_is_split_and_a_rejected_part_loses_no_delta() {
             }
         };
         let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
-            1 => say(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
-            _ => say(stream, OK),
+            1 => send_text(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
+            _ => send_text(stream, OK),
         });
         let target = Target::otlp(url(server.address)).temporality(Temporality::Delta).json(json);
-        let pusher = steps.push(target.every(Duration::from_millis(10)).time_limit(fake::PATIENCE));
+        let pusher =
+            steps.push(target.every(Duration::from_millis(10)).time_limit(fake::WAIT_TIMEOUT));
         increment_all();
         steps.step(&pusher);
-        delivered(&pusher);
+        wait_until_delivered(&pusher);
         increment_all();
         steps.work();
         assert!(pusher.stop().is_complete());
@@ -235,14 +239,14 @@ fn final_values_of_expired_series_arrive_once() {
         // The first response is delayed while series are created and expire ten times.
         let server = FakeServer::answering("127.0.0.1:0", move |number, stream| {
             wait_until("the release", || number > 0 || is_released.load(Ordering::SeqCst));
-            say(stream, OK);
+            send_text(stream, OK);
         });
         let target = Target::otlp(url(server.address)).temporality(temporality);
         // The delta target pushes often, and sends at least two requests. The cumulative target
         // pushes only when it stops, so that no value is counted twice in the sum below.
         let is_delta = temporality == Temporality::Delta;
         let every = if is_delta { Duration::from_millis(10) } else { Duration::from_secs(3600) };
-        let pusher = steps.push(target.time_limit(fake::PATIENCE).every(every));
+        let pusher = steps.push(target.time_limit(fake::WAIT_TIMEOUT).every(every));
         peers.at(["a"]).add(5);
         steps.work();
         steps.engine.refresh();

@@ -13,7 +13,7 @@ use tachometer::{
     Buckets, Encoder, Engine, GraphiteEncoder, InfluxEncoder, Pusher, Registry, Target, Unit,
 };
 use test_support::process::{run_in, this_test};
-use test_support::push::fake::{FakeServer, Request, say, wait_until};
+use test_support::push::fake::{FakeServer, Request, send_text, wait_until};
 
 #[test]
 fn the_environment_sets_or_removes_the_instance_label() {
@@ -122,7 +122,7 @@ fn large_snapshots_are_split_at_lines() {
         let builder = Pusher::builder(&engine).target("t", target(server.url()));
         assert!(
             builder
-                .flush_within(test_support::loopback::PATIENCE)
+                .flush_within(test_support::loopback::WAIT_TIMEOUT)
                 .start()
                 .unwrap()
                 .stop()
@@ -172,9 +172,13 @@ fn otlp_falls_back_to_explicit_buckets_and_converts_queued_payloads() {
         let server = Arc::new(FakeServer::answering("127.0.0.1:0", move |number, stream| {
             let Some(server) = this_server.wait().upgrade() else { return };
             match explicit_point(&server.requests()[number]) {
-                _ if !up.load(Ordering::SeqCst) => say(stream, "HTTP/1.1 503 Starting\r\n\r\n"),
-                None => say(stream, "HTTP/1.1 500 Error\r\n\r\nnative histograms are disabled"),
-                Some(_) => say(stream, OK),
+                _ if !up.load(Ordering::SeqCst) => {
+                    send_text(stream, "HTTP/1.1 503 Starting\r\n\r\n")
+                }
+                None => {
+                    send_text(stream, "HTTP/1.1 500 Error\r\n\r\nnative histograms are disabled")
+                }
+                Some(_) => send_text(stream, OK),
             }
         }));
         server_cell.set(Arc::downgrade(&server)).unwrap();

@@ -9,7 +9,7 @@ use tachometer::{
     Encoder, OtlpEncoder, Registry, Snapshot, StatsdEncoder, Target, Temporality, TextEncoder,
 };
 use test_support::loopback::hang;
-use test_support::push::fake::{self, FakeServer, say, wait_until};
+use test_support::push::fake::{self, FakeServer, send_text, wait_until};
 
 #[test]
 fn lines_arrive_and_are_confirmed_by_the_end_of_the_connection() {
@@ -59,7 +59,7 @@ fn datagrams_carry_whole_lines() {
     }
     let node = Node { engine: test_support::manual_engine(&registry), count };
     let server = UdpSocket::bind("127.0.0.1:0").unwrap();
-    server.set_read_timeout(Some(fake::PATIENCE)).unwrap();
+    server.set_read_timeout(Some(fake::WAIT_TIMEOUT)).unwrap();
     let address = server.local_addr().unwrap().to_string();
     let target = Target::datagrams(address, TextEncoder::new()).datagram_bytes(200);
     let pusher = start(&node, with_short_delays(target));
@@ -103,7 +103,7 @@ fn delta_encoders_send_the_increase_since_the_last_delivered_payload() {
         let count = registry.counter("n_total", "Counted.").unwrap();
         let node = Node { engine: test_support::manual_engine(&registry), count };
         let server = FakeServer::answering("127.0.0.1:0", |number, stream| {
-            say(stream, if number == 1 { "HTTP/1.1 400 Bad\r\n\r\n" } else { OK });
+            send_text(stream, if number == 1 { "HTTP/1.1 400 Bad\r\n\r\n" } else { OK });
         });
         let pusher = start(&node, with_short_delays(new_target(server.url())));
         // The second request is rejected, so its increase of 4 is included in the third.
@@ -155,17 +155,17 @@ fn deltas_lose_nothing_when_payloads_are_rejected_or_delayed() {
     let gate = Arc::new(Barrier::new(2));
     let release = gate.clone();
     let server = FakeServer::answering("127.0.0.1:0", move |number, stream| match number {
-        0 => say(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
-        1 => say(stream, "HTTP/1.1 500 Oops\r\n\r\n"),
+        0 => send_text(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
+        1 => send_text(stream, "HTTP/1.1 500 Oops\r\n\r\n"),
         // This response is delayed while several snapshots are taken.
         2 => {
             gate.wait();
-            say(
+            send_text(
                 stream,
                 "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\ntaken\r\n0\r\n\r\n",
             );
         }
-        _ => say(stream, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\ntaken"),
+        _ => send_text(stream, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\ntaken"),
     });
     let pusher =
         start(&node, with_short_delays(Target::http_with(server.url(), DeltaProtocol::default())));
@@ -210,8 +210,8 @@ impl Protocol for VersionedProtocol {
 fn a_protocol_can_offer_an_older_version_once() {
     let node = Node::new();
     let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
-        0 | 3 | 4 => say(stream, "HTTP/1.1 415 Unsupported Media Type\r\n\r\n"),
-        _ => say(stream, OK),
+        0 | 3 | 4 => send_text(stream, "HTTP/1.1 415 Unsupported Media Type\r\n\r\n"),
+        _ => send_text(stream, OK),
     });
     let pusher =
         start(&node, with_short_delays(Target::http_with(server.url(), VersionedProtocol(2))));

@@ -10,8 +10,8 @@ use std::path::Path;
 use std::time::Duration;
 use tachometer::{Counter, Family, Pusher, RemoteWriteVersion, Target};
 use test_support::protobuf;
-use test_support::push::fake::{FakeServer, Request, free_address, say};
-use test_support::push::steps::{Steps, delivered, eager};
+use test_support::push::fake::{FakeServer, Request, free_address, send_text};
+use test_support::push::steps::{Steps, eager, wait_until_delivered};
 
 /// The bits of the NaN with which Prometheus marks the end of a series.
 const STALENESS_MARKER: u64 = 0x7ff0_0000_0000_0002;
@@ -102,12 +102,12 @@ fn receiver_without_version_2_gets_everything_as_version_1() {
         // The first 14 requests are seven payloads, each as 2.0 and then as 1.0. This is checked
         // below.
         let server = FakeServer::answering(&address.to_string(), move |number, stream| {
-            say(
+            send_text(
                 stream,
                 if number < 14 && number % 2 == 0 { answer } else { RESPONSE_WITHOUT_COUNTS },
             );
         });
-        delivered(&pusher);
+        wait_until_delivered(&pusher);
         for _ in 1..=2 {
             steps.step(&pusher);
         }
@@ -140,9 +140,9 @@ fn receiver_without_version_2_gets_everything_as_version_1() {
 fn receiver_that_reports_written_counts_keeps_getting_version_2() {
     let steps = Steps::new();
     let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
-        1 => say(stream, "HTTP/1.1 503 Busy\r\nRetry-After: 1\r\n\r\n"),
-        2 => say(stream, "no answer"),
-        _ => say(stream, RESPONSE_WITH_COUNTS),
+        1 => send_text(stream, "HTTP/1.1 503 Busy\r\nRetry-After: 1\r\n\r\n"),
+        2 => send_text(stream, "no answer"),
+        _ => send_text(stream, RESPONSE_WITH_COUNTS),
     });
     let pusher = steps.push(target(&server).version(RemoteWriteVersion::V2).end_series(false));
     for _ in 1..=2 {
@@ -181,8 +181,9 @@ fn instance_label_is_added_unless_overridden() {
         let builder =
             node_label.into_iter().fold(builder, |builder, node| builder.label("node", node));
         let engine = builder.start().unwrap();
-        let server =
-            FakeServer::answering("127.0.0.1:0", |_, stream| say(stream, RESPONSE_WITHOUT_COUNTS));
+        let server = FakeServer::answering("127.0.0.1:0", |_, stream| {
+            send_text(stream, RESPONSE_WITHOUT_COUNTS)
+        });
         let target = configured_instance
             .into_iter()
             .fold(target(&server), |target, instance| target.grouping("instance", instance));
@@ -204,14 +205,14 @@ fn partial_write_counts_the_rejected_points() {
         0 => {
             let head = "HTTP/1.1 400 Bad\r\nX-Prometheus-Remote-Write-Samples-Written: 0\r\n\
                         X-Prometheus-Remote-Write-Histograms-Written: 1\r\n\r\n";
-            say(stream, &format!("{head}out of order sample\n"));
+            send_text(stream, &format!("{head}out of order sample\n"));
         }
         // Nothing was written.
-        1 => say(
+        1 => send_text(
             stream,
             &RESPONSE_WITH_COUNTS.replace("204 No Content", "400 Bad").replace(": 1", ": 0"),
         ),
-        _ => say(stream, RESPONSE_WITH_COUNTS),
+        _ => send_text(stream, RESPONSE_WITH_COUNTS),
     });
     let pusher = steps.push(target(&server).version(RemoteWriteVersion::V2).end_series(false));
     for _ in 1..=2 {
@@ -236,11 +237,11 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     }
     let address = free_address();
     let server = FakeServer::answering(&address.to_string(), |_, stream| {
-        say(stream, RESPONSE_WITHOUT_COUNTS)
+        send_text(stream, RESPONSE_WITHOUT_COUNTS)
     });
     let pusher = steps.push(target(&server).spool(2, 1 << 20));
     steps.step(&pusher);
-    delivered(&pusher);
+    wait_until_delivered(&pusher);
     let first = decode(&server.requests()[0]).1;
     // `idle_total` and the two metrics of `Steps`.
     assert_eq!(first.metadata.len(), 3);
@@ -270,11 +271,11 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     assert!(dropped >= 7, "{dropped}");
 
     let server = FakeServer::answering(&address.to_string(), |_, stream| {
-        say(stream, RESPONSE_WITHOUT_COUNTS)
+        send_text(stream, RESPONSE_WITHOUT_COUNTS)
     });
-    delivered(&pusher);
+    wait_until_delivered(&pusher);
     advance(&["stays", "back"], 1);
-    delivered(&pusher);
+    wait_until_delivered(&pusher);
     let requests: Vec<_> = server.requests().iter().map(|request| decode(request).1).collect();
     // The marker is resent only for the series that is still gone. The metadata is resent too, and
     // includes the new gauge.
@@ -288,7 +289,7 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     for _ in 0..3 {
         advance(&["stays", "back"], 1);
     }
-    delivered(&pusher);
+    wait_until_delivered(&pusher);
     let requests = server.requests().split_off(earlier_requests);
     let requests: Vec<_> = requests.iter().map(|request| decode(request).1).collect();
     assert!(requests.iter().all(|request| ended(request).is_empty()));
@@ -307,8 +308,8 @@ fn requests_of_one_snapshot_come_in_order_and_each_once() {
         many.at([&key.to_string()]).add(key);
     }
     let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number % 3 {
-        0 => say(stream, "HTTP/1.1 500 Oops\r\n\r\n"),
-        _ => say(stream, RESPONSE_WITHOUT_COUNTS),
+        0 => send_text(stream, "HTTP/1.1 500 Oops\r\n\r\n"),
+        _ => send_text(stream, RESPONSE_WITHOUT_COUNTS),
     });
     let pusher = steps.push(target(&server).end_series(false));
     assert!(pusher.stop().is_complete());

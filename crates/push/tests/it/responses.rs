@@ -5,14 +5,15 @@ use std::io::Read as _;
 use tachometer::Target;
 use tachometer::limits::MAX_PUSH_RESPONSE_HEAD_BYTES;
 use tachometer::push::TargetStatus;
-use test_support::push::fake::{FakeServer, PATIENCE, say, wait_until};
+use test_support::push::fake::{FakeServer, WAIT_TIMEOUT, send_text, wait_until};
 
 /// Pushes one payload to a server that always sends `response`. Returns the target's status after
 /// the first success or error.
 fn status_after(response: &str, target: impl FnOnce(String) -> Target) -> TargetStatus {
     let node = Node::new();
     let response = response.to_owned();
-    let server = FakeServer::answering("127.0.0.1:0", move |_, stream| say(stream, &response));
+    let server =
+        FakeServer::answering("127.0.0.1:0", move |_, stream| send_text(stream, &response));
     let pusher = start(&node, target(server.url()));
     node.step(&pusher);
     wait_until("a result", || {
@@ -63,13 +64,13 @@ fn a_rejection_is_read_although_the_server_closes_before_the_body_is_sent() {
     let reject_early = |number, stream: &mut std::net::TcpStream| {
         if number == 0 {
             stream.read_exact(&mut [0; 16]).unwrap();
-            say(stream, "HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\n\r\n");
+            send_text(stream, "HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\n\r\n");
         }
         number > 0
     };
-    let server = FakeServer::start("127.0.0.1:0", reject_early, |_, stream| say(stream, OK));
-    let target =
-        with_short_delays(Target::http_with(server.url(), OversizedProtocol)).time_limit(PATIENCE);
+    let server = FakeServer::start("127.0.0.1:0", reject_early, |_, stream| send_text(stream, OK));
+    let target = with_short_delays(Target::http_with(server.url(), OversizedProtocol))
+        .time_limit(WAIT_TIMEOUT);
     let pusher = start(&node, target.spool(2, 64 << 20));
     node.step(&pusher);
     wait_until("a result", || pusher.status()[0].waiting == 0);

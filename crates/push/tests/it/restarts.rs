@@ -7,7 +7,7 @@ use tachometer::{
     Counter, Encoder, Engine, Histogram, Pusher, Registry, Sink, Snapshot, Target, Unit,
 };
 use test_support::push::carbon::Carbon;
-use test_support::push::fake::{PATIENCE, free_address, wait_until};
+use test_support::push::fake::{WAIT_TIMEOUT, free_address, wait_until};
 use test_support::push::real::{Real, get};
 
 struct Node {
@@ -126,7 +126,7 @@ fn victoria_metrics_stores_each_snapshot_once_with_its_timestamp() {
     // This update goes into the final snapshot.
     node.work();
     assert!(!pusher.stop().is_complete());
-    let pusher = start_pusher(PATIENCE);
+    let pusher = start_pusher(WAIT_TIMEOUT);
     assert_eq!(pusher.status()[0].waiting, 20);
     let server = start();
     for _ in 1..=20 {
@@ -189,7 +189,7 @@ fn carbon_stores_each_snapshot_with_its_timestamp() {
 
     let target = with_short_delays(Target::lines(carbon.address.to_string(), Plaintext));
     let server = carbon.start();
-    let pusher = Pusher::builder(&node.engine).target("carbon", target).flush_within(PATIENCE);
+    let pusher = Pusher::builder(&node.engine).target("carbon", target).flush_within(WAIT_TIMEOUT);
     let pusher = pusher.start().unwrap();
     for _ in 1..=10 {
         node.step(&pusher);

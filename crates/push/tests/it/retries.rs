@@ -11,15 +11,15 @@ use std::time::Duration;
 use tachometer::{Pusher, Target};
 use test_support::loopback::NEVER;
 use test_support::loopback::hang;
-use test_support::loopback::nobody;
-use test_support::push::fake::{self, FakeServer, say, wait_until};
+use test_support::loopback::refusing_address;
+use test_support::push::fake::{self, FakeServer, send_text, wait_until};
 
 #[test]
 fn server_errors_retry_only_the_failed_payload() {
     let node = Node::new();
     let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
-        1 | 2 => say(stream, "HTTP/1.1 500 Oops\r\nContent-Length: 4\r\n\r\noops"),
-        _ => say(stream, OK),
+        1 | 2 => send_text(stream, "HTTP/1.1 500 Oops\r\nContent-Length: 4\r\n\r\noops"),
+        _ => send_text(stream, OK),
     });
     let pusher = start(&node, text_target(server.url()));
     for _ in 1..=4 {
@@ -36,8 +36,8 @@ fn retry_after_is_respected() {
     let check = |status: &'static str| {
         let node = Node::new();
         let server = FakeServer::answering("127.0.0.1:0", move |number, stream| match number {
-            0 => say(stream, &format!("HTTP/1.1 {status}\r\nRetry-After: 1\r\n\r\n")),
-            _ => say(stream, OK),
+            0 => send_text(stream, &format!("HTTP/1.1 {status}\r\nRetry-After: 1\r\n\r\n")),
+            _ => send_text(stream, OK),
         });
         let pusher = start(&node, text_target(server.url()));
         node.step(&pusher);
@@ -60,9 +60,9 @@ fn retry_after_is_respected() {
 fn rejected_payload_is_dropped_and_delivery_continues() {
     let node = Node::new();
     let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
-        0 => say(stream, "HTTP/1.1 400 Bad Request\r\n\r\nno"),
-        1 => say(stream, "HTTP/1.1 301 Moved\r\nLocation: /there\r\n\r\n"),
-        _ => say(stream, OK),
+        0 => send_text(stream, "HTTP/1.1 400 Bad Request\r\n\r\nno"),
+        1 => send_text(stream, "HTTP/1.1 301 Moved\r\nLocation: /there\r\n\r\n"),
+        _ => send_text(stream, OK),
     });
     let pusher = start(&node, text_target(server.url()));
     node.step(&pusher);
@@ -97,8 +97,8 @@ fn invalid_or_missing_responses_are_retried() {
     ] {
         let node = Node::new();
         let server = FakeServer::answering("127.0.0.1:0", move |number, stream| match number {
-            0 => say(stream, response),
-            _ => say(stream, OK),
+            0 => send_text(stream, response),
+            _ => send_text(stream, OK),
         });
         let pusher = start(&node, text_target(server.url()));
         node.step(&pusher);
@@ -112,7 +112,7 @@ fn invalid_or_missing_responses_are_retried() {
 fn status_200_confirms_delivery_even_if_the_body_is_incomplete() {
     let node = Node::new();
     let server = FakeServer::answering("127.0.0.1:0", |number, stream| {
-        say(stream, "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\nhalf");
+        send_text(stream, "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\nhalf");
         if number == 1 {
             hang();
         }
@@ -140,16 +140,16 @@ fn failing_targets_do_not_delay_a_healthy_one() {
     );
     // This server sends an incomplete response, one byte at a time, for longer than the timeout.
     let drips = FakeServer::answering("127.0.0.1:0", |_, stream| {
-        say(stream, "HTTP/1.1 100 Continue\r\n");
+        send_text(stream, "HTTP/1.1 100 Continue\r\n");
         for _ in 0..1_000 {
-            say(stream, "x");
+            send_text(stream, "x");
             std::thread::sleep(SHORT_DELAY);
         }
     });
     let floods = FakeServer::answering("127.0.0.1:0", |_, stream| {
         let filler = "x".repeat(1 << 20);
         for _ in 0..100 {
-            say(stream, &filler);
+            send_text(stream, &filler);
         }
     });
     let good = FakeServer::always_ok("127.0.0.1:0");
@@ -163,7 +163,7 @@ fn failing_targets_do_not_delay_a_healthy_one() {
         )
         .target("drips", text_target(drips.url()).time_limit(timeout))
         .target("floods", text_target(floods.url()).time_limit(timeout))
-        .target("down", text_target(format!("http://{}/", nobody())))
+        .target("down", text_target(format!("http://{}/", refusing_address())))
         .target("nameless", text_target("http://no.such.host.invalid/").time_limit(timeout))
         .target("good", text_target(good.url()))
         // The next two targets never time out. If the pusher waited for either of them, the good
@@ -209,10 +209,10 @@ fn a_large_payload_to_a_slow_reader_arrives_whole() {
             std::thread::sleep(Duration::from_millis(300));
             true
         },
-        |_, stream| say(stream, OK),
+        |_, stream| send_text(stream, OK),
     );
     let target = with_short_delays(Target::http_with(server.url(), OversizedProtocol))
-        .time_limit(fake::PATIENCE);
+        .time_limit(fake::WAIT_TIMEOUT);
     let pusher = start(&node, target.spool(2, 64 << 20));
     node.step(&pusher);
     wait_until("the response", || pusher.status()[0].sent == 1);

@@ -3,7 +3,7 @@
 use crate::node::{Node, SHORT_DELAY, text_target};
 use std::time::Duration;
 use tachometer::{Error, Pusher, Target, TextEncoder};
-use test_support::push::fake::{FakeServer, say, wait_until};
+use test_support::push::fake::{FakeServer, send_text, wait_until};
 
 #[test]
 fn invalid_settings_have_actionable_errors() {
@@ -60,7 +60,7 @@ fn invalid_settings_have_actionable_errors() {
 fn messages_contain_no_secrets() {
     let node = Node::new();
     let server = FakeServer::answering("127.0.0.1:0", |_, stream| {
-        say(stream, "HTTP/1.1 401 Unauthorized\r\n\r\nnot with hunter2, hunter3 or hunter4");
+        send_text(stream, "HTTP/1.1 401 Unauthorized\r\n\r\nnot with hunter2, hunter3 or hunter4");
     });
     let target = text_target(format!("{}?token=hunter4", server.url()));
     let target = target.header("Authorization", "Bearer hunter2").header("X-Key", "hunter3");
@@ -70,8 +70,11 @@ fn messages_contain_no_secrets() {
     let pusher = builder.start().unwrap();
     node.step(&pusher);
     wait_until("the response", || pusher.status()[0].last_error.is_some());
-    let output =
-        format!("{output}{pusher:?}{:?}{}", pusher.status(), test_support::page_of(&node.engine));
+    let output = format!(
+        "{output}{pusher:?}{:?}{}",
+        pusher.status(),
+        test_support::render_page(&node.engine)
+    );
     assert!(output.contains("401") && !output.contains("hunter"), "{output}");
     assert_eq!(server.requests()[0].header("Authorization"), Some("Bearer hunter2"));
 }

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tachometer::push::{Payload, Protocol};
 use tachometer::{Pusher, Snapshot, Target};
 use tachometer_engine::runtime::EngineExt as _;
-use test_support::push::fake::{FakeServer, free_address, say, wait_until};
+use test_support::push::fake::{FakeServer, free_address, send_text, wait_until};
 use test_support::spool;
 
 /// Like [`start`], for a target that is down when the test ends. The default timeout of the final
@@ -73,7 +73,7 @@ fn payload_in_flight_is_not_dropped() {
     let is_released = released.clone();
     let server = FakeServer::answering("127.0.0.1:0", move |_, stream| {
         wait_until("the release", || is_released.load(Ordering::SeqCst));
-        say(stream, OK);
+        send_text(stream, OK);
     });
     let pusher = start(&node, text_target(server.url()).spool(2, 1 << 20));
     node.step(&pusher);

@@ -405,9 +405,9 @@ fn large_payload_arrives_whole_with_tls_1_2_and_1_3() {
         let (address, received, _) = tls_server(&identity, version, reads_slowly);
         let node = Node::new();
         let target = Target::http_with(format!("https://{address}/"), LargeProtocol);
-        let target = target.time_limit(fake::PATIENCE).ca_file(&authority.certificate);
+        let target = target.time_limit(fake::WAIT_TIMEOUT).ca_file(&authority.certificate);
         let builder = Pusher::builder(&node.engine).target("t", target);
-        let pusher = builder.flush_within(fake::PATIENCE).start().unwrap();
+        let pusher = builder.flush_within(fake::WAIT_TIMEOUT).start().unwrap();
         node.count.inc();
         node.engine.refresh();
         let flush = pusher.stop();

@@ -10,7 +10,7 @@ use tachometer::rules::{Evaluation, RuleFile, RuleManager, RuleObserver, RuleSet
 use tachometer::{Engine, History, Registry};
 use test_support::loopback::wait_until;
 use test_support::promql::memory::Memory;
-use test_support::{manual_engine_with_own_metrics, page_of};
+use test_support::{manual_engine_with_own_metrics, render_page};
 
 fn rules(text: &str) -> Rules {
     Rules::new([RuleFile::parse("rules.yml", text).unwrap()], RuleSettings::default())
@@ -78,7 +78,7 @@ fn omitted_alerts_are_counted_in_a_metric() {
         levels.at([i]).set(9.0);
     }
     engine.refresh();
-    let page = page_of(&engine);
+    let page = render_page(&engine);
     assert!(page.contains("\ntachometer_rule_left_out_alerts 3\n"), "{page}");
     assert!(page.contains("\ntachometer_rule_alerts{alertstate=\"firing\"} 2\n"), "{page}");
 }

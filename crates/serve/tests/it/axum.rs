@@ -34,7 +34,7 @@ fn send_request(
 ) -> (Response, Vec<u8>) {
     let mut client = Client::connect(address);
     client.send(format!("{method} {path} HTTP/1.1\r\nHost: test\r\n{headers}\r\n"));
-    if method == "HEAD" { (client.bare_answer(), Vec::new()) } else { client.answer_bytes() }
+    if method == "HEAD" { (client.read_head(), Vec::new()) } else { client.answer_bytes() }
 }
 
 #[test]

@@ -135,7 +135,7 @@ fn non_tls_clients_do_not_affect_others() {
         send_request(&mut scraper);
     }
     // The first client sent plain HTTP. It receives at most a TLS alert, and is disconnected.
-    assert!(open_clients[0].drained().len() < 64);
+    assert!(open_clients[0].read_to_end().len() < 64);
     // A client disconnects in the middle of a response.
     let mut disconnecting = connect(&fixture);
     disconnecting.write_all(b"GET /metrics HTTP/1.1\r\nHost: t\r\n\r\n").unwrap();

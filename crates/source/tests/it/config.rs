@@ -3,7 +3,7 @@
 use tachometer::config::Config;
 use tachometer::{Engine, Registry};
 use test_support::loopback::wait_until;
-use test_support::push::fake::{FakeServer, say};
+use test_support::push::fake::{FakeServer, send_text};
 
 fn parse_error(text: &str) -> String {
     Config::parse_all(text).expect_err(text).to_string()
@@ -36,7 +36,7 @@ fn configuration_errors_name_the_line_and_key() {
 #[test]
 fn configured_sources_are_polled() {
     let fake = FakeServer::answering("127.0.0.1:0", |_, stream| {
-        say(
+        send_text(
             stream,
             "HTTP/1.1 200 OK\r\nContent-Length: 20\r\nConnection: close\r\n\r\n{\"x\": [{\"y\": \"25\"}]}",
         );

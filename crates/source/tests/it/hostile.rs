@@ -8,7 +8,7 @@ use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 use tachometer::source::{PageSource, PollLimits, PollSettings, Samples, Source, SourceError};
-use test_support::push::fake::{FakeServer, say};
+use test_support::push::fake::{FakeServer, send_text};
 
 const LONG_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -80,7 +80,7 @@ fn endless_responses_stop_at_the_time_or_size_limit() {
         let prefix = prefix.to_owned();
         let trickles = case == 3;
         let fake = server(move |stream| {
-            say(stream, &prefix);
+            send_text(stream, &prefix);
             let start = Instant::now();
             // Keep the connection open until the client closes it, which makes a write fail or a
             // peek return 0.
@@ -97,7 +97,7 @@ fn endless_responses_stop_at_the_time_or_size_limit() {
     }
     // This response never ends.
     let flood = server(|stream| {
-        say(stream, &format!("{HEAD}\r\n"));
+        send_text(stream, &format!("{HEAD}\r\n"));
         while stream.write_all(&[b'#'; 1 << 16]).is_ok() {}
     });
     let error = poll(flood.address, LONG_TIMEOUT, 16 << 20).unwrap_err();
@@ -106,12 +106,12 @@ fn endless_responses_stop_at_the_time_or_size_limit() {
 
 #[test]
 fn failing_sources_do_not_affect_a_healthy_one() {
-    let good = server(|stream| say(stream, &format!("{HEAD}\r\nup 1\n")));
+    let good = server(|stream| send_text(stream, &format!("{HEAD}\r\nup 1\n")));
     let flood = server(|stream| {
-        say(stream, &format!("{HEAD}\r\n"));
+        send_text(stream, &format!("{HEAD}\r\n"));
         while stream.write_all(&[b'#'; 1 << 16]).is_ok() {}
     });
-    let garbage = server(|stream| say(stream, "garbage"));
+    let garbage = server(|stream| send_text(stream, "garbage"));
     let fixture = Fixture::with_own_metrics();
     for (name, fake) in [("flood", &flood), ("garbage", &garbage), ("good", &good)] {
         let source = PageSource::new(name, format!("http://{}/", fake.address)).unwrap();

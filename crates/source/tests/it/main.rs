@@ -67,7 +67,7 @@ impl Fixture {
 
     /// Returns a fresh snapshot in the Prometheus text format.
     fn page(&self) -> String {
-        test_support::page_of(&self.engine)
+        test_support::render_page(&self.engine)
     }
 }
 

@@ -8,7 +8,7 @@ use tachometer::source::{
 };
 use tachometer::{Engine, Listener, Registry, Unit};
 use test_support::manual_engine;
-use test_support::push::fake::{FakeServer, say};
+use test_support::push::fake::{FakeServer, send_text};
 
 /// An engine with a listener.
 struct Node {
@@ -101,8 +101,8 @@ fn response(content_type: &str, body: &str) -> String {
 #[test]
 fn unrelated_json_falls_back_to_another_format() {
     let fake = FakeServer::answering("127.0.0.1:0", |request, stream| match request {
-        0 => say(stream, &response("application/json", "{\"hello\":1}")),
-        _ => say(stream, &response("text/plain", "up 1\n")),
+        0 => send_text(stream, &response("application/json", "{\"hello\":1}")),
+        _ => send_text(stream, &response("text/plain", "up 1\n")),
     });
     let mut source = PageSource::new("s", format!("http://{}/metrics", fake.address)).unwrap();
     for _ in 0..2 {
@@ -121,7 +121,7 @@ fn unrelated_json_falls_back_to_another_format() {
 #[test]
 fn a_timeout_of_the_fallback_request_reports_the_configured_limit() {
     let fake = FakeServer::answering("127.0.0.1:0", |request, stream| match request {
-        0 => say(stream, &response("application/json", "{")),
+        0 => send_text(stream, &response("application/json", "{")),
         _ => {
             // Block until the source closes the connection.
             let _ = std::io::Read::read_to_end(stream, &mut Vec::new());
@@ -136,8 +136,8 @@ fn a_timeout_of_the_fallback_request_reports_the_configured_limit() {
 #[test]
 fn json_is_requested_again_20_polls_after_an_invalid_response() {
     let fake = FakeServer::answering("127.0.0.1:0", |request, stream| match request {
-        0 => say(stream, &response("application/json", "{")),
-        _ => say(stream, &response("text/plain", "up 1\n")),
+        0 => send_text(stream, &response("application/json", "{")),
+        _ => send_text(stream, &response("text/plain", "up 1\n")),
     });
     let mut source = PageSource::new("s", format!("http://{}/metrics", fake.address)).unwrap();
     for _ in 0..22 {
@@ -156,7 +156,7 @@ fn json_source_applies_its_mapping() {
     let body = r#"{"packets":{"processed":1200,"dropped":"3"},"connections":[1,2],
         "latency":{"count":4,"sum":0.5,"buckets":{"0.1":1,"+Inf":4}}}"#;
     let fake = FakeServer::answering("127.0.0.1:0", move |_, stream| {
-        say(stream, &response("text/html", body))
+        send_text(stream, &response("text/html", body))
     });
     let metric = MetricMapping::new;
     let mapping = Mapping::new([
@@ -213,7 +213,7 @@ fn invalid_line_drops_its_family_and_is_reported() {
     let page = Arc::new(Mutex::new(""));
     let served = page.clone();
     let fake = FakeServer::answering("127.0.0.1:0", move |_, stream| {
-        say(stream, &response("text/plain", *served.lock().unwrap()))
+        send_text(stream, &response("text/plain", *served.lock().unwrap()))
     });
     let fixture = Fixture::with_own_metrics();
     fixture.add(PageSource::new("node", format!("http://{}/", fake.address)).unwrap());

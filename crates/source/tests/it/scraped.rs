@@ -126,7 +126,7 @@ fn coarser_tiers_and_a_reopened_history_keep_the_scrape_times() {
             run_one_second(&fixture);
         }
         check(&history);
-        history.sync(test_support::loopback::PATIENCE).unwrap();
+        history.sync(test_support::loopback::WAIT_TIMEOUT).unwrap();
         fixture.engine.stop();
     }
     check(&tiers().open().unwrap());

@@ -9,7 +9,7 @@ use tachometer::testing::{Collector, ProcessMemory};
 use tachometer::{JsonValue, ManualClock};
 use test_support::disks::with_disks;
 use test_support::forked::{End, in_child};
-use test_support::loopback::{PATIENCE, wait_until};
+use test_support::loopback::{WAIT_TIMEOUT, wait_until};
 use test_support::process::{limit_files, own_process};
 
 const START: Duration = Duration::from_secs(1_700_000_000);
@@ -262,7 +262,7 @@ fn concurrent_runs_never_corrupt_a_shared_file() {
         }
         let started = std::time::Instant::now();
         let mut reads = 0;
-        while reads < 200 && started.elapsed() < PATIENCE {
+        while reads < 200 && started.elapsed() < WAIT_TIMEOUT {
             Run::read(dir.file()).unwrap();
             reads += 1;
         }

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tachometer::declare::Bundle;
 use tachometer::generate::{self, Dashboard};
-use test_support::prometheus::panels::{Open, results};
+use test_support::prometheus::panels::{PendingQueries, results};
 
 /// The timeout for waiting on a condition, long enough for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -78,10 +78,10 @@ async fn wait_for_panel_data(server: SocketAddr, bundles: &[Bundle], silent: Exc
     let dashboards: Vec<Value> =
         generate::grafana(bundles).iter().map(Dashboard::to_json).collect();
     // The queries that have not returned data yet.
-    let mut pending = Open::of(&dashboards, WINDOW);
+    let mut pending = PendingQueries::of(&dashboards, WINDOW);
     assert!(pending.len() > 60, "{} queries", pending.len());
     let names: Vec<&str> = silent.iter().map(|(name, _)| *name).collect();
-    let silent_queries = pending.with(&names);
+    let silent_queries = pending.containing(&names);
     for (name, reason) in silent {
         let is_on_a_panel = silent_queries.iter().any(|query| query.contains(name));
         assert!(is_on_a_panel, "{name} is on no panel: {reason}");

@@ -65,7 +65,7 @@ impl Client {
     /// Sends a GET request and reads until the connection closes, for servers that send no length.
     pub fn get_once(&mut self, path: &str) -> Response {
         self.send(format!("GET {path} HTTP/1.0\r\nHost: test\r\n\r\n"));
-        let mut answer = self.bare_answer();
+        let mut answer = self.read_head();
         while self.read() {}
         answer.body = String::from_utf8(std::mem::take(&mut self.unread)).unwrap();
         answer
@@ -89,7 +89,7 @@ impl Client {
 
     /// Reads the next response, whose body may be binary.
     pub fn answer_bytes(&mut self) -> (Response, Vec<u8>) {
-        let answer = self.bare_answer();
+        let answer = self.read_head();
         let len = answer.header("Content-Length").expect("a length").parse().unwrap();
         while self.unread.len() < len {
             assert!(self.read(), "the connection ended within the body");
@@ -98,7 +98,7 @@ impl Client {
     }
 
     /// Reads the next response without a body, as for a `HEAD` request.
-    pub fn bare_answer(&mut self) -> Response {
+    pub fn read_head(&mut self) -> Response {
         self.next_head().expect("the connection ended within the head")
     }
 
@@ -126,7 +126,7 @@ impl Client {
     }
 
     /// Reads everything until the server closes the connection.
-    pub fn drained(&mut self) -> Vec<u8> {
+    pub fn read_to_end(&mut self) -> Vec<u8> {
         while self.read() {}
         std::mem::take(&mut self.unread)
     }

@@ -40,13 +40,13 @@ pub fn results(address: SocketAddr, query: &str) -> Result<Vec<Value>, String> {
     }
 }
 
-/// The dashboard queries that are still *open*, which means that they have not returned data yet.
-pub struct Open(BTreeSet<String>);
+/// The dashboard queries that have not returned data yet.
+pub struct PendingQueries(BTreeSet<String>);
 
-impl Open {
+impl PendingQueries {
     /// Collects all queries of `dashboards`, with rates over `window`.
-    pub fn of<'a>(dashboards: impl IntoIterator<Item = &'a Value>, window: &str) -> Open {
-        Open(dashboards.into_iter().flat_map(|one| queries(one, window)).collect())
+    pub fn of<'a>(dashboards: impl IntoIterator<Item = &'a Value>, window: &str) -> PendingQueries {
+        PendingQueries(dashboards.into_iter().flat_map(|one| queries(one, window)).collect())
     }
 
     /// Returns the number of remaining queries.
@@ -55,7 +55,7 @@ impl Open {
     }
 
     /// Returns the remaining queries that contain any of `texts`.
-    pub fn with(&self, texts: &[&str]) -> BTreeSet<String> {
+    pub fn containing(&self, texts: &[&str]) -> BTreeSet<String> {
         let contains_any = |query: &&String| texts.iter().any(|text| query.contains(text));
         self.0.iter().filter(contains_any).cloned().collect()
     }

@@ -15,7 +15,7 @@ impl Connection {
     pub fn new(address: SocketAddr) -> Connection {
         let stream = TcpStream::connect(address).unwrap();
         stream.set_nodelay(true).unwrap();
-        stream.set_read_timeout(Some(crate::loopback::PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(crate::loopback::WAIT_TIMEOUT)).unwrap();
         Connection { stream: BufReader::new(stream) }
     }
 

@@ -1,6 +1,6 @@
 //! A scriptable server that records the requests it receives.
 
-pub use crate::loopback::{PATIENCE, free_address, wait_until};
+pub use crate::loopback::{WAIT_TIMEOUT, free_address, wait_until};
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -57,7 +57,7 @@ impl FakeServer {
 
     /// Starts a server that responds to every request with 200.
     pub fn always_ok(address: &str) -> FakeServer {
-        FakeServer::answering(address, |_, stream| say(stream, "HTTP/1.1 200 OK\r\n\r\n"))
+        FakeServer::answering(address, |_, stream| send_text(stream, "HTTP/1.1 200 OK\r\n\r\n"))
     }
 
     /// Like [`FakeServer::answering`], but first calls `on_connect` with each connection and its
@@ -129,7 +129,7 @@ impl Drop for FakeServer {
 }
 
 /// Writes `text` to the client, and ignores errors.
-pub fn say(stream: &mut TcpStream, text: &str) {
+pub fn send_text(stream: &mut TcpStream, text: &str) {
     let _ = stream.write_all(text.as_bytes());
 }
 

@@ -3,7 +3,7 @@
 
 use crate::loopback::wait;
 use crate::push::real::Real;
-use crate::push::steps::{Steps, delivered, eager};
+use crate::push::steps::{Steps, eager, wait_until_delivered};
 use std::time::Duration;
 use tachometer::{Counter, Family, Gauge, Pusher, Target};
 
@@ -78,7 +78,7 @@ impl Load {
         let pusher = self.steps.push(eager(target));
         let third = SNAPSHOTS / 3;
         self.step(&pusher, 1..=third);
-        delivered(&pusher);
+        wait_until_delivered(&pusher);
         // Wait until the samples can be queried. Some receivers write asynchronously, and would
         // lose unwritten samples when they stop.
         wait(|| self.compare(third, &samples));

@@ -1,7 +1,7 @@
 //! An engine with a manual clock, for push tests. Each step counts one commit, advances the clock
 //! and takes a snapshot.
 
-use crate::push::fake::{PATIENCE, wait_until};
+use crate::push::fake::{WAIT_TIMEOUT, wait_until};
 use std::time::Duration;
 use tachometer::push::TargetStatus;
 use tachometer::{Counter, Engine, Histogram, ManualClock, Pusher, Registry, Target, Unit};
@@ -45,7 +45,7 @@ impl Steps {
         let began = every * ((now.as_secs() / every.as_secs()) as u32 - 600);
         let clock = ManualClock::at(began);
         let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(own_metrics);
-        let engine = engine.cut_timeout(PATIENCE).start().unwrap();
+        let engine = engine.cut_timeout(WAIT_TIMEOUT).start().unwrap();
         Steps { registry, clock, engine, commits, latency, began, every }
     }
 
@@ -85,7 +85,11 @@ impl Steps {
 
     /// Starts a pusher that sends this engine's snapshots to `target`.
     pub fn push(&self, target: Target) -> Pusher {
-        Pusher::builder(&self.engine).target("t", target).flush_within(PATIENCE).start().unwrap()
+        Pusher::builder(&self.engine)
+            .target("t", target)
+            .flush_within(WAIT_TIMEOUT)
+            .start()
+            .unwrap()
     }
 }
 
@@ -97,7 +101,7 @@ pub fn accepted(pusher: &Pusher) -> u64 {
 }
 
 /// Waits until no target has a pending payload.
-pub fn delivered(pusher: &Pusher) {
+pub fn wait_until_delivered(pusher: &Pusher) {
     wait_until("delivery", || pusher.status().iter().all(|status| status.waiting == 0));
 }
 

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use tachometer::push::{Payload, Protocol};
 use tachometer::{Engine, Pusher, Snapshot, Target};
-use test_support::push::fake::{FakeServer, PATIENCE, say};
+use test_support::push::fake::{FakeServer, WAIT_TIMEOUT, send_text};
 use test_support::push::steps::eager;
 
 /// A protocol that sends each snapshot to the [`SteppedPusher`], and then waits to be resumed.
@@ -51,7 +51,7 @@ impl SteppedPusher {
         let flag = should_reject.clone();
         let server = FakeServer::answering("127.0.0.1:0", move |_, stream| {
             let status = if flag.load(Ordering::SeqCst) { "400 Bad Request" } else { "200 OK" };
-            say(stream, &format!("HTTP/1.1 {status}\r\nConnection: close\r\n\r\n"));
+            send_text(stream, &format!("HTTP/1.1 {status}\r\nConnection: close\r\n\r\n"));
         });
         let (snapshot_sender, snapshots) = mpsc::channel();
         let (resume, resume_receiver) = mpsc::channel();
@@ -75,6 +75,6 @@ impl SteppedPusher {
             self.should_reject.store(previous == Outcome::SendFails, Ordering::SeqCst);
             self.resume.send(()).unwrap();
         }
-        self.snapshots.recv_timeout(PATIENCE).expect("the pusher prepares a payload")
+        self.snapshots.recv_timeout(WAIT_TIMEOUT).expect("the pusher prepares a payload")
     }
 }

@@ -29,7 +29,7 @@ fn post<'a>(
             body.len()
         ));
         client.send(body);
-        let answer = client.bare_answer();
+        let answer = client.read_head();
         (
             answer.status,
             RemoteWriteVersion::COUNTED.iter().any(|name| answer.header(name).is_some()),

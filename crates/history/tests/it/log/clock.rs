@@ -6,7 +6,7 @@
 
 use crate::log::fixture::{Run, START, TempDir, builder, points, seconds};
 use tachometer::History;
-use test_support::loopback::PATIENCE;
+use test_support::loopback::WAIT_TIMEOUT;
 
 const TWO_DAYS: u64 = 2 * 86_400;
 
@@ -30,7 +30,7 @@ fn rows_survive_a_long_gap() {
     // The wall clock and the monotonic clock both advance, as when the machine is suspended.
     run.clock.advance(seconds(TWO_DAYS));
     run.steps(100);
-    history.sync(PATIENCE).unwrap();
+    history.sync(WAIT_TIMEOUT).unwrap();
     assert_eq!(history.kept().unwrap(), (kept.0, kept.1 + seconds(TWO_DAYS + 100)));
     assert_eq!(increase_over(&history, 2 * TWO_DAYS), 3_400 * 3_401 / 2);
     drop((history, run));
@@ -48,7 +48,7 @@ fn rows_from_before_a_gap_expire_once_enough_new_rows_are_recorded() {
     run.steps(1_300);
     run.clock.advance(seconds(TWO_DAYS));
     run.steps(5_000);
-    history.sync(PATIENCE).unwrap();
+    history.sync(WAIT_TIMEOUT).unwrap();
     let oldest = history.kept().unwrap().0.as_secs();
     assert!(oldest > START + TWO_DAYS, "the log keeps an hour plus a block of twenty minutes");
     assert!(history.persistence().unwrap().deleted_segments > 0);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tachometer::history::HistoryBuilder;
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::{Counter, Family, Gauge, Histogram, History, ManualClock, Registry, Value};
-use test_support::loopback::PATIENCE;
+use test_support::loopback::WAIT_TIMEOUT;
 use test_support::manual_engine_with_clock;
 use test_support::random::Random;
 
@@ -104,7 +104,7 @@ impl Model {
         let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + first - 1)));
         let engine = manual_engine_with_clock(&registry, &clock);
         let history = builder.clone().start(&engine).unwrap();
-        history.loaded(PATIENCE).unwrap();
+        history.loaded(WAIT_TIMEOUT).unwrap();
         let metric = |name: &str| registry.metric(name, "Of a model.");
         let work: Family<Counter, 1> = metric("work_total").family(["key"]).unwrap();
         let level: Family<Gauge, 1> = metric("level").family(["key"]).unwrap();

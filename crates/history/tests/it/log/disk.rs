@@ -4,7 +4,7 @@ use crate::log::fixture::{Run, TempDir, builder, flush, points, seconds, segment
 use tachometer::limits::MIN_HISTORY_DISK_BYTES;
 use tachometer::{Gauge, History, ManualClock, Registry};
 use tachometer_engine::runtime::EngineExt as _;
-use test_support::loopback::{PATIENCE, wait_until};
+use test_support::loopback::{WAIT_TIMEOUT, wait_until};
 use test_support::process::{limit_files, own_process};
 use test_support::random::Random;
 
@@ -79,7 +79,7 @@ fn a_row_larger_than_the_size_limit_is_reported() {
     let history = builder(&dir.log()).disk_bytes(MIN_HISTORY_DISK_BYTES);
     let history = history.start(&engine).unwrap();
     engine.refresh();
-    let error = history.flush(PATIENCE).unwrap_err().to_string();
+    let error = history.flush(WAIT_TIMEOUT).unwrap_err().to_string();
     assert!(error.contains("disk_bytes") && error.contains("raise disk_bytes"), "{error}");
     assert_eq!(history.persistence().unwrap().dropped_rows, 1);
     assert_eq!(history.series(), 3_000, "the series are still in memory");
@@ -92,18 +92,18 @@ fn the_history_survives_write_errors() {
         let mut run = Run::begin(0);
         let history = builder(&dir.log()).start(&run.engine).unwrap();
         run.steps(12);
-        history.sync(PATIENCE).unwrap();
+        history.sync(WAIT_TIMEOUT).unwrap();
         let intact = segments(&dir.log());
         // Limit the size of files so that the next write fails after 7 bytes, within a row.
         limit_files(
             intact.iter().map(|segment| segment.1.len()).max().unwrap() as libc::rlim_t + 7,
         );
         run.steps(2);
-        let error = history.flush(PATIENCE).unwrap_err().to_string();
+        let error = history.flush(WAIT_TIMEOUT).unwrap_err().to_string();
         assert!(error.contains("cannot write to"), "{error}");
         limit_files(0);
         run.steps(5);
-        let _ = history.flush(PATIENCE);
+        let _ = history.flush(WAIT_TIMEOUT);
         // With a size limit of 0, all five new rows fail to be written.
         let status = history.persistence().unwrap();
         assert!(status.dropped_rows >= 5 && status.errors >= 1, "{status:?}");
@@ -117,7 +117,7 @@ fn the_history_survives_write_errors() {
         limit_files(libc::RLIM_INFINITY);
         wait_until("a row that is written again", || {
             run.step();
-            let _ = history.flush(PATIENCE);
+            let _ = history.flush(WAIT_TIMEOUT);
             history.persistence().unwrap().failing.is_none()
         });
         run.steps(10);

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use tachometer::history::HistoryBuilder;
 use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry};
-use test_support::loopback::PATIENCE;
+use test_support::loopback::WAIT_TIMEOUT;
 use test_support::manual_engine_with_clock;
 
 /// The Unix time, in seconds, at which the tests' clocks start.
@@ -107,7 +107,7 @@ impl Run {
 }
 
 pub fn flush(history: &History) {
-    history.flush(PATIENCE).unwrap();
+    history.flush(WAIT_TIMEOUT).unwrap();
 }
 
 /// The samples of a scalar series, with times in seconds since [`START`].

@@ -10,7 +10,7 @@ use tachometer::{
     Counter, Family, Gauge, Histogram, HistogramSnapshot, History, ManualClock, Registry, Snapshot,
     Value,
 };
-use test_support::loopback::PATIENCE;
+use test_support::loopback::WAIT_TIMEOUT;
 use test_support::manual_engine_with_clock;
 
 /// Returns the samples of each series of a metric, with times in seconds since [`START`]. A
@@ -82,7 +82,7 @@ fn loading_long_help_texts_stays_within_the_memory_limit() {
 
     let mut run = Run::begin(10);
     let history = builder(&dir.log()).max_bytes(LIMIT).start(&run.engine).unwrap();
-    history.loaded(PATIENCE).unwrap();
+    history.loaded(WAIT_TIMEOUT).unwrap();
     run.steps(3);
     assert!(history.bytes() <= LIMIT, "{} bytes", history.bytes());
     assert_eq!(samples(&history, "work_total")[0].1, [(11, 1.0), (12, 3.0), (13, 6.0)]);
@@ -219,7 +219,7 @@ fn run(directory: &Path, limit: usize, start: u64, random: &mut Random, model: &
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + start)));
     let engine = manual_engine_with_clock(&registry, &clock);
     let history = builder(directory).max_bytes(limit).start(&engine).unwrap();
-    history.loaded(PATIENCE).unwrap();
+    history.loaded(WAIT_TIMEOUT).unwrap();
     let work: Family<Counter, 1> = registry.metric("work_total", "Work.").family(["key"]).unwrap();
     let level: Family<Gauge, 1> = registry.metric("level", "Level.").family(["key"]).unwrap();
     let size: Family<Histogram, 1> = registry.metric("size", "Size.").family(["key"]).unwrap();
@@ -283,7 +283,7 @@ fn a_directory_whose_changing_series_do_not_fit_opens_with_some_of_them() {
     let gauges: Vec<Gauge> = (0..SERIES).map(gauge).collect();
     let engine = manual_engine_with_clock(&registry, &clock);
     let history = builder(&dir.log()).start(&engine).unwrap();
-    history.loaded(PATIENCE).unwrap();
+    history.loaded(WAIT_TIMEOUT).unwrap();
     for step in 1..=STEPS {
         for (at, gauge) in (0..).zip(&gauges) {
             gauge.set((at * 100 + step) as f64);

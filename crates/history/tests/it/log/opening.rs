@@ -8,7 +8,7 @@ use tachometer::limits::MAX_HISTORY_QUEUE_ROWS;
 use tachometer::query::{Labels, METRIC_NAME, Matcher, Sample, Source as _};
 use tachometer::{Counter, History};
 use test_support::disks::with_disks;
-use test_support::loopback::{PATIENCE, wait_until};
+use test_support::loopback::{WAIT_TIMEOUT, wait_until};
 
 /// Writes a log (a history on disk) that is so large that a new process takes its first snapshots
 /// while the log is still loading.
@@ -37,7 +37,7 @@ fn record_large_log() -> Vec<(PathBuf, Vec<u8>)> {
         run.clock.advance(seconds(1));
         run.engine.refresh();
     }
-    history.sync(PATIENCE).unwrap();
+    history.sync(WAIT_TIMEOUT).unwrap();
     // Dropping the history first keeps the engine's final snapshot out of the log.
     drop(history);
     segments(&dir.log())
@@ -58,7 +58,7 @@ fn startup_does_not_wait_for_loading_and_loaded_rows_come_first() {
     let mut run = Run::begin(4_000);
     let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.step();
-    history.loaded(PATIENCE).unwrap();
+    history.loaded(WAIT_TIMEOUT).unwrap();
     run.steps(9);
     assert_eq!(history.kept(), Some((seconds(START + 4), seconds(START + 4_010))));
     let work = history.window("work_total", &[], seconds(5_000)).unwrap();
@@ -71,7 +71,7 @@ fn startup_does_not_wait_for_loading_and_loaded_rows_come_first() {
         times.filter(|second| *second > 3_000).collect::<Vec<_>>()
     };
     assert_eq!(new_seconds(&history), (4_001..=4_010).collect::<Vec<_>>());
-    history.sync(PATIENCE).unwrap();
+    history.sync(WAIT_TIMEOUT).unwrap();
     // The new rows are also on disk, in the same order.
     drop((history, run));
     let run = Run::begin(5_000);
@@ -110,7 +110,7 @@ fn no_rows_are_dropped_when_a_manual_clock_takes_snapshots_faster_than_the_disk(
     let (mut run, history) = start_loading(&dir);
     let steps = 20 * MAX_HISTORY_QUEUE_ROWS as u64;
     run.steps(steps);
-    history.flush(PATIENCE).unwrap();
+    history.flush(WAIT_TIMEOUT).unwrap();
     let persistence = history.persistence().unwrap();
     assert_eq!(persistence.dropped_rows, 0);
     assert!(persistence.written_rows >= steps, "{persistence:?}");
@@ -124,7 +124,7 @@ fn rule_results_recorded_during_loading_are_kept() {
     let labels = Labels::new([(METRIC_NAME, "kept")]);
     tachometer_history::rules::record(&history, &[(labels, 0, Sample::Float(7.0))]);
     run.steps(2);
-    history.loaded(PATIENCE).unwrap();
+    history.loaded(WAIT_TIMEOUT).unwrap();
     run.step();
     // The result was computed from the snapshot of second 4,001, and first appears in the next one.
     let kept = points(&history, "kept");
@@ -156,7 +156,7 @@ fn a_copy_without_the_lock_file_opens_and_is_then_locked() {
     let mut run = Run::begin(0);
     let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(20);
-    history.sync(PATIENCE).unwrap();
+    history.sync(WAIT_TIMEOUT).unwrap();
     let copy = dir.0.join("copy");
     std::fs::create_dir(&copy).unwrap();
     for (path, bytes) in segments(&dir.log()) {
@@ -186,15 +186,15 @@ fn a_disk_that_is_full_at_startup_is_used_once_it_has_space() {
         let history = builder(&dir.log()).start(&run.engine).unwrap();
         run.steps(10);
         assert_eq!(points(&history, "work_total").len(), 10);
-        let error = history.sync(PATIENCE).unwrap_err().to_string();
+        let error = history.sync(WAIT_TIMEOUT).unwrap_err().to_string();
         assert!(error.contains("free some space"), "{error}");
         assert!(history.persistence().unwrap().dropped_rows >= 10);
         for at in 0..filler_count {
             std::fs::remove_file(filler(at)).unwrap();
         }
-        history.sync(PATIENCE).unwrap();
+        history.sync(WAIT_TIMEOUT).unwrap();
         run.steps(10);
-        history.sync(PATIENCE).unwrap();
+        history.sync(WAIT_TIMEOUT).unwrap();
         assert_eq!(history.persistence().unwrap().failing, None);
         drop((history, run));
         let run = Run::begin(100);
@@ -222,7 +222,7 @@ fn a_read_only_disk_is_loaded_and_written_to_once_writable() {
         let history = builder(&dir.log()).start(&run.engine).unwrap();
         run.steps(10);
         assert_eq!(points(&history, "work_total").len(), 20);
-        let _ = history.sync(PATIENCE);
+        let _ = history.sync(WAIT_TIMEOUT);
         assert!(history.persistence().unwrap().failing.is_some());
         // A new directory cannot be created.
         let mut other_run = Run::begin(100);

@@ -4,7 +4,7 @@ use crate::log::fixture::{Run, START, TempDir, builder, flush, points, seconds, 
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer::{Counter, Family, Gauge, Histogram, History, ManualClock, Registry};
-use test_support::loopback::PATIENCE;
+use test_support::loopback::WAIT_TIMEOUT;
 use test_support::manual_engine_with_clock;
 
 /// The counter's total increase over runs with these numbers of steps. Step `n` adds `n`.
@@ -189,7 +189,7 @@ fn the_log_records_its_own_metrics() {
     let engine = test_support::manual_engine_with_own_metrics(&registry);
     let history = builder(&dir.log()).start(&engine).unwrap();
     engine.refresh();
-    history.sync(PATIENCE).unwrap();
+    history.sync(WAIT_TIMEOUT).unwrap();
     engine.refresh(); // The history updates its metrics after each snapshot.
     let snapshot = engine.refresh();
     let persistence = history.persistence().unwrap();

@@ -6,7 +6,7 @@ use tachometer::{
     Counter, Engine, EnumFamily, History, ManualClock, Registry, SlowOperation, StageTimer, Stages,
     Unit, labels,
 };
-use test_support::loopback::PATIENCE;
+use test_support::loopback::WAIT_TIMEOUT;
 use test_support::{manual_engine_with_clock, own_process};
 
 labels! { enum Stage("stage") { Queue = "queue", Disk = "disk" } }
@@ -68,7 +68,7 @@ fn operations_are_read_back_by_another_process_and_after_a_restart() {
         let (dir, mut writer) = (TempDir::new(), Writer::at(START));
         let history = builder(&dir.log()).start(&writer.engine).unwrap();
         (0..12).for_each(|id| writer.step(id));
-        history.flush(PATIENCE).unwrap();
+        history.flush(WAIT_TIMEOUT).unwrap();
         assert_eq!(writer.published.len(), 12);
         assert_eq!(all_operations(&history), writer.published);
         let opened = History::builder().directory(dir.log()).open().unwrap();
@@ -85,7 +85,7 @@ fn operations_are_read_back_by_another_process_and_after_a_restart() {
         // The clock of the next process is an hour behind, so all earlier times are shifted.
         let mut next = Writer::at(START - 3_600);
         let history = builder(&dir.log()).start(&next.engine).unwrap();
-        history.loaded(PATIENCE).unwrap();
+        history.loaded(WAIT_TIMEOUT).unwrap();
         next.step(12);
         let all = history.slowest(seconds(START - 3_620), seconds(START - 3_599));
         assert_eq!(ids(&all), Vec::from_iter((0..=12).rev()));
@@ -99,7 +99,7 @@ fn a_coarse_tier_keeps_the_slowest_of_each_step() {
         let (dir, mut writer) = (TempDir::new(), Writer::at(START));
         let history = builder(&dir.log()).start(&writer.engine).unwrap();
         (0..200).for_each(|id| writer.step(id));
-        history.flush(PATIENCE).unwrap();
+        history.flush(WAIT_TIMEOUT).unwrap();
         let opened = History::builder().directory(dir.log()).open().unwrap();
         for history in [history, opened] {
             // These five seconds are one step of the coarse tier, and the finest tier no longer has

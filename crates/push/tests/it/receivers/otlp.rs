@@ -10,7 +10,7 @@ use test_support::loopback::{free_addresses, wait, wait_until};
 use test_support::otlp::rotel;
 use test_support::push::load::{self, Load, PEERS, SNAPSHOTS, Samples};
 use test_support::push::real::Real;
-use test_support::push::steps::{delivered, eager};
+use test_support::push::steps::{eager, wait_until_delivered};
 
 const HISTOGRAM: &str = "raft_commit_latency_seconds";
 
@@ -64,7 +64,7 @@ fn collector_receives_deltas_that_sum_to_the_totals() {
     let target = Target::otlp(format!("http://{}", collector.http));
     let pusher = load.steps.push(eager(target.temporality(Temporality::Delta).gzip(true)));
     load.step(&pusher, 1..=10);
-    delivered(&pusher);
+    wait_until_delivered(&pusher);
     drop(running);
     load.step(&pusher, 11..=11);
     wait_until("a failure", || pusher.status()[0].last_error.is_some());
@@ -77,7 +77,7 @@ fn collector_receives_deltas_that_sum_to_the_totals() {
     }
     assert_eq!(pusher.status()[0].waiting, 1);
     let _running = collector.start();
-    delivered(&pusher);
+    wait_until_delivered(&pusher);
     load.step(&pusher, 21..=SNAPSHOTS - 1);
     load.record(SNAPSHOTS);
     load.steps.work();

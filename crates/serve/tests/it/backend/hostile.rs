@@ -8,8 +8,8 @@ use std::time::Duration;
 use tachometer::Backend;
 use tachometer::limits::{HTTP_BACKEND_THREADS, MAX_QUERY_BYTES};
 use test_support::http::client::{Client, get};
-use test_support::loopback::{free_address, nobody, wait_until};
-use test_support::push::fake::{FakeServer, say};
+use test_support::loopback::{free_address, refusing_address, wait_until};
+use test_support::push::fake::{FakeServer, send_text};
 
 const SUCCESS: &str = r#"{"status":"success","data":{"resultType":"scalar","result":[1,"2"]}}"#;
 
@@ -101,7 +101,7 @@ fn unexpected_responses_become_api_errors() {
     ];
     for (text, status, kind, message_part, outcome) in cases {
         let raw = text.clone();
-        let fake = FakeServer::answering("127.0.0.1:0", move |_, stream| say(stream, &raw));
+        let fake = FakeServer::answering("127.0.0.1:0", move |_, stream| send_text(stream, &raw));
         let backend = Backend::builder(format!("http://{}", fake.address)).max_bytes(10_000);
         let proxy = Proxy::new(backend);
         let (actual_status, actual_kind, reason) = run_query(&proxy);
@@ -114,13 +114,13 @@ fn unexpected_responses_become_api_errors() {
     });
     assert_eq!(run_query(&Proxy::for_address(invalid_utf8.address)).1, "internal");
     let endless = FakeServer::answering("127.0.0.1:0", |_, stream| {
-        say(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n");
+        send_text(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n");
         while stream.write_all(&[b' '; 1 << 16]).is_ok() {}
     });
     let proxy = Proxy::for_address(endless.address);
     assert_eq!(run_query(&proxy).1, "execution");
     assert_eq!(proxy.call_count("too_large"), 1);
-    let unreachable = Proxy::for_address(nobody());
+    let unreachable = Proxy::for_address(refusing_address());
     let (status, kind, reason) = run_query(&unreachable);
     assert_eq!((status, &*kind), (503, "unavailable"), "{reason}");
     assert!(reason.contains("cannot be reached") && reason.contains("refused"), "{reason}");
@@ -135,7 +135,7 @@ fn unexpected_responses_become_api_errors() {
 #[test]
 fn invalid_json_counts_as_malformed_in_calls_that_are_not_forwarded() {
     let fake = FakeServer::answering("127.0.0.1:0", |_, stream| {
-        say(stream, &http_response("200 OK", "{"))
+        send_text(stream, &http_response("200 OK", "{"))
     });
     let proxy = Proxy::for_address(fake.address);
     // Aggregation requests metadata and then samples.
@@ -147,7 +147,7 @@ fn invalid_json_counts_as_malformed_in_calls_that_are_not_forwarded() {
 fn slow_backend_times_out_without_blocking_other_requests() {
     // This backend sends only the start of its response.
     let fake = FakeServer::answering("127.0.0.1:0", |_, stream| {
-        say(stream, &http_response("200 OK", SUCCESS)[..50]);
+        send_text(stream, &http_response("200 OK", SUCCESS)[..50]);
         let mut rest = Vec::new();
         // Block until the listener closes the connection.
         let _ = std::io::Read::read_to_end(stream, &mut rest);
@@ -186,7 +186,7 @@ fn slow_backend_times_out_without_blocking_other_requests() {
 #[test]
 fn forwards_only_standard_and_configured_parameters() {
     let fake = FakeServer::answering("127.0.0.1:0", |_, stream| {
-        say(stream, &http_response("200 OK", SUCCESS))
+        send_text(stream, &http_response("200 OK", SUCCESS))
     });
     let backend = Backend::builder(format!("http://{}/prometheus", fake.address))
         .header("X-Scope-OrgID", "first")
@@ -258,14 +258,14 @@ fn recovers_when_the_backend_returns() {
     let proxy = Proxy::for_address(address);
     assert_eq!(run_query(&proxy).1, "unavailable");
     let fake = FakeServer::answering(&address.to_string(), |_, stream| {
-        say(stream, &http_response("200 OK", SUCCESS))
+        send_text(stream, &http_response("200 OK", SUCCESS))
     });
     wait_until("an answer", || run_query(&proxy).0 == 200);
     // A request is retried once if the connection closes without a response, because the backend
     // may have closed it while it was idle.
     let flaky = FakeServer::answering("127.0.0.1:0", |request_index, stream| match request_index {
         0 => {}
-        _ => say(stream, &http_response("200 OK", SUCCESS)),
+        _ => send_text(stream, &http_response("200 OK", SUCCESS)),
     });
     assert_eq!(run_query(&Proxy::for_address(flaky.address)).0, 200);
     assert_eq!(flaky.requests().len(), 2);

@@ -13,7 +13,7 @@ use tachometer::{Backend, Engine, Listener, ManualClock, Registry, Target};
 use test_support::prometheus::server::Prometheus;
 use test_support::promql::data;
 use test_support::promql::remote;
-use test_support::push::steps::{Steps, delivered, eager};
+use test_support::push::steps::{Steps, eager, wait_until_delivered};
 use test_support::servers::{self, http_request};
 
 /// The flags with which Prometheus accepts remote writes, including native histograms.
@@ -31,7 +31,7 @@ pub fn push_snapshots(address: SocketAddr, classic: bool) -> Steps {
     for _ in 1..=40 {
         steps.step(&pusher);
     }
-    delivered(&pusher);
+    wait_until_delivered(&pusher);
     assert!(pusher.stop().is_complete());
     steps
 }

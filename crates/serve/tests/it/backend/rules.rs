@@ -11,7 +11,7 @@ use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use test_support::prometheus::server::Prometheus;
 use test_support::promql::data::Sent;
 use test_support::promql::remote::Connection;
-use test_support::push::fake::{FakeServer, say};
+use test_support::push::fake::{FakeServer, send_text};
 use test_support::servers;
 
 /// Rules over a series `thing` that ends. They test its presence, its absence, a join with a
@@ -80,7 +80,7 @@ fn alerts_keep_firing_on_a_partial_result() {
     let fake = FakeServer::answering("127.0.0.1:0", move |_, stream| {
         let body = format!(r#"{{"status":"success",{}}}"#, served.lock().unwrap());
         let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n", body.len());
-        say(stream, &format!("{head}Connection: close\r\n\r\n{body}"));
+        send_text(stream, &format!("{head}Connection: close\r\n\r\n{body}"));
     });
     let backend = Backend::new(format!("http://{}", fake.address)).unwrap();
     let text = "groups: [{name: g, rules: [{alert: Down, expr: up == 0}]}]";

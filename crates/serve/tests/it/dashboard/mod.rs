@@ -100,7 +100,7 @@ fn dashboard_is_served_at_the_root_if_queries_are_enabled() {
         client.send(format!(
             "GET /page/app.js HTTP/1.1\r\nHost: a\r\nIf-None-Match: {if_none_match}\r\n\r\n"
         ));
-        let cached = client.bare_answer();
+        let cached = client.read_head();
         assert_eq!(
             (cached.status, cached.header("Content-Length"), cached.header("ETag")),
             (304, None, Some(etag))
@@ -118,7 +118,7 @@ fn dashboard_is_served_at_the_root_if_queries_are_enabled() {
         (Some("gzip"), &[0x1f, 0x8b][..])
     );
     client.send("HEAD /page/page.css HTTP/1.1\r\nHost: a\r\n\r\n");
-    assert_eq!(client.bare_answer().status, 200);
+    assert_eq!(client.read_head().status, 200);
     assert_eq!((client.get("/page/none.js").status, client.get("/page/").status), (404, 404));
     let not_found = client.get("/nothing");
     assert!(

@@ -21,7 +21,7 @@ impl Viewer {
     /// status as the error.
     fn open(address: SocketAddr, form: &str) -> Result<Viewer, u16> {
         let mut stream = TcpStream::connect(address).unwrap();
-        stream.set_read_timeout(Some(loopback::PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(loopback::WAIT_TIMEOUT)).unwrap();
         let len = form.len();
         write!(
             stream,

@@ -51,7 +51,7 @@ fn pipelined_requests_are_answered_in_order() {
     let first = client.answer();
     assert_eq!(first.status, 200);
     assert_eq!(client.answer().status, 404);
-    assert_eq!(client.bare_answer().status, 200);
+    assert_eq!(client.read_head().status, 200);
     assert!(client.answer().body.contains("href=\"/metrics\""));
     assert!(client.answer().generation() > first.generation());
     assert!(client.has_ended());
@@ -68,7 +68,7 @@ fn head_is_get_without_the_body() {
         let mut client = fixture.connect();
         let full = client.get(path);
         client.send(format!("HEAD {path} HTTP/1.1\r\nHost: test\r\n\r\n"));
-        let head_only = client.bare_answer();
+        let head_only = client.read_head();
         assert_eq!(
             (head_only.status, head_only.header("Content-Type")),
             (full.status, full.header("Content-Type"))

@@ -272,7 +272,7 @@ fn streams_over_the_limit_are_refused_until_a_client_disconnects() {
         fixture.step(level);
         let mut client = Client::connect(listener.local_addr());
         client.send("GET /api/v1/events HTTP/1.0\r\n\r\n");
-        client.bare_answer().status == 200
+        client.read_head().status == 200
     });
 }
 
@@ -282,7 +282,7 @@ fn events_endpoint_requires_rules_and_accepts_get_and_head() {
     let listener = fixture.listener();
     let mut client = Client::connect(listener.local_addr());
     client.send("HEAD /api/v1/events HTTP/1.1\r\nHost: test\r\n\r\n");
-    let response = client.bare_answer();
+    let response = client.read_head();
     assert_eq!(
         (response.status, response.header("Content-Type")),
         (200, Some("text/event-stream"))

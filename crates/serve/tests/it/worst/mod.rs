@@ -13,7 +13,7 @@ use std::time::Duration;
 use tachometer::serve::Responder;
 use tachometer::{Combine, Engine, Listener, ManualClock, Registry, SummarySettings, Unit, Worst};
 use tachometer_engine::runtime::EngineExt as _;
-use test_support::loopback::PATIENCE;
+use test_support::loopback::WAIT_TIMEOUT;
 
 /// The labels of the remainder's series.
 const REMAINDER: &str = r#"{group="(other)",remainder="true"}"#;
@@ -55,7 +55,7 @@ impl Process {
 
     fn start_at(worst: Worst, time: Duration) -> Process {
         let (registry, clock) = (Registry::new(), ManualClock::at(time));
-        let engine = Engine::builder().registry(&registry).manual(&clock).cut_timeout(PATIENCE);
+        let engine = Engine::builder().registry(&registry).manual(&clock).cut_timeout(WAIT_TIMEOUT);
         let engine = engine.export_worst(worst).start().unwrap();
         let responder = Responder::new(&engine).unwrap();
         Process { registry, clock, engine, responder }
