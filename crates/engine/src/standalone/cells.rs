@@ -13,7 +13,7 @@ use super::metric::{Common, Type};
 use super::totals::next_creation_number;
 use crate::Precision;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_SCALARS};
-use crate::logging::warn_once;
+use crate::logging::{Level, log_message};
 use crate::record::float::bounds::Bounds;
 use crate::record::float::cells::{BucketCells, accumulate};
 use crate::record::gauge;
@@ -356,5 +356,9 @@ fn warn_storage_full() {
     let message = "the storage for counters and buckets is full, so further series take a lock for \
                    each update and are not part of the consistent cut; remove series that are no \
                    longer needed";
-    warn_once(&WARNED, message);
+    // `warn_once` would log nothing, because the caller may hold a lock that marks the thread as
+    // busy. Relaxed: the flag publishes no other data.
+    if !WARNED.swap(true, Ordering::Relaxed) {
+        log_message(Level::Warn, message);
+    }
 }
