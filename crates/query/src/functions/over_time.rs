@@ -143,6 +143,11 @@ fn count_transitions(
         let transitions = pairs.filter(|pair| float_predicate(pair[0].1, pair[1].1));
         return Some(Sample::Float(transitions.count() as f64));
     }
+    if window.floats.is_empty() {
+        let pairs = window.histograms.windows(2);
+        let transitions = pairs.filter(|pair| histogram_predicate(&pair[0].1, &pair[1].1));
+        return Some(Sample::Float(transitions.count() as f64));
+    }
     let floats = window.floats.iter().map(|(time, value)| (*time, Sample::Float(*value)));
     let histograms =
         window.histograms.iter().map(|(time, value)| (*time, Sample::Histogram(value.clone())));
