@@ -17,15 +17,15 @@ use std::ptr::null_mut;
 use std::sync::atomic::{AtomicBool, AtomicU8};
 
 /// The initial accessible size of a shard's pools. The cut grows a pool when it is exhausted.
-const POOL_BYTES: usize = 256 << 10;
-/// The amount that is added to [`POOL_BYTES`] for each histogram of the process.
+const INITIAL_POOL_BYTES: usize = 256 << 10;
+/// The amount that is added to [`INITIAL_POOL_BYTES`] for each histogram of the process.
 const POOL_BYTES_PER_HISTOGRAM: usize = 512;
 /// The pool memory, in bytes, of a histogram whose values span five orders of magnitude, at the
 /// default precision.
 const BUSY_HISTOGRAM_BYTES: usize = 10 << 10;
 /// The maximum size to which a shared pool is opened in advance, unless `Slots::prepare_thread` was
 /// called. The size is limited because a later `mlockall` makes all open memory resident.
-const SHARED_POOL_BYTES: usize = 16 << 20;
+const MAX_PREOPENED_POOL_BYTES: usize = 16 << 20;
 
 /// The recording state of the process: its epoch, its shards and its shared storage.
 #[derive(Debug)]
@@ -79,8 +79,8 @@ pub(crate) fn domain() -> &'static Domain {
 
 /// Installs an empty domain for one execution of a loom model.
 #[cfg(tachometer_loom)]
-pub(crate) fn begin() {
-    DOMAIN.set(Some(crate::storage::modelled::keep(empty_domain!())));
+pub(crate) fn begin_execution() {
+    DOMAIN.set(Some(crate::storage::modelled::keep_for_execution(empty_domain!())));
 }
 
 impl Domain {
@@ -110,8 +110,8 @@ impl Domain {
                 let plan = sizes::shard_plan(existing);
                 Some((self.shards.add(thread, plan, sizes::max_shards())?, existing))
             })?;
-            // A process has a limited number of memory mappings, and a shard that is opened all at
-            // once takes only one.
+            // Once there are many shards, open each new one all at once. It then takes only one of
+            // the process's limited number of memory mappings.
             if existing >= sizes::MEDIUM_SHARDS {
                 shard.arena.open_all();
             }
@@ -120,36 +120,37 @@ impl Domain {
         // Pairs with the fence in `open_slots`: either `open_slots` finds this shard in the list,
         // or this thread sees the new extent.
         fence(Ordering::SeqCst);
-        open_shard(shard, self.extent());
+        open_shard(shard, self.opened_extent());
         Some(shard)
     }
 
     /// Returns the numbers of scalar and histogram slots that are open.
-    pub(crate) fn extent(&self) -> Extent {
+    pub(crate) fn opened_extent(&self) -> Extent {
         let [scalars, histograms] =
             [&self.scalars, &self.histograms].map(|size| size.load(Ordering::Acquire));
         Extent { scalars, histograms }
     }
 
     /// Opens (makes writable) the `needed` slots in the shared storage and in every shard. Also
-    /// opens the shared pools. `worst_bytes` is the most that all histograms together can need in
-    /// one pool.
+    /// opens the shared pools. `worst_case_bytes` is the most that all histograms together can need
+    /// in one pool.
     ///
     /// Returns `false` if the shared storage cannot be opened. If a shard cannot be opened, its
     /// thread uses the shared banks instead. Calls must not be concurrent.
-    pub(crate) fn open_slots(&self, shared: &Shared, needed: Extent, worst_bytes: usize) -> bool {
+    pub(crate) fn open_slots(&self, shared: &Shared, needed: Extent, worst_case_bytes: usize) -> bool {
         // Sizes grow by a quarter, so that a million series do not need a million system calls.
         let grow = |open: usize, needed: usize, step: usize| match needed <= open {
             true => open,
             false => (needed + needed / 4).next_multiple_of(step),
         };
-        // The extra quarter of `worst_bytes` covers the memory that is wasted when threads race to
-        // allocate the same block of buckets. Pools grow in steps of 64 KiB.
+        let opened_bytes = shared.arena.opened_pool_bytes();
+        // The extra quarter of `worst_case_bytes` covers the memory that is wasted when threads
+        // race to allocate the same block of buckets. Pools grow in steps of 64 KiB.
         let pool_bytes = match self.opens_worst_case.load(Ordering::Relaxed) {
-            true => grow(shared.arena.pool(), worst_bytes + worst_bytes / 4, 1 << 16),
-            false => grow(shared.arena.pool(), worst_bytes, 1 << 16).min(SHARED_POOL_BYTES),
+            true => grow(opened_bytes, worst_case_bytes + worst_case_bytes / 4, 1 << 16),
+            false => grow(opened_bytes, worst_case_bytes, 1 << 16).min(MAX_PREOPENED_POOL_BYTES),
         };
-        let open = self.extent();
+        let open = self.opened_extent();
         let capacity = shared.arena.plan.capacity;
         // The step of 512 scalars is one 4 KiB page of 8-byte words.
         let wanted = Extent {
@@ -187,7 +188,7 @@ impl Domain {
 fn open_shard(shard: &Shard, extent: Extent) {
     shard.arena.open_slots(extent);
     if extent.histograms > 0 {
-        let bytes = POOL_BYTES + POOL_BYTES_PER_HISTOGRAM * extent.histograms;
+        let bytes = INITIAL_POOL_BYTES + POOL_BYTES_PER_HISTOGRAM * extent.histograms;
         shard.arena.open_pool(bytes + busy_pool_bytes(extent.histograms));
     }
 }

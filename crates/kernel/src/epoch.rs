@@ -48,7 +48,7 @@ impl Epoch {
     }
 
     /// Returns the same epoch as it is after the cut, with both flags cleared.
-    pub(crate) fn finished(self) -> Epoch {
+    pub(crate) fn after_cut(self) -> Epoch {
         Epoch(self.0 & !(CUTTING | CLOSING))
     }
 }

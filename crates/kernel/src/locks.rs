@@ -26,7 +26,7 @@ static EXTERNAL: ForkLock<()> = ForkLock::new(());
 static CUTTER: ForkLock<Cutter> = ForkLock::new(Cutter::new(0));
 static SETUP: ForkLock<Slots> = ForkLock::new(Slots::new());
 /// The locks that were registered with [`hold_across_forks`].
-static JOINED_LOCKS: OnceLock<&'static [&'static dyn AcrossForks]> = OnceLock::new();
+static REGISTERED_LOCKS: OnceLock<&'static [&'static dyn AcrossForks]> = OnceLock::new();
 
 // These two counters use relaxed accesses. `FORKS` changes only in a child that has one thread, and
 // `CUTTER_FORKS` only under the cutter's lock.
@@ -37,7 +37,7 @@ static CUTTER_FORKS: AtomicU64 = AtomicU64::new(0);
 thread_local! {
     /// The number of calls of [`before_fork`] on this thread that [`after_fork`] has not yet
     /// matched. It can exceed one, because the handlers can be installed more than once.
-    static PREPARE_DEPTH: Cell<usize> = const { Cell::new(0) };
+    static FORK_HANDLER_DEPTH: Cell<usize> = const { Cell::new(0) };
 }
 
 /// Locks the state of external series, whose values are copied in before a snapshot. This keeps
@@ -102,12 +102,12 @@ pub fn reclaim_if_due() {
 /// Makes `fork` hold `locks` too. Call this function before any of them is taken. Only the
 /// first call has an effect.
 pub fn hold_across_forks(locks: &'static [&'static dyn AcrossForks]) {
-    if JOINED_LOCKS.get().is_none() {
+    if REGISTERED_LOCKS.get().is_none() {
         watch_forks();
         // `fork` takes this lock too, so the list cannot be set between `before_fork` and
         // `after_fork`.
         let _no_fork = RETIRED.lock();
-        let _ = JOINED_LOCKS.set(locks);
+        let _ = REGISTERED_LOCKS.set(locks);
     }
 }
 
@@ -128,25 +128,25 @@ pub fn watch_forks() {
     }
 }
 
-fn joined_locks() -> impl Iterator<Item = &'static dyn AcrossForks> {
-    JOINED_LOCKS.get().into_iter().flat_map(|locks| locks.iter().copied())
+fn registered_locks() -> impl Iterator<Item = &'static dyn AcrossForks> {
+    REGISTERED_LOCKS.get().into_iter().flat_map(|locks| locks.iter().copied())
 }
 
 /// Takes all locks before a fork.
 extern "C" fn before_fork() {
-    if PREPARE_DEPTH.replace(PREPARE_DEPTH.get() + 1) == 0 {
+    if FORK_HANDLER_DEPTH.replace(FORK_HANDLER_DEPTH.get() + 1) == 0 {
         EXTERNAL.hold();
         CUTTER.hold();
         SETUP.hold();
         RETIRED.hold();
-        joined_locks().for_each(|lock| lock.hold());
+        registered_locks().for_each(|lock| lock.hold());
     }
 }
 
 /// Releases all locks after a fork.
 extern "C" fn after_fork() {
-    if PREPARE_DEPTH.replace(PREPARE_DEPTH.get() - 1) == 1 {
-        joined_locks().for_each(|lock| lock.unlock());
+    if FORK_HANDLER_DEPTH.replace(FORK_HANDLER_DEPTH.get() - 1) == 1 {
+        registered_locks().for_each(|lock| lock.unlock());
         RETIRED.unlock();
         SETUP.unlock();
         CUTTER.unlock();
@@ -156,7 +156,7 @@ extern "C" fn after_fork() {
 
 /// Counts the fork and releases all locks, in the child.
 extern "C" fn after_fork_in_child() {
-    if PREPARE_DEPTH.get() == 1 {
+    if FORK_HANDLER_DEPTH.get() == 1 {
         FORKS.fetch_add(1, Ordering::Relaxed);
     }
     after_fork();

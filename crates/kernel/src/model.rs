@@ -32,10 +32,10 @@ pub(crate) fn settings() -> Settings {
 /// Resets all process state for the next execution of a model.
 pub fn begin_execution(settings: Settings) -> (Cutter, Slots) {
     SETTINGS.set(Some(settings));
-    crate::storage::modelled::begin();
-    crate::domain::begin();
-    crate::retired::RETIRED.begin();
-    barrier::modelled::begin();
+    crate::storage::modelled::begin_execution();
+    crate::domain::begin_execution();
+    crate::retired::RETIRED.begin_execution();
+    barrier::modelled::begin_execution();
     (Cutter::new(0), Slots::new())
 }
 
@@ -46,7 +46,7 @@ pub fn during_empty_cut<T>(body: impl FnOnce() -> T) -> T {
     let epoch = &crate::domain::domain().epoch;
     epoch.store(epoch.load().flipped());
     let result = body();
-    epoch.store(epoch.load().finished());
+    epoch.store(epoch.load().after_cut());
     result
 }
 
@@ -75,13 +75,13 @@ pub(crate) mod sizes {
     }
 
     pub(crate) fn shard_plan(_existing: usize) -> Plan {
-        let Settings { pool, has_journal, .. } = settings();
-        Plan { capacity: Extent::LARGE, columns: Shard::COLUMNS, pool, has_journal }
+        let Settings { pool: pool_bytes, has_journal, .. } = settings();
+        Plan { capacity: Extent::LARGE, columns: Shard::COLUMNS, pool_bytes, has_journal }
     }
 
     pub(crate) fn shared_plans() -> impl Iterator<Item = Plan> {
         let columns = Shared::COLUMNS;
-        let pool = settings().shared_pool;
-        std::iter::once(Plan { capacity: Extent::LARGE, columns, pool, has_journal: false })
+        let pool_bytes = settings().shared_pool;
+        std::iter::once(Plan { capacity: Extent::LARGE, columns, pool_bytes, has_journal: false })
     }
 }

@@ -30,7 +30,7 @@ pub(crate) struct PerModel;
 #[cfg(tachometer_loom)]
 impl PerModel {
     /// Empties the list for a new execution of the model.
-    pub(crate) fn begin(&self) {
+    pub(crate) fn begin_execution(&self) {
         *self.lock() = Retired::new();
     }
 

@@ -11,7 +11,7 @@ use crate::staging::Staging;
 use crate::storage::Cells;
 use crate::storage::arena::{Arena, Plan};
 use crate::storage::layout::{
-    Extent, GAUGE_GATE, HISTOGRAM_GATE, JOURNAL, JOURNAL_BYTES, SCALAR_GATE, cell, head, mark,
+    Extent, GAUGE_GATE, HISTOGRAM_GATE, JOURNAL, JOURNAL_BYTES, SCALAR_GATE, cell_offset, head_link_offset, mark_offset,
 };
 use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicPtr, AtomicU32, AtomicU64, AtomicUsize, Ordering};
@@ -102,15 +102,15 @@ impl Shard {
     /// Makes the slots in `scalars` and the first `journal_bytes` of each journal (a bank's buffer
     /// of histogram values) resident, so that the owner's updates do not cause page faults.
     pub(crate) fn prefault(&self, scalars: Range<usize>, journal_bytes: usize) {
-        let Range { start, end } = scalars.start..scalars.end.min(self.arena.scalars());
-        let has_journal = self.arena.plan.has_journal && self.arena.histograms() > 0;
+        let Range { start, end } = scalars.start..scalars.end.min(self.arena.opened_scalars());
+        let has_journal = self.arena.plan.has_journal && self.arena.opened_histograms() > 0;
         let journal_bytes = if has_journal { journal_bytes.min(JOURNAL_BYTES) } else { 0 };
         let prefaulted = self.prefaulted_journal.fetch_max(journal_bytes, Ordering::Relaxed);
         for bank in self.arena.banks {
             if start < end {
                 // The slots' dirty marks are single bytes, so round their range to whole words.
-                bank.prefault(mark(start) / 8 * 8..mark(end - 1) / 8 * 8 + 8);
-                bank.prefault(cell(start)..cell(end));
+                bank.prefault(mark_offset(start) / 8 * 8..mark_offset(end - 1) / 8 * 8 + 8);
+                bank.prefault(cell_offset(start)..cell_offset(end));
             }
             bank.prefault(JOURNAL + prefaulted..JOURNAL + journal_bytes);
         }
@@ -124,8 +124,8 @@ impl Shard {
         self.is_prepared.store(true, Ordering::Relaxed);
         let start = self.arena.plan.pool_start();
         for bank in self.arena.banks {
-            bank.prefault(head(0)..head(histograms.min(self.arena.histograms())));
-            bank.prefault(start..start + bytes.min(self.arena.pool()));
+            bank.prefault(head_link_offset(0)..head_link_offset(histograms.min(self.arena.opened_histograms())));
+            bank.prefault(start..start + bytes.min(self.arena.opened_pool_bytes()));
         }
     }
 

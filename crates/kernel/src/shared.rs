@@ -112,39 +112,45 @@ impl Shared {
         self.statistics[statistic as usize].load(Ordering::Relaxed)
     }
 
-    /// The shared bank of an epoch, as the pool from which histogram buckets are allocated.
+    /// The shared bank of an epoch.
+    #[inline]
+    pub(crate) fn bank(&self, epoch: u64) -> Cells {
+        self.arena.banks[parity(epoch)]
+    }
+
+    /// The pool of an epoch's shared bank, from which histogram buckets are allocated.
     pub(crate) fn pool(&self, epoch: u64) -> Pool<'_> {
-        Pool { arena: &self.arena, bank: self.arena.banks[parity(epoch)] }
+        Pool { arena: &self.arena, bank: self.bank(epoch) }
     }
 
     pub(crate) fn add(&self, epoch: u64, slot: usize, n: u64) {
-        if slot < self.arena.scalars() {
+        if slot < self.arena.opened_scalars() {
             self.count(Statistic::OverflowRecords, 1);
-            scalars::add_shared(self.pool(epoch).bank, slot, n);
+            scalars::add_shared(self.bank(epoch), slot, n);
         }
     }
 
     pub(crate) fn add_float(&self, epoch: u64, slot: usize, value: f64) {
-        if slot < self.arena.scalars() {
+        if slot < self.arena.opened_scalars() {
             self.count(Statistic::OverflowRecords, 1);
-            scalars::add_float_shared(self.pool(epoch).bank, slot, value);
+            scalars::add_float_shared(self.bank(epoch), slot, value);
         }
     }
 
     pub(crate) fn record(&self, epoch: u64, slot: usize, shape: Shape, value: u64, n: u64) {
-        if slot >= self.arena.histograms() {
+        if slot >= self.arena.opened_histograms() {
             return;
         }
         self.count(Statistic::OverflowRecords, 1);
         loop {
-            let open_bytes = self.arena.pool();
+            let open_bytes = self.arena.opened_pool_bytes();
             if buckets::record_shared(self.pool(epoch), slot, shape, value, n) {
                 return;
             }
             // The writable part of the pool is full, so double it, add 1 MiB and try again. This is
             // the only system call of an update, and a last resort: `Domain::open_slots` normally
             // makes enough of the pool writable in advance.
-            let is_at_limit = open_bytes == self.arena.plan.pool;
+            let is_at_limit = open_bytes == self.arena.plan.pool_bytes;
             if is_at_limit || !self.arena.open_pool(2 * open_bytes + (1 << 20)) {
                 return self.count(Statistic::LostRecords, n);
             }
@@ -153,7 +159,7 @@ impl Shared {
 
     /// The latest value of a gauge.
     pub(crate) fn gauge(&self, slot: usize) -> u64 {
-        if slot < self.arena.scalars() { self.gauges.load(8 * slot) } else { 0 }
+        if slot < self.arena.opened_scalars() { self.gauges.load(8 * slot) } else { 0 }
     }
 
     /// The total of a counter whose slot is open (writable), excluding the deltas that are still in
@@ -186,7 +192,7 @@ impl Shared {
             return false;
         }
         // Mark the gauge as changed, so that the next cut reads it and clears the saved value.
-        scalars::set_mark(self.pool(epoch).bank, slot);
+        scalars::set_mark(self.bank(epoch), slot);
         let value = encode(self.gauges.word(8 * slot).load(Ordering::Acquire));
         saved.compare_exchange(0, value, Ordering::AcqRel, Ordering::Acquire).is_ok()
     }
@@ -194,25 +200,25 @@ impl Shared {
     /// Changes a gauge whose slot is open, for a thread that is inside the epoch numbered `epoch`.
     /// `epoch_cell` holds the process's current epoch, which may be a later one.
     ///
-    /// If `is_grouped`, the change must be in the snapshot of `epoch`. Returns `false` if that
-    /// cannot be guaranteed.
+    /// A group sets `must_be_in_epoch`, because its change must be in the snapshot of `epoch`.
+    /// Returns `false` if that cannot be guaranteed.
     pub(crate) fn change_gauge(
         &self,
         (epoch_cell, epoch): (&EpochCell, u64),
         slot: usize,
         change: GaugeChange,
-        is_grouped: bool,
+        must_be_in_epoch: bool,
     ) -> bool {
         let epoch_before = epoch_cell.load();
         // During a cut, save the gauge first, except for an ungrouped update of an earlier epoch.
         // Saving would hide such an update from the cut that waits for it. Saving also marks the
         // shared bank of the current epoch, so a guest that a cut has given up on would write that
         // bank while the next cut drains it.
-        if epoch_before.is_cutting() && (epoch_before.number() == epoch || is_grouped) {
+        if epoch_before.is_cutting() && (epoch_before.number() == epoch || must_be_in_epoch) {
             self.save(epoch_before.number(), slot);
         }
         change_gauge(self.gauges, slot, change);
-        if !is_grouped || is_weak(Site::AmendGauge) {
+        if !must_be_in_epoch || is_weak(Site::AmendGauge) {
             return true;
         }
         fence(Ordering::SeqCst);
@@ -280,7 +286,7 @@ impl Guests {
     pub(crate) fn enter(&self, cell: &EpochCell, section: SectionKind) -> u64 {
         loop {
             let epoch = cell.load().number();
-            self.join(epoch, section);
+            self.enter_unchecked(epoch, section);
             fence(Ordering::SeqCst);
             if cell.load().number() == epoch || is_weak(Site::GuestRecheck) {
                 return epoch;
@@ -290,7 +296,7 @@ impl Guests {
     }
 
     /// Counts a guest in `epoch`, without checking that the epoch is still current.
-    pub(crate) fn join(&self, epoch: u64, section: SectionKind) {
+    pub(crate) fn enter_unchecked(&self, epoch: u64, section: SectionKind) {
         self.0[parity(epoch)].fetch_add(section as u64, Ordering::Relaxed);
     }
 
@@ -300,7 +306,7 @@ impl Guests {
 
     /// Returns `None` if no guest is inside an epoch with the parity of `epoch`. Otherwise returns
     /// [`SectionKind::Group`] if any such guest has a group open, or else [`SectionKind::Update`].
-    pub(crate) fn inside(&self, epoch: u64) -> Option<SectionKind> {
+    pub(crate) fn section_in_progress(&self, epoch: u64) -> Option<SectionKind> {
         match self.0[parity(epoch)].load(Ordering::Acquire) {
             0 => None,
             count if count < SectionKind::Group as u64 => Some(SectionKind::Update),

@@ -27,7 +27,9 @@ const LARGE_SHARDS: usize = 64;
 /// The smallest shard that is chosen automatically. It is also the maximum size once
 /// [`MEDIUM_SHARDS`] shards exist.
 const SMALL_BYTES: usize = 8 << 20;
-/// The number of shards whose memory is made writable piece by piece, on demand. Each takes about
+/// The number of shards that may be larger than [`SMALL_BYTES`].
+///
+/// The memory of these shards is made writable piece by piece, on demand, so each takes about
 /// twenty of the process's limited number of memory mappings. Later shards are made writable all at
 /// once, and take only one mapping each.
 pub(crate) const MEDIUM_SHARDS: usize = 1_024;
@@ -99,10 +101,10 @@ pub(crate) fn shard_plan(existing: usize) -> Plan {
     });
     let plan = Plan::within(bytes, capacity(bytes), Shard::COLUMNS);
     // A small shard may have no space left for the pools of histogram buckets. Each of its two
-    // banks can then keep its pool in the unused space before the journal (see `Plan::gap`), using
-    // up to half of the bytes by which the shard exceeds the minimum.
-    let pool_in_gap = plan.gap().min((bytes - MIN_ARENA_BYTES) / 2 / POOL_UNIT * POOL_UNIT);
-    Plan { pool: plan.pool.max(pool_in_gap), has_journal: bytes > MIN_ARENA_BYTES, ..plan }
+    // banks can then keep its pool in the unused space before the journal (see `Plan::gap_bytes`),
+    // using up to half of the bytes by which the shard exceeds the minimum.
+    let pool_in_gap = plan.gap_bytes().min((bytes - MIN_ARENA_BYTES) / 2 / POOL_UNIT * POOL_UNIT);
+    Plan { pool_bytes: plan.pool_bytes.max(pool_in_gap), has_journal: bytes > MIN_ARENA_BYTES, ..plan }
 }
 
 /// The plans to try for the shared storage, largest first. The capacity of the chosen plan limits

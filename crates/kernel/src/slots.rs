@@ -15,7 +15,7 @@ use crate::histogram::Shape;
 pub use crate::limits::MANY_HISTOGRAMS;
 use crate::record::prepare_thread;
 use crate::shared::Shared;
-use crate::storage::layout::{Extent, cell};
+use crate::storage::layout::{Extent, cell_offset};
 use std::collections::BTreeMap;
 use std::sync::Weak;
 use std::sync::atomic::Ordering;
@@ -71,7 +71,7 @@ pub struct Slots {
     /// [`NOWHERE`], are included once any other histogram has been allocated.
     used: Extent,
     /// The maximum number of bytes that the buckets of all histograms together can need in a pool.
-    worst_bytes: usize,
+    worst_case_pool_bytes: usize,
     /// The first slot of each free range, by class and length.
     free: BTreeMap<(Class, usize), Vec<usize>>,
     /// The arguments of the last call of [`Slots::repartition_free`], or `None` if a range has been
@@ -85,7 +85,7 @@ impl Slots {
     pub(crate) const fn new() -> Self {
         Slots {
             used: Extent { scalars: SINK + 1, histograms: 0 },
-            worst_bytes: 0,
+            worst_case_pool_bytes: 0,
             free: BTreeMap::new(),
             last_partition: None,
             watchers: Vec::new(),
@@ -123,7 +123,7 @@ impl Slots {
     /// updates](crate::record::apply_shared) cause no page faults.
     pub fn prepare_shared(&self, Range { slot, len, .. }: Range) {
         for bank in domain().shared().into_iter().flat_map(|shared| shared.arena.banks) {
-            bank.prefault(cell(slot)..cell(slot + len));
+            bank.prefault(cell_offset(slot)..cell_offset(slot + len));
         }
     }
 
@@ -154,7 +154,7 @@ impl Slots {
 
     /// Allocates `len` slots that have never been used, and makes their memory writable.
     fn allot_new(&mut self, shared: &Shared, class: Class, len: usize) -> Result<Range, Full> {
-        let (plan, mut used, mut worst_bytes) = (shared.arena.plan, self.used, self.worst_bytes);
+        let (plan, mut used, mut worst_case_pool_bytes) = (shared.arena.plan, self.used, self.worst_case_pool_bytes);
         let slot = match class {
             Class::Scalar => {
                 let limit = plan.capacity.scalars;
@@ -171,14 +171,14 @@ impl Slots {
                 // The first allocation also accounts for the reserved slots `SINK` and `NOWHERE`.
                 if used.histograms == 0 {
                     used.histograms = NOWHERE + 1;
-                    worst_bytes = used.histograms * worst_case_bytes(Shape::new(1));
+                    worst_case_pool_bytes = used.histograms * worst_case_bytes(Shape::new(1));
                 }
                 let slot = used.histograms;
                 // The shared pools must have room for every bucket, so that no value is lost when
                 // no aggregator runs.
                 let added_bytes = len.saturating_mul(worst_case_bytes(Shape::new(figures)));
-                worst_bytes = worst_bytes.saturating_add(added_bytes);
-                if len > plan.capacity.histograms - slot || worst_bytes > plan.pool {
+                worst_case_pool_bytes = worst_case_pool_bytes.saturating_add(added_bytes);
+                if len > plan.capacity.histograms - slot || worst_case_pool_bytes > plan.pool_bytes {
                     return Err(Full::TooMany { what: "histograms in the process", limit: slot });
                 }
                 used.histograms += len;
@@ -186,10 +186,10 @@ impl Slots {
                 slot
             }
         };
-        if !domain().open_slots(shared, used, worst_bytes) {
+        if !domain().open_slots(shared, used, worst_case_pool_bytes) {
             return Err(Full::NoMemory);
         }
-        (self.used, self.worst_bytes) = (used, worst_bytes);
+        (self.used, self.worst_case_pool_bytes) = (used, worst_case_pool_bytes);
         self.wake_watchers();
         Ok(Range { class, slot, len })
     }
@@ -200,7 +200,7 @@ impl Slots {
         let shared = domain().create_shared().ok_or(Full::NoMemory)?;
         domain().opens_worst_case.store(true, Ordering::Relaxed);
         self.wake_watchers();
-        let is_open = domain().open_slots(shared, self.used, self.worst_bytes);
+        let is_open = domain().open_slots(shared, self.used, self.worst_case_pool_bytes);
         if is_open && let Some(shard) = prepare_thread() {
             let histograms = self.used.histograms;
             shard.prefault(0..self.used.scalars, usize::MAX);

@@ -6,7 +6,7 @@
 //! update must not allocate memory, so the cut allocates the large log on request and *lends* it to
 //! the shard. The first large group of a thread therefore cannot be staged. It requests the large
 //! log and writes its bank directly, which can make the cut switch epochs once more. The cut takes
-//! back a large log that has not been used for [`KEPT_CUTS`] cuts.
+//! back a large log that has not been used for [`MAX_IDLE_CUTS`] cuts.
 
 mod log;
 #[cfg(all(test, not(tachometer_loom)))]
@@ -22,20 +22,20 @@ use log::{LONGEST_ENTRY, Log};
 use std::cell::Cell;
 
 /// Loom models use tiny logs, so that they can fill them.
-const MODEL: bool = cfg!(tachometer_loom);
+const IS_LOOM: bool = cfg!(tachometer_loom);
 
 // The sizes of the two logs in words. `*_INDEX` is the size of a log's hash index, and `*_WORDS` is
 // its total size, including the index. The small log fills the space that `Arena::scratch` has.
-const SMALL_INDEX: usize = if MODEL { 1 } else { 512 };
-const SMALL_WORDS: usize = SMALL_INDEX + if MODEL { 4 } else { 3_520 };
+const SMALL_INDEX: usize = if IS_LOOM { 1 } else { 512 };
+const SMALL_WORDS: usize = SMALL_INDEX + if IS_LOOM { 4 } else { 3_520 };
 const LARGE_INDEX: usize = MAX_STAGED_UPDATES / 2;
 const LARGE_WORDS: usize = LARGE_INDEX + LONGEST_ENTRY * MAX_STAGED_UPDATES;
 
 // The states of `Staging::loan`. The large log is `ABSENT`, `WANTED` by the owner, or `IN_USE`. A
-// value from 1 to `KEPT_CUTS` means that the large log is lent but empty, and is reclaimed after
-// that many more cuts.
+// value from 1 to `MAX_IDLE_CUTS` means that the large log is lent but empty, and is reclaimed
+// after that many more cuts.
 const ABSENT: u64 = 0;
-pub(crate) const KEPT_CUTS: u64 = if MODEL { 2 } else { 16 };
+pub(crate) const MAX_IDLE_CUTS: u64 = if IS_LOOM { 2 } else { 16 };
 const WANTED: u64 = u64::MAX - 1;
 const IN_USE: u64 = u64::MAX;
 
@@ -63,7 +63,7 @@ impl Staging {
     /// Stages an update, in amortized constant time. Returns `false` if the log is full.
     pub(crate) fn push(&self, update: Update) -> bool {
         let mut log = self.current.get();
-        let is_pushed = log.push(update) || self.grow(&mut log) && log.push(update);
+        let is_pushed = log.push(update) || self.move_to_large_log(&mut log) && log.push(update);
         self.current.set(log);
         is_pushed
     }
@@ -71,15 +71,15 @@ impl Staging {
     /// Moves the updates from the small log to the large one. If the large log is not available,
     /// requests it and returns `false`.
     #[cold]
-    fn grow(&self, log: &mut Log) -> bool {
+    fn move_to_large_log(&self, log: &mut Log) -> bool {
         let claim_or_request = |loan| match loan {
             ABSENT => Some(WANTED),
-            1..=KEPT_CUTS => Some(IN_USE),
+            1..=MAX_IDLE_CUTS => Some(IN_USE),
             _ => None,
         };
         // Acquire: pairs with the release in `lend`.
         let loan = self.loan.fetch_update(Ordering::Acquire, Ordering::Relaxed, claim_or_request);
-        let Ok(1..=KEPT_CUTS) = loan else { return false };
+        let Ok(1..=MAX_IDLE_CUTS) = loan else { return false };
         let Some((_, mut large)) = self.large.get() else { return false };
         log.drain(|update| {
             let is_pushed = large.push(update);
@@ -95,7 +95,7 @@ impl Staging {
         log.drain(each);
         if !log.shares_memory_with(self.small) {
             // Release: pairs with the acquire in `trim`.
-            self.loan.store(KEPT_CUTS, Ordering::Release);
+            self.loan.store(MAX_IDLE_CUTS, Ordering::Release);
         }
     }
 
@@ -122,8 +122,8 @@ impl Staging {
             return memory.unreserve(8 * LARGE_WORDS);
         }
         self.large.set(Some((memory, Log::new(memory.scratch(0, LARGE_WORDS), LARGE_INDEX))));
-        // Release: pairs with the acquire in `grow`.
-        self.loan.store(KEPT_CUTS, Ordering::Release);
+        // Release: pairs with the acquire in `move_to_large_log`.
+        self.loan.store(MAX_IDLE_CUTS, Ordering::Release);
     }
 
     /// Advances the idle countdown by one cut, and frees the large log if it has been idle for long
@@ -133,7 +133,7 @@ impl Staging {
         if cfg!(tachometer_portable) {
             return;
         }
-        let count_down = |loan| (1..=KEPT_CUTS).contains(&loan).then(|| loan - 1);
+        let count_down = |loan| (1..=MAX_IDLE_CUTS).contains(&loan).then(|| loan - 1);
         // `Ok(1)` means that the countdown has just reached `ABSENT`.
         // Acquire: pairs with the release in `drain`.
         if self.loan.fetch_update(Ordering::Acquire, Ordering::Relaxed, count_down) == Ok(1)
@@ -150,6 +150,6 @@ impl Staging {
         self.small.wipe();
         let large = self.large.get().inspect(|(_, large)| large.wipe());
         // Relaxed: the child has one thread.
-        self.loan.store(large.map_or(ABSENT, |_| KEPT_CUTS), Ordering::Relaxed);
+        self.loan.store(large.map_or(ABSENT, |_| MAX_IDLE_CUTS), Ordering::Relaxed);
     }
 }

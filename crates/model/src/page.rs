@@ -47,7 +47,7 @@ pub struct ExternalSeries {
     pub page: Arc<Page>,
     /// A copy of `page` from when the series was removed from its source. Once set, the copy is
     /// read instead of `page`, so later updates of the source do not change the final value.
-    pub last_page: OnceBox<Page>,
+    pub frozen_page: OnceBox<Page>,
     /// The scalar bits or the histogram version that the latest snapshot read, or [`UNREAD`].
     pub last_read_fingerprint: AtomicU64,
     /// The position of the value in the page.
@@ -63,10 +63,10 @@ pub struct ExternalSeries {
 impl ExternalSeries {
     /// Creates a series that no snapshot has read yet.
     pub fn new(page: Arc<Page>, place: Place, role: Role) -> ExternalSeries {
-        let (last_page, last_read_fingerprint) = (OnceBox::new(), AtomicU64::new(UNREAD));
+        let (frozen_page, last_read_fingerprint) = (OnceBox::new(), AtomicU64::new(UNREAD));
         ExternalSeries {
             page,
-            last_page,
+            frozen_page,
             last_read_fingerprint,
             place,
             role,
@@ -145,7 +145,7 @@ impl Page {
 
     /// Returns the page that holds the value of a series.
     pub fn of(external: &ExternalSeries) -> &Page {
-        external.last_page.get().unwrap_or(&external.page)
+        external.frozen_page.get().unwrap_or(&external.page)
     }
 
     /// Returns the current values.
@@ -177,14 +177,14 @@ impl ExternalSeries {
     }
 
     /// If no snapshot has read the current value, keeps that value in
-    /// [`last_page`](ExternalSeries::last_page) and returns `true`.
+    /// [`frozen_page`](ExternalSeries::frozen_page) and returns `true`.
     pub fn freeze_if_unread(&self) -> bool {
         let values = self.page.values();
         let is_unread =
             self.last_read_fingerprint.load(Ordering::Relaxed) != self.fingerprint_in(&values);
         if is_unread {
             let last = || Box::new(Page { values: ArcSwap::new(values), is_scraped: false });
-            self.last_page.get_or_init(last);
+            self.frozen_page.get_or_init(last);
         }
         is_unread
     }

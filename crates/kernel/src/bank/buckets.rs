@@ -16,7 +16,7 @@ use super::pool::{MAX, MIN, Pool, load_link, publish, resolve_link};
 use crate::histogram::{Extremes, Shape};
 use crate::storage::Cells;
 use crate::storage::layout::{
-    DIRECTORY, EMPTY, ENTRY_BYTES, HEAD_BYTES, NARROW_BYTES, POOL_UNIT, POSITIONS, head,
+    DIRECTORY, EMPTY_HEAD, ENTRY_BYTES, HEAD_BYTES, NARROW_BYTES, POOL_UNIT, POSITIONS, head_link_offset,
 };
 use crate::sync::Ordering;
 
@@ -77,7 +77,7 @@ fn entry_offset(value: u64) -> usize {
 /// yet, returns a placeholder that has no blocks.
 #[inline(always)]
 pub(crate) fn own_head(bank: Cells, slot: usize) -> Cells {
-    resolve_link(bank, bank.read_own(head(slot)))
+    resolve_link(bank, bank.read_own(head_link_offset(slot)))
 }
 
 /// Records a value `n` times in the calling thread's own bank. Returns `false` if `head`, from
@@ -133,7 +133,7 @@ fn block_for(
     value: u64,
     is_wide: bool,
 ) -> Option<(Cells, Layout)> {
-    let head = pool.head(slot)?;
+    let head = pool.get_or_allocate_head(slot)?;
     let word = head.word(entry_offset(value) + LAYOUT);
     let layout = match load_link(word) {
         0 => {
@@ -143,7 +143,7 @@ fn block_for(
             let link = pool.allocate(count_bytes * (indices.end - indices.start) as usize)?;
             // `base` is the offset that the count at index zero would have. The subtraction cannot
             // underflow: the offset of the pool in its bank exceeds the length of any block.
-            let base = EMPTY as u64 + link - count_bytes as u64 * indices.start;
+            let base = EMPTY_HEAD as u64 + link - count_bytes as u64 * indices.start;
             publish(word, base << 8 | flag | u64::from(shift))
         }
         layout => layout,

@@ -59,8 +59,8 @@ fn entries(bank: Cells, head: Cells) -> impl Iterator<Item = Cells> {
 
 /// Stores an exemplar in the calling thread's own bank, replacing any exemplar of the same
 /// [`magnitude`]. Returns `None` if the pool is full.
-pub(crate) fn keep(pool: Pool<'_>, slot: usize, traced: Traced) -> Option<()> {
-    let head = pool.head(slot)?;
+pub(crate) fn store(pool: Pool<'_>, slot: usize, traced: Traced) -> Option<()> {
+    let head = pool.get_or_allocate_head(slot)?;
     let has_same_magnitude =
         |entry: &Cells| magnitude(entry.load(VALUE)) == magnitude(traced.value);
     let entry = entries(pool.bank, head).find(has_same_magnitude).or_else(|| {

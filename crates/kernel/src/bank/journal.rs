@@ -18,7 +18,7 @@
 use super::Pool;
 use crate::storage::Cells;
 use crate::storage::layout::{
-    EMPTY, JOURNAL, JOURNAL_BYTES, JOURNAL_END, JOURNAL_HEAD, JOURNAL_RING, JOURNAL_TAIL, POOL_UNIT,
+    EMPTY_HEAD, JOURNAL, JOURNAL_BYTES, JOURNAL_END, JOURNAL_HEAD, JOURNAL_RING, JOURNAL_TAIL, POOL_UNIT,
 };
 use crate::sync::Ordering;
 use crate::sync::weaken::{Site, order};
@@ -155,7 +155,7 @@ pub(crate) fn bytes_in_pool(bank: Cells) -> usize {
 pub(crate) fn reset(pool: Pool<'_>, bytes: usize) {
     pool.clear();
     let plan = pool.arena.plan;
-    let len = bytes.min(plan.pool / 2) / POOL_UNIT * POOL_UNIT;
+    let len = bytes.min(plan.pool_bytes / 2) / POOL_UNIT * POOL_UNIT;
     // Positions are unsigned, so a pool that lies before `JOURNAL` cannot hold a ring.
     let can_grow = len > JOURNAL_BYTES
         && plan.has_journal
@@ -163,7 +163,7 @@ pub(crate) fn reset(pool: Pool<'_>, bytes: usize) {
         && pool.arena.open_pool(2 * len);
     match can_grow.then(|| pool.allocate(len)).flatten() {
         Some(link) => {
-            let start = EMPTY as u64 + link - JOURNAL as u64;
+            let start = EMPTY_HEAD as u64 + link - JOURNAL as u64;
             pool.bank.store(JOURNAL_RING, start << 32 | len as u64);
         }
         None => _ = pool.bank.take(JOURNAL_RING),

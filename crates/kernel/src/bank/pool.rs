@@ -1,14 +1,16 @@
 //! The *pool* of a [bank](super), which is a bump allocator for histogram storage. Each histogram
 //! in the pool has a header, called its *head*, which points to its buckets and exemplars.
 //!
-//! Parts of the pool refer to each other by *links*, which are offsets from [`EMPTY`]. Allocation
-//! is lock-free, because several threads use the pool of a shared bank. A part is initialized
-//! before its link is stored with release ordering, and links are loaded with acquire ordering.
+//! Parts of the pool refer to each other by *links*, which are offsets from [`EMPTY_HEAD`].
+//!
+//! Allocation is lock-free, because several threads use the pool of a shared bank. A part is
+//! initialized before its link is stored with release ordering, and links are loaded with acquire
+//! ordering.
 
 use crate::storage::Cells;
 use crate::storage::arena::Arena;
 use crate::storage::layout::{
-    EMPTY, FIRST_HEAD, HEAD_BYTES, POOL_EXHAUSTED, POOL_UNIT, POOL_USED, head,
+    EMPTY_HEAD, NEWEST_HEAD, HEAD_BYTES, POOL_EXHAUSTED, POOL_UNIT, POOL_USED, head_link_offset,
 };
 use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicU64, Ordering};
@@ -27,7 +29,7 @@ pub(super) const MAX: usize = 32;
 /// Returns the part of the pool that `link` points to.
 #[inline(always)]
 pub(super) fn resolve_link(bank: Cells, link: u64) -> Cells {
-    bank.at(EMPTY + link as usize)
+    bank.at(EMPTY_HEAD + link as usize)
 }
 
 /// Loads a link that another thread may have published.
@@ -55,20 +57,20 @@ impl Pool<'_> {
     /// them. Returns `None` if they do not fit, which [`Pool::take_exhausted`] then reports.
     pub(super) fn allocate(self, bytes: usize) -> Option<u64> {
         let bytes = bytes.next_multiple_of(POOL_UNIT) as u64;
-        let open_bytes = self.arena.pool() as u64;
+        let open_bytes = self.arena.opened_pool_bytes() as u64;
         let grow = |used| Some(used + bytes).filter(|end| *end <= open_bytes);
         let used =
             self.bank.word(POOL_USED).fetch_update(Ordering::Relaxed, Ordering::Relaxed, grow);
         if used.is_err() {
             self.bank.store(POOL_EXHAUSTED, 1);
         }
-        Some((self.arena.plan.pool_start() - EMPTY) as u64 + used.ok()?)
+        Some((self.arena.plan.pool_start() - EMPTY_HEAD) as u64 + used.ok()?)
     }
 
     /// Returns the head of a histogram, allocating it on first use. The memory of the histogram's
     /// slot must be accessible.
-    pub(super) fn head(self, slot: usize) -> Option<Cells> {
-        let link_word = self.bank.word(head(slot));
+    pub(super) fn get_or_allocate_head(self, slot: usize) -> Option<Cells> {
+        let link_word = self.bank.word(head_link_offset(slot));
         let link = match load_link(link_word) {
             0 => {
                 // Add the head to the list of all heads before publishing its link. The cut then
@@ -79,7 +81,7 @@ impl Pool<'_> {
                 head.store(MIN, u64::MAX);
                 let release = order(Site::BlockPublish, Ordering::Release);
                 let _ =
-                    self.bank.word(FIRST_HEAD).fetch_update(release, Ordering::Relaxed, |next| {
+                    self.bank.word(NEWEST_HEAD).fetch_update(release, Ordering::Relaxed, |next| {
                         head.store(NEXT, next);
                         Some(link)
                     });
@@ -92,7 +94,7 @@ impl Pool<'_> {
 
     /// Returns the slot and the head of each histogram in the pool.
     pub(super) fn heads(self) -> impl Iterator<Item = (usize, Cells)> {
-        let mut link = load_link(self.bank.word(FIRST_HEAD));
+        let mut link = load_link(self.bank.word(NEWEST_HEAD));
         std::iter::from_fn(move || {
             let head = (link != 0).then(|| resolve_link(self.bank, link))?;
             link = head.load(NEXT);
@@ -101,7 +103,7 @@ impl Pool<'_> {
     }
 
     /// The bytes that are in use.
-    pub(crate) fn used(self) -> usize {
+    pub(crate) fn used_bytes(self) -> usize {
         self.bank.load(POOL_USED) as usize
     }
 
@@ -115,8 +117,8 @@ impl Pool<'_> {
     /// The pool of a thread's own bank may hold that bank's journal, so use
     /// [`journal::reset`](super::journal::reset) to clear such a pool.
     pub(crate) fn clear(self) {
-        self.heads().for_each(|(slot, _)| self.bank.store(head(slot), 0));
-        self.bank.take(FIRST_HEAD);
+        self.heads().for_each(|(slot, _)| self.bank.store(head_link_offset(slot), 0));
+        self.bank.take(NEWEST_HEAD);
         let start = self.arena.plan.pool_start();
         for offset in (start..start + self.bank.take(POOL_USED) as usize).step_by(8) {
             self.bank.take(offset);

@@ -7,14 +7,14 @@
 use super::ReadMode;
 use crate::floats;
 use crate::storage::Cells;
-use crate::storage::layout::{LINE, MARK_BYTES, cell, mark};
+use crate::storage::layout::{LINE, MARK_BYTES, cell_offset, mark_offset};
 use crate::sync::Ordering;
 use crate::sync::weaken::{Site, is_weak};
 
 /// Adds to a counter in the calling thread's own bank.
 #[inline(always)]
 pub(crate) fn add(bank: Cells, slot: usize, n: u64) {
-    bank.bump(cell(slot), n);
+    bank.bump(cell_offset(slot), n);
     set_mark(bank, slot);
 }
 
@@ -22,20 +22,20 @@ pub(crate) fn add(bank: Cells, slot: usize, n: u64) {
 #[cfg(all(target_arch = "x86_64", not(any(tachometer_portable, tachometer_loom))))]
 #[inline(always)]
 pub(crate) fn add_in_one_instruction(bank: Cells, slot: usize, n: u64) {
-    bank.bump_in_one_instruction::<{ cell(0) }>(slot, n);
+    bank.bump_in_one_instruction::<{ cell_offset(0) }>(slot, n);
     set_mark(bank, slot);
 }
 
 /// Adds to a counter in a shared bank.
 pub(crate) fn add_shared(bank: Cells, slot: usize, n: u64) {
-    bank.word(cell(slot)).fetch_add(n, Ordering::Relaxed);
+    bank.word(cell_offset(slot)).fetch_add(n, Ordering::Relaxed);
     set_mark(bank, slot);
 }
 
 /// Adds to a float cell in the calling thread's own bank.
 #[inline(always)]
 pub(crate) fn add_float(bank: Cells, slot: usize, value: f64) {
-    bank.store(cell(slot), floats::add(bank.read_own(cell(slot)), value));
+    bank.store(cell_offset(slot), floats::add(bank.read_own(cell_offset(slot)), value));
     set_mark(bank, slot);
 }
 
@@ -44,9 +44,9 @@ pub(crate) fn add_float_shared(bank: Cells, slot: usize, value: f64) {
     let add = |bits| Some(floats::add(bits, value));
     // Only a mutation test takes the first branch, to show that the addition must be atomic.
     if is_weak(Site::SharedFloat) {
-        bank.store(cell(slot), floats::add(bank.load(cell(slot)), value));
+        bank.store(cell_offset(slot), floats::add(bank.load(cell_offset(slot)), value));
     } else {
-        let _ = bank.word(cell(slot)).fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+        let _ = bank.word(cell_offset(slot)).fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
     }
     set_mark(bank, slot);
 }
@@ -55,7 +55,7 @@ pub(crate) fn add_float_shared(bank: Cells, slot: usize, value: f64) {
 #[inline(always)]
 pub(crate) fn set_mark(bank: Cells, slot: usize) {
     if !is_weak(Site::Mark) {
-        bank.set_mark(mark(slot));
+        bank.set_mark(mark_offset(slot));
     }
 }
 
@@ -70,7 +70,7 @@ pub(crate) fn for_each_marked(
 ) {
     // Each step reads one 8-byte word of marks.
     for first in (0..scalars).step_by(LINE * 8 / MARK_BYTES) {
-        let marks = read_word(bank, mark(first), read_mode);
+        let marks = read_word(bank, mark_offset(first), read_mode);
         // Put the first line's mark in the lowest byte. Under loom, a word holds only one mark.
         let mut marks = if cfg!(tachometer_loom) { marks } else { u64::from_le(marks) };
         while marks != 0 {
@@ -83,7 +83,7 @@ pub(crate) fn for_each_marked(
 /// The deltas of the line that begins at the slot `first`.
 #[inline]
 pub(crate) fn read_line(bank: Cells, first: usize, read_mode: ReadMode) -> [u64; LINE] {
-    std::array::from_fn(|at| read_word(bank, cell(first + at), read_mode))
+    std::array::from_fn(|at| read_word(bank, cell_offset(first + at), read_mode))
 }
 
 #[inline(always)]

@@ -19,7 +19,7 @@ use crate::retired::{RETIRED, Retired};
 use crate::shard::close_gates;
 use crate::shared::Shared;
 use crate::slots::{Class, Range};
-use crate::storage::layout::{DEFERRED, GROUPED, JOURNAL_BYTES, LINE, OVERLAP, TORN};
+use crate::storage::layout::{DEFERRED, GROUPED, JOURNAL_BYTES, LINE, GROUP_FLAGS, TORN};
 use crate::sync::weaken::{Site, is_weak};
 use crate::sync::{Ordering, barrier, fence};
 use std::sync::Arc;
@@ -88,7 +88,7 @@ pub struct Cutter {
     trimmer: Trimmer,
     /// For each of the two shared banks, `Some` if a stuck thread kept it from being drained. The
     /// value is `true` if a guest was among the stuck threads.
-    undrained: [Option<bool>; 2],
+    undrained_shared_banks: [Option<bool>; 2],
     /// Slots and memory that are to be freed once no update can still use them.
     retired: Retired,
     /// The total number of bytes read from journals.
@@ -120,7 +120,7 @@ impl Cutter {
             histograms: Histograms::new(cuts + 1),
             waiter: Waiter::new(),
             trimmer: Trimmer::new(),
-            undrained: [None; 2],
+            undrained_shared_banks: [None; 2],
             retired: Retired::new(),
             journal_bytes: 0,
             discarded_pools: 0,
@@ -158,7 +158,7 @@ impl Cutter {
         let mut cut = Cut::default();
         let mut torn_rounds = 0;
         for rounds in 1.. {
-            let round = self.round(rounds, timeout, &mut cut);
+            let round = self.run_round(rounds, timeout, &mut cut);
             if !round.torn.is_empty() {
                 torn_rounds += 1;
                 // The torn group may have had too many updates for its thread's small staging log,
@@ -170,7 +170,7 @@ impl Cutter {
             let has_time = began.elapsed() < timeout;
             // The shared bank of the new epoch may still hold updates of an earlier epoch. Draining
             // that bank takes another round.
-            let has_earlier_updates = self.undrained[parity(round.epoch + 1)].is_some();
+            let has_earlier_updates = self.undrained_shared_banks[parity(round.epoch + 1)].is_some();
             let is_last = round.stuck.len() > 0
                 || match (round.torn.is_empty(), round.deferred) {
                     _ if has_earlier_updates && !is_weak(Site::SharedPending) => false,
@@ -202,7 +202,7 @@ impl Cutter {
     /// A cut that flips twice is likely to flip many times, so from the second round on the gates
     /// stay closed, and the next round needs no barrier. Closed gates send every update down the
     /// slow path, so they are allowed to open again if the wait is long.
-    fn round(&mut self, number: u32, timeout: Duration, cut: &mut Cut) -> Round {
+    fn run_round(&mut self, number: u32, timeout: Duration, cut: &mut Cut) -> Round {
         let began = Instant::now();
         let epoch_cell = &domain().epoch;
         let old = epoch_cell.load();
@@ -231,11 +231,11 @@ impl Cutter {
         let shared = domain().shared().filter(|_| stuck.len() == 0);
         let thread_banks = quiescent.iter().map(|bank| (bank.cells(), bank.shard.owner()));
         let (mut torn, mut deferred) = (Vec::new(), 0);
-        for (bank, thread) in thread_banks.chain(shared.map(|shared| (shared.pool(epoch).bank, 0)))
+        for (bank, thread) in thread_banks.chain(shared.map(|shared| (shared.bank(epoch), 0)))
         {
-            let overlap = bank.take(OVERLAP);
-            torn.extend((overlap & TORN != 0).then_some(thread));
-            deferred += usize::from(overlap & DEFERRED != 0);
+            let flags = bank.take(GROUP_FLAGS);
+            torn.extend((flags & TORN != 0).then_some(thread));
+            deferred += usize::from(flags & DEFERRED != 0);
         }
         Round { epoch, quiescent, stuck, torn, deferred }
     }
@@ -247,10 +247,10 @@ impl Cutter {
         let shared = domain().shared();
         shared.inspect(|shared| self.read_scalars(round, shared));
         if is_last {
-            domain().epoch.store(domain().epoch.load().finished());
+            domain().epoch.store(domain().epoch.load().after_cut());
         }
         round.quiescent.iter().for_each(|&bank| self.drain_histograms(bank));
-        let undrained = &mut self.undrained[parity(round.epoch)];
+        let undrained = &mut self.undrained_shared_banks[parity(round.epoch)];
         *undrained = is_stuck.then_some(round.stuck.guests.is_some());
         if let Some(shared) = shared.filter(|_| !is_stuck) {
             self.histograms.read_pool(shared.pool(round.epoch), ReadMode::Drain);
@@ -274,14 +274,14 @@ impl Cutter {
 
     /// Adds the counter deltas of a round to the totals, and reads the gauges that changed.
     fn read_scalars(&mut self, round: &Round, shared: &Shared) {
-        let open_slots = shared.arena.scalars();
+        let open_slots = shared.arena.opened_scalars();
         let quiescent = round.quiescent.iter().map(|&bank| (bank, ReadMode::Drain));
         for (bank, read_mode) in
             quiescent.chain(round.stuck.banks.iter().map(|&(bank, _)| (bank, ReadMode::Peek)))
         {
             self.scalars.read(
                 bank.cells(),
-                open_slots.min(bank.shard.arena.scalars()),
+                open_slots.min(bank.shard.arena.opened_scalars()),
                 read_mode,
                 |_| (),
             );
@@ -294,7 +294,7 @@ impl Cutter {
             }
             return self.scalars.read_gauges(shared, None);
         }
-        self.scalars.read(shared.pool(round.epoch).bank, open_slots, ReadMode::Drain, |first| {
+        self.scalars.read(shared.bank(round.epoch), open_slots, ReadMode::Drain, |first| {
             (first..first + LINE).for_each(|slot| shared.clear_saved(round.epoch, slot));
         });
         self.scalars.read_gauges(shared, Some(round.epoch));
@@ -309,22 +309,22 @@ impl Cutter {
         let (blocks, values) = self.histograms.read_pool(pool, ReadMode::Drain);
         // Double the usable size of a pool that ran out of space.
         if pool.take_exhausted() {
-            pool.arena.open_pool(2 * pool.arena.pool());
+            pool.arena.open_pool(2 * pool.arena.opened_pool_bytes());
         }
         let backlog = self.trimmer.take_backlog(bank);
-        let bucket_bytes = pool.used() - journal::bytes_in_pool(pool.bank);
+        let bucket_bytes = pool.used_bytes() - journal::bytes_in_pool(pool.bank);
         let prefers_journal = bucket_bytes > CACHED_POOL_BYTES && values < SATURATED_VALUES;
         // Discard buckets that are no faster than the journal, and resize the journal.
         if values <= HOT_BLOCK_VALUES * blocks || prefers_journal {
             self.discarded_pools += u64::from(blocks > 0);
-            let old_used = pool.used();
+            let old_used = pool.used_bytes();
             let capacity = journal::capacity(pool.bank);
             journal::reset(pool, next_journal_bytes(capacity, backlog, values, bucket_bytes));
             // After a resize, return the part of the pool that is no longer used to the system. A
             // thread that was prepared with `Slots::prepare_thread` keeps its memory resident.
             if journal::capacity(pool.bank) != capacity && !bank.shard.is_prepared() {
                 let start = pool.arena.plan.pool_start();
-                pool.bank.release(start + pool.used()..start + old_used.max(pool.used()));
+                pool.bank.release_memory(start + pool.used_bytes()..start + old_used.max(pool.used_bytes()));
             }
         }
         bank.shard.free_bank(bank.index);
@@ -334,7 +334,7 @@ impl Cutter {
     fn read_journal(&mut self, bank: StampedBank) -> usize {
         let bytes = self.histograms.read_journal(bank.cells());
         self.journal_bytes += bytes as u64;
-        self.trimmer.record_use(bank, self.histograms.version, bytes, pool(bank).used());
+        self.trimmer.record_use(bank, self.histograms.version, bytes, pool(bank).used_bytes());
         bytes
     }
 
@@ -346,7 +346,7 @@ impl Cutter {
         cut.deferred = round.deferred;
         cut.is_settled = threads.is_empty()
             || round.deferred == 0
-                && !self.undrained.contains(&Some(true))
+                && !self.undrained_shared_banks.contains(&Some(true))
                 && round.stuck.banks.iter().all(|(_, state)| *state == GROUPED);
         if threads.is_empty() {
             self.recycle();

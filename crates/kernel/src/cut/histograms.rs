@@ -14,15 +14,15 @@ use std::time::Duration;
 
 /// The number of histograms that share a *bin*, which is a buffer of values read from journals.
 /// Appending to a few bins stays within the CPU's cache, unlike updating each value's histogram.
-const BIN: usize = 64;
+const HISTOGRAMS_PER_BIN: usize = 64;
 /// The values in a bin are added to their histograms when there are this many, and at each cut.
-const BIN_VALUES: usize = 8_192;
+const MAX_BIN_VALUES: usize = 8_192;
 
 #[derive(Debug, Default)]
 struct Histogram {
     counts: Option<SharedCounts>,
     /// The extremes since the histogram's engine last took them.
-    recent: Extremes,
+    recent_extremes: Extremes,
     /// The value of [`Histograms::version`] at the last change.
     version: u64,
     exemplars: Option<Box<Exemplars>>,
@@ -31,8 +31,8 @@ struct Histogram {
 #[derive(Debug)]
 pub(super) struct Histograms {
     by_slot: Vec<Histogram>,
-    /// Each element of a bin is a value times [`BIN`], plus the position of its histogram in the
-    /// bin.
+    /// Each element of a bin is a value times [`HISTOGRAMS_PER_BIN`], plus the position of its
+    /// histogram in the bin.
     bins: Vec<Vec<u64>>,
     scratch: Vec<u64>,
     /// The slot and the earlier counts of each histogram that has *provisional* values: values from
@@ -64,7 +64,7 @@ impl Histograms {
     /// Returns the counts of a histogram, so that the caller can add a batch of `values` values
     /// that lie within `extremes`.
     fn counts_mut(&mut self, slot: usize, extremes: Extremes, values: usize) -> &mut SharedCounts {
-        self.get_or_insert(slot).recent.widen(extremes);
+        self.get_or_insert(slot).recent_extremes.widen(extremes);
         let histogram = &mut self.by_slot[slot];
         histogram.version = self.version;
         let empty = || SharedCounts::for_batches_of(domain().shape(slot), values);
@@ -96,16 +96,16 @@ impl Histograms {
         journal::read(bank, |slot, value, n| {
             // A value that is very large, or that was recorded `n > 1` times, does not fit in an
             // element of a bin, so it is recorded directly.
-            let Some(scaled) = value.checked_mul(BIN as u64).filter(|_| n == 1) else {
+            let Some(scaled) = value.checked_mul(HISTOGRAMS_PER_BIN as u64).filter(|_| n == 1) else {
                 return self.buckets_mut(slot, Extremes::new(value, value)).record_n(value, n);
             };
-            if slot / BIN >= self.bins.len() {
-                self.bins.resize_with(slot / BIN + 1, Vec::new);
+            if slot / HISTOGRAMS_PER_BIN >= self.bins.len() {
+                self.bins.resize_with(slot / HISTOGRAMS_PER_BIN + 1, Vec::new);
             }
-            let bin = &mut self.bins[slot / BIN];
-            bin.push(scaled + (slot % BIN) as u64);
-            if bin.len() == BIN_VALUES {
-                self.flush_bin(slot / BIN);
+            let bin = &mut self.bins[slot / HISTOGRAMS_PER_BIN];
+            bin.push(scaled + (slot % HISTOGRAMS_PER_BIN) as u64);
+            if bin.len() == MAX_BIN_VALUES {
+                self.flush_bin(slot / HISTOGRAMS_PER_BIN);
             }
         })
     }
@@ -128,24 +128,24 @@ impl Histograms {
         let bin = &mut self.bins[index];
         // Count the values of each histogram, and turn the counts into start positions in `sorted`.
         // After the values are placed, `next` holds the end positions.
-        let mut next = [0; BIN];
-        bin.iter().for_each(|&word| next[word as usize % BIN] += 1);
+        let mut next = [0; HISTOGRAMS_PER_BIN];
+        bin.iter().for_each(|&word| next[word as usize % HISTOGRAMS_PER_BIN] += 1);
         next.iter_mut().fold(0, |start, next| start + std::mem::replace(next, start));
         sorted.resize(bin.len(), 0);
         for word in bin.drain(..) {
-            let at = &mut next[word as usize % BIN];
-            sorted[*at] = word / BIN as u64;
+            let at = &mut next[word as usize % HISTOGRAMS_PER_BIN];
+            sorted[*at] = word / HISTOGRAMS_PER_BIN as u64;
             *at += 1;
         }
         // Prefetch the histograms that receive values, so that their cache misses overlap.
-        let changing = (index * BIN..).zip(next).scan(0, |start, (slot, end)| {
+        let changing = (index * HISTOGRAMS_PER_BIN..).zip(next).scan(0, |start, (slot, end)| {
             Some(self.by_slot.get(slot).filter(|_| std::mem::replace(start, end) < end))
         });
         let changing = changing.flatten().filter_map(|histogram| histogram.counts.as_ref());
         changing.clone().for_each(SharedCounts::prefetch);
         changing.for_each(SharedCounts::prefetch_buckets);
         let mut start = 0;
-        for (slot, end) in (index * BIN..).zip(next) {
+        for (slot, end) in (index * HISTOGRAMS_PER_BIN..).zip(next) {
             let values = &sorted[std::mem::replace(&mut start, end)..end];
             if !values.is_empty() {
                 let widen = |(max, min): (u64, u64), &value| (max.max(value), min.min(value));
@@ -224,7 +224,7 @@ impl Histograms {
     pub(super) fn take_recent_extremes(&mut self, slot: usize) -> Extremes {
         self.by_slot
             .get_mut(slot)
-            .map(|histogram| std::mem::take(&mut histogram.recent))
+            .map(|histogram| std::mem::take(&mut histogram.recent_extremes))
             .unwrap_or_default()
     }
 

@@ -19,7 +19,7 @@ use super::wait::StampedBank;
 use crate::domain::domain;
 use crate::floats;
 use crate::shared::Shared;
-use crate::storage::layout::{LINE, cell};
+use crate::storage::layout::{LINE, cell_offset};
 use crate::sync::weaken::{Site, is_weak};
 use crate::sync::{Ordering, fence, relax};
 use std::ops::Range;
@@ -43,7 +43,7 @@ pub enum Banks {
 /// The values of different slots do not form a consistent cut. The result is zero if the memory of
 /// any of the slots is not accessible yet.
 pub fn latest(slots: Range<usize>, banks: Banks) -> u64 {
-    let Some(shared) = domain().shared().filter(|shared| slots.end <= shared.arena.scalars())
+    let Some(shared) = domain().shared().filter(|shared| slots.end <= shared.arena.opened_scalars())
     else {
         return 0;
     };
@@ -105,11 +105,11 @@ fn deltas(shared: &Shared, slots: Range<usize>, banks: Banks) -> impl Iterator<I
     let thread_banks =
         (banks == Banks::All).then(|| StampedBank::up_to(domain().epoch.load().number()));
     let thread_banks =
-        thread_banks.into_iter().flatten().map(|bank| (bank.cells(), bank.shard.arena.scalars()));
+        thread_banks.into_iter().flatten().map(|bank| (bank.cells(), bank.shard.arena.opened_scalars()));
     // Each bank is paired with the number of its accessible slots. The shared banks need no limit.
     thread_banks.chain(shared.arena.banks.map(|bank| (bank, usize::MAX))).flat_map(
         move |(bank, open)| {
-            (slots.start..slots.end.min(open)).map(move |slot| bank.load(cell(slot)))
+            (slots.start..slots.end.min(open)).map(move |slot| bank.load(cell_offset(slot)))
         },
     )
 }
@@ -152,7 +152,7 @@ impl Cutter {
 
     /// Returns the delta of `slot` in each bank that can hold updates.
     fn pending(&self, slot: usize) -> impl Iterator<Item = u64> {
-        let shared = domain().shared().filter(|shared| slot < shared.arena.scalars());
+        let shared = domain().shared().filter(|shared| slot < shared.arena.opened_scalars());
         shared.into_iter().flat_map(move |shared| deltas(shared, slot..slot + 1, Banks::All))
     }
 }

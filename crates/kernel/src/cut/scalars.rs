@@ -69,17 +69,17 @@ impl Scalars {
         }
     }
 
-    /// Adds the deltas of a bank whose first `open` scalars are accessible. Calls `on_marked` with
-    /// the first slot of each line that changed.
+    /// Adds the deltas of a bank whose first `open_slots` scalars are accessible. Calls
+    /// `on_marked` with the first slot of each line that changed.
     pub(super) fn read(
         &mut self,
         bank: Cells,
-        open: usize,
+        open_slots: usize,
         read_mode: ReadMode,
         mut on_marked: impl FnMut(usize),
     ) {
         let Some(shared) = domain().shared() else { return };
-        scalars::for_each_marked(bank, open, read_mode, |first| {
+        scalars::for_each_marked(bank, open_slots, read_mode, |first| {
             self.grow_to_line(first);
             if !std::mem::replace(&mut self.is_marked[first / LINE], true) {
                 self.marked.push(first as u32);
@@ -175,7 +175,7 @@ impl Scalars {
 
     /// Replaces the [drained](Scalars::drained) total of a counter or float cell.
     pub(super) fn set_drained(&mut self, slot: usize, total: u64) {
-        let Some(shared) = domain().shared().filter(|shared| slot < shared.arena.scalars()) else {
+        let Some(shared) = domain().shared().filter(|shared| slot < shared.arena.opened_scalars()) else {
             return;
         };
         self.grow_to_line(slot / LINE * LINE);

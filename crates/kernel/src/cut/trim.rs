@@ -8,7 +8,7 @@ use crate::bank::{Pool, journal};
 use crate::epoch::parity;
 use crate::shard::TRIMMING;
 use crate::shared::Shared;
-use crate::storage::layout::{JOURNAL, JOURNAL_BYTES, MARKS};
+use crate::storage::layout::{JOURNAL, JOURNAL_BYTES, HEADER_BYTES};
 use std::collections::BTreeMap;
 
 /// A bank is idle after this many cuts without use. A busy thread uses each of its banks in every
@@ -80,14 +80,14 @@ impl Trimmer {
             }
             let (arena, bank) = (&shard.arena, usage.bank.cells());
             journal::reset(Pool { arena, bank }, JOURNAL_BYTES);
-            let pool = arena.plan.pool_start()..arena.plan.pool_start() + arena.pool();
+            let pool = arena.plan.pool_start()..arena.plan.pool_start() + arena.opened_pool_bytes();
             if is_owned {
                 let kept_bytes = shard.prefaulted_journal().max(KEPT_JOURNAL_BYTES);
-                bank.release(JOURNAL + kept_bytes..JOURNAL + JOURNAL_BYTES);
-                bank.release(pool);
+                bank.release_memory(JOURNAL + kept_bytes..JOURNAL + JOURNAL_BYTES);
+                bank.release_memory(pool);
             } else {
-                bank.release(MARKS..arena.plan.bank_end(arena.pool()));
-                shard.sampling.release(0..8 * arena.histograms());
+                bank.release_memory(HEADER_BYTES..arena.plan.bank_end(arena.opened_pool_bytes()));
+                shard.sampling.release_memory(0..8 * arena.opened_histograms());
             }
             shard.free_bank(index);
             usage.is_large = false;
@@ -100,11 +100,11 @@ impl Trimmer {
     /// that epoch did not use the pool, but the pool's previous epoch did.
     pub(super) fn clear_shared(&mut self, shared: &Shared, epoch: u64) {
         let pool = shared.pool(epoch);
-        let is_used = pool.used() > 0;
+        let is_used = pool.used_bytes() > 0;
         pool.clear();
         if std::mem::replace(&mut self.is_shared_pool_used[parity(epoch)], is_used) && !is_used {
             let start = shared.arena.plan.pool_start();
-            pool.bank.release(start..start + shared.arena.pool());
+            pool.bank.release_memory(start..start + shared.arena.opened_pool_bytes());
         }
     }
 }

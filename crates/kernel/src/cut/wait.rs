@@ -57,7 +57,8 @@ impl StampedBank {
     }
 }
 
-/// The threads that have not left the old epoch.
+/// The threads that have not left the old epoch. During a wait, these may only be slow. The threads
+/// that remain when [`Waiter::wait`] returns are stuck.
 #[derive(Debug, Default)]
 pub(super) struct Stuck {
     /// Each bank that its thread has not left, and the bank's state.
@@ -78,7 +79,7 @@ impl Stuck {
             *state = bank.cells().word(STATE).load(Ordering::Acquire);
             *state != 0
         });
-        self.guests = self.guests.and_then(|_| domain().guests.inside(epoch));
+        self.guests = self.guests.and_then(|_| domain().guests.section_in_progress(epoch));
         self.len() > 0
     }
 }

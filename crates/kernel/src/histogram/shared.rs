@@ -91,14 +91,14 @@ impl SharedCounts {
     /// The sum of the values.
     #[inline]
     pub fn sum(&self) -> u128 {
-        self.inner.counts.sum() + self.logged(0).map(u128::from).sum::<u128>()
+        self.inner.counts.sum() + self.logged_from(0).map(u128::from).sum::<u128>()
     }
 
     /// The smallest and the largest value.
     #[inline]
     pub fn extremes(&self) -> Extremes {
         let mut extremes = self.inner.counts.extremes();
-        for value in self.logged(0) {
+        for value in self.logged_from(0) {
             extremes.widen(Extremes::new(value, value));
         }
         extremes
@@ -117,7 +117,7 @@ impl SharedCounts {
         let shape = self.shape();
         // The lower bound of each logged value's bucket.
         let mut lows = [0; LOG_VALUES];
-        for (low, value) in lows.iter_mut().zip(self.logged(0)) {
+        for (low, value) in lows.iter_mut().zip(self.logged_from(0)) {
             let octave = shape.octave(value);
             *low = value >> octave << octave;
         }
@@ -143,7 +143,7 @@ impl SharedCounts {
             let is_related = *lineage != NO_LINEAGE && *lineage == earlier.inner.lineage;
             (is_related && counts.count() == earlier.count()).then_some(0)?
         };
-        (start <= self.len).then(|| self.logged(start))
+        (start <= self.len).then(|| self.logged_from(start))
     }
 
     /// Whether both are clones of one handle, and therefore equal.
@@ -262,7 +262,7 @@ impl SharedCounts {
 
     /// Returns this handle's logged values, from the index `start` on.
     #[inline]
-    fn logged(&self, start: usize) -> impl Iterator<Item = u64> + Clone + use<'_> {
+    fn logged_from(&self, start: usize) -> impl Iterator<Item = u64> + Clone + use<'_> {
         self.inner.log[start..self.len].iter().map(|entry| entry.load(Ordering::Relaxed))
     }
 }

@@ -10,7 +10,7 @@ use crate::bank::{Pool, buckets, exemplars, journal, scalars};
 use crate::domain::domain;
 use crate::shared::{SectionKind, Shared, Statistic};
 use crate::storage::layout::{
-    Extent, GAUGE_GATE, GROUPED, HISTOGRAM_GATE, OVERLAP, SCALAR_GATE, STAGED, STATE, TORN,
+    Extent, GAUGE_GATE, GROUPED, HISTOGRAM_GATE, GROUP_FLAGS, SCALAR_GATE, STAGED, STATE, TORN,
     UPDATING,
 };
 use crate::sync::{Ordering, barrier};
@@ -54,7 +54,7 @@ impl Access {
                 return Access::new(None, epoch, Exit::Nothing);
             }
             match local.active().map(|active| (active, active.bank.load(STATE))) {
-                Some((active, state @ (GROUPED | STAGED))) => Access::join(active, state),
+                Some((active, state @ (GROUPED | STAGED))) => Access::join_group(active, state),
                 // A signal handler has interrupted an update.
                 Some((_, UPDATING)) => Access::guest(section),
                 _ => Access::enter_epoch(section),
@@ -82,7 +82,7 @@ impl Access {
     }
 
     /// Begins an update inside the thread's open group, whose state is `state`.
-    fn join(active: ActiveBank, state: u64) -> Access {
+    fn join_group(active: ActiveBank, state: u64) -> Access {
         active.bank.store(STATE, UPDATING);
         // A cut that gives up on this group must see the store above. Otherwise the cut would
         // assume that the thread is between two updates (see `Cut::is_settled`), and could expire
@@ -104,17 +104,17 @@ impl Access {
 
     /// Applies an update, or holds it back if it belongs to a staged group.
     pub fn apply(&self, update: Update) {
-        let is_commit = false;
+        let ends_staged_group = false;
         if let (Exit::State(STAGED), Some(active)) = (self.exit.get(), self.target.active) {
             if domain().epoch.load().is_cutting() && active.shard.staging.push(update) {
                 return;
             }
             // The staging log is full, or the cut has ended. The group writes its bank directly
             // from now on.
-            self.target.write_staged(active, is_commit);
+            self.target.write_staged(active, ends_staged_group);
             self.exit.set(Exit::State(GROUPED));
         }
-        self.target.write(update, is_commit);
+        self.target.write(update, ends_staged_group);
     }
 }
 
@@ -141,7 +141,7 @@ pub fn gauge(slot: u32) -> u64 {
     let active =
         LOCAL.with(|local| local.active()).filter(|active| active.bank.load(STATE) == STAGED);
     // Holding the access keeps signal handlers from touching the staged updates.
-    let access = active.map(|active| Access::join(active, STAGED));
+    let access = active.map(|active| Access::join_group(active, STAGED));
     let change = active.and_then(|active| active.shard.staging.gauge_change(slot));
     drop(access);
     change.map_or(bits, |change| change.apply(bits))
@@ -159,22 +159,22 @@ pub(super) struct Target {
 impl Target {
     /// Writes the updates that the thread of `from` has staged.
     ///
-    /// `is_commit` must be set if the group is closing. In that case no later step checks whether a
-    /// flip happened during the writes, so each gauge write makes that check itself.
-    pub(super) fn write_staged(self, from: ActiveBank, is_commit: bool) {
-        from.shard.staging.drain(|update| self.write(update, is_commit));
+    /// `ends_staged_group` must be set if the group is closing. In that case no later step checks
+    /// whether a flip happened during the writes, so each gauge write makes that check itself.
+    pub(super) fn write_staged(self, from: ActiveBank, ends_staged_group: bool) {
+        from.shard.staging.drain(|update| self.write(update, ends_staged_group));
     }
 
-    /// Reports to the cut that a group was open across its flip. `overlap` is `TORN` or `DEFERRED`.
-    pub(super) fn report(self, overlap: u64) {
-        let shared = || domain().shared().map(|shared| shared.pool(self.epoch).bank);
+    /// Reports to the cut that a group was open across its flip. `flag` is `TORN` or `DEFERRED`.
+    pub(super) fn report(self, flag: u64) {
+        let shared = || domain().shared().map(|shared| shared.bank(self.epoch));
         if let Some(bank) = self.active.map(|active| active.bank).or_else(shared) {
-            bank.word(OVERLAP).fetch_or(overlap, Ordering::Relaxed);
+            bank.word(GROUP_FLAGS).fetch_or(flag, Ordering::Relaxed);
         }
     }
 
-    /// Writes one update. For `is_commit`, see [`Target::write_staged`].
-    pub(super) fn write(self, update: Update, is_commit: bool) {
+    /// Writes one update. For `ends_staged_group`, see [`Target::write_staged`].
+    pub(super) fn write(self, update: Update, ends_staged_group: bool) {
         // The first registration creates the shared storage. Without it, the slot cannot belong to
         // a series, so the update is dropped.
         let Some(shared) = domain().shared() else { return };
@@ -187,12 +187,12 @@ impl Target {
                 Some(active) => scalars::add_float(active.bank, slot as usize, value),
                 None => shared.add_float(self.epoch, slot as usize, value),
             },
-            Update::Gauge { slot, change } => self.change_gauge(shared, slot, change, is_commit),
+            Update::Gauge { slot, change } => self.change_gauge(shared, slot, change, ends_staged_group),
             Update::Record { n: 0, .. } => {}
             Update::Record { slot, value, n } => self.record(shared, slot, value, n),
             Update::Traced { slot, traced } => {
                 self.record(shared, slot, traced.value, 1);
-                let store_exemplar = |pool| exemplars::keep(pool, slot as usize, traced);
+                let store_exemplar = |pool| exemplars::store(pool, slot as usize, traced);
                 if traced.has_trace() && self.pool_for(slot).and_then(store_exemplar).is_none() {
                     shared.count(Statistic::DroppedExemplars, 1);
                 }
@@ -212,16 +212,16 @@ impl Target {
         Some(Pool { arena: &active.shard.arena, bank: active.bank })
     }
 
-    /// Changes a gauge and marks it as changed. Reports the group as torn if `is_commit` is set and
-    /// the change might miss the snapshot of this epoch.
-    fn change_gauge(self, shared: &Shared, slot: u32, change: GaugeChange, is_commit: bool) {
-        if slot as usize >= shared.arena.scalars() {
+    /// Changes a gauge and marks it as changed. Reports the group as torn if `ends_staged_group`
+    /// is set and the change might miss the snapshot of this epoch.
+    fn change_gauge(self, shared: &Shared, slot: u32, change: GaugeChange, ends_staged_group: bool) {
+        if slot as usize >= shared.arena.opened_scalars() {
             return;
         }
         let bank =
-            self.bank_for_scalar(slot).map_or(shared.pool(self.epoch).bank, |active| active.bank);
+            self.bank_for_scalar(slot).map_or(shared.bank(self.epoch), |active| active.bank);
         scalars::set_mark(bank, slot as usize);
-        if !shared.change_gauge((&domain().epoch, self.epoch), slot as usize, change, is_commit) {
+        if !shared.change_gauge((&domain().epoch, self.epoch), slot as usize, change, ends_staged_group) {
             self.report(TORN);
         }
     }
@@ -230,7 +230,7 @@ impl Target {
     /// journal, a new block, or the shared bank.
     fn record(self, shared: &Shared, slot: u32, value: u64, n: u64) {
         let index = slot as usize;
-        if index >= shared.arena.histograms() {
+        if index >= shared.arena.opened_histograms() {
             return;
         }
         let is_recorded = self.pool_for(slot).is_some_and(|pool| {

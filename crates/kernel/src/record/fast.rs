@@ -16,7 +16,7 @@ use crate::limits::BATCH_VALUES;
 use crate::shared::change_gauge;
 use crate::storage::Cells;
 use crate::storage::layout::{
-    FIRST_HEAD, GAUGE_GATE, HISTOGRAM_GATE, SCALAR_GATE, STATE, UPDATING,
+    NEWEST_HEAD, GAUGE_GATE, HISTOGRAM_GATE, SCALAR_GATE, STATE, UPDATING,
 };
 use crate::sync::barrier;
 use crate::update::{GaugeChange, Update};
@@ -142,8 +142,8 @@ pub(super) fn record(bank: Cells, slot: usize, value: u64, n: u64, state: u64) {
 /// Returns `false` if neither is possible.
 #[inline(always)]
 fn try_record_fast(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
-    // `FIRST_HEAD` is zero if the bank has no buckets for any histogram.
-    bank.read_own(FIRST_HEAD) != 0
+    // `NEWEST_HEAD` is zero if the bank has no buckets for any histogram.
+    bank.read_own(NEWEST_HEAD) != 0
         && buckets::try_record(bank, buckets::own_head(bank, slot), value, n)
         || n == 1 && journal::try_append(bank, slot, value)
 }
@@ -160,8 +160,8 @@ extern "C" fn record_slow(slot: usize, value: u64, n: u64, state: u64) {
 /// Applies an update of any kind to the current bank, which the thread has entered.
 fn write(update: Update) {
     if let Some(active) = LOCAL.with(|local| local.active()) {
-        let is_commit = false;
-        Target { active: Some(active), epoch: active.epoch() }.write(update, is_commit);
+        let ends_staged_group = false;
+        Target { active: Some(active), epoch: active.epoch() }.write(update, ends_staged_group);
     }
 }
 

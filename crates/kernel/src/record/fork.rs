@@ -49,7 +49,7 @@ pub(super) fn install_handlers() {
 extern "C" fn before_fork() {
     if let Some(shared) = domain().shared() {
         let gauges =
-            INHERITED.members_below(shared.arena.scalars()).map(|slot| (slot, shared.gauge(slot)));
+            INHERITED.members_below(shared.arena.opened_scalars()).map(|slot| (slot, shared.gauge(slot)));
         replace_gauges(gauges.collect());
     }
     STATE_AT_FORK
@@ -69,13 +69,13 @@ extern "C" fn after_fork_in_child() {
     domain.shared().inspect(|shared| shared.wipe());
     domain.guests.clear();
     // Start a new epoch with no cut in progress, because the parent may have been in a cut.
-    domain.epoch.store(domain.epoch.load().flipped().finished());
+    domain.epoch.store(domain.epoch.load().flipped().after_cut());
     let epoch = domain.epoch.load().number();
     let gauges = replace_gauges(Vec::new());
     if let Some(shared) = domain.shared() {
-        for &(slot, bits) in gauges.iter().filter(|(slot, _)| *slot < shared.arena.scalars()) {
+        for &(slot, bits) in gauges.iter().filter(|(slot, _)| *slot < shared.arena.opened_scalars()) {
             shared.gauges.store(8 * slot, bits);
-            scalars::set_mark(shared.pool(epoch).bank, slot);
+            scalars::set_mark(shared.bank(epoch), slot);
         }
     }
     // Put the gauges back. If the handlers were installed twice, this function runs again, wipes
@@ -91,7 +91,7 @@ extern "C" fn after_fork_in_child() {
         }
         if let (depth @ 1.., _) = local.guest_groups.get() {
             local.guest_groups.set((depth, epoch));
-            domain.guests.join(epoch, SectionKind::Group);
+            domain.guests.enter_unchecked(epoch, SectionKind::Group);
         }
     });
 }

@@ -29,7 +29,7 @@ use std::sync::atomic::compiler_fence;
 #[repr(transparent)]
 pub struct Group {
     /// The bank that the group may write directly while the gates are open. For nested, staged and
-    /// guest groups, this is [`Cells::closed`].
+    /// guest groups, this is [`Cells::placeholder`].
     bank: Cells,
     not_send: PhantomData<*const ()>,
 }
@@ -46,7 +46,7 @@ impl Group {
             bank.store(STATE, UPDATING);
             barrier::light();
             // The gauge gate also controls the fast path of groups.
-            if bank.is_open::<GAUGE_GATE>() {
+            if bank.is_gate_open::<GAUGE_GATE>() {
                 compiler_fence(Ordering::SeqCst);
                 leave(bank, GROUPED);
                 return Group { bank, not_send: PhantomData };
@@ -125,7 +125,7 @@ impl Group {
         // after the flip, and any thread that observes the flip also observes the group's changes
         // to gauges. Clearing the state is then enough.
         barrier::light();
-        match self.bank.is_open::<GAUGE_GATE>() {
+        match self.bank.is_gate_open::<GAUGE_GATE>() {
             true => leave(self.bank, 0),
             false => close_slow(),
         }
@@ -142,7 +142,7 @@ extern "C" fn open_slow() -> Group {
     // the thread stays in the epoch after this function returns.
     let access = Access::enter_for(SectionKind::Group);
     let Target { active, epoch } = access.target;
-    let mut bank = Cells::closed();
+    let mut bank = Cells::placeholder();
     LOCAL.with(|local| match (access.exit.get(), active) {
         // An outermost group that opens during a cut is staged.
         (Exit::State(0), Some(_)) if access.is_cutting && !is_weak(Site::Stage) => {
@@ -194,17 +194,19 @@ fn close_outermost(local: &Local, active: ActiveBank) {
     active.bank.store(STATE, UPDATING);
     if state == GROUPED {
         report_if_torn(target);
-    } else if !has_flipped(target) {
-        // The group is staged and its epoch is still current. `true` means that it is closing.
-        target.write_staged(active, true);
     } else {
-        // The staged group was open across a flip, so its updates go to the new epoch.
-        target.report(DEFERRED);
-        Access::enter_epoch(SectionKind::Update).target.write_staged(active, true);
+        let ends_staged_group = true;
+        if has_flipped(target) {
+            // The staged group was open across a flip, so its updates go to the new epoch.
+            target.report(DEFERRED);
+            Access::enter_epoch(SectionKind::Update).target.write_staged(active, ends_staged_group);
+        } else {
+            target.write_staged(active, ends_staged_group);
+        }
     }
     leave(active.bank, 0);
     if let Ownership::Orphaned(shard) = local.ownership.get() {
-        local.release(shard);
+        local.release_shard(shard);
     }
 }
 

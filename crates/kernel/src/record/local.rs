@@ -17,7 +17,7 @@ use std::cell::Cell;
 use std::sync::atomic::compiler_fence;
 
 /// The number of updates after which a thread without a shard tries again to get one.
-const RETRY_AFTER: u32 = 1024;
+const UPDATES_BEFORE_RETRY: u32 = 1024;
 
 /// The exit token of a thread without a shard. An *exit token* is the argument that [`exit_hook`]
 /// receives. For a thread with a shard, it is the shard's index plus one.
@@ -37,7 +37,7 @@ pub(super) enum Ownership {
 
 #[derive(Debug)]
 pub(super) struct Local {
-    /// The bank that the thread entered last, or [`Cells::closed`].
+    /// The bank that the thread entered last, or [`Cells::placeholder`].
     pub(super) bank: Cell<Cells>,
     pub(super) ownership: Cell<Ownership>,
     /// Whether the thread is choosing a shard or a bank. A signal handler that interrupts the
@@ -53,7 +53,7 @@ pub(super) struct Local {
 macro_rules! new_local {
     () => {
         Local {
-            bank: Cell::new(Cells::closed()),
+            bank: Cell::new(Cells::placeholder()),
             ownership: Cell::new(Ownership::Wanted(0)),
             is_choosing: Cell::new(false),
             nested_groups: Cell::new(0),
@@ -81,10 +81,10 @@ pub(super) fn leave(bank: Cells, state: u64) {
 
 /// The slots that a thread may use in its shard.
 pub(super) fn usable_slots(shard: &Shard) -> Extent {
-    let open = domain().extent();
+    let open = domain().opened_extent();
     Extent {
-        scalars: open.scalars.min(shard.arena.scalars()),
-        histograms: open.histograms.min(shard.arena.histograms()),
+        scalars: open.scalars.min(shard.arena.opened_scalars()),
+        histograms: open.histograms.min(shard.arena.opened_histograms()),
     }
 }
 
@@ -107,7 +107,7 @@ impl Local {
     pub(super) fn active(&self) -> Option<ActiveBank> {
         let bank = self.bank.get();
         match self.ownership.get() {
-            Ownership::Owns(shard) | Ownership::Orphaned(shard) if bank != Cells::closed() => {
+            Ownership::Owns(shard) | Ownership::Orphaned(shard) if bank != Cells::placeholder() => {
                 Some(ActiveBank { shard, bank })
             }
             _ => None,
@@ -133,7 +133,7 @@ impl Local {
         match self.ownership.get() {
             Ownership::Owns(shard) | Ownership::Orphaned(shard) => return Some(shard),
             Ownership::Ended => return None,
-            Ownership::Wanted(0) => self.ownership.set(Ownership::Wanted(RETRY_AFTER)),
+            Ownership::Wanted(0) => self.ownership.set(Ownership::Wanted(UPDATES_BEFORE_RETRY)),
             Ownership::Wanted(remaining) => {
                 self.ownership.set(Ownership::Wanted(remaining - 1));
                 return None;
@@ -142,7 +142,7 @@ impl Local {
         if !cfg!(tachometer_loom) {
             // An exiting thread may still own a shard, but have lost its thread-locals.
             if let Some(shard) =
-                platform::thread::exit_token().and_then(|token| self.recover(token))
+                platform::thread::exit_token().and_then(|token| self.recover_shard(token))
             {
                 return Some(shard);
             }
@@ -167,7 +167,7 @@ impl Local {
     /// keys that were created later. Those destructors, including the exit hook, then find a
     /// `Local` in its initial state.
     #[cold]
-    fn recover(&self, token: usize) -> Option<&'static Shard> {
+    fn recover_shard(&self, token: usize) -> Option<&'static Shard> {
         let index = token.checked_sub(1)?;
         let shard = domain().shards.iter().find(|shard| shard.index == index)?;
         self.ownership.set(Ownership::Owns(shard));
@@ -211,9 +211,9 @@ impl Local {
     }
 
     /// Releases the shard, so that another thread can claim it.
-    pub(super) fn release(&self, shard: &Shard) {
+    pub(super) fn release_shard(&self, shard: &Shard) {
         self.ownership.set(Ownership::Ended);
-        self.bank.set(Cells::closed());
+        self.bank.set(Cells::placeholder());
         compiler_fence(Ordering::SeqCst);
         shard.release();
     }
@@ -239,7 +239,7 @@ fn open_gates(shard: &Shard, bank: Cells, epoch: Epoch) {
 fn exit_hook(token: usize) {
     LOCAL.with(|local| {
         if let Ownership::Wanted(_) = local.ownership.get() {
-            local.without_reentry(|| local.recover(token));
+            local.without_reentry(|| local.recover_shard(token));
         }
     });
     end_thread();
@@ -249,7 +249,7 @@ fn exit_hook(token: usize) {
 #[cfg(all(test, target_os = "linux", not(tachometer_loom)))]
 pub(crate) fn lose_thread_locals() {
     LOCAL.with(|local| {
-        local.bank.set(Cells::closed());
+        local.bank.set(Cells::placeholder());
         local.ownership.set(Ownership::Wanted(0));
     });
 }
@@ -261,7 +261,7 @@ pub fn end_thread() {
             return local.ownership.set(Ownership::Ended);
         };
         match local.active().filter(|active| active.bank.load(STATE) != 0) {
-            None => local.release(shard),
+            None => local.release_shard(shard),
             Some(active) => {
                 local.ownership.set(Ownership::Orphaned(shard));
                 // Make the group close by the slow path, which releases the shard.
@@ -277,7 +277,7 @@ pub fn end_thread() {
 pub fn sampling_word(slot: u32) -> Option<&'static AtomicU64> {
     let Ownership::Owns(shard) = LOCAL.with(|local| local.ownership.get()) else { return None };
     let slot = slot as usize;
-    (slot < shard.arena.histograms()).then(|| shard.sampling.word(8 * slot))
+    (slot < shard.arena.opened_histograms()).then(|| shard.sampling.word(8 * slot))
 }
 
 /// The state of a thread, which a loom model prepares before it spawns the thread.

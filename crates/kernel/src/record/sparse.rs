@@ -36,8 +36,8 @@ pub fn apply_shared(updates: impl IntoIterator<Item = Update>) -> Option<u64> {
         return None;
     }
     let Some(shared) = domain().shared() else { return Some(target.epoch) };
-    let bank = shared.pool(target.epoch).bank;
-    let open_slots = shared.arena.scalars();
+    let bank = shared.bank(target.epoch);
+    let open_slots = shared.arena.opened_scalars();
     for update in updates {
         match update {
             Update::Add { slot, n } if (slot as usize) < open_slots => {

@@ -151,12 +151,12 @@ fn the_large_log_is_lent_on_request_and_freed_when_idle() {
         assert!(staging.large.get().is_none() && !push_large_group());
         drain(&staging);
         staging.lend();
-        run_cuts(KEPT_CUTS - 1);
+        run_cuts(MAX_IDLE_CUTS - 1);
         assert!(push_large_group());
         // The log is not freed while it holds updates, and draining it restarts the countdown.
-        run_cuts(2 * KEPT_CUTS);
+        run_cuts(2 * MAX_IDLE_CUTS);
         assert_eq!(drain(&staging).len(), 5_000);
-        run_cuts(KEPT_CUTS - 1);
+        run_cuts(MAX_IDLE_CUTS - 1);
         assert!(staging.large.get().is_some());
         run_cuts(1);
     }

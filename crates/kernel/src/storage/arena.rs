@@ -7,7 +7,7 @@
 
 use super::Cells;
 use super::layout::{
-    ALIGNMENT, Extent, JOURNAL, JOURNAL_BYTES, LINE, MARKS, POOL_UNIT, cell, head, mark,
+    ALIGNMENT, Extent, JOURNAL, JOURNAL_BYTES, LINE, HEADER_BYTES, POOL_UNIT, cell_offset, head_link_offset, mark_offset,
 };
 use crate::sync::{AtomicUsize, Ordering};
 use std::cell::Cell;
@@ -24,11 +24,12 @@ const PREFIX_BYTES: usize = 32 << 10;
 pub(crate) struct Plan {
     /// The maximum number of slots of each class.
     pub(crate) capacity: Extent,
-    /// The number of *columns*: arrays beside the banks, with a word for each scalar or for each
-    /// histogram.
+    /// How many *columns* follow the banks. A column is an array with one word for each slot:
+    /// `columns.scalars` columns have a word for each scalar, and `columns.histograms` columns have
+    /// a word for each histogram. One of the two numbers is zero.
     pub(crate) columns: Extent,
-    /// The size of each bank's pool in bytes.
-    pub(crate) pool: usize,
+    /// The size of each bank's *pool*, from which histogram buckets and exemplars are allocated.
+    pub(crate) pool_bytes: usize,
     /// Whether each bank has a journal, in which histogram values are buffered.
     pub(crate) has_journal: bool,
 }
@@ -37,54 +38,55 @@ impl Plan {
     /// Returns a plan for an arena of `bytes` bytes, in which the pools get all space that the
     /// other parts do not need.
     pub(crate) fn within(bytes: usize, capacity: Extent, columns: Extent) -> Plan {
-        let bare = Plan { capacity, columns, pool: 0, has_journal: false };
-        Plan { pool: bytes.saturating_sub(bare.bytes()) / 2 / POOL_UNIT * POOL_UNIT, ..bare }
+        let bare = Plan { capacity, columns, pool_bytes: 0, has_journal: false };
+        let pool_bytes = bytes.saturating_sub(bare.bytes()) / 2 / POOL_UNIT * POOL_UNIT;
+        Plan { pool_bytes, ..bare }
     }
 
     /// The address space to reserve.
     pub(crate) const fn bytes(self) -> usize {
-        self.column(self.columns.scalars + self.columns.histograms)
+        self.column_offset(self.columns.scalars + self.columns.histograms)
     }
 
     /// The number of unused bytes before a bank's journal.
     ///
-    /// The journal is at a fixed offset, after an array with room for the maximum number of
-    /// histograms. A bank with a lower capacity does not use the end of that array, and can keep a
-    /// small pool there.
-    pub(crate) const fn gap(self) -> usize {
+    /// The journal is at a fixed offset, after an array of links that has room for the process-wide
+    /// limit of `MAX_HISTOGRAMS`. If this plan's capacity is lower, the end of that array is unused
+    /// and can hold a small pool.
+    pub(crate) const fn gap_bytes(self) -> usize {
         JOURNAL.saturating_sub(self.gap_start()) / ALIGNMENT * ALIGNMENT
     }
 
     const fn gap_start(self) -> usize {
-        head(self.capacity.histograms).next_multiple_of(ALIGNMENT)
+        head_link_offset(self.capacity.histograms).next_multiple_of(ALIGNMENT)
     }
 
     const fn is_pool_in_gap(self) -> bool {
-        self.pool > 0 && self.pool <= self.gap()
+        self.pool_bytes > 0 && self.pool_bytes <= self.gap_bytes()
     }
 
     pub(crate) const fn pool_start(self) -> usize {
-        if self.is_pool_in_gap() { self.gap_start() } else { cell(self.capacity.scalars) }
+        if self.is_pool_in_gap() { self.gap_start() } else { cell_offset(self.capacity.scalars) }
     }
 
-    /// The offset, within a bank, at which the bank ends if `pool` bytes of its pool are open.
-    pub(crate) const fn bank_end(self, pool: usize) -> usize {
-        cell(self.capacity.scalars) + if self.is_pool_in_gap() { 0 } else { pool }
+    /// The offset, within a bank, at which the bank ends if `open_bytes` of its pool are open.
+    pub(crate) const fn bank_end(self, open_bytes: usize) -> usize {
+        cell_offset(self.capacity.scalars) + if self.is_pool_in_gap() { 0 } else { open_bytes }
     }
 
     /// The offset of a bank. The structure that owns the arena lies before the first bank.
-    const fn bank(self, index: usize) -> usize {
-        ALIGNMENT + index * self.bank_end(self.pool).next_multiple_of(ALIGNMENT)
+    const fn bank_offset(self, index: usize) -> usize {
+        ALIGNMENT + index * self.bank_end(self.pool_bytes).next_multiple_of(ALIGNMENT)
     }
 
     /// The offset of a column. The columns follow the second bank.
-    const fn column(self, index: usize) -> usize {
+    const fn column_offset(self, index: usize) -> usize {
         // An arena has columns either for scalars or for histograms, so all have the same size.
         let words = match self.columns.scalars {
             0 => self.capacity.histograms,
             _ => self.capacity.scalars,
         };
-        self.bank(2) + index * (8 * words).next_multiple_of(ALIGNMENT)
+        self.bank_offset(2) + index * (8 * words).next_multiple_of(ALIGNMENT)
     }
 }
 
@@ -98,7 +100,7 @@ pub(crate) struct Arena {
     // access that much memory.
     scalars: AtomicUsize,
     histograms: AtomicUsize,
-    pool: AtomicUsize,
+    pool_bytes: AtomicUsize,
 }
 
 impl Arena {
@@ -115,19 +117,19 @@ impl Arena {
             )
         };
         let base = Cells::reserve(plan.bytes())?;
-        let banks = [0, 1].map(|index| base.at(plan.bank(index)));
-        let [scalars, histograms, pool] = [0; 3].map(AtomicUsize::new);
-        let arena = Arena { base, plan, banks, scalars, histograms, pool };
+        let banks = [0, 1].map(|index| base.at(plan.bank_offset(index)));
+        let [scalars, histograms, pool_bytes] = [0; 3].map(AtomicUsize::new);
+        let arena = Arena { base, plan, banks, scalars, histograms, pool_bytes };
         if !(base.open(0..PREFIX_BYTES) && arena.open_headers()) {
             base.unreserve(plan.bytes());
             return None;
         }
-        banks[0].exclude_from_forks(plan.bytes() - plan.bank(0));
+        banks[0].exclude_from_forks(plan.bytes() - plan.bank_offset(0));
         Some(base.place(owner(arena)))
     }
 
     fn open_headers(&self) -> bool {
-        self.banks.iter().all(|bank| bank.open(0..MARKS))
+        self.banks.iter().all(|bank| bank.open(0..HEADER_BYTES))
     }
 
     /// Returns an array of `LEN` words for the owner's private use, which lies before the banks.
@@ -139,24 +141,24 @@ impl Arena {
 
     /// Returns one of the [columns](Plan::columns).
     pub(crate) fn column(&self, index: usize) -> Cells {
-        self.base.at(self.plan.column(index))
+        self.base.at(self.plan.column_offset(index))
     }
 
     /// The number of scalar slots that are open.
     #[inline]
-    pub(crate) fn scalars(&self) -> usize {
+    pub(crate) fn opened_scalars(&self) -> usize {
         self.scalars.load(Ordering::Acquire)
     }
 
     /// The number of histogram slots that are open. If it is not zero, the journal is open too.
     #[inline]
-    pub(crate) fn histograms(&self) -> usize {
+    pub(crate) fn opened_histograms(&self) -> usize {
         self.histograms.load(Ordering::Acquire)
     }
 
     /// The bytes of each pool that are open.
-    pub(crate) fn pool(&self) -> usize {
-        self.pool.load(Ordering::Acquire)
+    pub(crate) fn opened_pool_bytes(&self) -> usize {
+        self.pool_bytes.load(Ordering::Acquire)
     }
 
     /// Opens the first slots of each class, up to the arena's capacity. Returns `false` if the
@@ -169,11 +171,11 @@ impl Arena {
         let histograms = wanted.histograms.min(capacity.histograms);
         let journal = JOURNAL..JOURNAL + usize::from(has_journal) * JOURNAL_BYTES;
         self.grow(&self.scalars, scalars, |bank, from| {
-            bank.open(mark(from)..mark(scalars))
-                && bank.open(cell(from)..cell(scalars))
+            bank.open(mark_offset(from)..mark_offset(scalars))
+                && bank.open(cell_offset(from)..cell_offset(scalars))
                 && open_columns(columns.scalars, from, scalars)
         }) && self.grow(&self.histograms, histograms, |bank, from| {
-            bank.open(head(from)..head(histograms))
+            bank.open(head_link_offset(from)..head_link_offset(histograms))
                 && bank.open(journal.clone())
                 && open_columns(columns.histograms, from, histograms)
         })
@@ -182,8 +184,8 @@ impl Arena {
     /// Opens `bytes` of each pool, up to the pool's size. Returns `false` if the system has no
     /// memory.
     pub(crate) fn open_pool(&self, bytes: usize) -> bool {
-        let (start, bytes) = (self.plan.pool_start(), bytes.min(self.plan.pool));
-        self.grow(&self.pool, bytes, |bank, from| bank.open(start + from..start + bytes))
+        let (start, bytes) = (self.plan.pool_start(), bytes.min(self.plan.pool_bytes));
+        self.grow(&self.pool_bytes, bytes, |bank, from| bank.open(start + from..start + bytes))
     }
 
     /// Opens the whole arena, which then takes only one of the process's limited number of memory
@@ -191,7 +193,7 @@ impl Arena {
     pub(crate) fn open_all(&self) -> bool {
         self.base.open(0..self.plan.bytes())
             && self.open_slots(self.plan.capacity)
-            && self.open_pool(self.plan.pool)
+            && self.open_pool(self.plan.pool_bytes)
     }
 
     /// Raises `size` to `to`, after `open` has succeeded for both banks. `open` receives the bank
@@ -211,18 +213,18 @@ impl Arena {
     /// Zeroes the banks and columns, in a forked child that has one thread. Zeroing also closes the
     /// memory, so everything that was open is then opened again.
     pub(crate) fn wipe(&self) {
-        let [scalars, histograms, pool] = [&self.scalars, &self.histograms, &self.pool]
+        let [scalars, histograms, pool_bytes] = [&self.scalars, &self.histograms, &self.pool_bytes]
             .map(|size| size.swap(0, Ordering::Relaxed));
-        self.banks[0].reset(self.plan.bytes() - self.plan.bank(0));
+        self.banks[0].reset(self.plan.bytes() - self.plan.bank_offset(0));
         // Reopen a fully open arena in one piece. Opening thousands of arenas in parts would use up
         // the memory mappings of the process.
         let was_fully_open =
-            Extent { scalars, histograms } == self.plan.capacity && pool == self.plan.pool;
+            Extent { scalars, histograms } == self.plan.capacity && pool_bytes == self.plan.pool_bytes;
         if was_fully_open && self.open_all() {
             return;
         }
         self.open_headers();
         self.open_slots(Extent { scalars, histograms });
-        self.open_pool(pool);
+        self.open_pool(pool_bytes);
     }
 }

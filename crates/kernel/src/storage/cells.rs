@@ -28,8 +28,8 @@ unsafe impl Send for Cells {}
 // SAFETY: as above.
 unsafe impl Sync for Cells {}
 
-/// The header of the bank that [`Cells::closed`] returns.
-static CLOSED: [AtomicU64; 8] = [const { AtomicU64::new(0) }; 8];
+/// The header of the bank that [`Cells::placeholder`] returns.
+static PLACEHOLDER: [AtomicU64; 8] = [const { AtomicU64::new(0) }; 8];
 
 /// Returns `value`, and hints to the compiler that the calling branch is unlikely.
 #[cfg(target_arch = "x86_64")]
@@ -40,11 +40,10 @@ fn cold<T>(value: T) -> T {
 }
 
 impl Cells {
-    /// Returns the *closed bank*, a placeholder that consists only of a header whose gates never
-    /// open.
-    pub(crate) const fn closed() -> Cells {
+    /// Returns a placeholder bank, which consists only of a header whose gates never open.
+    pub(crate) const fn placeholder() -> Cells {
         // SAFETY: the address of a static is not null.
-        Cells(unsafe { NonNull::new_unchecked((&raw const CLOSED).cast_mut().cast()) })
+        Cells(unsafe { NonNull::new_unchecked((&raw const PLACEHOLDER).cast_mut().cast()) })
     }
 
     /// Reserves address space, which must be opened before it is accessed.
@@ -141,7 +140,7 @@ impl Cells {
     /// [`Cells::gate_admits`].
     #[cfg(target_arch = "x86_64")]
     #[inline(always)]
-    pub(crate) fn is_open<const GATE: usize>(self) -> bool {
+    pub(crate) fn is_gate_open<const GATE: usize>(self) -> bool {
         // SAFETY: as in `gate_admits`.
         unsafe {
             std::arch::asm!(
@@ -272,7 +271,7 @@ impl Cells {
     }
 
     /// Releases the memory of a range to the system. Its content must no longer be needed.
-    pub(crate) fn release(self, range: Range<usize>) {
+    pub(crate) fn release_memory(self, range: Range<usize>) {
         // SAFETY: see above.
         unsafe { memory::release(self.0, range) };
     }

@@ -2,16 +2,16 @@
 //! bank is empty.
 //!
 //! ```text
-//! 0        header: the state, the gates and the journal's position share the first cache line
-//! EMPTY    never written: the target of a null link
-//! MARKS    one byte for each line of scalars
-//! HEADS    one link for each histogram
-//! JOURNAL  a ring of histogram values
-//! CELLS    one word for each scalar
-//! pool     heads, blocks of buckets, exemplars and an enlarged journal
+//! 0           header: the state, the gates and the journal's position share the first cache line
+//! EMPTY_HEAD  never written: the target of a null link
+//! MARKS       one byte for each line of scalars
+//! HEAD_LINKS  one link for each histogram
+//! JOURNAL     a ring of histogram values
+//! CELLS       one word for each scalar
+//! pool        heads, blocks of buckets, exemplars and an enlarged journal
 //! ```
 //!
-//! If the pool is small, it lies in the unused part of `HEADS` instead of after `CELLS`.
+//! If the pool is small, it lies in the unused part of `HEAD_LINKS` instead of after `CELLS`.
 //!
 //! A *scalar* is a counter or a gauge, and a *line* is [`LINE`] adjacent scalars. A *link* is the
 //! offset of an allocation in the pool. A *block* holds a histogram's buckets for one power of two.
@@ -21,7 +21,7 @@
 use crate::limits::{MAX_HISTOGRAMS, MAX_SCALARS};
 
 /// Whether this is a build for the loom models, which use smaller sizes.
-const MODEL: bool = cfg!(tachometer_loom);
+const IS_LOOM: bool = cfg!(tachometer_loom);
 
 /// The thread's state in this bank: zero, [`UPDATING`], [`GROUPED`] or [`STAGED`].
 pub(crate) const STATE: usize = 0;
@@ -37,7 +37,7 @@ pub(crate) const JOURNAL_HEAD: usize = 32;
 /// The journal position up to which the thread may write without reloading the tail.
 pub(crate) const JOURNAL_END: usize = 40;
 /// The link to the newest head in the pool, which starts the list of all heads.
-pub(crate) const FIRST_HEAD: usize = 48;
+pub(crate) const NEWEST_HEAD: usize = 48;
 /// The address of the array of gauges, which all threads share.
 #[cfg_attr(tachometer_portable, allow(dead_code, reason = "only the fast path needs it"))]
 pub(crate) const GAUGES: usize = 56;
@@ -49,7 +49,7 @@ pub(crate) const POOL_USED: usize = 72;
 pub(crate) const POOL_EXHAUSTED: usize = 80;
 /// Flags for groups that were open across a *flip*, the switch from one epoch to the next: [`TORN`]
 /// and [`DEFERRED`].
-pub(crate) const OVERLAP: usize = 88;
+pub(crate) const GROUP_FLAGS: usize = 88;
 /// Zero, unless the journal has been enlarged and lies in the pool. In that case the upper 32 bits
 /// hold the journal's start, relative to [`JOURNAL`], and the lower 32 bits hold its length.
 pub(crate) const JOURNAL_RING: usize = 96;
@@ -72,55 +72,57 @@ pub(crate) const DEFERRED: u64 = 2;
 
 /// The number of positions that a value's highest set bit can have. A directory has one entry for
 /// each position.
-pub(crate) const POSITIONS: usize = if MODEL { 3 } else { 64 };
+pub(crate) const POSITIONS: usize = if IS_LOOM { 3 } else { 64 };
 /// The offset of the directory within a head.
-pub(crate) const DIRECTORY: usize = if MODEL { 40 } else { 64 };
+pub(crate) const DIRECTORY: usize = if IS_LOOM { 40 } else { 64 };
 /// The size of one entry of the directory.
 pub(crate) const ENTRY_BYTES: usize = 16;
 /// The size of a head, including its directory.
 pub(crate) const HEAD_BYTES: usize = DIRECTORY + ENTRY_BYTES * POSITIONS;
 /// The size of a bucket's count in a thread's own bank, where counts are narrower than in a shared
 /// bank. The loom model supports only whole words.
-pub(crate) const NARROW_BYTES: usize = if MODEL { 8 } else { 4 };
+pub(crate) const NARROW_BYTES: usize = if IS_LOOM { 8 } else { 4 };
 /// Allocations from the pool are multiples of this.
-pub(crate) const POOL_UNIT: usize = if MODEL { 8 } else { 64 };
+pub(crate) const POOL_UNIT: usize = if IS_LOOM { 8 } else { 64 };
 /// The offset of a head that is never written. Links are relative to this offset, so a null link
 /// leads to a head without blocks.
-pub(crate) const EMPTY: usize = if MODEL { 104 } else { 128 };
+pub(crate) const EMPTY_HEAD: usize = if IS_LOOM { 104 } else { 128 };
 
 /// The number of scalars that share a mark: one cache line of cells.
-pub(crate) const LINE: usize = if MODEL { 2 } else { 8 };
+pub(crate) const LINE: usize = if IS_LOOM { 2 } else { 8 };
 /// The size of a mark, which shows that a line of scalars has changed.
-pub(crate) const MARK_BYTES: usize = if MODEL { 8 } else { 1 };
-pub(crate) const MARKS: usize = EMPTY + HEAD_BYTES;
+pub(crate) const MARK_BYTES: usize = if IS_LOOM { 8 } else { 1 };
+/// The size of the part before the marks: the header and [`EMPTY_HEAD`].
+pub(crate) const HEADER_BYTES: usize = EMPTY_HEAD + HEAD_BYTES;
+const MARKS: usize = HEADER_BYTES;
 
 /// A multiple of every page size.
-pub(crate) const ALIGNMENT: usize = if MODEL { 8 } else { 64 << 10 };
+pub(crate) const ALIGNMENT: usize = if IS_LOOM { 8 } else { 64 << 10 };
 /// Padding that makes the parts of a bank begin at different offsets within a page, so that their
 /// first words do not compete for one set of the CPU's cache.
-const STAGGER: usize = if MODEL { 0 } else { 1024 };
+const STAGGER: usize = if IS_LOOM { 0 } else { 1024 };
 
-pub(crate) const HEADS: usize = mark(MAX_SCALARS).next_multiple_of(ALIGNMENT) + STAGGER;
-pub(crate) const JOURNAL: usize = HEADS + 8 * MAX_HISTOGRAMS + STAGGER;
-pub(crate) const JOURNAL_BYTES: usize = if MODEL { 32 } else { 512 << 10 };
+pub(crate) const HEAD_LINKS: usize = mark_offset(MAX_SCALARS).next_multiple_of(ALIGNMENT) + STAGGER;
+pub(crate) const JOURNAL: usize = HEAD_LINKS + 8 * MAX_HISTOGRAMS + STAGGER;
+pub(crate) const JOURNAL_BYTES: usize = if IS_LOOM { 32 } else { 512 << 10 };
 pub(crate) const CELLS: usize = JOURNAL + JOURNAL_BYTES + STAGGER;
 
 /// The offset of a scalar's mark.
 #[inline(always)]
-pub(crate) const fn mark(slot: usize) -> usize {
+pub(crate) const fn mark_offset(slot: usize) -> usize {
     MARKS + slot / LINE * MARK_BYTES
 }
 
 /// The offset of a scalar's cell.
 #[inline(always)]
-pub(crate) const fn cell(slot: usize) -> usize {
+pub(crate) const fn cell_offset(slot: usize) -> usize {
     CELLS + 8 * slot
 }
 
 /// The offset of the link to a histogram's head.
 #[inline(always)]
-pub(crate) const fn head(slot: usize) -> usize {
-    HEADS + 8 * slot
+pub(crate) const fn head_link_offset(slot: usize) -> usize {
+    HEAD_LINKS + 8 * slot
 }
 
 /// A number of scalar slots and a number of histogram slots.
@@ -135,8 +137,8 @@ impl Extent {
     pub(crate) const LARGE: Extent = Extent { scalars: MAX_SCALARS, histograms: MAX_HISTOGRAMS };
     /// The capacity when the address space of a shard, or of the process, is limited.
     pub(crate) const MEDIUM: Extent =
-        if MODEL { Extent::LARGE } else { Extent { scalars: 1 << 20, histograms: 1 << 17 } };
+        if IS_LOOM { Extent::LARGE } else { Extent { scalars: 1 << 20, histograms: 1 << 17 } };
     /// The capacity when there is too little address space for [`Extent::MEDIUM`].
     pub(crate) const SMALL: Extent =
-        if MODEL { Extent::LARGE } else { Extent { scalars: 1 << 17, histograms: 1 << 13 } };
+        if IS_LOOM { Extent::LARGE } else { Extent { scalars: 1 << 17, histograms: 1 << 13 } };
 }

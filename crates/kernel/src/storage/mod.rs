@@ -46,7 +46,7 @@ impl Cells {
     /// Whether the gate at offset `GATE` is above zero.
     #[cfg(any(tachometer_loom, tachometer_portable, not(target_arch = "x86_64")))]
     #[inline(always)]
-    pub(crate) fn is_open<const GATE: usize>(self) -> bool {
+    pub(crate) fn is_gate_open<const GATE: usize>(self) -> bool {
         self.gate_admits::<GATE>(0)
     }
 

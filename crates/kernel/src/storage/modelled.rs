@@ -11,23 +11,23 @@ use std::ops::Range;
 
 thread_local! {
     // Loom runs all threads of a model on one operating system thread.
-    /// The values that were passed to [`keep`] during this execution.
+    /// The values that were passed to [`keep_for_execution`] during this execution.
     static KEPT: RefCell<Vec<Box<dyn Any>>> = const { RefCell::new(Vec::new()) };
-    /// The bank that [`Cells::closed`] returns.
-    static CLOSED: Cell<Option<Cells>> = const { Cell::new(None) };
+    /// The bank that [`Cells::placeholder`] returns.
+    static PLACEHOLDER: Cell<Option<Cells>> = const { Cell::new(None) };
     /// The gauges that were passed to [`Cells::set_gauges`], which are the same for every bank.
     static GAUGES: Cell<Option<Cells>> = const { Cell::new(None) };
 }
 
 /// Starts a new execution of a model, and frees the memory of the previous execution.
-pub(crate) fn begin() {
+pub(crate) fn begin_execution() {
     KEPT.take();
-    // The closed bank needs only the words up to and including its last gate.
-    CLOSED.set(Cells::reserve(HISTOGRAM_GATE + 8));
+    // The placeholder needs only the words up to and including its last gate.
+    PLACEHOLDER.set(Cells::reserve(HISTOGRAM_GATE + 8));
 }
 
 /// Keeps a value until the next execution begins.
-pub(crate) fn keep<T: 'static>(value: T) -> &'static mut T {
+pub(crate) fn keep_for_execution<T: 'static>(value: T) -> &'static mut T {
     let pointer = Box::into_raw(Box::new(value));
     // SAFETY: `KEPT` never accesses the value, except to drop it when the next execution begins.
     // The returned reference is no longer in use by then.
@@ -48,20 +48,20 @@ impl PartialEq for Cells {
 }
 
 impl Cells {
-    pub(crate) fn closed() -> Cells {
-        CLOSED.get().expect("the execution has begun")
+    pub(crate) fn placeholder() -> Cells {
+        PLACEHOLDER.get().expect("the execution has begun")
     }
 
     pub(crate) fn reserve(bytes: usize) -> Option<Cells> {
-        Some(Cells(keep((0..bytes / 8).map(|_| AtomicU64::new(0)).collect::<Vec<_>>())))
+        Some(Cells(keep_for_execution((0..bytes / 8).map(|_| AtomicU64::new(0)).collect::<Vec<_>>())))
     }
 
     pub(crate) fn place<T: 'static>(self, value: T) -> &'static mut T {
-        keep(value)
+        keep_for_execution(value)
     }
 
     pub(crate) fn scratch(self, _: usize, len: usize) -> &'static [Cell<u64>] {
-        keep(vec![Cell::new(0); len])
+        keep_for_execution(vec![Cell::new(0); len])
     }
 
     pub(crate) fn at(self, offset: usize) -> Cells {
@@ -116,7 +116,7 @@ impl Cells {
 
     pub(crate) fn prefault(self, _: Range<usize>) {}
 
-    pub(crate) fn release(self, _: Range<usize>) {}
+    pub(crate) fn release_memory(self, _: Range<usize>) {}
 
     pub(crate) fn exclude_from_forks(self, _: usize) {}
 

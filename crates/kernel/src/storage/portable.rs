@@ -19,13 +19,13 @@ const PAGE_BYTES: usize = 64 << 10;
 /// The words of one page of memory, which are allocated when the page is opened.
 type LazyPage = OnceLock<Box<[AtomicU64]>>;
 
-/// The header of the bank that [`Cells::closed`] returns.
-static CLOSED: [AtomicU64; 8] = [const { AtomicU64::new(0) }; 8];
+/// The header of the bank that [`Cells::placeholder`] returns.
+static PLACEHOLDER: [AtomicU64; 8] = [const { AtomicU64::new(0) }; 8];
 
 /// A position in an arena, whose words are addressed by byte offsets from it.
 #[derive(Clone, Copy)]
 pub(crate) struct Cells {
-    /// The pages of the whole reservation. Empty for [`Cells::closed`].
+    /// The pages of the whole reservation. Empty for [`Cells::placeholder`].
     pages: &'static [LazyPage],
     /// The offset of this position from the start of the reservation, in bytes.
     start: usize,
@@ -68,7 +68,7 @@ fn narrow_shift(offset: usize) -> usize {
 }
 
 impl Cells {
-    pub(crate) const fn closed() -> Cells {
+    pub(crate) const fn placeholder() -> Cells {
         Cells { pages: &[], start: 0 }
     }
 
@@ -117,8 +117,8 @@ impl Cells {
         let position = self.start + offset;
         match self.pages.get(position / PAGE_BYTES) {
             Some(page) => &page.get().expect("the page is open")[position % PAGE_BYTES / 8],
-            // Only `Cells::closed` has no pages.
-            None => &CLOSED[position / 8],
+            // Only `Cells::placeholder` has no pages.
+            None => &PLACEHOLDER[position / 8],
         }
     }
 
@@ -162,7 +162,7 @@ impl Cells {
 
     pub(crate) fn prefault(self, _: Range<usize>) {}
 
-    pub(crate) fn release(self, _: Range<usize>) {}
+    pub(crate) fn release_memory(self, _: Range<usize>) {}
 
     pub(crate) fn exclude_from_forks(self, _: usize) {}
 }

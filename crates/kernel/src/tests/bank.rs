@@ -15,7 +15,7 @@ use crate::storage::layout::{
 /// A bank with 256 scalars, 8 histograms and `bytes` of pool.
 fn pool(bytes: usize) -> Pool<'static> {
     let columns = Extent::default();
-    let plan = Plan { capacity: Extent::SMALL, columns, pool: 1 << 20, has_journal: true };
+    let plan = Plan { capacity: Extent::SMALL, columns, pool_bytes: 1 << 20, has_journal: true };
     let arena = &*Arena::create(plan, |arena| arena).unwrap();
     assert!(arena.open_slots(Extent { scalars: 256, histograms: 8 }) && arena.open_pool(bytes));
     Pool { arena, bank: arena.banks[1] }
@@ -58,7 +58,7 @@ fn journal_entries_wrap_around_at_any_word() {
 #[test]
 fn a_journal_of_any_capacity_behaves_like_a_bounded_queue() {
     let columns = Extent::default();
-    let plan = Plan { capacity: Extent::SMALL, columns, pool: 8 << 20, has_journal: true };
+    let plan = Plan { capacity: Extent::SMALL, columns, pool_bytes: 8 << 20, has_journal: true };
     let arena = &*Arena::create(plan, |arena| arena).unwrap();
     assert!(arena.open_slots(Extent { scalars: 0, histograms: 8 }));
     let pool = Pool { arena, bank: arena.banks[0] };
@@ -67,7 +67,7 @@ fn a_journal_of_any_capacity_behaves_like_a_bounded_queue() {
     for (wanted, capacity) in [(600 << 10, 600 << 10), (0, JOURNAL_BYTES), (usize::MAX, 4 << 20)] {
         journal::reset(pool, wanted);
         assert_eq!(journal::capacity(pool.bank), capacity);
-        assert_eq!(journal::bytes_in_pool(pool.bank), pool.used());
+        assert_eq!(journal::bytes_in_pool(pool.bank), pool.used_bytes());
         // The first round advances the journal's head and tail, so that later rounds wrap around.
         for limit in [1_000, usize::MAX, usize::MAX] {
             let mut queue = Vec::new();
@@ -222,7 +222,7 @@ fn a_pool_of_the_worst_case_size_is_exactly_enough() {
     for shape in [1, 2, 3].map(Shape::new) {
         let pool = pool(buckets::worst_case_bytes(shape));
         assert!((0..64).all(|position| buckets::record_shared(pool, 3, shape, 1 << position, 1)));
-        assert_eq!(pool.used(), buckets::worst_case_bytes(shape));
+        assert_eq!(pool.used_bytes(), buckets::worst_case_bytes(shape));
         assert!(!pool.take_exhausted());
         assert!(!buckets::record(pool, 4, shape, 1, 1));
         assert!(!buckets::record_shared(pool, 4, shape, 1, 1));
@@ -235,7 +235,7 @@ fn a_cleared_pool_is_empty() {
     let (pool, shape) = (pool(1 << 16), Shape::COMMON);
     assert!(buckets::record(pool, 4, shape, 9, 1) && buckets::record(pool, 3, shape, 1_023, 5));
     pool.clear();
-    assert_eq!((pool.used(), counts(pool, shape, ReadMode::Peek).1), (0, (0, 0)));
+    assert_eq!((pool.used_bytes(), counts(pool, shape, ReadMode::Peek).1), (0, (0, 0)));
     assert!(buckets::record(pool, 3, shape, 9, 1) && buckets::record(pool, 3, shape, 1_000, 1));
     assert_eq!(counts(pool, shape, ReadMode::Peek).1, (2, 2));
 }
@@ -253,11 +253,11 @@ fn a_bank_keeps_the_last_exemplar_of_each_magnitude() {
         found
     };
     for (slot, value) in [(2, 7), (2, 100), (5, 0), (2, 4)] {
-        assert_eq!(exemplars::keep(pool, slot, traced(value)), Some(()));
+        assert_eq!(exemplars::store(pool, slot, traced(value)), Some(()));
     }
     // 4 has replaced 7, which has the same magnitude. 8 would be a fourth exemplar.
-    assert_eq!(exemplars::keep(pool, 2, traced(8)), None);
+    assert_eq!(exemplars::store(pool, 2, traced(8)), None);
     assert_eq!(drain(), [(2, traced(4)), (2, traced(100)), (5, traced(0))]);
-    assert_eq!(exemplars::keep(pool, 2, traced(5)), Some(()));
+    assert_eq!(exemplars::store(pool, 2, traced(5)), Some(()));
     assert_eq!(drain(), [(2, traced(5))]);
 }

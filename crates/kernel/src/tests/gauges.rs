@@ -47,8 +47,8 @@ fn only_a_group_amends_a_saved_gauge() {
     let cell = EpochCell(AtomicU64::new(0));
     // Changes the gauge in slot 3 from within `epoch`. Returns its value at the end of epoch 1, and
     // its current value.
-    let change = |epoch, gauge_change, is_grouped| {
-        assert!(shared.change_gauge((&cell, epoch), 3, gauge_change, is_grouped));
+    let change = |epoch, gauge_change, must_be_in_epoch| {
+        assert!(shared.change_gauge((&cell, epoch), 3, gauge_change, must_be_in_epoch));
         [shared.gauge_at_end(1, 3), shared.gauge(3)].map(f64::from_bits)
     };
     assert_eq!(change(1, GaugeChange::Add(1.0), true), [1.0, 1.0]);
@@ -61,7 +61,7 @@ fn only_a_group_amends_a_saved_gauge() {
     assert_eq!(change(1, GaugeChange::Set(0), true), [0.0, 0.0]);
     assert_eq!(change(2, GaugeChange::Add(2.0), false), [0.0, 2.0]);
     // After the cut has finished, not even a group changes the saved value.
-    cell.store(cell.load().finished());
+    cell.store(cell.load().after_cut());
     assert_eq!(change(1, GaugeChange::Add(4.0), true), [0.0, 6.0]);
     // Without a saved value, the current value is used.
     shared.clear_saved(2, 3);

@@ -7,8 +7,8 @@
 use super::*;
 use crate::Usage;
 use crate::shared::SectionKind;
-use crate::staging::KEPT_CUTS;
-use crate::storage::layout::{DEFERRED, GROUPED, OVERLAP, STAGED, STATE, TORN};
+use crate::staging::MAX_IDLE_CUTS;
+use crate::storage::layout::{DEFERRED, GROUPED, GROUP_FLAGS, STAGED, STATE, TORN};
 
 /// More updates than a thread can stage before a cut has lent it a large staging log.
 const MANY: u64 = 4_000;
@@ -217,7 +217,7 @@ fn large_groups_are_staged_once_one_has_been_torn() {
         check(5);
 
         // Idle threads return their logs.
-        (0..KEPT_CUTS).for_each(|_| _ = cut());
+        (0..MAX_IDLE_CUTS).for_each(|_| _ = cut());
         workers[0].run(begin_update);
         let running = begin_cut();
         workers[1].run(begin_group);
@@ -307,9 +307,9 @@ fn the_flips_of_one_cut_are_limited() {
         let (guests, short_timeout) = (&domain().guests, Duration::from_nanos(1));
         let torn_while_looking_for_a_gap = [vec![DEFERRED; 63], vec![TORN, DEFERRED]].concat();
         // Each case has the flag that a group reports at each flip, the timeout of the cut, and the
-        // expected `(moving, deferred)`. A cut stops after 64 flips. After its timeout, it stops
-        // once 16 flips have torn a group, or at the second flip that only defers a group.
-        for (overlaps, timeout, outcome) in [
+        // expected `(stragglers, deferred)`. A cut stops after 64 flips. After its timeout, it
+        // stops once 16 flips have torn a group, or at the second flip that only defers a group.
+        for (flags, timeout, outcome) in [
             (vec![TORN; 64], FOREVER, (1, 0)),
             (vec![TORN; 16], short_timeout, (1, 0)),
             (vec![DEFERRED; 2], short_timeout, (0, 1)),
@@ -317,15 +317,15 @@ fn the_flips_of_one_cut_are_limited() {
         ] {
             // This thread acts as a guest in the middle of an update. After each flip, the cut
             // waits for the guest, which stores the flag in the shared bank before it leaves.
-            let (first, flips) = (epoch(), overlaps.len() as u64);
-            guests.join(first, SectionKind::Update);
+            let (first, flips) = (epoch(), flags.len() as u64);
+            guests.enter_unchecked(first, SectionKind::Update);
             let cut = thread::spawn(move || locks::cut(&mut locks::cutter(), timeout));
-            for (old_epoch, overlap) in (first..).zip(overlaps) {
+            for (old_epoch, flag) in (first..).zip(flags) {
                 wait_for_epoch(old_epoch + 1, &cut);
                 if old_epoch + 1 < first + flips {
-                    guests.join(old_epoch + 1, SectionKind::Update);
+                    guests.enter_unchecked(old_epoch + 1, SectionKind::Update);
                 }
-                domain().shared().unwrap().pool(old_epoch).bank.store(OVERLAP, overlap);
+                domain().shared().unwrap().pool(old_epoch).bank.store(GROUP_FLAGS, flag);
                 guests.leave(old_epoch, SectionKind::Update);
             }
             let cut = cut.join().unwrap();

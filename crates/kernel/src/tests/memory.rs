@@ -5,7 +5,7 @@ use crate::histogram::Shape;
 use crate::limits::{ARENA_BYTES, SHARED_ARENA_BYTES};
 use crate::shared::Shared;
 use crate::storage::arena::{Arena, Plan};
-use crate::storage::layout::{Extent, JOURNAL, POOL_USED, cell, head, mark};
+use crate::storage::layout::{Extent, JOURNAL, POOL_USED, cell_offset, head_link_offset, mark_offset};
 use crate::sync::Ordering;
 use crate::{Statistic, Usage, statistic};
 
@@ -16,29 +16,29 @@ fn the_parts_of_an_arena_do_not_overlap() {
         ..Plan::within(20 << 20, Extent::SMALL, columns)
     });
     assert!([shard, shared].iter().all(|plan| plan.bytes().abs_diff(20 << 20) <= 128 << 10));
-    for plan in [shard, shared, Plan { pool: shard.gap(), ..shard }] {
+    for plan in [shard, shared, Plan { pool_bytes: shard.gap_bytes(), ..shard }] {
         let columns = plan.columns;
         let arena = &*Arena::create(plan, |arena| arena).unwrap();
         assert!(arena.open_slots(Extent { scalars: 9, histograms: 3 }) && arena.open_pool(64));
         // Scalars are opened in multiples of eight.
-        assert_eq!((arena.scalars(), arena.histograms(), arena.pool()), (16, 3, 64));
+        assert_eq!((arena.opened_scalars(), arena.opened_histograms(), arena.opened_pool_bytes()), (16, 3, 64));
         assert!(
             arena.open_slots(Extent::LARGE) && arena.open_pool(usize::MAX) && arena.open_pool(0)
         );
         let Extent { scalars, histograms } = Extent::SMALL;
         assert_eq!(
-            (arena.scalars(), arena.histograms(), arena.pool()),
-            (scalars, histograms, plan.pool)
+            (arena.opened_scalars(), arena.opened_histograms(), arena.opened_pool_bytes()),
+            (scalars, histograms, plan.pool_bytes)
         );
 
         let pool = plan.pool_start();
-        let starts = [0, mark(0), head(0), JOURNAL, cell(0), pool];
+        let starts = [0, mark_offset(0), head_link_offset(0), JOURNAL, cell_offset(0), pool];
         let ends = [
-            mark(scalars),
-            head(histograms),
+            mark_offset(scalars),
+            head_link_offset(histograms),
             JOURNAL + JOURNAL_BYTES,
-            cell(scalars),
-            pool + plan.pool,
+            cell_offset(scalars),
+            pool + plan.pool_bytes,
         ];
         let mut words = Vec::new();
         for offset in starts.into_iter().chain(ends.map(|end| end - 8)) {
@@ -111,7 +111,7 @@ fn sizes_follow_the_number_of_shards_and_the_address_space() {
         // The smallest possible shard has no histogram storage, but still reserves 8.4 MiB.
         sizes::configure(Some(1), 5);
         let plan = sizes::shard_plan(0);
-        assert_eq!((plan.pool, plan.has_journal), (0, false));
+        assert_eq!((plan.pool_bytes, plan.has_journal), (0, false));
         assert_eq!(plan.bytes(), 8_576 << 10);
     });
 }
@@ -139,13 +139,13 @@ fn a_shard_passes_to_the_next_thread() {
 #[test]
 fn the_shared_pool_opens_on_demand_and_counts_what_it_loses() {
     let columns = Shared::COLUMNS;
-    let plan = Plan { capacity: Extent::SMALL, columns, pool: 4 << 20, has_journal: false };
+    let plan = Plan { capacity: Extent::SMALL, columns, pool_bytes: 4 << 20, has_journal: false };
     let shared = Shared::create(plan).unwrap();
     assert!(shared.arena.open_slots(Extent { scalars: 0, histograms: 16 }));
     let mut sizes = Vec::new();
     for slot in 0..16 {
         (0..64).for_each(|bit| shared.record(1, slot, Shape::new(3), 1 << bit, 1));
-        sizes.push(shared.arena.pool() >> 20);
+        sizes.push(shared.arena.opened_pool_bytes() >> 20);
         // Each histogram takes about 440 KiB, so nine fit in the pool.
         assert_eq!(shared.statistic(Statistic::LostRecords) > 0, slot >= 9);
     }
@@ -250,7 +250,7 @@ fn a_shared_pool_is_released_after_an_epoch_that_did_not_use_it() {
             pool.bank.store(far_offset, 1);
             cut();
             cut();
-            assert_eq!((pool.used(), pool.bank.take(far_offset) == 0), (0, is_released));
+            assert_eq!((pool.used_bytes(), pool.bank.take(far_offset) == 0), (0, is_released));
         }
     });
 }
@@ -274,13 +274,13 @@ fn a_registration_makes_only_its_own_cells_resident() {
         Worker::new().run(|| {
             let first = allot(Class::Scalar, 40_000) as usize;
             let last = first + 39_999;
-            let marks = [first, last].map(|slot| mark(slot) / 8 * 8);
+            let marks = [first, last].map(|slot| mark_offset(slot) / 8 * 8);
             for bank in own_shard().arena.banks {
                 // 128 bytes of journal are resident for each of the 1,000 histogram slots (998 and
                 // two reserved ones), so the last of those words is at offset 127,992.
-                let used = [cell(first), cell(last), JOURNAL, JOURNAL + 127_992];
+                let used = [cell_offset(first), cell_offset(last), JOURNAL, JOURNAL + 127_992];
                 assert!(used.into_iter().chain(marks).all(|offset| is_resident(bank, offset)));
-                let unused = [cell(first - 10_000), cell(last + 10_000), JOURNAL + 200_000];
+                let unused = [cell_offset(first - 10_000), cell_offset(last + 10_000), JOURNAL + 200_000];
                 // Some sandboxes report every page as resident.
                 if !is_resident(bank, own_shard().arena.plan.pool_start() + (128 << 10)) {
                     assert!(!unused.into_iter().any(|offset| is_resident(bank, offset)));

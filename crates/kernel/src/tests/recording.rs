@@ -9,7 +9,7 @@ use super::*;
 use crate::bank::journal;
 use crate::limits::BATCH_VALUES;
 use crate::record::{Entry, Traced};
-use crate::storage::layout::{Extent, FIRST_HEAD, POOL_USED, STATE, UPDATING};
+use crate::storage::layout::{Extent, NEWEST_HEAD, POOL_USED, STATE, UPDATING};
 use crate::{Statistic, count, has_recorded, statistic};
 
 /// One update with the value 1 for each of the three slots.
@@ -64,7 +64,7 @@ fn slots_that_are_not_open_are_ignored() {
         observe(histogram, 5);
         // A slot is *open* once its memory is writable. This is the first scalar slot and the first
         // histogram slot beyond the open ones.
-        let extent = domain().extent();
+        let extent = domain().opened_extent();
         let first_closed = (extent.scalars as u32, extent.histograms as u32);
         for (scalar, histogram) in [first_closed, (1 << 19, 1 << 16), (u32::MAX, u32::MAX)] {
             let untraced = traced(histogram, 1, 0);
@@ -119,7 +119,7 @@ fn the_journal_grows_for_bursts_over_many_histograms_and_shrinks_after_them() {
                 record::record_all(slot, &values);
             }
             let bank = own_bank();
-            let result = (journal::capacity(bank), bank.load(FIRST_HEAD) != 0);
+            let result = (journal::capacity(bank), bank.load(NEWEST_HEAD) != 0);
             cut();
             expected.0 += values.len() as u64;
             expected.1 += u128::from(values.iter().sum::<u64>());
@@ -213,19 +213,19 @@ fn a_full_pool_overflows_into_the_shared_bank_and_grows() {
         let slot = allot(Class::Histogram(3), 8);
         let fill = |slot| (10..50).for_each(|bit| observe(slot, 1 << bit));
         let burst = || with_full_journal(|| (slot..slot + 8).for_each(fill));
-        let open_bytes = own_shard().arena.pool();
+        let open_bytes = own_shard().arena.opened_pool_bytes();
         // A pool starts at 256 KiB, plus 10.5 KiB for each of the 64 open histogram slots.
         assert_eq!(open_bytes, (256 << 10) + (512 + (10 << 10)) * 64);
         burst();
         let overflowed = statistic(Statistic::OverflowRecords);
         assert!(overflowed > 0);
         cut();
-        assert_eq!(own_shard().arena.pool(), 2 * open_bytes);
+        assert_eq!(own_shard().arena.opened_pool_bytes(), 2 * open_bytes);
         burst();
         cut();
         // Each of the two bursts recorded the 40 powers of two from 2¹⁰ to 2⁴⁹.
         assert_eq!(count_and_sum(slot + 7), (80, 2 * ((1 << 50) - (1 << 10))));
-        assert_eq!(own_shard().arena.pool(), 2 * open_bytes);
+        assert_eq!(own_shard().arena.opened_pool_bytes(), 2 * open_bytes);
         assert_eq!(statistic(Statistic::OverflowRecords), overflowed);
     });
 }
@@ -344,12 +344,12 @@ fn a_small_shard_uses_the_shared_bank_for_later_histograms() {
 }
 
 #[test]
-fn the_state_of_the_closed_bank_is_ignored() {
+fn the_state_of_the_placeholder_bank_is_ignored() {
     in_new_process(|| {
         let slot = new_scalar();
-        // The closed bank is the placeholder for all threads that have not entered a bank. Their
-        // fast paths race on its state, so that state can have any value.
-        Cells::closed().store(STATE, UPDATING);
+        // All threads that have not entered a bank share one placeholder bank. Their fast paths
+        // race on its state, so that state can have any value.
+        Cells::placeholder().store(STATE, UPDATING);
         add(slot, 1);
         assert_eq!((cut().banks_read, total(slot)), (1, 1));
     });

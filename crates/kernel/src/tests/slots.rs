@@ -84,7 +84,7 @@ fn histograms_are_limited_by_slots_and_by_the_shared_pool() {
         );
         assert_eq!(allocate(1, 1), full(MAX_HISTOGRAMS));
         // At most 16 MiB of the shared pool is made writable in advance.
-        assert_eq!(domain().shared().unwrap().arena.pool(), 16 << 20);
+        assert_eq!(domain().shared().unwrap().arena.opened_pool_bytes(), 16 << 20);
     });
 }
 
@@ -94,7 +94,7 @@ fn slots_open_in_steps_in_every_shard() {
         let worker = Worker::new();
         new_scalar();
         worker.run(|| add(1, 1));
-        assert_eq!(own_shard().arena.pool(), 0);
+        assert_eq!(own_shard().arena.opened_pool_bytes(), 0);
         // Each case has the class and the number of the slots to allocate, followed by the numbers
         // of scalar and histogram slots that are then open (writable). When more slots are needed,
         // a quarter is added, and the result is rounded up to 512 scalars or 64 histograms.
@@ -105,9 +105,9 @@ fn slots_open_in_steps_in_every_shard() {
             (Class::Histogram(1), 397, 2_560, 512),
         ] {
             allot(class, len);
-            assert_eq!(domain().extent(), Extent { scalars, histograms });
+            assert_eq!(domain().opened_extent(), Extent { scalars, histograms });
             for arena in domain().shards.iter().map(|shard| &shard.arena) {
-                assert_eq!((arena.scalars(), arena.histograms()), (scalars, histograms));
+                assert_eq!((arena.opened_scalars(), arena.opened_histograms()), (scalars, histograms));
             }
         }
         // 128 bytes are resident for each of the 398 allocated and 2 reserved histogram slots.
@@ -126,7 +126,7 @@ fn preparing_a_thread_opens_enough_of_the_shared_pool_for_the_worst_case() {
         // another quarter for growth.
         let worst = 100 * worst_case_bytes(Shape::new(3)) + 2 * worst_case_bytes(Shape::new(1));
         let wanted = worst + worst / 4;
-        let open = domain().shared().unwrap().arena.pool();
+        let open = domain().shared().unwrap().arena.opened_pool_bytes();
         assert_eq!(open, (wanted + wanted / 4).next_multiple_of(1 << 16));
         assert_eq!(own_shard().prefaulted_journal(), JOURNAL_BYTES);
 

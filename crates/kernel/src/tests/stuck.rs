@@ -109,7 +109,7 @@ fn a_thread_whose_banks_are_both_old_is_a_guest() {
             // Switch to the next epoch as a cut would, but drain nothing. The first two updates
             // thus occupy both banks, and the third goes to the shared bank.
             own_shard().arena.banks.into_iter().for_each(crate::shard::close_gates);
-            domain().epoch.store(domain().epoch.load().flipped().finished());
+            domain().epoch.store(domain().epoch.load().flipped().after_cut());
         }
         assert_eq!(crate::statistic(crate::Statistic::OverflowRecords), 1);
         assert_eq!((cut().banks_read, cut().banks_read, total(slot)), (2, 0, 3));

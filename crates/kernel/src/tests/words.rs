@@ -24,7 +24,7 @@ fn an_epoch_closes_flips_and_finishes() {
         assert_eq!(state(), (number, true, false));
         cell.store(cell.load().flipped());
         assert_eq!(state(), (number + 1, false, true));
-        cell.store(cell.load().finished());
+        cell.store(cell.load().after_cut());
         assert_eq!(state(), (number + 1, false, false));
     }
 }
@@ -35,15 +35,15 @@ fn guests_are_counted_by_parity() {
     assert_eq!(guests.enter(&cell, SectionKind::Group), 1);
     // Epochs 1 and 3 share a count, because both are odd.
     assert_eq!(
-        [1, 2, 3].map(|epoch| guests.inside(epoch)),
+        [1, 2, 3].map(|epoch| guests.section_in_progress(epoch)),
         [Some(SectionKind::Group), None, Some(SectionKind::Group)]
     );
-    guests.join(1, SectionKind::Update);
-    guests.join(1, SectionKind::Update);
+    guests.enter_unchecked(1, SectionKind::Update);
+    guests.enter_unchecked(1, SectionKind::Update);
     guests.leave(1, SectionKind::Group);
-    assert_eq!(guests.inside(1), Some(SectionKind::Update));
+    assert_eq!(guests.section_in_progress(1), Some(SectionKind::Update));
     guests.clear();
-    assert_eq!(guests.inside(1), None);
+    assert_eq!(guests.section_in_progress(1), None);
 }
 
 #[test]

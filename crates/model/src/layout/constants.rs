@@ -13,7 +13,7 @@ pub struct Constants<'a> {
     /// not reused, because the result keeps the input alive.
     extended: HashMap<usize, Labels, RandomState>,
     /// The results of [`Constants::extend_in`], keyed by the addresses of both input sets.
-    joined: HashMap<[usize; 2], Labels, RandomState>,
+    extended_in_scope: HashMap<[usize; 2], Labels, RandomState>,
     /// Whether [`Constants::add`] has omitted the constant labels from a series.
     pub has_collisions: bool,
 }
@@ -21,8 +21,8 @@ pub struct Constants<'a> {
 impl<'a> Constants<'a> {
     /// Creates an instance that adds the labels in `constant`.
     pub fn new(constant: &'a Labels) -> Self {
-        let (extended, joined) = Default::default();
-        Constants { constant, extended, joined, has_collisions: false }
+        let (extended, extended_in_scope) = Default::default();
+        Constants { constant, extended, extended_in_scope, has_collisions: false }
     }
 
     /// Returns `true` if any set has a label with the same name as a constant label. Only then can
@@ -64,7 +64,7 @@ impl<'a> Constants<'a> {
             return self.extend(scope);
         }
         let key = [scope.address(), own.address()];
-        if let Some(cached) = self.joined.get(&key) {
+        if let Some(cached) = self.extended_in_scope.get(&key) {
             return cached.clone();
         }
         let extended = if self.overlaps(own) {
@@ -72,7 +72,7 @@ impl<'a> Constants<'a> {
         } else {
             self.extend(scope).union(own)
         };
-        self.joined.insert(key, extended.clone());
+        self.extended_in_scope.insert(key, extended.clone());
         extended
     }
 

@@ -100,7 +100,7 @@ impl SpareRows {
     /// Keeps the allocations of `histogram` for reuse, unless it is still shared.
     fn push(&mut self, mut histogram: Arc<HistogramSnapshot>) {
         if let Some(unused) = Arc::get_mut(&mut histogram) {
-            self.explicit_counts.extend(unused.release());
+            self.explicit_counts.extend(unused.release_buckets());
             self.histograms.push_back(histogram);
         }
     }

@@ -274,7 +274,7 @@ impl<'a> Diff<'a> {
     /// Returns the increase of a counter of integers.
     #[inline]
     pub fn counter(self, at: usize) -> CounterIncrease<u64> {
-        let (earlier, now) = self.scalars(at);
+        let (earlier, now) = self.earlier_and_current_bits(at);
         CounterIncrease::new(earlier, now, earlier == Some(now))
     }
 
@@ -282,14 +282,14 @@ impl<'a> Diff<'a> {
     /// value is NaN.
     #[inline]
     pub fn float_counter(self, at: usize) -> CounterIncrease<f64> {
-        let (earlier, now) = self.scalars(at);
+        let (earlier, now) = self.earlier_and_current_bits(at);
         let (earlier, now) = (earlier.map(f64::from_bits), f64::from_bits(now));
         CounterIncrease::new(earlier, now, now.is_nan() || earlier == Some(now))
     }
 
     /// Returns the bits of the value to count from, if there is one, and of the current value.
     #[inline]
-    fn scalars(self, at: usize) -> (Option<u64>, u64) {
+    fn earlier_and_current_bits(self, at: usize) -> (Option<u64>, u64) {
         (self.committed.scalar(self.matching, at), self.snapshot.columns.scalars[at])
     }
 

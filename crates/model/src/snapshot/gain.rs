@@ -143,7 +143,7 @@ pub struct Gains {
 struct GainEntry {
     /// The address of the earlier histogram that the gain was computed from, or 0 if the gain is
     /// unknown. No other histogram can have that address while a reader holds the earlier one.
-    since: usize,
+    earlier_address: usize,
     /// The end of this histogram's words in `Gains::words`.
     end: usize,
     sum: u128,
@@ -162,7 +162,7 @@ impl Gains {
     pub fn push(&mut self, at: usize, now: &HistogramSnapshot, before: &Arc<HistogramSnapshot>) {
         let begin = self.words.len();
         self.buckets.clear();
-        self.entries.resize(at, GainEntry { since: 0, end: begin, sum: 0 });
+        self.entries.resize(at, GainEntry { earlier_address: 0, end: begin, sum: 0 });
         // Skip a histogram that is unchanged or was empty. Readers can work out its gain
         // themselves: it is nothing, or the whole histogram.
         let should_compute = !std::ptr::eq(now, &**before) && !before.is_empty();
@@ -177,14 +177,14 @@ impl Gains {
                 }
             }
         }
-        let since = if sum.is_some() { Arc::as_ptr(before).addr() } else { 0 };
-        self.entries.push(GainEntry { since, end: self.words.len(), sum: sum.unwrap_or_default() });
+        let earlier_address = if sum.is_some() { Arc::as_ptr(before).addr() } else { 0 };
+        self.entries.push(GainEntry { earlier_address, end: self.words.len(), sum: sum.unwrap_or_default() });
     }
 
     /// Sets `gain` to the gain of histogram `at` since its earlier state `before`. Returns `false`
     /// if that gain was not computed.
     pub fn copy_into(&self, at: usize, before: &Arc<HistogramSnapshot>, gain: &mut Gain) -> bool {
-        let entry = self.entries.get(at).filter(|entry| entry.since == Arc::as_ptr(before).addr());
+        let entry = self.entries.get(at).filter(|entry| entry.earlier_address == Arc::as_ptr(before).addr());
         let Some(entry) = entry else { return false };
         let begin = if at == 0 { 0 } else { self.entries[at - 1].end };
         gain.buckets.clear();

@@ -264,6 +264,7 @@ fn read_buckets(precision: Precision, mut bytes: &[u8]) -> Result<Vec<(usize, u6
         }
         if value > 0 {
             total = total.saturating_add(value as u64);
+            // Despite its name, this limit applies to HdrHistogram's format as well as to JSON.
             if total > MAX_JSON_COUNT {
                 return Err(format!("the histogram has more than {MAX_JSON_COUNT} values"));
             }

@@ -36,7 +36,7 @@ pub struct HistogramSnapshot {
     /// serialized.
     scale: DurationScale,
     /// For a histogram from another process, the bounds that the sender exports.
-    bounds: Option<ReceivedBounds>,
+    received_bounds: Option<ReceivedBounds>,
     /// The HDR buckets. In a float histogram they are called its *detail*, and can omit values.
     counts: SharedCounts,
     explicit: Option<ExplicitBuckets>,
@@ -65,14 +65,20 @@ impl HistogramSnapshot {
     }
 
     /// Returns the explicit buckets, but only if they hold values that the HDR buckets omit.
-    fn explicit_without_detail(&self) -> Option<&ExplicitBuckets> {
+    fn explicit_if_detail_incomplete(&self) -> Option<&ExplicitBuckets> {
         self.explicit().filter(|explicit| explicit.count() != self.counts.count())
+    }
+
+    /// Whether the minimum and maximum are known, which requires that the HDR buckets hold all
+    /// values.
+    fn has_extremes(&self) -> bool {
+        !self.is_empty() && self.explicit_if_detail_incomplete().is_none()
     }
 
     /// Returns HDR buckets that hold all values. If `self.counts` omits any, the result is built
     /// from the explicit buckets, with each value at the upper bound of its bucket.
-    fn all_counts(&self) -> SharedCounts {
-        match self.explicit_without_detail() {
+    fn complete_counts(&self) -> SharedCounts {
+        match self.explicit_if_detail_incomplete() {
             Some(explicit) => explicit.to_counts(self.precision, self.unit).into(),
             None => self.counts.clone(),
         }
@@ -80,7 +86,7 @@ impl HistogramSnapshot {
 
     /// Drops the buckets of a histogram that is about to be overwritten. Returns the allocation of
     /// its explicit counts for reuse.
-    pub(super) fn release(&mut self) -> Option<Arc<[u64]>> {
+    pub(super) fn release_buckets(&mut self) -> Option<Arc<[u64]>> {
         static EMPTY: LazyLock<SharedCounts> = LazyLock::new(|| Counts::new(Shape::COMMON).into());
         self.counts = EMPTY.clone();
         self.explicit.take().map(|explicit| explicit.cumulative)
@@ -143,12 +149,12 @@ impl HistogramSnapshot {
 
     /// Returns the exact smallest value, if it is known.
     pub fn min(&self) -> Option<u64> {
-        (!self.is_empty() && self.has_detail()).then(|| !self.counts.extremes().not_min)
+        self.has_extremes().then(|| !self.counts.extremes().not_min)
     }
 
     /// Returns the exact largest value, if it is known.
     pub fn max(&self) -> Option<u64> {
-        (!self.is_empty() && self.has_detail()).then(|| self.counts.extremes().max)
+        self.has_extremes().then(|| self.counts.extremes().max)
     }
 
     /// Returns the value at or below which the fraction `q` (0 to 1) of all values lies, or `None`
@@ -161,11 +167,11 @@ impl HistogramSnapshot {
             return None;
         }
         let rank = ((q.clamp(0.0, 1.0) * self.count() as f64).ceil() as u64).clamp(1, self.count());
-        if let Some(explicit) = self.explicit_without_detail() {
+        if let Some(explicit) = self.explicit_if_detail_incomplete() {
             // A histogram without bounds has only a count and a sum, and so no quantiles.
             explicit.bounds().first()?;
             let mut cumulative = 0_u64;
-            return explicit.upper_bounds(self.unit).find_map(|(value, count)| {
+            return explicit.values_at_upper_bounds(self.unit).find_map(|(value, count)| {
                 cumulative = cumulative.saturating_add(count);
                 (cumulative >= rank).then_some(value)
             });
@@ -185,10 +191,11 @@ impl HistogramSnapshot {
     /// count.
     pub fn buckets(&self) -> impl Iterator<Item = (u64, u64, u64)> + '_ {
         let coarse = self
-            .explicit_without_detail()
+            .explicit_if_detail_incomplete()
             .into_iter()
             .flat_map(|explicit| explicit.ranges(self.unit));
-        coarse.chain(self.has_detail().then(|| self.counts.buckets()).into_iter().flatten())
+        let is_detail_complete = self.has_detail();
+        coarse.chain(is_detail_complete.then(|| self.counts.buckets()).into_iter().flatten())
     }
 
     /// Converts the counts to an `hdrhistogram::Histogram` that covers the whole 64-bit range. The
@@ -197,7 +204,7 @@ impl HistogramSnapshot {
         let figures = self.precision.figures();
         let mut hdr = hdrhistogram::Histogram::new_with_bounds(1, u64::MAX, figures)
             .expect("`hdrhistogram` supports the 64-bit range at 1 to 3 figures");
-        for (low, _, count) in self.all_counts().buckets() {
+        for (low, _, count) in self.complete_counts().buckets() {
             hdr.record_n(low, count).expect("every 64-bit value is within its bounds");
         }
         hdr
@@ -239,7 +246,7 @@ pub trait HistogramExt {
     /// A histogram of the metric `definition` that shares `counts`.
     fn from_counts(definition: &Definition, counts: SharedCounts) -> Self;
 
-    /// The buckets and totals.
+    /// The storage of the HDR buckets and their totals, which clones of the histogram share.
     fn counts(&self) -> &SharedCounts;
 
     /// An empty histogram of the metric `definition`.
@@ -274,15 +281,16 @@ pub trait HistogramExt {
         sum: f64,
     ) -> Self;
 
-    /// Returns `true` if the HDR buckets hold all values. Only a float histogram can return
-    /// `false`.
+    /// Returns `true` if the detail is complete, meaning that the HDR buckets hold all values. Only
+    /// a float histogram can return `false`, and its HDR buckets may then still hold some values.
     fn has_detail(&self) -> bool;
 
     /// Returns a copy that has only the HDR buckets.
     fn detail(&self) -> HistogramSnapshot;
 
-    /// Returns the HDR buckets. They omit some values unless the histogram [has
-    /// detail](HistogramExt::has_detail).
+    /// Returns a view of [`HistogramExt::counts`] for iterating over the *cells*, which are the
+    /// counts of the individual HDR buckets. The cells omit some values if
+    /// [`HistogramExt::has_detail`] returns `false`.
     fn cells(&self) -> HistogramCells<'_>;
 
     /// Attaches the bounds that the sending process exports. Invalid bounds are ignored.
@@ -310,7 +318,7 @@ impl HistogramExt for HistogramSnapshot {
             precision,
             unit,
             scale,
-            bounds: None,
+            received_bounds: None,
             counts: counts.into(),
             explicit: None,
         }
@@ -323,7 +331,7 @@ impl HistogramExt for HistogramSnapshot {
             Unit::Billionths => DurationScale::named(&definition.name, unit),
             _ => DurationScale::NANOSECONDS,
         };
-        HistogramSnapshot { precision, unit, scale, bounds: None, counts, explicit: None }
+        HistogramSnapshot { precision, unit, scale, received_bounds: None, counts, explicit: None }
     }
 
     fn counts(&self) -> &SharedCounts {
@@ -341,7 +349,7 @@ impl HistogramExt for HistogramSnapshot {
     fn cumulative(&self, bounds: &[u64]) -> Arc<[u64]> {
         match self.explicit().filter(|explicit| explicit.bounds().len() == bounds.len()) {
             Some(explicit) => explicit.cumulative.clone(),
-            None => self.all_counts().cumulative(bounds).collect(),
+            None => self.complete_counts().cumulative(bounds).collect(),
         }
     }
 
@@ -380,7 +388,7 @@ impl HistogramExt for HistogramSnapshot {
 
     #[inline]
     fn has_detail(&self) -> bool {
-        self.explicit_without_detail().is_none()
+        self.explicit_if_detail_incomplete().is_none()
     }
 
     fn detail(&self) -> HistogramSnapshot {
@@ -393,11 +401,11 @@ impl HistogramExt for HistogramSnapshot {
     }
 
     fn set_exported_bounds(&mut self, bounds: &[f64]) {
-        self.bounds = ReceivedBounds::new(bounds);
+        self.received_bounds = ReceivedBounds::new(bounds);
     }
 
     fn exported_bounds(&self) -> crate::Buckets {
-        self.bounds.map_or(crate::Buckets::Auto, ReceivedBounds::buckets)
+        self.received_bounds.map_or(crate::Buckets::Auto, ReceivedBounds::buckets)
     }
 
     fn set_time_unit(&mut self, name: &str) {

@@ -26,7 +26,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default)]
 pub struct RemovedSeries {
     /// The series that accumulate: counters, histograms and the sums of summaries.
-    series: BTreeMap<(String, Labels), FinalValue>,
+    accumulating: BTreeMap<(String, Labels), FinalValue>,
     gauges: BTreeMap<(String, Labels), FinalValue>,
     /// The number of series that were omitted, for example because the limit was reached.
     pub left_out: u64,
@@ -141,7 +141,7 @@ impl RemovedSeries {
                 let value = StoredValue::read(earlier_columns, definition.kind, series.value_index);
                 let (definition, bounds) = (definition.clone(), bounds.clone());
                 let key = (definition.name.clone(), series.labels.clone());
-                let all = if accumulates { &mut removed.series } else { &mut removed.gauges };
+                let all = if accumulates { &mut removed.accumulating } else { &mut removed.gauges };
                 all.insert(key, FinalValue { definition, bounds, series, value, accumulates });
             }
         }
@@ -150,7 +150,7 @@ impl RemovedSeries {
 
     /// Returns the lowest `limit` at which all of these series are kept.
     pub fn required_limit(&self) -> usize {
-        self.series.len().max(self.gauges.len())
+        self.accumulating.len().max(self.gauges.len())
     }
 
     /// Removes the gauges whose final value the reader already has, according to the cursor `sent`.
@@ -164,7 +164,7 @@ impl RemovedSeries {
     }
 
     fn is_empty(&self) -> bool {
-        self.series.is_empty() && self.gauges.is_empty()
+        self.accumulating.is_empty() && self.gauges.is_empty()
     }
 
     /// Adds the series in `later`, which were removed after those in `self`. `limit` has the same
@@ -178,21 +178,21 @@ impl RemovedSeries {
                 self.left_out += 1;
             }
         }
-        for (key, newer) in later.series {
-            let is_full = self.series.len() >= limit;
-            if let Some(older) = self.series.get_mut(&key)
+        for (key, newer) in later.accumulating {
+            let is_full = self.accumulating.len() >= limit;
+            if let Some(older) = self.accumulating.get_mut(&key)
                 && let Some(rescaled) = older.rescaled(&newer.definition, &newer.bounds)
             {
                 *older = rescaled;
             }
-            match self.series.get_mut(&key) {
+            match self.accumulating.get_mut(&key) {
                 Some(older) if merge_key(&older.definition) != merge_key(&newer.definition) => {
                     self.left_out += 1;
                     *older = newer;
                 }
                 Some(older) => older.value.add(&newer.value, &newer.definition, &newer.series),
                 None if is_full => self.left_out += 1,
-                None => drop(self.series.insert(key, newer)),
+                None => drop(self.accumulating.insert(key, newer)),
             }
         }
     }
@@ -305,7 +305,7 @@ impl Outgoing {
                 remove_zero_series(family, &source.scalars);
             }
             families.retain(|family| !family.series.is_empty());
-            for removed in removed_series.series.values().chain(removed_series.gauges.values()) {
+            for removed in removed_series.accumulating.values().chain(removed_series.gauges.values()) {
                 has_deferred |= removed.insert_into(&mut families, &mut columns, is_final);
             }
             for family in &mut families {

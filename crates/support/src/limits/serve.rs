@@ -1,7 +1,8 @@
 //! Limits of the HTTP listener, its API and the dashboard.
 //!
 //! A *backend* is a remote server to which the listener forwards queries. An *event stream* sends
-//! alert changes to a client, and a *dashboard stream* sends query results to one viewer.
+//! alert changes to a client, and a *dashboard stream* sends query results to one viewer. The
+//! limits of dashboard streams have `LIVE` in their names.
 
 use std::time::Duration;
 
@@ -9,17 +10,15 @@ use std::time::Duration;
 /// [`MAX_HTTP_HEADER_BYTES`] of memory, but no thread.
 pub const MAX_HTTP_CONNECTIONS: usize = 256;
 /// The maximum number of connections beyond [`MAX_HTTP_CONNECTIONS`] that are open at once. Such a
-/// connection may send a health probe. Any other request is rejected, unless a regular connection
+/// connection may send a health probe. Any other request is refused, unless a regular connection
 /// has closed in the meantime.
 pub const MAX_HTTP_REFUSALS: usize = 32;
-/// The maximum number of distinct scrape responses that are being sent at once.
+/// The maximum number of *pages* (rendered scrape responses) that are being sent at once.
 ///
-/// This limits the memory that stalled clients can hold. Scrapes that arrive together share a
-/// response.
+/// This limits the memory that stalled clients can hold. Scrapes that arrive together share a page.
 pub const MAX_HTTP_PAGES: usize = 8;
-/// The default maximum number of distinct scrape responses (by format, encoding and filter) that
-/// the listener renders before it polls its connections again. Other scrapes wait for the next
-/// round.
+/// The default maximum number of pages (which differ by format, encoding and filter) that the
+/// listener renders before it polls its connections again. Other scrapes wait for the next round.
 pub const MAX_HTTP_RENDERS: usize = 4;
 /// The maximum number of name and label filters in one scrape.
 pub const MAX_HTTP_FILTERS: usize = 64;
@@ -63,8 +62,8 @@ pub const MAX_HTTP_ANSWER_BYTES: usize = 16 << 20;
 /// The maximum size of the response to a PromQL query, which is held in memory only in chunks. The
 /// limit fits 200 series with [`MAX_QUERY_STEPS`](crate::limits::MAX_QUERY_STEPS) points each.
 pub const MAX_HTTP_QUERY_ANSWER_BYTES: usize = 64 << 20;
-/// How long a query keeps running after its client has closed the connection. The client may have
-/// closed only its sending half and still be waiting for the response.
+/// How long a query keeps running after its client appears to leave, by closing the connection. The
+/// client may have closed only its sending half and still be waiting for the response.
 pub const HTTP_LEAVE_PATIENCE: Duration = Duration::from_secs(1);
 /// How long the listener keeps waiting for a query's result after the query's timeout. A query can
 /// overrun, because it cannot check its timeout while its data source blocks.
@@ -100,8 +99,8 @@ pub const MAX_HTTP_LIVE_QUERIES: usize = 200;
 pub const MAX_HTTP_LIVE_SHARED: usize = 4 * MAX_HTTP_LIVE_QUERIES;
 /// The timeout for all queries of one dashboard update together.
 pub const HTTP_LIVE_TIME_LIMIT: Duration = Duration::from_secs(5);
-/// The minimum interval between dashboard updates. If a scrape triggers a snapshot within this
-/// interval, the snapshot does not cause an extra update.
+/// The minimum interval between dashboard updates. Each new snapshot normally causes an update.
+/// This limit keeps additional snapshots, such as those taken for scrapes, from causing more.
 pub const HTTP_LIVE_GAP: Duration = Duration::from_millis(500);
 /// The minimum interval between dashboard updates when queries are forwarded to a backend.
 pub const HTTP_LIVE_BACKEND_GAP: Duration = Duration::from_secs(5);
@@ -114,6 +113,7 @@ const _: () = assert!(
     MAX_HTTP_EVENT_STREAMS < MAX_HTTP_CONNECTIONS,
     "event streams must leave connections for scrapes"
 );
+// A client opens a dashboard stream by sending a form that has one parameter for each query.
 const _: () = assert!(
     MAX_HTTP_LIVE_STREAMS < MAX_HTTP_QUERIES && MAX_HTTP_LIVE_QUERIES < MAX_HTTP_PARAMETERS,
     "dashboard streams must leave capacity for queries, and their forms must be accepted"

@@ -5,7 +5,7 @@
 //! the heavy half swaps all of them. So a light half is ordered before or after each heavy half,
 //! but is not ordered relative to a fence or to the light half of another thread.
 
-use crate::storage::modelled::keep;
+use crate::storage::modelled::keep_for_execution;
 use crate::sync::{AtomicU32, Ordering, fence};
 use std::cell::Cell;
 
@@ -20,8 +20,8 @@ thread_local! {
 loom::thread_local!(static OWN_INDEX: usize = NEXT_INDEX.replace(NEXT_INDEX.get() + 1));
 
 /// Creates the words for a new execution of a model.
-pub(crate) fn begin() {
-    WORDS.set(keep([0; THREADS].map(AtomicU32::new)));
+pub(crate) fn begin_execution() {
+    WORDS.set(keep_for_execution([0; THREADS].map(AtomicU32::new)));
     NEXT_INDEX.set(0);
 }
 

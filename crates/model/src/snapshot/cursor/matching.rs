@@ -83,7 +83,7 @@ impl Matching {
             let (definition, series) = (&family.definition, &family.series[at]);
             // An added series is not new if it continues a registration of the earlier layout.
             match series.source.predecessor().and_then(|_| find_same(earlier, definition, series)) {
-                Some(same) => self.link(definition, series, Some(same.value_index)),
+                Some(same) => self.set_earlier_index(definition, series, Some(same.value_index)),
                 None => self.mark_started(definition, series),
             }
         }
@@ -118,7 +118,7 @@ impl Matching {
                         && (&metric.name, &next.labels) == key
                 });
                 match same {
-                    Some((metric, same)) => self.link(metric, same, Some(series.value_index)),
+                    Some((metric, same)) => self.set_earlier_index(metric, same, Some(series.value_index)),
                     None => unmatched_earlier.push((Position { family, at }, definition, series)),
                 }
             }
@@ -138,7 +138,7 @@ impl Matching {
             };
             renamed.insert(series.identity());
             if is_same_type(old_definition, definition) {
-                self.link(definition, series, Some(old.value_index));
+                self.set_earlier_index(definition, series, Some(old.value_index));
             } else {
                 self.mark_started(definition, series);
             }
@@ -149,7 +149,7 @@ impl Matching {
     }
 
     /// Records the `earlier` index of the value of `series`, or `None` if the series is new.
-    fn link(&mut self, definition: &Definition, series: &SeriesLayout, earlier: Option<usize>) {
+    fn set_earlier_index(&mut self, definition: &Definition, series: &SeriesLayout, earlier: Option<usize>) {
         let column = if is_histogram(definition.kind) {
             &mut self.histograms.earlier
         } else {
@@ -160,7 +160,7 @@ impl Matching {
 
     /// Records that `series` is new, and stores its baseline if it has one.
     fn mark_started(&mut self, definition: &Definition, series: &SeriesLayout) {
-        self.link(definition, series, None);
+        self.set_earlier_index(definition, series, None);
         if let Some(histogram) = series.baseline_histogram() {
             self.histograms.baselines.insert(series.value_index, histogram.clone());
         } else if is_counter(definition.kind)
@@ -193,16 +193,16 @@ impl Matching {
     /// The earlier index of the scalar at `at`, or `None` if its series is new.
     #[inline]
     pub(super) fn earlier_scalar(&self, at: usize) -> Option<usize> {
-        self.earlier(&self.scalars, at)
+        self.earlier_index(&self.scalars, at)
     }
 
     /// The earlier index of the histogram at `at`, or `None` if its series is new.
     pub(super) fn earlier_histogram(&self, at: usize) -> Option<usize> {
-        self.earlier(&self.histograms, at)
+        self.earlier_index(&self.histograms, at)
     }
 
     #[inline]
-    fn earlier<T>(&self, column: &Column<T>, at: usize) -> Option<usize> {
+    fn earlier_index<T>(&self, column: &Column<T>, at: usize) -> Option<usize> {
         if self.layouts.0 == self.layouts.1 {
             return Some(at);
         }

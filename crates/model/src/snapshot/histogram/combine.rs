@@ -58,7 +58,7 @@ impl HistogramSnapshot {
     /// Returns `None` if all values are in HDR buckets.
     fn plus_at_common_bounds(&self, other: &Self) -> Option<ExplicitBuckets> {
         let candidates =
-            self.explicit_without_detail().or(other.explicit_without_detail())?.bounds();
+            self.explicit_if_detail_incomplete().or(other.explicit_if_detail_incomplete())?.bounds();
         let (mut bounds, mut cumulative) = (Vec::new(), Vec::<u64>::new());
         for &bound in candidates {
             if let (Some(left), Some(right)) = (self.count_up_to(bound), other.count_up_to(bound)) {
@@ -80,6 +80,7 @@ impl HistogramSnapshot {
             let at = explicit.bounds().partition_point(|own| *own < bound);
             (explicit.bounds().get(at) == Some(&bound)).then(|| explicit.cumulative()[at])
         });
+        // Without an exact count, fall back to the HDR buckets, provided that they hold all values.
         match exact {
             None if self.has_detail() && bound < 0.0 => Some(0),
             None if self.has_detail() => {

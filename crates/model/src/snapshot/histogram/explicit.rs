@@ -81,7 +81,7 @@ impl ExplicitBuckets {
     }
 
     /// The number of values in each bucket. The last bucket is `+Inf`.
-    fn per_bucket(&self) -> impl Iterator<Item = u64> {
+    fn counts_per_bucket(&self) -> impl Iterator<Item = u64> {
         let mut below = 0;
         let all = self.cumulative.iter().copied().chain([self.count]);
         all.map(move |cumulative_count| {
@@ -95,7 +95,7 @@ impl ExplicitBuckets {
         let highs =
             self.bounds.iter().map(move |&bound| to_recorded_unit(bound, unit)).chain([u64::MAX]);
         let mut next_low = 0;
-        let all = highs.zip(self.per_bucket()).map(move |(high, count)| {
+        let all = highs.zip(self.counts_per_bucket()).map(move |(high, count)| {
             (std::mem::replace(&mut next_low, high.saturating_add(1)).min(high), high, count)
         });
         all.filter(|(_, _, count)| *count > 0)
@@ -108,7 +108,7 @@ impl ExplicitBuckets {
 
     /// The upper bound and the count of each non-empty bucket. For the `+Inf` bucket, the first
     /// value above the last bound is used instead.
-    pub(super) fn upper_bounds(&self, unit: Unit) -> impl Iterator<Item = (u64, u64)> {
+    pub(super) fn values_at_upper_bounds(&self, unit: Unit) -> impl Iterator<Item = (u64, u64)> {
         self.ranges(unit)
             .map(|(low, high, count)| (if high == u64::MAX { low } else { high }, count))
     }
@@ -118,7 +118,7 @@ impl ExplicitBuckets {
     pub(super) fn to_counts(&self, precision: Precision, unit: Unit) -> Counts {
         let mut counts = Counts::new(precision.shape());
         let mut remaining_sum = self.recorded_sum(unit);
-        for (value, count) in self.upper_bounds(unit) {
+        for (value, count) in self.values_at_upper_bounds(unit) {
             let is_last = counts.count().saturating_add(count) >= self.count;
             let bucket_sum = if is_last {
                 remaining_sum
@@ -146,7 +146,7 @@ impl ExplicitBuckets {
     /// decreased.
     pub(crate) fn continues(&self, earlier: &Self) -> bool {
         self.bounds == earlier.bounds
-            && self.per_bucket().zip(earlier.per_bucket()).all(|(now, then)| now >= then)
+            && self.counts_per_bucket().zip(earlier.counts_per_bucket()).all(|(now, then)| now >= then)
     }
 
     /// Returns the values that were added since `earlier`, or `None` unless `self`
