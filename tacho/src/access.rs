@@ -71,7 +71,7 @@ pub fn explain_error(url: &str, error: &BackendError) -> anyhow::Error {
             "{url} did not respond within {}\nQuery fewer series or a shorter range, or raise --timeout.",
             humantime::format_duration(*limit)
         ),
-        BackendError::Denied { status: 401 | 403, .. } => denied(url),
+        BackendError::Denied { status: 401 | 403, .. } => credentials_error(url),
         BackendError::Denied { status: status @ (404 | 405), .. } => anyhow!(
             "{url} does not serve queries (status {status})\nCheck that the process keeps a \
              history and serves it (`ListenerBuilder::query`), and that the URL includes any path \
@@ -85,7 +85,7 @@ pub fn explain_error(url: &str, error: &BackendError) -> anyhow::Error {
 }
 
 /// Returns the error for a process that requires credentials.
-pub fn denied(url: &str) -> anyhow::Error {
+pub fn credentials_error(url: &str) -> anyhow::Error {
     anyhow!(
         "{url} requires credentials\nProvide a bearer token with --token-file or the variable {TOKEN_VARIABLE}."
     )

@@ -13,7 +13,7 @@ use crate::timeline::{AlertChange, Event};
 /// The value of `--rules` that disables all rules.
 const OFF: &str = "off";
 
-/// The maximum number of events that wait for `Alerts::take`. Later ones are dropped.
+/// The maximum number of events that wait for `Alerts::take_events`. Later ones are dropped.
 const MAX_EVENTS: usize = 1_000;
 
 /// Returns the built-in Raft rules.
@@ -77,7 +77,7 @@ struct MissingMetric {
 
 impl Alerts {
     /// Takes the events since the last call, in order.
-    pub fn take(&self) -> Vec<Event> {
+    pub fn take_events(&self) -> Vec<Event> {
         std::mem::take(&mut self.0.lock().events)
     }
 }
@@ -188,7 +188,7 @@ mod tests {
         for second in 0..40 {
             let evaluation = rules.evaluate(second * 1_000, &EmptySource);
             alerts.evaluated(second * 1_000, &evaluation, &rules);
-            reported.extend(alerts.take().iter().map(|event| (second, event.to_string())));
+            reported.extend(alerts.take_events().iter().map(|event| (second, event.to_string())));
         }
         assert_eq!(reported, [(10, "rule Odd: there is no metric nope so far".to_owned())]);
     }

@@ -300,8 +300,8 @@ fn rate(text: &str) -> Result<NonZeroU32, String> {
 
 fn kill_interval(text: &str) -> Result<Duration, String> {
     let interval = duration(text)?;
-    if interval < kills::SHORTEST_INTERVAL {
-        let shortest = humantime::format_duration(kills::SHORTEST_INTERVAL);
+    if interval < kills::MIN_INTERVAL {
+        let shortest = humantime::format_duration(kills::MIN_INTERVAL);
         return Err(format!("must be at least {shortest} to allow for an election and a restart"));
     }
     Ok(interval)
@@ -309,8 +309,8 @@ fn kill_interval(text: &str) -> Result<Duration, String> {
 
 fn isolation_duration(text: &str) -> Result<Duration, String> {
     let span = duration(text)?;
-    if span < isolation::SHORTEST {
-        let shortest = humantime::format_duration(isolation::SHORTEST);
+    if span < isolation::MIN_DURATION {
+        let shortest = humantime::format_duration(isolation::MIN_DURATION);
         return Err(format!("isolation must last at least {shortest}"));
     }
     Ok(span)
@@ -318,8 +318,8 @@ fn isolation_duration(text: &str) -> Result<Duration, String> {
 
 fn fault_duration(text: &str) -> Result<Duration, String> {
     let span = duration(text)?;
-    if !(fault::SHORTEST..=fault::LONGEST).contains(&span) {
-        let [least, most] = [fault::SHORTEST, fault::LONGEST].map(humantime::format_duration);
+    if !(fault::MIN_DURATION..=fault::MAX_DURATION).contains(&span) {
+        let [least, most] = [fault::MIN_DURATION, fault::MAX_DURATION].map(humantime::format_duration);
         return Err(format!("the fault must last from {least} to {most}"));
     }
     Ok(span)

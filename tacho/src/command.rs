@@ -52,7 +52,7 @@ fn soak(args: &SoakArgs) -> anyhow::Result<()> {
 
 /// Runs a [`System`] (a Raft or HotStuff cluster) under load, or measures the cost of its metrics.
 fn run_system<S: System>(args: &S::Args) -> anyhow::Result<()> {
-    let flags = args.run();
+    let flags = args.run_args();
     let runtime = run::runtime(flags.workers)?;
     if flags.compare {
         print(&runtime.block_on(compare::compare::<S>(args))?, flags.json)

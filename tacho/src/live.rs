@@ -17,7 +17,8 @@ pub struct Reading {
     pub elapsed: Duration,
     /// The throughput, in operations per second.
     pub per_second: f64,
-    /// The p99 of [`Descriptor::latency`] over the last second, or `None` if metrics are disabled.
+    /// The p99 of [`Descriptor::latency_histogram`] over the last second, or `None` if metrics are
+    /// disabled.
     pub p99: Option<Duration>,
     /// The formatted state of the cluster, such as its leader and the lag of its followers.
     pub cluster_state: String,
@@ -32,7 +33,7 @@ pub fn line(descriptor: &Descriptor, reading: &Reading) -> String {
     let mut line =
         format!("{seconds:>5}s {rate:>9} {}/s  {}", descriptor.operations, reading.cluster_state);
     if let Some(p99) = reading.p99 {
-        line += &format!("  {} p99 {:>7}", descriptor.latency.0, format_duration(p99));
+        line += &format!("  {} p99 {:>7}", descriptor.latency_title, format_duration(p99));
     }
     for (count, name) in [(reading.retried, "retried"), (reading.failed, "failed")] {
         if count > 0 {

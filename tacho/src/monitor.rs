@@ -11,7 +11,7 @@ use tachometer::{Listener, Registry, Snapshot};
 
 use crate::alerts::Alerts;
 use crate::listen::{self, Listen};
-use crate::report::{self, Row};
+use crate::report::{self, RowSpec};
 use crate::settings::{self, RuleLoader};
 use crate::summary::{Distribution, Fact};
 use crate::usage::engine_time;
@@ -39,7 +39,7 @@ pub struct Measurements {
 impl Monitor {
     /// Starts the engine with `built_in_rules`, and serves it at `listen`.
     pub fn start(listen: Listen, built_in_rules: RuleLoader) -> anyhow::Result<Self> {
-        Self::configured(
+        Self::start_configured(
             &Config::default(),
             &SharedConfig::default(),
             Some(listen),
@@ -50,7 +50,7 @@ impl Monitor {
 
     /// Starts the engine and its components from `config`. `listen` and `rules` override the
     /// configured address and rules. `built_in_rules` apply if no other rules are given.
-    pub fn configured(
+    pub fn start_configured(
         config: &Config,
         shared: &SharedConfig,
         listen: Option<Listen>,
@@ -81,12 +81,12 @@ impl Monitor {
     }
 
     /// Returns the location of the metrics endpoint, for display.
-    pub fn metrics(&self) -> Option<&str> {
+    pub fn metrics_location(&self) -> Option<&str> {
         self.metrics_location.as_deref()
     }
 
     /// Returns the location of the dashboard, for display.
-    pub fn page(&self) -> Option<&str> {
+    pub fn dashboard_location(&self) -> Option<&str> {
         self.dashboard_location.as_deref()
     }
 
@@ -106,7 +106,7 @@ impl Monitor {
     }
 
     /// Stops the engine and summarizes the histograms in `rows`. Recording must have finished.
-    pub fn finish(self, rows: &[Row]) -> Measurements {
+    pub fn finish(self, rows: &[RowSpec]) -> Measurements {
         let usage = EngineUsage { cpu_time: engine_time(), wall: self.started.elapsed() };
         let inner = self.inner;
         inner.stop();

@@ -15,10 +15,10 @@ use crate::text::{format_duration, format_integer, format_mebibytes};
 
 /// One row of the summary's table of distributions: the row's title, the name of a histogram, and
 /// the labels that select the histogram's series.
-pub type Row = (&'static str, &'static str, &'static [(&'static str, &'static str)]);
+pub type RowSpec = (&'static str, &'static str, &'static [(&'static str, &'static str)]);
 
 /// Returns the non-empty distributions of a run, merged across replicas.
-pub fn distributions(last: &Snapshot, rows: &[Row]) -> Vec<Distribution> {
+pub fn distributions(last: &Snapshot, rows: &[RowSpec]) -> Vec<Distribution> {
     rows.iter()
         .filter_map(|(title, name, labels)| distribution(last, title, name, labels))
         .collect()

@@ -37,27 +37,27 @@ pub fn runtime(workers: u16) -> anyhow::Result<Runtime> {
 
 /// Runs until `--for` has elapsed or the process is interrupted, and returns the summary.
 pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
-    let flags = args.run();
+    let flags = args.run_args();
     let has_metrics = !flags.no_metrics;
     // Start the monitor first, so that a busy port is reported before the cluster starts. A run
     // without metrics needs no monitor.
     let (mut config, shared) = settings::load(flags.config.as_deref())?;
     let rules = alerts::configure_rules(&mut config, &flags.rules)?;
     let start =
-        || Monitor::configured(&config, &shared, flags.listen.clone(), rules, S::DESCRIPTOR.rules);
+        || Monitor::start_configured(&config, &shared, flags.listen.clone(), rules, S::DESCRIPTOR.built_in_rules);
     let monitor = has_metrics.then(start).transpose()?;
-    if let Some(page) = monitor.as_ref().and_then(Monitor::page) {
-        terminal::note_line(format_args!("dashboard at {page}"));
+    if let Some(location) = monitor.as_ref().and_then(Monitor::dashboard_location) {
+        terminal::note_line(format_args!("dashboard at {location}"));
     }
-    if let Some(metrics) = monitor.as_ref().and_then(Monitor::metrics) {
-        terminal::note_line(format_args!("metrics at {metrics}"));
+    if let Some(location) = monitor.as_ref().and_then(Monitor::metrics_location) {
+        terminal::note_line(format_args!("metrics at {location}"));
     }
     let registry = monitor.as_ref().map(Monitor::registry);
     let system = Arc::new(S::start(args, registry, config.recording.sample_every).await?);
     let timeline = Arc::new(Timeline::begin());
     let (stop, stopped) = watch::channel(false);
     let mut tasks = system.start_faults(args, &RunContext { timeline: timeline.clone(), stopped });
-    let load = Load::paced(&*system, flags.clients, flags.rate);
+    let load = Load::start_with_rate(&*system, flags.clients, flags.rate);
 
     let line = StatusLine::new(monitor.as_ref());
     let watch_result =
@@ -75,16 +75,16 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     }
     collect_alerts(monitor.as_ref(), &timeline);
     let mut measured =
-        monitor.map(|monitor| monitor.finish(S::DESCRIPTOR.rows)).unwrap_or_default();
+        monitor.map(|monitor| monitor.finish(S::DESCRIPTOR.summary_rows)).unwrap_or_default();
     // Record the sampling rate in each row whose latency is timed for only some operations.
-    let sampled = S::sampled(config.recording.sample_every);
+    let sampled = S::sampled_latencies(config.recording.sample_every);
     for row in &mut measured.distributions {
         if let Some(latency) = sampled.iter().find(|latency| latency.row == Some(row.name.as_str()))
         {
             row.one_in = latency.one_in;
         }
     }
-    let (events, events_not_kept) = (timeline.since(0), timeline.dropped());
+    let (events, events_not_kept) = (timeline.events_from(0), timeline.dropped());
     Ok(Summary {
         metrics: has_metrics,
         distributions: measured.distributions,
@@ -130,7 +130,7 @@ async fn watch_run<S: System>(
 
 /// Moves new alert events to the timeline.
 fn collect_alerts(monitor: Option<&Monitor>, timeline: &Timeline) {
-    let events = monitor.map(|monitor| monitor.alerts().take()).unwrap_or_default();
+    let events = monitor.map(|monitor| monitor.alerts().take_events()).unwrap_or_default();
     for event in events {
         timeline.add(event);
     }
@@ -176,12 +176,12 @@ impl<'a> StatusLine<'a> {
     ) {
         let (totals, elapsed) = (load.totals(), timeline.elapsed());
         collect_alerts(self.monitor, timeline);
-        let events = timeline.since(self.printed_events);
+        let events = timeline.events_from(self.printed_events);
         let done = totals.acknowledged - self.totals.acknowledged;
         let reading = Reading {
             elapsed,
             per_second: rate(done, elapsed - self.elapsed),
-            p99: self.update_p99(S::DESCRIPTOR.latency.1),
+            p99: self.update_p99(S::DESCRIPTOR.latency_histogram),
             cluster_state: system.cluster_state().await,
             retried: totals.retried - self.totals.retried,
             failed: totals.failed - self.totals.failed,

@@ -28,7 +28,7 @@ pub struct SlowestArgs {
 
     /// End of the time range, as Unix seconds or a timestamp such as 2026-11-21T17:00:00Z [default:
     /// the time of the latest data].
-    #[arg(long, value_name = "TIME", value_parser = query::time, allow_negative_numbers = true)]
+    #[arg(long, value_name = "TIME", value_parser = query::parse_time, allow_negative_numbers = true)]
     pub at: Option<i64>,
 
     /// Length of the time range.
@@ -73,7 +73,7 @@ struct Stage {
 pub fn run(args: &SlowestArgs) -> anyhow::Result<String> {
     let (url, backend) = (&args.url, args.access.backend(&args.url)?);
     let failed = |error| access::explain_error(url, &error);
-    let end_ms = args.at.map_or_else(|| query::now(&backend), Ok).map_err(failed)?;
+    let end_ms = args.at.map_or_else(|| query::fetch_data_end_ms(&backend), Ok).map_err(failed)?;
     let end_seconds = end_ms as f64 / 1_000.0;
     let [start, end] =
         [end_seconds - args.range.as_secs_f64(), end_seconds].map(|time| format!("{time:.3}"));
@@ -84,7 +84,7 @@ pub fn run(args: &SlowestArgs) -> anyhow::Result<String> {
     let answer: Value = serde_json::from_str(&body).unwrap_or_default();
     match (status, answer["error"].as_str()) {
         (200, _) => {}
-        (401 | 403, _) => return Err(access::denied(url)),
+        (401 | 403, _) => return Err(access::credentials_error(url)),
         (400 | 422 | 500 | 503, Some(reason)) => return Err(anyhow!("{}", escape(reason))),
         _ => bail!(
             "{url} does not list slow operations (status {status})\nCheck that this is a \

@@ -36,7 +36,7 @@ pub struct Ticker {
 
 impl Ticker {
     /// Waits for the next tick. Returns `false` if the run has ended.
-    pub async fn next(&mut self) -> bool {
+    pub async fn wait_for_tick(&mut self) -> bool {
         tokio::select! {
             // A dropped sender also ends the run.
             _ = self.stopped.changed() => false,

@@ -45,12 +45,12 @@ impl fmt::Display for TimedOut {
 impl std::error::Error for TimedOut {}
 
 /// The task of one client.
-pub type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
+pub type ClientTask = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// A system that clients send load to.
 pub trait Target {
     /// Returns the task of one client, which runs until `worker` is stopped.
-    fn work(&self, worker: Worker) -> Work;
+    fn client_task(&self, worker: Worker) -> ClientTask;
 }
 
 /// One client's totals, padded to avoid false sharing. Only that client writes them.
@@ -86,7 +86,7 @@ impl Worker {
     }
 
     /// Returns the number of clients.
-    pub fn clients(&self) -> u64 {
+    pub fn client_count(&self) -> u64 {
         self.all_counters.len() as u64
     }
 
@@ -104,7 +104,7 @@ impl Worker {
     }
 
     /// Counts an operation's outcome. `Ok` holds the number of retries.
-    pub fn count(&mut self, outcome: Result<u64, TimedOut>) {
+    pub fn count_outcome(&mut self, outcome: Result<u64, TimedOut>) {
         let counters = &self.all_counters[self.number];
         let (count, retries) = match outcome {
             Ok(retries) => (&counters.acknowledged, retries),
@@ -128,12 +128,12 @@ pub struct Load {
 impl Load {
     /// Starts clients that each send an operation as soon as the previous one has completed.
     pub fn start(target: &dyn Target, clients: usize) -> Self {
-        Self::paced(target, clients, None)
+        Self::start_with_rate(target, clients, None)
     }
 
     /// Like [`Load::start`]. If `rate` is set, the clients together send that many operations per
     /// second, evenly spaced.
-    pub fn paced(target: &dyn Target, clients: usize, rate: Option<NonZeroU32>) -> Self {
+    pub fn start_with_rate(target: &dyn Target, clients: usize, rate: Option<NonZeroU32>) -> Self {
         let all_counters: Arc<[Counters]> = (0..clients).map(|_| Counters::default()).collect();
         let is_stopped = Arc::new(AtomicBool::new(false));
         let mut tasks = JoinSet::new();
@@ -146,7 +146,7 @@ impl Load {
             });
             let (all_counters, is_stopped) = (all_counters.clone(), is_stopped.clone());
             let worker = Worker { number, all_counters, is_stopped, schedule };
-            tasks.spawn(target.work(worker));
+            tasks.spawn(target.client_task(worker));
         }
         Self { all_counters, is_stopped, clients: tasks }
     }
@@ -168,13 +168,13 @@ impl Load {
     pub async fn stop(self) {
         // Relaxed: the flag publishes nothing else.
         self.is_stopped.store(true, Ordering::Relaxed);
-        finish(self.clients).await;
+        join_or_abort(self.clients).await;
     }
 }
 
 /// Waits for `clients`, which must have been signalled to stop, and aborts them after a grace
 /// period.
-pub async fn finish(mut clients: JoinSet<()>) {
+pub async fn join_or_abort(mut clients: JoinSet<()>) {
     let all_done = async { while clients.join_next().await.is_some() {} };
     if tokio::time::timeout(GRACE_PERIOD, all_done).await.is_err() {
         clients.shutdown().await;

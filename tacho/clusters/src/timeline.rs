@@ -264,7 +264,7 @@ impl Timeline {
     }
 
     /// Returns the events from index `first` on.
-    pub fn since(&self, first: usize) -> Vec<TimedEvent> {
+    pub fn events_from(&self, first: usize) -> Vec<TimedEvent> {
         self.events.lock().recorded.get(first..).unwrap_or_default().to_vec()
     }
 
@@ -322,9 +322,9 @@ mod tests {
         for node in 0..MAX_EVENTS as u64 + 5 {
             timeline.add(Event::LeaderKilled { node });
         }
-        assert_eq!(timeline.since(0).len(), MAX_EVENTS);
-        assert_eq!(timeline.since(MAX_EVENTS - 1).len(), 1);
-        assert!(timeline.since(MAX_EVENTS + 1).is_empty());
+        assert_eq!(timeline.events_from(0).len(), MAX_EVENTS);
+        assert_eq!(timeline.events_from(MAX_EVENTS - 1).len(), 1);
+        assert!(timeline.events_from(MAX_EVENTS + 1).is_empty());
         assert_eq!(timeline.dropped(), 5);
     }
 }

@@ -10,7 +10,7 @@ use tachometer::testing::artifact::Run;
 use tachometer::{HistogramSnapshot, Unit};
 
 use super::flat::{Row, quantile, rows};
-use super::show::{format_fact, format_range, format_signed, verdict};
+use super::show::{format_fact, format_range, format_signed, format_verdict};
 use crate::terminal::escape;
 use crate::text::{format_duration, format_integer, format_mebibytes};
 
@@ -39,7 +39,7 @@ fn write_run_summaries(out: &mut String, before: &Run, after: &Run) -> fmt::Resu
             escape(&run.run_id),
             format_duration(run.duration)
         )?;
-        writeln!(out, "        {}", verdict(run))?;
+        writeln!(out, "        {}", format_verdict(run))?;
     }
     Ok(())
 }

@@ -25,7 +25,7 @@ pub fn show(run: &Run, show_all: bool) -> String {
 }
 
 /// Formats the run's status and error.
-pub fn verdict(run: &Run) -> String {
+pub fn format_verdict(run: &Run) -> String {
     let mut text = run.status.to_string();
     if run.status == Status::Running {
         text += " (still running, or killed)";
@@ -37,7 +37,7 @@ pub fn verdict(run: &Run) -> String {
 }
 
 fn write_heading(out: &mut String, run: &Run) -> std::fmt::Result {
-    writeln!(out, "{}: {}", escape(&run.name), verdict(run))?;
+    writeln!(out, "{}: {}", escape(&run.name), format_verdict(run))?;
     // RFC 3339 cannot represent years after 9999. The bound below is the Unix time at which the
     // year 10000 begins.
     let started = match run.started.as_secs() {

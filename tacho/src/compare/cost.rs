@@ -85,13 +85,13 @@ pub struct Cost {
     pub median_extra_ns: f64,
     /// The share of one core used by the engine's threads, if the operating system reports it.
     pub median_engine_share: Option<f64>,
-    /// The cost at the system's reference rate, `Descriptor::stated_rate`. `None` if the system has
-    /// busy-polling threads, whose CPU time does not scale with the rate.
+    /// The cost at the system's `Descriptor::reference_rate`. `None` if the system has busy-polling
+    /// threads, whose CPU time does not scale with the rate.
     pub stated: Option<CoreShare>,
 }
 
 impl Cost {
-    pub(super) fn new(rounds: Vec<Round>, stated_rate: Option<f64>) -> anyhow::Result<Self> {
+    pub(super) fn new(rounds: Vec<Round>, reference_rate: Option<f64>) -> anyhow::Result<Self> {
         if rounds.is_empty() {
             bail!("ended before the first round was complete; nothing to compare");
         }
@@ -101,7 +101,7 @@ impl Cost {
         };
         let ratios = || rounds.iter().map(Round::ratio);
         let median_extra_ns = median_of(Round::extra_ns);
-        let stated = stated_rate.map(|rate| CoreShare {
+        let at_reference_rate = reference_rate.map(|rate| CoreShare {
             per_second: rate,
             extra_share: median_extra_ns * rate / 1e9,
             median_share: median_if_known(&|round| round.share_at(rate)),
@@ -116,7 +116,7 @@ impl Cost {
             median_without_metrics_ns: median_of(|round| round.without_metrics_ns),
             median_extra_ns,
             median_engine_share: median_if_known(&|round| round.engine_share),
-            stated,
+            stated: at_reference_rate,
             rounds,
         })
     }
@@ -138,11 +138,11 @@ impl Cost {
             "    rounds: median {median_extra_ns:+.1} ns per {operation} \
              (medians {with:.1} with, {without:.1} without)"
         )?;
-        let Some(stated) = self.stated else { return Ok(()) };
-        let rate = format_integer(stated.per_second as u64);
-        let extra = 100.0 * stated.extra_share;
+        let Some(at_reference_rate) = self.stated else { return Ok(()) };
+        let rate = format_integer(at_reference_rate.per_second as u64);
+        let extra = 100.0 * at_reference_rate.extra_share;
         write!(f, "  at {rate} {operations}/s: {extra:+.4} % of one core")?;
-        if let Some(share) = stated.median_share {
+        if let Some(share) = at_reference_rate.median_share {
             write!(f, ", or {:+.4} % with the engine's threads as a fixed cost", 100.0 * share)?;
         }
         writeln!(f)

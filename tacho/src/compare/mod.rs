@@ -24,10 +24,10 @@ use serde::Serialize;
 pub use self::cost::{CoreShare, Cost, Round};
 pub use self::profile::Build;
 pub use self::schedule::StallCounts;
-pub(crate) use self::schedule::start_warm;
+pub(crate) use self::schedule::start_and_warm_up;
 use self::schedule::{Rounds, TrialRunner};
 use crate::summary::Setup;
-use crate::system::{Descriptor, Flags, Sampled, System};
+use crate::system::{Descriptor, Flags, SampledLatency, System};
 use crate::text::format_integer;
 pub use tacho_bench::median;
 
@@ -38,7 +38,7 @@ pub struct Comparison {
     pub setup: Setup,
     pub build: Build,
     /// The latencies that are timed for only a sample of the operations.
-    pub sampled: Vec<Sampled>,
+    pub sampled: Vec<SampledLatency>,
     /// The number of trials in which no operation completed.
     pub stalled: StallCounts,
     /// The cost relative to the same cluster with its probe paused.
@@ -49,10 +49,10 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    fn new(setup: Setup, sampled: Vec<Sampled>, rounds: Rounds) -> anyhow::Result<Self> {
+    fn new(setup: Setup, sampled: Vec<SampledLatency>, rounds: Rounds) -> anyhow::Result<Self> {
         Ok(Self {
-            paused: Cost::new(rounds.paused, setup.descriptor.stated_rate)?,
-            no_probe: Cost::new(rounds.no_probe, setup.descriptor.stated_rate)?,
+            paused: Cost::new(rounds.paused, setup.descriptor.reference_rate)?,
+            no_probe: Cost::new(rounds.no_probe, setup.descriptor.reference_rate)?,
             stalled: rounds.stalled,
             build: Build::CURRENT,
             sampled,
@@ -84,11 +84,11 @@ impl Comparison {
             )?;
         }
         if self.stalled != StallCounts::default() {
-            let StallCounts { with_metrics, without_metrics, no_probe } = self.stalled;
+            let StallCounts { with_metrics, without_metrics: paused, no_probe } = self.stalled;
             writeln!(
                 f,
                 "rounds were repeated because some trials acknowledged no {operation}: \
-                 {with_metrics} with metrics, {no_probe} with no probe, {without_metrics} paused"
+                 {with_metrics} with metrics, {no_probe} with no probe, {paused} paused"
             )?;
         }
         Ok(())
@@ -109,10 +109,12 @@ impl fmt::Display for Comparison {
         if let Some(engine) = self.paused.median_engine_share {
             writeln!(f, "the engine's threads use {:.4} % of one core", 100.0 * engine)?;
         }
-        if self.paused.stated.is_none() {
+        // A system lacks a reference rate only if it has busy-polling threads.
+        let has_busy_polling = self.setup.descriptor.reference_rate.is_none();
+        if has_busy_polling {
             writeln!(f, "CPU time excludes busy polling")?;
         }
-        let sampled: Vec<_> = self.sampled.iter().map(Sampled::to_string).collect();
+        let sampled: Vec<_> = self.sampled.iter().map(SampledLatency::to_string).collect();
         writeln!(f, "latencies timed: {}", sampled.join("; "))
     }
 }
@@ -120,7 +122,7 @@ impl fmt::Display for Comparison {
 /// Runs all rounds. If the process is interrupted, reports the rounds that are complete.
 pub async fn compare<S: System>(args: &S::Args) -> anyhow::Result<Comparison> {
     let runner = TrialRunner::<S>::new(args)?;
-    let sampled = S::sampled(runner.sample_every());
+    let sampled = S::sampled_latencies(runner.sample_every());
     Comparison::new(args.setup(), sampled, runner.run().await?)
 }
 
@@ -152,7 +154,7 @@ mod tests {
         let no_probe = rounds_with_baseline(1.25e5, 800.0);
         Comparison::new(
             Cli::parse_from(["tacho"]).raft.setup(),
-            Cluster::sampled(NonZeroU32::new(4).unwrap()),
+            Cluster::sampled_latencies(NonZeroU32::new(4).unwrap()),
             Rounds { paused, no_probe, stalled: StallCounts::default() },
         )
     }

@@ -106,7 +106,7 @@ pub struct TrialRunner<'a, S: System> {
 
 impl<'a, S: System> TrialRunner<'a, S> {
     pub fn new(args: &'a S::Args) -> anyhow::Result<Self> {
-        let flags = args.run();
+        let flags = args.run_args();
         let (config, shared) = settings::load(flags.config.as_deref())?;
         Ok(Self {
             args,
@@ -127,7 +127,7 @@ impl<'a, S: System> TrialRunner<'a, S> {
 
     /// Runs all rounds, or stops early if the process is interrupted.
     pub async fn run(mut self) -> anyhow::Result<Rounds> {
-        let wanted_rounds = self.args.run().rounds.unwrap_or(DEFAULT_ROUNDS) as usize;
+        let wanted_rounds = self.args.run_args().rounds.unwrap_or(DEFAULT_ROUNDS) as usize;
         let (mut paused, mut no_probe) = (Vec::new(), Vec::new());
         'rounds: while paused.len() < wanted_rounds {
             let mut order = [INSTRUMENTED, UNINSTRUMENTED];
@@ -139,7 +139,7 @@ impl<'a, S: System> TrialRunner<'a, S> {
             for schedule in order {
                 let Some(measured) = self.run_cluster(schedule).await? else { break 'rounds };
                 for (mode, trial) in schedule.into_iter().zip(measured) {
-                    self.report(mode, &trial)?;
+                    self.report_trial(mode, &trial)?;
                     match mode {
                         Mode::Recording => with_metrics.push(trial),
                         // The engine's threads keep running while the probe is paused, so subtract
@@ -155,8 +155,8 @@ impl<'a, S: System> TrialRunner<'a, S> {
                     continue 'rounds;
                 }
             }
-            paused.push(trial::round(&with_metrics, &with_paused_probe));
-            no_probe.push(trial::round(&with_metrics, &with_no_probe));
+            paused.push(trial::average_round(&with_metrics, &with_paused_probe));
+            no_probe.push(trial::average_round(&with_metrics, &with_no_probe));
         }
         Ok(Rounds { paused, no_probe, stalled: self.stalled })
     }
@@ -165,9 +165,9 @@ impl<'a, S: System> TrialRunner<'a, S> {
     async fn run_cluster(&mut self, schedule: Schedule) -> anyhow::Result<Option<[Trial; 4]>> {
         let monitor = (schedule == INSTRUMENTED).then(|| self.start_monitor()).transpose()?;
         let registry = monitor.as_ref().map(Monitor::registry);
-        let (system, load) = start_warm::<S>(self.args, registry, self.sample_every()).await?;
+        let (system, load) = start_and_warm_up::<S>(self.args, registry, self.sample_every()).await?;
         let trials = self.measure_trials(schedule, &system, &load).await;
-        system.pause(false);
+        system.set_recording_paused(false);
         load.stop().await;
         let healthy = system.check().await;
         healthy.and(system.shutdown().await)?;
@@ -188,7 +188,7 @@ impl<'a, S: System> TrialRunner<'a, S> {
         let mut trials = schedule.map(|_| Vec::new());
         for _ in 0..segments {
             for (mode, trial) in schedule.into_iter().zip(&mut trials) {
-                system.pause(mode == Mode::Paused);
+                system.set_recording_paused(mode == Mode::Paused);
                 self.wait_for_previous_trial(load).await;
                 trial.push(self.measure(load, self.trial_duration / segments).await?);
             }
@@ -197,7 +197,7 @@ impl<'a, S: System> TrialRunner<'a, S> {
     }
 
     /// Prints the throughput of a trial, or counts it as stalled.
-    fn report(&mut self, mode: Mode, trial: &Trial) -> anyhow::Result<()> {
+    fn report_trial(&mut self, mode: Mode, trial: &Trial) -> anyhow::Result<()> {
         let (name, stalled) = match mode {
             Mode::Recording => ("with metrics", &mut self.stalled.with_metrics),
             Mode::Paused => ("paused metrics", &mut self.stalled.without_metrics),
@@ -226,13 +226,13 @@ impl<'a, S: System> TrialRunner<'a, S> {
 
     fn start_monitor(&mut self) -> anyhow::Result<Monitor> {
         // Scrapes are part of the measurement only if the user asks for a listener.
-        let listen = self.args.run().listen.clone().unwrap_or(Listen::Off);
-        let monitor = Monitor::configured(
+        let listen = self.args.run_args().listen.clone().unwrap_or(Listen::Off);
+        let monitor = Monitor::start_configured(
             &self.config,
             &self.shared,
             Some(listen),
             self.rules.clone(),
-            S::DESCRIPTOR.rules,
+            S::DESCRIPTOR.built_in_rules,
         )?;
         // Clear the process-wide settings for the next monitor. They stay in effect, and applying
         // them a second time is an error.
@@ -242,7 +242,7 @@ impl<'a, S: System> TrialRunner<'a, S> {
 
     /// Returns whether the clients send at a fixed rate.
     fn is_paced(&self) -> bool {
-        self.args.run().rate.is_some()
+        self.args.run_args().rate.is_some()
     }
 
     /// Waits for the previous trial's in-flight operations to finish.
@@ -273,14 +273,14 @@ impl<'a, S: System> TrialRunner<'a, S> {
 }
 
 /// Starts a cluster and its load, and returns once they have warmed up.
-pub(crate) async fn start_warm<S: System>(
+pub(crate) async fn start_and_warm_up<S: System>(
     args: &S::Args,
     registry: Option<&Registry>,
     sample_every: NonZeroU32,
 ) -> anyhow::Result<(S, Load)> {
     let system = S::start(args, registry, sample_every).await?;
-    let flags = args.run();
-    let load = Load::paced(&system, flags.clients, flags.rate);
+    let flags = args.run_args();
+    let load = Load::start_with_rate(&system, flags.clients, flags.rate);
     let began = Instant::now();
     while load.totals().acknowledged == 0 && began.elapsed() < FIRST_RESPONSE_TIMEOUT {
         tokio::time::sleep(POLL_INTERVAL).await;

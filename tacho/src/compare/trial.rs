@@ -52,7 +52,7 @@ impl Trial {
 }
 
 /// Builds a round from the averages of the trials `with` metrics and of those `without`.
-pub fn round(with: &[Trial], without: &[Trial]) -> Round {
+pub fn average_round(with: &[Trial], without: &[Trial]) -> Round {
     let mean = |trials: &[Trial], field: fn(&Trial) -> f64| {
         trials.iter().map(field).sum::<f64>() / trials.len() as f64
     };
@@ -108,6 +108,6 @@ mod tests {
             without_metrics_ns: 487.5,
             engine_share: Some(0.5),
         };
-        assert_eq!(round(&with, &without), expected);
+        assert_eq!(average_round(&with, &without), expected);
     }
 }

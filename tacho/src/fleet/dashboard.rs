@@ -76,7 +76,7 @@ impl Dashboard {
             "histogram_avg(sum(rate({ingestion}[{rate_range}]))) \
              or sum(rate({ingestion}_sum[{rate_range}])) / sum(rate({ingestion}_count[{rate_range}]))"
         );
-        let number = |query: &str| self.number(query);
+        let query_number = |query: &str| self.query_number(query);
         let milliseconds = |value: Option<f64>| value.map(|seconds| seconds * 1_000.0);
         let healthy = nodes.iter().filter(|node| node.healthy).count();
         let status = match (healthy, nodes.len()) {
@@ -90,18 +90,18 @@ impl Dashboard {
             "cluster": {
                 "total_nodes": nodes.len(),
                 "healthy_nodes": healthy,
-                "total_events": number(&format!("sum({prefix}storage_events_total)"))?,
-                "ingestion_rate": number(&rate("5m"))?,
+                "total_events": query_number(&format!("sum({prefix}storage_events_total)"))?,
+                "ingestion_rate": query_number(&rate("5m"))?,
             },
             "performance": {
-                "avg_ingestion_latency_ms": milliseconds(number(&mean)?),
-                "p95_query_latency_ms": milliseconds(number(&self.p95_query("query_duration_seconds", &rate_range))?),
-                "events_per_second": number(&rate(&rate_range))?,
+                "avg_ingestion_latency_ms": milliseconds(query_number(&mean)?),
+                "p95_query_latency_ms": milliseconds(query_number(&self.p95_query("query_duration_seconds", &rate_range))?),
+                "events_per_second": query_number(&rate(&rate_range))?,
             },
             "health": {
                 "status": status,
-                "storage_size_bytes": number(&format!("sum({prefix}storage_size_bytes)"))?,
-                "wal_segments": number(&format!("sum({prefix}wal_segments_total)"))?,
+                "storage_size_bytes": query_number(&format!("sum({prefix}storage_size_bytes)"))?,
+                "wal_segments": query_number(&format!("sum({prefix}wal_segments_total)"))?,
                 "nodes": nodes.iter().map(|node| json!({"node": node.name, "healthy": node.healthy})).collect::<Vec<_>>(),
             },
         }))
@@ -113,7 +113,7 @@ impl Dashboard {
         let name = request.parameter("metric").ok_or_else(|| {
             bad_request("the parameter `metric` is required; give a metric name, such as events_ingested_total")
         })?;
-        let series = self.series(name)?;
+        let series = self.find_series(name)?;
         let range = parse_range(request, Duration::from_secs(3_600))?;
         let step = (range / MAX_POINTS).max(self.interval).max(Duration::from_secs(1));
         let step_ms = i64::try_from(step.as_millis()).unwrap_or(i64::MAX);
@@ -191,7 +191,7 @@ impl Dashboard {
 
     /// Finds a series of the bundle by name, with or without the prefix. Series that a recording
     /// rule derives from an expression are excluded.
-    fn series(&self, name: &str) -> Result<&Series, EndpointError> {
+    fn find_series(&self, name: &str) -> Result<&Series, EndpointError> {
         let mut recorded =
             self.bundle.series().iter().filter(|series| series.expression().is_none());
         let found = recorded.clone().find(|series| series.full_name() == name);
@@ -227,7 +227,7 @@ impl Dashboard {
     }
 
     /// Evaluates a query to a single finite number, or `None` if there is no data.
-    fn number(&self, query: &str) -> Result<Option<f64>, EndpointError> {
+    fn query_number(&self, query: &str) -> Result<Option<f64>, EndpointError> {
         Ok(match self.instant(query)? {
             Answer::Vector(samples) => samples.first().and_then(|sample| sample.value.as_float()),
             Answer::Scalar { value, .. } => Some(value),

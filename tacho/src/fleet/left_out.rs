@@ -9,9 +9,9 @@ use tachometer_engine::diagnostics::{Condition, Level, Part, registry_condition}
 /// One [`Condition`] for each target that has had series left out, by target name. The condition
 /// logs the problem and shows it in the health report.
 #[derive(Debug, Default)]
-pub(super) struct LeftOut(BTreeMap<String, Condition>);
+pub(super) struct LeftOutReporter(BTreeMap<String, Condition>);
 
-impl LeftOut {
+impl LeftOutReporter {
     /// Raises the condition of each target whose last scrape left out series, and clears the
     /// conditions of the other targets. Only a target's first reason is reported.
     pub(super) fn report(&mut self, registry: &Registry, targets: &[SourceStatus]) {

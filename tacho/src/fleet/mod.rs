@@ -43,7 +43,7 @@ use crate::terminal;
 use dashboard::{Dashboard, Node};
 use recorder::FleetRecorder;
 use targets::{Target, TargetConfigs};
-use watch::Watch;
+use watch::WatcherHandle;
 
 /// Scrapes the targets until the process is interrupted.
 pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
@@ -52,8 +52,8 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
         1 => "1 target".to_owned(),
         count => format!("{count} targets"),
     };
-    match fleet.page() {
-        Some(page) => terminal::note_line(format_args!("{targets}; dashboard at {page}")),
+    match fleet.dashboard_location() {
+        Some(location) => terminal::note_line(format_args!("{targets}; dashboard at {location}")),
         None => terminal::note_line(format_args!("{targets}; nothing is served")),
     }
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -68,7 +68,7 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
 /// A running fleet.
 #[derive(Debug)]
 pub struct Fleet {
-    watch: Watch,
+    watch: WatcherHandle,
     dashboard_location: Option<String>,
     sources: Sources,
     monitor: Arc<Monitor>,
@@ -81,7 +81,7 @@ struct Shared {
     /// The event stores that the watcher thread found in its last check.
     nodes: Mutex<Vec<Node>>,
     /// The query source used to rank peers.
-    source: Arc<dyn Source>,
+    query_source: Arc<dyn Source>,
 }
 
 /// The state that only the watcher thread uses.
@@ -96,7 +96,7 @@ struct WatchContext {
     /// The scrape interval of targets that do not configure one.
     interval: Duration,
     /// The targets that are being scraped.
-    active: TargetConfigs,
+    active_targets: TargetConfigs,
     recorder: FleetRecorder,
     monitor: Arc<Monitor>,
     /// Whether the user gave no rules, in which case the rules of the targets' bundles are
@@ -140,15 +140,15 @@ impl Fleet {
         let recorder = FleetRecorder::register(&registry, &args.event_store_prefix)?;
         // The fleet reports failed scrapes itself, so the sources must not log them too.
         let sources = tachometer_source::unreported_sources().start(monitor.engine())?;
-        let mut active = TargetConfigs::new();
-        targets::sync_sources(&sources, &mut active, &wanted, |source| {
+        let mut active_targets = TargetConfigs::new();
+        targets::sync_sources(&sources, &mut active_targets, &wanted, |source| {
             recorder.with_type_check(source)
         })?;
         let shared = Arc::new(Shared {
             sources: sources.clone(),
             registry: registry.clone(),
             nodes: Mutex::default(),
-            source: source.clone(),
+            query_source: source.clone(),
         });
         let dashboard = Dashboard::new(source, &args.event_store_prefix, args.interval);
         listen::serve(&mut monitor, |builder| {
@@ -163,16 +163,16 @@ impl Fleet {
             process_sections,
             targets: args.targets.clone(),
             interval: args.interval,
-            active,
+            active_targets,
             recorder,
             monitor: monitor.clone(),
             uses_built_in_rules,
         };
-        Ok(Self { watch: Watch::start(shared, context)?, dashboard_location, sources, monitor })
+        Ok(Self { watch: WatcherHandle::start(shared, context)?, dashboard_location, sources, monitor })
     }
 
     /// Returns the dashboard's location, for display.
-    pub fn page(&self) -> Option<&str> {
+    pub fn dashboard_location(&self) -> Option<&str> {
         self.dashboard_location.as_deref()
     }
 

@@ -67,14 +67,14 @@ impl FleetRecorder {
     /// Wraps a source so that it drops the metrics whose type differs from their declaration in the
     /// catalogue.
     pub fn with_type_check(&self, source: Box<dyn Source>) -> TypeCheckedSource {
-        let contradicting = self.fleet.contradicting.member([source.name()]);
+        let conflicting_series = self.fleet.contradicting.member([source.name()]);
         let recovery =
             format!("target {}: all metrics have the expected types again", source.name());
         let condition = registry_condition(&self.registry, Part::Source, recovery);
         TypeCheckedSource {
             source,
             declared_types: self.declared_types.clone(),
-            contradicting,
+            conflicting_series,
             condition,
         }
     }

@@ -60,7 +60,7 @@ pub struct TypeCheckedSource {
     pub source: Box<dyn Source>,
     pub declared_types: DeclaredTypes,
     /// Counts the series that were dropped for a conflicting type.
-    pub contradicting: Counter,
+    pub conflicting_series: Counter,
     /// Logs the problem and shows it in the health report while any series conflicts.
     pub condition: Condition,
 }
@@ -85,7 +85,7 @@ impl Source for TypeCheckedSource {
             family.kind = self.declared_types.infer_kind(&family.name, family.kind);
             let is_allowed = self.declared_types.allows(&family.name, family.kind);
             if !is_allowed {
-                self.contradicting.add(family.series.len() as u64);
+                self.conflicting_series.add(family.series.len() as u64);
                 first_conflict.get_or_insert_with(|| family.name.clone());
             }
             is_allowed

@@ -25,7 +25,7 @@ use tachometer::rules::{AlertState, Group, Rules};
 use tachometer::source::SourceStatus;
 use tachometer_support::input::read_file;
 
-use super::left_out::LeftOut;
+use super::left_out::LeftOutReporter;
 use super::{Shared, WatchContext, bundle_rules, dashboard, peers, targets};
 
 use crate::terminal;
@@ -40,13 +40,13 @@ const RANK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A handle to the watcher thread.
 #[derive(Debug)]
-pub(super) struct Watch {
+pub(super) struct WatcherHandle {
     /// Dropping this sender ends the thread.
     stop: SyncSender<()>,
     thread: JoinHandle<()>,
 }
 
-impl Watch {
+impl WatcherHandle {
     pub(super) fn start(shared: Arc<Shared>, context: WatchContext) -> anyhow::Result<Self> {
         let (stop, stopped) = sync_channel(1);
         let monitor = context.monitor.clone();
@@ -86,7 +86,7 @@ struct Watcher {
     /// The scrape interval that the rules are adapted to.
     rules_interval: Duration,
     /// Reports the series that are left out of successful scrapes.
-    left_out: LeftOut,
+    left_out: LeftOutReporter,
     /// Whether each polled target is up.
     up: BTreeMap<String, bool>,
     up_changed_at: Option<Instant>,
@@ -108,7 +108,7 @@ impl Watcher {
             undeclared_bundles: catalogue::declarations(),
             inactive_bundles: catalogue::declarations(),
             rules_interval: Duration::ZERO,
-            left_out: LeftOut::default(),
+            left_out: LeftOutReporter::default(),
             up: BTreeMap::new(),
             up_changed_at: None,
             generation: 0,
@@ -127,7 +127,7 @@ impl Watcher {
             self.report_problems(&status);
             self.left_out.report(&self.shared.registry, &status);
         }
-        self.context.recorder.record_targets(&status, &self.context.active);
+        self.context.recorder.record_targets(&status, &self.context.active_targets);
         let polled = status.iter().filter(|target| target.polls > 0);
         let up: BTreeMap<_, _> = polled.map(|target| (target.name.clone(), target.up)).collect();
         if up != self.up {
@@ -144,7 +144,7 @@ impl Watcher {
         if self.ranked_at.is_none_or(|ranked_at| ranked_at.elapsed() >= RANK_INTERVAL) {
             self.ranked_at = Some(Instant::now());
             // Ignore errors. A failing backend is reported to the clients that query it.
-            let ranks = peers::rank(&*self.shared.source, dashboard::now_ms(), &self.settings);
+            let ranks = peers::rank(&*self.shared.query_source, dashboard::now_ms(), &self.settings);
             self.context.recorder.record_peers(&ranks.unwrap_or_default());
         }
     }
@@ -198,7 +198,7 @@ impl Watcher {
             let with_type_check = |source| recorder.with_type_check(source);
             targets::sync_sources(
                 &self.shared.sources,
-                &mut context.active,
+                &mut context.active_targets,
                 &wanted,
                 with_type_check,
             )
@@ -210,7 +210,7 @@ impl Watcher {
                 terminal::note_line(format_args!(
                     "{} changed; {} targets",
                     file.display(),
-                    context.active.len()
+                    context.active_targets.len()
                 ));
             }
             Err(error) => {
@@ -231,21 +231,21 @@ impl Watcher {
         }
         let target_series = snapshot.series().filter(|series| series.label("instance").is_some());
         let names = target_series.map(|series| series.definition.name.as_str()).collect();
-        for bundle in self.undeclared_bundles.extract_if(.., |bundle| is_recorded(bundle, &names)) {
+        for bundle in self.undeclared_bundles.extract_if(.., |bundle| has_series_in(bundle, &names)) {
             declare_bundle(&self.shared.registry, &bundle);
         }
     }
 
     /// Loads the rules of the bundles that have series, adapted to the longest scrape interval.
     fn update_rules(&mut self, snapshot: &Snapshot) {
-        let WatchContext { monitor, uses_built_in_rules, active, .. } = &self.context;
+        let WatchContext { monitor, uses_built_in_rules, active_targets, .. } = &self.context;
         let Some(manager) = monitor.rules().filter(|_| *uses_built_in_rules) else { return };
         let previous_state = (self.inactive_bundles.len(), self.rules_interval);
         if !self.inactive_bundles.is_empty() {
             let names = snapshot.series().map(|series| series.definition.name.as_str()).collect();
-            self.inactive_bundles.retain(|bundle| !is_recorded(bundle, &names));
+            self.inactive_bundles.retain(|bundle| !has_series_in(bundle, &names));
         }
-        let intervals = active.values().filter_map(|target| Some(target.interval?.0));
+        let intervals = active_targets.values().filter_map(|target| Some(target.interval?.0));
         self.rules_interval = intervals.fold(monitor.engine().interval(), Duration::max);
         if (self.inactive_bundles.len(), self.rules_interval) == previous_state {
             return;
@@ -291,7 +291,7 @@ fn has_due_alert(rules: &Rules, now_ms: i64) -> bool {
 }
 
 /// Whether some of a bundle's series are among `names`.
-fn is_recorded(bundle: &Bundle, names: &BTreeSet<&str>) -> bool {
+fn has_series_in(bundle: &Bundle, names: &BTreeSet<&str>) -> bool {
     // Skip the series that recording rules derive from an expression.
     let recorded = bundle.series().iter().filter(|series| series.expression().is_none());
     // In the text format, a histogram's buckets are separate series.

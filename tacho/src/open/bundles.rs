@@ -14,7 +14,7 @@ use tachometer::{Kind, Unit, catalogue};
 use super::ms;
 
 /// The number of panels shown for each group of application metrics. The rest are collapsed.
-const HEADLINES: usize = 6;
+const MAX_HEADLINES: usize = 6;
 
 /// Returns the catalogue bundles that have data between the Unix times `from` and `to`. Any other
 /// bundle would show empty panels, and its rules would report missing metrics.
@@ -78,7 +78,7 @@ fn bundle(prefix: &str, metrics: &[Metadata]) -> Bundle {
         // answers.
         let series =
             Series::recorded(leak_text(name), help).of(kind, |_| Vec::new()).unit(unit).asks(help);
-        if nth < HEADLINES && kind != Kind::Info { series.headline() } else { series }
+        if nth < MAX_HEADLINES && kind != Kind::Info { series.headline() } else { series }
     });
     let series = series.collect();
     // The bundle has no title, help text or related bundles, and its prefix is not replaced.

@@ -35,7 +35,7 @@ pub(super) fn is_early(history: &History, end: Duration, to: Duration) -> anyhow
 
 /// Returns a file with one alerting rule for each process in `early`, or `None` if `early` is
 /// empty. Each entry is a process's name and the Unix time at which its data ends.
-pub(super) fn rules(mut early: Vec<(String, Duration)>) -> anyhow::Result<Option<RuleFile>> {
+pub(super) fn alert_rules(mut early: Vec<(String, Duration)>) -> anyhow::Result<Option<RuleFile>> {
     early.sort_by_key(|(_, end)| *end);
     let rule = |(nth, (name, end)): (usize, &(String, Duration))| -> Value {
         let first = if nth == 0 { "first, " } else { "" };

@@ -103,7 +103,7 @@ struct Contents {
     /// The Unix times of the earliest and the latest snapshot.
     span: (Duration, Duration),
     /// The total number of series.
-    series: usize,
+    series_count: usize,
     source: Arc<dyn Source>,
 }
 
@@ -147,18 +147,18 @@ impl Contents {
                 early.push((name.clone(), end));
             }
         }
-        let series = histories.iter().map(|(_, history)| history.series()).sum();
+        let series_count = histories.iter().map(|(_, history)| history.series()).sum();
         let source: Arc<dyn Source> = match <[_; 1]>::try_from(histories) {
             Ok([(_, history)]) => Arc::new(history),
             Err(histories_by_name) => Arc::new(CombinedSource::new(histories_by_name)),
         };
-        Ok(Contents { message, ends, early, span: (earliest, latest), series, source })
+        Ok(Contents { message, ends, early, span: (earliest, latest), series_count, source })
     }
 }
 
 impl HistoryServer {
     fn start(args: &OpenArgs) -> anyhow::Result<HistoryServer> {
-        let Contents { mut message, ends, early, span: (from, to), series, source } =
+        let Contents { mut message, ends, early, span: (from, to), series_count, source } =
             Contents::load(&args.directories)?;
         let mut bundles = bundles::from_catalogue(&source, (from, to))?;
         let recorded = RecordedState::read(&source, &ends, args.directories.len() > 1)?;
@@ -166,11 +166,11 @@ impl HistoryServer {
         // `--rules off` gives an empty list, whereas no `--rules` at all gives `None`.
         let are_rules_off = user_rules.as_ref().is_some_and(Vec::is_empty);
         let user_rules = user_rules.unwrap_or_default();
-        let health = recorded.health(!user_rules.is_empty());
-        let stored_alert_rules = recorded.rules(&bundles, &user_rules)?;
+        let health = recorded.health_builder(!user_rules.is_empty());
+        let stored_alert_rules = recorded.alert_rules(&bundles, &user_rules)?;
         let mut files = Vec::new();
         if !are_rules_off {
-            files.extend(recorded::missing_series(&source, &bundles, (from, to))?);
+            files.extend(recorded::rules_for_missing_series(&source, &bundles, (from, to))?);
         }
         if !user_rules.is_empty() {
             message +=
@@ -181,7 +181,7 @@ impl HistoryServer {
         // if there are any. The rules added below only need to be evaluated at the end.
         let start = if files.is_empty() { to } else { to.saturating_sub(REPLAY_SPAN).max(from) };
         files.push(stored_alert_rules);
-        files.extend(ended::rules(early)?);
+        files.extend(ended::alert_rules(early)?);
         bundles.extend(bundles::from_metadata(&source, &bundles));
 
         let clock = ManualClock::at(start);
@@ -196,7 +196,7 @@ impl HistoryServer {
         let (mut progress, total) = (Progress::new("evaluating rules"), to - start);
         loop {
             let remaining = to.saturating_sub(engine.snapshot().unix_time());
-            if series >= MANY_SERIES && !total.is_zero() {
+            if series_count >= MANY_SERIES && !total.is_zero() {
                 progress.show(total.saturating_sub(remaining).as_secs(), total.as_secs());
             }
             if remaining.is_zero() {
@@ -255,12 +255,12 @@ fn describe_firing(rules: &Rules) -> String {
     let mut is_rule_unknown = false;
     let mut lines: Vec<String> = firing
         .map(|(_, rule, alert)| {
-            is_rule_unknown |= alert.annotations.get("action") == Some(recorded::ADVICE);
+            is_rule_unknown |= alert.annotations.get("action") == Some(recorded::UNKNOWN_RULE_ADVICE);
             format!("  {}\n", escape(&alert_change("firing", rule, alert).to_string()))
         })
         .collect();
     lines.sort();
-    lines.extend(is_rule_unknown.then(|| format!("{}\n", recorded::ADVICE)));
+    lines.extend(is_rule_unknown.then(|| format!("{}\n", recorded::UNKNOWN_RULE_ADVICE)));
     lines.concat()
 }
 

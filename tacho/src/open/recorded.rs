@@ -20,7 +20,7 @@ use super::{ms, rule_file};
 /// health.
 const NAME: &str = "recorded";
 /// The `action` annotation of a stored alert whose rule is not known.
-pub(super) const ADVICE: &str = "The program's rules were not stored; load them with --rules FILE";
+pub(super) const UNKNOWN_RULE_ADVICE: &str = "The program's rules were not stored; load them with --rules FILE";
 /// The health component for tachometer itself.
 const METRICS_COMPONENT: &str = "metrics";
 /// The query for each component's health, in which 3 means failing.
@@ -86,14 +86,14 @@ impl RecordedState {
         Ok(recorded)
     }
 
-    /// Returns rules that show the stored alerts. `replayed` holds the user's rules. A stored alert
-    /// is omitted if one of the user's rules has the same name.
-    pub(super) fn rules(
+    /// Returns rules that show the stored alerts. A stored alert is omitted if one of `user_rules`
+    /// has the same name.
+    pub(super) fn alert_rules(
         &self,
         bundles: &[Bundle],
-        replayed: &[RuleFile],
+        user_rules: &[RuleFile],
     ) -> anyhow::Result<RuleFile> {
-        let rules = || replayed.iter().flat_map(RuleFile::groups).flat_map(|group| group.rules());
+        let rules = || user_rules.iter().flat_map(RuleFile::groups).flat_map(|group| group.rules());
         let mut alerts = self.alerts.clone();
         alerts.retain(|alert| rules().all(|rule| rule.name() != alert.name()));
         // An alert is shown only if a rule has its name, and the first such rule is used. Add a
@@ -101,7 +101,7 @@ impl RecordedState {
         let placeholder = |name: &str| -> anyhow::Result<_> {
             let expression =
                 format!("ALERTS{{{:?}}}", Matcher::new("alertname", MatchOp::Equal, name)?);
-            Ok(json!({ "alert": name, "expr": expression, "annotations": { "action": ADVICE } }))
+            Ok(json!({ "alert": name, "expr": expression, "annotations": { "action": UNKNOWN_RULE_ADVICE } }))
         };
         let names: BTreeSet<&str> = alerts.iter().map(StoredAlert::name).collect();
         let placeholders = names.into_iter().map(placeholder).collect::<anyhow::Result<_>>()?;
@@ -113,7 +113,7 @@ impl RecordedState {
     /// Returns a builder with health checks that reproduce the recorded state of each component
     /// (see [`Self::outcome`]). A further check warns if the history lacks the alerts.
     /// `replays_alerts` is true if the user's rules are evaluated over the data.
-    pub(super) fn health(&self, replays_alerts: bool) -> HealthBuilder {
+    pub(super) fn health_builder(&self, replays_alerts: bool) -> HealthBuilder {
         let mut builder = Health::builder();
         let mut outcomes = Vec::new();
         // Leave room for two components: `metrics`, and `other` for alerts without a component.
@@ -125,7 +125,7 @@ impl RecordedState {
         let has_stored_firing_alert =
             self.alerts.iter().any(|alert| alert.state == AlertState::Firing);
         if self.health.is_empty() && self.firing_count > 0.0 && !has_stored_firing_alert {
-            let message = format!("{} alerts were firing. {ADVICE}", self.firing_count);
+            let message = format!("{} alerts were firing. {UNKNOWN_RULE_ADVICE}", self.firing_count);
             outcomes.push((METRICS_COMPONENT, CheckOutcome::warning(message)));
         } else if !self.was_monitored && !replays_alerts {
             let message = "The history has no record of alerts; assess it with --rules FILE";
@@ -159,7 +159,7 @@ impl RecordedState {
 
 /// Returns recording rules for the derived series of `bundles` that the history lacks, because the
 /// bundles' panels query those series.
-pub(super) fn missing_series(
+pub(super) fn rules_for_missing_series(
     source: &dyn Source,
     bundles: &[Bundle],
     (from, to): (Duration, Duration),

@@ -19,7 +19,7 @@ use tachometer::{Registry, Stamp};
 
 pub use self::estimate::Cost;
 use self::estimate::{BATCHES, Batch, Run};
-use crate::compare::{Build, start_warm};
+use crate::compare::{Build, start_and_warm_up};
 use crate::cpu_time::thread_time;
 use crate::listen::Listen;
 use crate::load::Load;
@@ -27,7 +27,7 @@ use crate::monitor::Monitor;
 use crate::profiler::Profiler;
 use crate::run::{StopReason, StopSignals};
 use crate::summary::Setup;
-use crate::system::{Descriptor, Flags, Sampled, System};
+use crate::system::{Descriptor, Flags, SampledLatency, System};
 use crate::text::format_integer;
 use crate::usage::CpuTime;
 use crate::{alerts, settings};
@@ -46,7 +46,7 @@ pub struct Overhead {
     pub setup: Setup,
     pub build: Build,
     /// The latencies that are timed for only a sample of operations.
-    pub sampled: Vec<Sampled>,
+    pub sampled: Vec<SampledLatency>,
     #[serde(flatten)]
     pub cost: Cost,
 }
@@ -77,14 +77,14 @@ impl fmt::Display for Overhead {
         let (samples, control) =
             (format_integer(cost.samples), format_integer(cost.control_samples));
         writeln!(f, "profiler samples: {samples} with metrics, {control} in the control run")?;
-        let sampled: Vec<_> = sampled.iter().map(Sampled::to_string).collect();
+        let sampled: Vec<_> = sampled.iter().map(SampledLatency::to_string).collect();
         writeln!(f, "latencies timed: {}", sampled.join("; "))
     }
 }
 
 /// Profiles a cluster with metrics, and then one without.
 pub async fn measure<S: System>(args: &S::Args) -> anyhow::Result<Overhead> {
-    let flags = args.run();
+    let flags = args.run_args();
     let (mut config, shared) = settings::load(flags.config.as_deref())?;
     let rules = alerts::configure_rules(&mut config, &flags.rules)?;
     let sample_every = config.recording.sample_every;
@@ -93,7 +93,7 @@ pub async fn measure<S: System>(args: &S::Args) -> anyhow::Result<Overhead> {
 
     // Scrapes are part of the measurement only if the user asks for a listener.
     let listen = flags.listen.clone().unwrap_or(Listen::Off);
-    let monitor = Monitor::configured(&config, &shared, Some(listen), rules, S::DESCRIPTOR.rules)?;
+    let monitor = Monitor::start_configured(&config, &shared, Some(listen), rules, S::DESCRIPTOR.built_in_rules)?;
     eprintln!("profiling the cluster with metrics for {duration:?}");
     let instrumented = session.run(Some(monitor.registry()), duration).await;
     monitor.finish(&[]);
@@ -104,7 +104,7 @@ pub async fn measure<S: System>(args: &S::Args) -> anyhow::Result<Overhead> {
     Ok(Overhead {
         setup: args.setup(),
         build: Build::CURRENT,
-        sampled: S::sampled(sample_every),
+        sampled: S::sampled_latencies(sample_every),
         cost: Cost::new(&instrumented, &control, clock_read_ns()),
     })
 }
@@ -119,7 +119,7 @@ struct Session<'a, S: System> {
 impl<S: System> Session<'_, S> {
     /// Starts a cluster, profiles it and stops it.
     async fn run(&mut self, metrics: Option<&Registry>, time: Duration) -> anyhow::Result<Run> {
-        let (system, load) = start_warm::<S>(self.args, metrics, self.sample_every).await?;
+        let (system, load) = start_and_warm_up::<S>(self.args, metrics, self.sample_every).await?;
         let run = self.profile(&load, time, metrics.is_some()).await;
         load.stop().await;
         let check_result = system.check().await;

@@ -12,7 +12,7 @@ use clap::Args;
 
 use crate::access::{Access, DEFAULT_URL, duration, url};
 pub use excerpt::annotate_file_errors;
-pub(crate) use request::now;
+pub(crate) use request::fetch_data_end_ms;
 pub use request::run;
 
 #[derive(Clone, Debug, Args)]
@@ -28,7 +28,7 @@ pub struct QueryArgs {
 
     /// Evaluation time, as Unix seconds or a timestamp such as 2026-11-21T17:00:00Z [default: the
     /// time of the latest data].
-    #[arg(long, value_name = "TIME", value_parser = time, allow_negative_numbers = true)]
+    #[arg(long, value_name = "TIME", value_parser = parse_time, allow_negative_numbers = true)]
     pub at: Option<i64>,
 
     /// Run a range query over this duration, such as `5m`, ending at the evaluation time.
@@ -49,7 +49,7 @@ pub struct QueryArgs {
 }
 
 /// Parses Unix seconds or an RFC 3339 timestamp, and returns Unix milliseconds.
-pub(crate) fn time(text: &str) -> Result<i64, String> {
+pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
     let ms = match text.parse::<f64>() {
         Ok(seconds) if seconds.is_finite() && seconds.abs() < 1e12 => {
             Some((seconds * 1000.0).round() as i64)

@@ -39,7 +39,7 @@ fn execute(args: &QueryArgs) -> anyhow::Result<String> {
         // Without `--at`, the process uses its current time, or the end of an opened history.
         None => (backend.instant(&args.expression, args.at).map_err(failed)?, args.at),
         Some(range) => {
-            let end = args.at.map_or_else(|| now(&backend), Ok).map_err(failed)?;
+            let end = args.at.map_or_else(|| fetch_data_end_ms(&backend), Ok).map_err(failed)?;
             // The API needs a step of at least a millisecond.
             let step =
                 args.step.unwrap_or_else(|| (range / DEFAULT_POINTS).max(Duration::from_millis(1)));
@@ -49,21 +49,21 @@ fn execute(args: &QueryArgs) -> anyhow::Result<String> {
         }
     };
     if args.json {
-        return Ok(serde_json::to_string_pretty(&show::data(&answer))? + "\n");
+        return Ok(serde_json::to_string_pretty(&show::to_api_json(&answer))? + "\n");
     }
     if show::is_empty(&answer) {
-        let newest = now(&backend).map_err(failed)?;
+        let newest = fetch_data_end_ms(&backend).map_err(failed)?;
         return Ok(show::no_match_message(evaluated_at.unwrap_or(newest), newest));
     }
-    let at_ms = evaluated_at.or_else(|| show::time_of(&answer)).unwrap_or_default();
+    let at_ms = evaluated_at.or_else(|| show::evaluation_time(&answer)).unwrap_or_default();
     // Discard the warnings and notes of this extra query, which the user did not write.
     let (times, _) = noted(|| query_timestamps(&backend, args, &answer, at_ms));
-    Ok(show::text(&answer, times.as_ref(), at_ms))
+    Ok(show::format_answer(&answer, times.as_ref(), at_ms))
 }
 
 /// Returns the process's current time in Unix milliseconds, which is where its data ends.
-pub(crate) fn now(backend: &Backend) -> Result<i64, BackendError> {
-    backend.instant("time()", None).map(|answer| show::time_of(&answer).unwrap_or_default())
+pub(crate) fn fetch_data_end_ms(backend: &Backend) -> Result<i64, BackendError> {
+    backend.instant("time()", None).map(|answer| show::evaluation_time(&answer).unwrap_or_default())
 }
 
 /// Queries the timestamps of an instant query's samples. A timestamp is meaningful only if the

@@ -24,12 +24,12 @@ const MAX_BARS: usize = 1 << 24;
 ///
 /// `times` is the result of the same query wrapped in `timestamp(…)`. If it is given, a column
 /// shows each sample's age at `at_ms`.
-pub fn text(answer: &Answer, times: Option<&Answer>, at_ms: i64) -> String {
+pub fn format_answer(answer: &Answer, times: Option<&Answer>, at_ms: i64) -> String {
     match answer {
         Answer::Scalar { value, .. } => format!("{}\n", format_number(*value)),
         Answer::Text { value, .. } => format!("{}\n", escape(value)),
         Answer::Vector(samples) => {
-            let times = times.map(times_of).unwrap_or_default();
+            let times = times.map(sample_timestamps).unwrap_or_default();
             let mut rows = vec![["SERIES", "VALUE", "AGE"].map(str::to_owned).to_vec()];
             for sample in samples {
                 let value = match &sample.value {
@@ -84,7 +84,7 @@ pub fn no_match_message(at_ms: i64, newest_ms: i64) -> String {
 }
 
 /// Returns the evaluation time of an instant query, if its result contains it.
-pub fn time_of(answer: &Answer) -> Option<i64> {
+pub fn evaluation_time(answer: &Answer) -> Option<i64> {
     match answer {
         Answer::Scalar { time_ms, .. } | Answer::Text { time_ms, .. } => Some(*time_ms),
         Answer::Vector(samples) => samples.first().map(|sample| sample.time_ms),
@@ -93,7 +93,7 @@ pub fn time_of(answer: &Answer) -> Option<i64> {
 }
 
 /// Reads each series' timestamp, in Unix milliseconds, from the result of a `timestamp(…)` query.
-fn times_of(answer: &Answer) -> HashMap<Labels, i64> {
+fn sample_timestamps(answer: &Answer) -> HashMap<Labels, i64> {
     let Answer::Vector(samples) = answer else { return HashMap::new() };
     let time = |sample: &Sample| sample.as_float().map(|seconds| (seconds * 1000.0) as i64);
     samples
@@ -239,7 +239,7 @@ fn format_time(ms: i64) -> String {
 }
 
 /// Converts a result to the `data` field of the Prometheus API.
-pub fn data(answer: &Answer) -> Value {
+pub fn to_api_json(answer: &Answer) -> Value {
     let point = |time: i64, value: Value| json!([time as f64 / 1000.0, value]);
     let float = |time: i64, value: f64| point(time, json!(format_exact(value)));
     let histogram = |time: i64, value: &Distribution| {
@@ -348,8 +348,8 @@ mod tests {
         let expected = "SERIES               VALUE     AGE\n\
                       up{node=\"n1\"}            1  1.25 s\n\
                       up{node=\"node two\"}  -12.5\n";
-        assert_eq!(text(&answer, Some(&times), 10_000), expected);
-        assert!(!text(&answer, None, 10_000).contains("AGE"));
+        assert_eq!(format_answer(&answer, Some(&times), 10_000), expected);
+        assert!(!format_answer(&answer, None, 10_000).contains("AGE"));
         assert_eq!(no_match_message(0, 0), "no series match at 1970-01-01T00:00:00.000Z\n");
         assert!(no_match_message(60_000, 0).contains("the data ends at 1970-01-01T00:00:00.000Z"));
         assert!(no_match_message(i64::MIN, 0).contains("no series"));
@@ -366,7 +366,7 @@ mod tests {
             range(&[(0, 0.0), (1, 7.0), (3, f64::INFINITY), (4, f64::NAN), (5, 3.5)]),
             range(&[(2, 1.0), (5, 1.0)]),
         ];
-        let output = text(&Answer::Matrix(all.to_vec()), None, 5);
+        let output = format_answer(&Answer::Matrix(all.to_vec()), None, 5);
         let lines: Vec<_> = output.lines().collect();
         assert!(lines[1].ends_with("  ▁█ ^ ▅"), "{output}");
         assert!(lines[2].ends_with("    ▄  ▄"), "{output}");

@@ -56,7 +56,7 @@ pub struct SoakArgs {
     /// The record workload has no faults.
     #[arg(long, value_name = "DURATION", value_parser = fault_interval, default_value = "30s")]
     #[arg(allow_hyphen_values = true)]
-    pub faults: Faults,
+    pub faults: FaultInterval,
 
     /// Where the nodes of the raft workload store their log.
     #[arg(long, value_enum, default_value = "disk")]
@@ -96,11 +96,11 @@ pub struct SoakArgs {
 
 /// The mean time between faults, or `None` for no faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Faults(pub Option<Duration>);
+pub struct FaultInterval(pub Option<Duration>);
 
 // `--faults` is checked only against the minimum for Raft faults, so that minimum must be at least
 // the minimum for HotStuff faults.
-const _: () = assert!(faults::SHORTEST_MEAN.as_secs() >= fault::SHORTEST.as_secs());
+const _: () = assert!(faults::MIN_MEAN_INTERVAL.as_secs() >= fault::MIN_DURATION.as_secs());
 
 impl SoakArgs {
     /// Checks that the flags are compatible.
@@ -110,8 +110,8 @@ impl SoakArgs {
     /// Returns an error that names the conflicting flags and the reason.
     pub fn check(&self) -> anyhow::Result<()> {
         let is_hotstuff = self.workload == WorkloadKind::HotStuff;
-        if is_hotstuff && self.faults.0.is_some_and(|mean| mean > fault::LONGEST) {
-            let longest = humantime::format_duration(fault::LONGEST);
+        if is_hotstuff && self.faults.0.is_some_and(|mean| mean > fault::MAX_DURATION) {
+            let longest = humantime::format_duration(fault::MAX_DURATION);
             bail!(
                 "--faults must be {longest} or less for hotstuff, or the replica cannot catch up"
             );
@@ -129,16 +129,16 @@ impl SoakArgs {
     }
 }
 
-fn fault_interval(text: &str) -> Result<Faults, String> {
+fn fault_interval(text: &str) -> Result<FaultInterval, String> {
     if text == "off" {
-        return Ok(Faults(None));
+        return Ok(FaultInterval(None));
     }
     let mean = duration(text).map_err(|error| format!("{error}, or `off`"))?;
-    if mean < faults::SHORTEST_MEAN {
-        let shortest = humantime::format_duration(faults::SHORTEST_MEAN);
+    if mean < faults::MIN_MEAN_INTERVAL {
+        let shortest = humantime::format_duration(faults::MIN_MEAN_INTERVAL);
         return Err(format!("must be at least {shortest}, or `off`"));
     }
-    Ok(Faults(Some(mean)))
+    Ok(FaultInterval(Some(mean)))
 }
 
 fn rate(text: &str) -> Result<f64, String> {

@@ -38,7 +38,7 @@ pub trait SoakCluster: System {
     }
 
     /// Starts the cluster, recording into the registry of `settings`.
-    fn begin(settings: &Settings) -> impl Future<Output = anyhow::Result<Self>>;
+    fn start_for_soak(settings: &Settings) -> impl Future<Output = anyhow::Result<Self>>;
 
     /// Creates a client. Each client has a unique `number`.
     fn writer(&self, number: u32) -> impl Writer;
@@ -81,7 +81,7 @@ impl<S: SoakCluster> Workload for ClusterWorkload<S> {
     }
 
     async fn start(settings: &Settings) -> anyhow::Result<Self> {
-        let system = Arc::new(S::begin(settings).await?);
+        let system = Arc::new(S::start_for_soak(settings).await?);
         let (stop, stopped) = watch::channel(false);
         let mut clients = JoinSet::new();
         let count = settings.clients.unwrap_or(DEFAULT_CLIENTS);
@@ -113,7 +113,7 @@ impl<S: SoakCluster> Workload for ClusterWorkload<S> {
     async fn stop(self) -> anyhow::Result<()> {
         // Sending only fails if all tasks have already exited.
         let _ = self.stop.send(true);
-        load::finish(self.clients).await;
+        load::join_or_abort(self.clients).await;
         run::shut_down(self.system, self.faults).await
     }
 }
@@ -138,9 +138,9 @@ async fn write_until(
         // by which the operation started late.
         let started_at = operation.due.unwrap_or_else(Instant::now);
         if writer.write(operation.payload).await {
-            operations.succeeded(started_at.elapsed());
+            operations.record_success(started_at.elapsed());
         } else {
-            operations.failed();
+            operations.record_failure();
         }
     }
 }

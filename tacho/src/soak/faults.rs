@@ -8,13 +8,13 @@ use std::time::Duration;
 use tachometer::testing::Random;
 
 use crate::raft::cluster::Cluster;
-use crate::raft::config::{ELECTION_TIMEOUT, NODES};
+use crate::raft::config::{LEADER_WAIT_TIMEOUT, NODES};
 use crate::raft::kills;
 use crate::system::RunContext;
 use crate::timeline::Event;
 
 /// The shortest mean time between faults that allows for an election and a restart.
-pub const SHORTEST_MEAN: Duration = Duration::from_secs(2);
+pub const MIN_MEAN_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The minimum time between the end of one fault and the start of the next.
 const MIN_GAP: Duration = Duration::from_secs(1);
@@ -74,7 +74,7 @@ pub async fn inject_faults(
         match fault.kind {
             FaultKind::KillLeader => kills::kill_leader(&*cluster, &timeline).await?,
             FaultKind::Isolate { follower, duration } => {
-                let leader = cluster.wait_for_leader(ELECTION_TIMEOUT).await?;
+                let leader = cluster.wait_for_leader(LEADER_WAIT_TIMEOUT).await?;
                 // Node IDs start at 1.
                 let node = (leader - 1 + follower) % NODES + 1;
                 cluster.set_isolated(node, true);

@@ -17,7 +17,7 @@ impl SoakCluster for Cluster {
     // `Values::uniform` cannot cover all 2^64 values.
     const MAX_PAYLOAD: u64 = u64::MAX - 1;
 
-    async fn begin(settings: &Settings) -> anyhow::Result<Self> {
+    async fn start_for_soak(settings: &Settings) -> anyhow::Result<Self> {
         Cluster::start(ClusterConfig { metrics: Some(settings.registry().clone()) }).await
     }
 

@@ -31,13 +31,13 @@ impl Operations {
     }
 
     /// Records a successful operation and its latency.
-    pub fn succeeded(&self, latency: Duration) {
+    pub fn record_success(&self, latency: Duration) {
         self.latency.record_duration(latency);
         self.total.at(Outcome::Succeeded).inc();
     }
 
     /// Records a failed operation.
-    pub fn failed(&self) {
+    pub fn record_failure(&self) {
         self.total.at(Outcome::Failed).inc();
     }
 }

@@ -26,7 +26,7 @@ impl SoakCluster for Cluster {
         vec![("log", args.log.to_string().into())]
     }
 
-    async fn begin(settings: &Settings) -> anyhow::Result<Self> {
+    async fn start_for_soak(settings: &Settings) -> anyhow::Result<Self> {
         let parent_folder = settings.folder.clone();
         let metrics = Some(settings.registry().clone());
         let config = ClusterConfig { metrics, parent_folder, ..ClusterConfig::new(settings.log) };

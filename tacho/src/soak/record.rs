@@ -267,7 +267,7 @@ impl Client {
             }
             let started_at = operation.due.unwrap_or_else(Instant::now);
             self.handles.record_batch(operation.payload, random, sizes, &mut tally);
-            self.operations.succeeded(started_at.elapsed());
+            self.operations.record_success(started_at.elapsed());
         }
         tally
     }

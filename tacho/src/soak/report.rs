@@ -12,7 +12,7 @@ use crate::timeline::{TimedEvent, as_seconds};
 
 /// The process's memory at one moment of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct Reading {
+pub struct MemoryReading {
     /// The time since the start of the run.
     #[serde(serialize_with = "as_seconds")]
     pub at: Duration,
@@ -21,7 +21,7 @@ pub struct Reading {
     pub threads: u64,
 }
 
-impl Reading {
+impl MemoryReading {
     pub fn new(at: Duration, memory: ProcessMemory) -> Self {
         let ProcessMemory { resident_bytes, virtual_bytes, threads } = memory;
         Self { at, resident_bytes, virtual_bytes, threads }
@@ -66,7 +66,7 @@ pub struct Report {
     pub per_second: f64,
     /// The latency of successful operations, or `None` if there were none.
     pub latency: Option<Distribution>,
-    pub memory: Vec<Reading>,
+    pub memory: Vec<MemoryReading>,
     pub events: Vec<TimedEvent>,
     /// The number of events dropped because the timeline was full.
     pub events_not_kept: u64,
@@ -104,7 +104,7 @@ impl fmt::Display for Report {
         let step = count.div_ceil(MEMORY_ROWS);
         let is_shown = |index: &usize| index.is_multiple_of(step) || index + 1 == count;
         for index in (0..count).filter(is_shown) {
-            let Reading { at, resident_bytes, virtual_bytes, threads } = &self.memory[index];
+            let MemoryReading { at, resident_bytes, virtual_bytes, threads } = &self.memory[index];
             let (resident, virtual_size) =
                 (format_mebibytes(*resident_bytes), format_mebibytes(*virtual_bytes));
             writeln!(
@@ -126,7 +126,7 @@ mod tests {
         let reading = |at, mib: u64| {
             let memory =
                 ProcessMemory { resident_bytes: mib << 20, virtual_bytes: mib << 24, threads: 9 };
-            Reading::new(Duration::from_secs(at), memory)
+            MemoryReading::new(Duration::from_secs(at), memory)
         };
         let report = Report {
             workload: "raft",

@@ -15,7 +15,7 @@ use super::limits::{Limits, Results};
 use super::operations::{LATENCY, Operations, results};
 use super::progress::{self, Progress};
 use super::record::RecordWorkload;
-use super::report::{Reading, Report, Verdict};
+use super::report::{MemoryReading, Report, Verdict};
 use super::workload::{Settings, Workload};
 use crate::live::StatusPrinter;
 use crate::run::{StopReason, wait_for_stop};
@@ -53,7 +53,7 @@ struct Soak<'a> {
     /// The file to which the results are written during the run, if `--artifact` was given.
     artifact: Option<Artifact>,
     limits: Limits,
-    memory: Vec<Reading>,
+    memory: Vec<MemoryReading>,
     /// Resident memory after warm-up, in bytes.
     baseline_memory: Option<u64>,
     /// The number of timeline events already reported.
@@ -176,7 +176,7 @@ impl Soak<'_> {
             per_second,
             latency: report::distribution(&last, "latency", LATENCY, &[]),
             memory: self.memory,
-            events: self.timeline.since(0),
+            events: self.timeline.events_from(0),
             events_not_kept: self.timeline.dropped(),
         };
         if let Some(artifact) = self.artifact {
@@ -258,7 +258,7 @@ impl Soak<'_> {
                 number % 2 == 1
             });
         }
-        self.memory.push(Reading::new(self.timeline.elapsed(), memory));
+        self.memory.push(MemoryReading::new(self.timeline.elapsed(), memory));
         if let Some(artifact) = &self.artifact {
             artifact.memory(memory);
         }
@@ -267,7 +267,7 @@ impl Soak<'_> {
 
     /// Returns the events since the last call, and adds them to the artifact.
     fn report_events(&mut self) -> Vec<crate::timeline::TimedEvent> {
-        let events = self.timeline.since(self.reported_events);
+        let events = self.timeline.events_from(self.reported_events);
         self.reported_events += events.len();
         if let Some(artifact) = &self.artifact {
             for entry in &events {

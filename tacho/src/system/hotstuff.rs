@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use tachometer::Registry;
 
-use super::{Descriptor, Flags, RunContext, Sampled, System, Tasks};
+use super::{Descriptor, Flags, RunContext, SampledLatency, System, Tasks};
 use crate::cli::{HotStuffArgs, RunArgs};
 use crate::hotstuff::cluster::Cluster;
 use crate::hotstuff::config::{ClusterConfig, REPLICAS};
 use crate::hotstuff::fault::{self, Fault};
 use crate::hotstuff::{app, handles, store};
-use crate::report::Row;
+use crate::report::RowSpec;
 use crate::summary::Setup;
 use crate::text::format_integer;
 
@@ -19,7 +19,7 @@ use crate::text::format_integer;
 const STORE_READ: &str = "read from the store, sampled";
 
 /// The rows of the summary, in display order.
-const ROWS: &[Row] = &[
+const ROWS: &[RowSpec] = &[
     ("client, end to end", "hotstuff_end_to_end_duration_seconds", &[]),
     ("transaction to commit", "hotstuff_transaction_confirmation_duration_seconds", &[]),
     ("insertion to commit", "hotstuff_block_commit_duration_seconds", &[]),
@@ -35,7 +35,7 @@ const ROWS: &[Row] = &[
 ];
 
 impl Flags for HotStuffArgs {
-    fn run(&self) -> &RunArgs {
+    fn run_args(&self) -> &RunArgs {
         &self.run
     }
 
@@ -54,10 +54,11 @@ impl System for Cluster {
         operation: "transaction",
         // The CPU cost of metrics cannot be stated for a given rate, because the replicas busy-poll
         // and their CPU time does not scale with the rate. See `hotstuff::priority`.
-        stated_rate: None,
-        latency: ("end to end", "hotstuff_end_to_end_duration_seconds"),
-        rows: ROWS,
-        rules: handles::shipped_rules,
+        reference_rate: None,
+        latency_title: "end to end",
+        latency_histogram: "hotstuff_end_to_end_duration_seconds",
+        summary_rows: ROWS,
+        built_in_rules: handles::built_in_rules,
     };
 
     async fn start(
@@ -68,11 +69,11 @@ impl System for Cluster {
         Cluster::start(ClusterConfig { metrics: metrics.cloned() }).await
     }
 
-    fn sampled(_sample_every: NonZeroU32) -> Vec<Sampled> {
+    fn sampled_latencies(_sample_every: NonZeroU32) -> Vec<SampledLatency> {
         vec![
-            Sampled { latency: "storage read", one_in: store::ONE_READ_IN, row: Some(STORE_READ) },
-            Sampled { latency: "storage write", one_in: store::ONE_WRITE_IN, row: None },
-            Sampled { latency: "transaction validation", one_in: app::ONE_CHECK_IN, row: None },
+            SampledLatency { latency: "storage read", one_in: store::READ_SAMPLE_EVERY, row: Some(STORE_READ) },
+            SampledLatency { latency: "storage write", one_in: store::WRITE_SAMPLE_EVERY, row: None },
+            SampledLatency { latency: "transaction validation", one_in: app::VALIDATION_SAMPLE_EVERY, row: None },
         ]
     }
 
@@ -93,12 +94,12 @@ impl System for Cluster {
         tasks
     }
 
-    fn pause(&self, is_paused: bool) {
+    fn set_recording_paused(&self, is_paused: bool) {
         self.pause_recording(is_paused);
     }
 
     async fn cluster_state(&self) -> String {
-        let state = self.view();
+        let state = self.status();
         let mut text =
             format!("view {:<6}  blocks {:<7}  behind", state.view, format_integer(state.blocks));
         for (replica, behind) in &state.behind {

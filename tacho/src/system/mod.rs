@@ -15,7 +15,7 @@ use tachometer::rules::RuleFile;
 
 use crate::cli::RunArgs;
 use crate::load::Target;
-use crate::report::Row;
+use crate::report::RowSpec;
 use crate::summary::Setup;
 
 mod hotstuff;
@@ -38,13 +38,13 @@ pub trait System: Target + Send + Sync + Sized + 'static {
     ) -> impl Future<Output = anyhow::Result<Self>>;
 
     /// The latencies that are timed for only a sample of operations.
-    fn sampled(sample_every: NonZeroU32) -> Vec<Sampled>;
+    fn sampled_latencies(sample_every: NonZeroU32) -> Vec<SampledLatency>;
 
     /// Starts the faults that the flags request.
     fn start_faults(self: &Arc<Self>, args: &Self::Args, context: &RunContext) -> Tasks;
 
     /// Pauses or resumes the recording of metrics.
-    fn pause(&self, is_paused: bool);
+    fn set_recording_paused(&self, is_paused: bool);
 
     /// Describes the cluster's state for the status line.
     fn cluster_state(&self) -> impl Future<Output = String>;
@@ -59,7 +59,7 @@ pub trait System: Target + Send + Sync + Sized + 'static {
 /// The flags of a command that runs a system.
 pub trait Flags {
     /// Returns the flags that all systems share.
-    fn run(&self) -> &RunArgs;
+    fn run_args(&self) -> &RunArgs;
 
     /// Describes the run for the summary.
     fn setup(&self) -> Setup;
@@ -67,7 +67,7 @@ pub trait Flags {
 
 /// A latency that is timed for one operation in `one_in`.
 #[derive(Clone, Copy, Debug, Serialize)]
-pub struct Sampled {
+pub struct SampledLatency {
     /// The name of the latency, such as `log append`.
     pub latency: &'static str,
     pub one_in: NonZeroU32,
@@ -76,7 +76,7 @@ pub struct Sampled {
     pub row: Option<&'static str>,
 }
 
-impl fmt::Display for Sampled {
+impl fmt::Display for SampledLatency {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} 1 in {}", self.latency, self.one_in)
     }
@@ -91,11 +91,13 @@ pub struct Descriptor {
     pub operation: &'static str,
     /// `--compare` reports the CPU cost of metrics for a load of this many operations per second.
     /// `None` if busy-polling threads make that figure meaningless.
-    pub stated_rate: Option<f64>,
-    /// The title and histogram name of the latency in the status line.
-    pub latency: (&'static str, &'static str),
+    pub reference_rate: Option<f64>,
+    /// The title of the latency in the status line.
+    pub latency_title: &'static str,
+    /// The name of the histogram that records that latency.
+    pub latency_histogram: &'static str,
     /// The distributions of the summary.
-    pub rows: &'static [Row],
+    pub summary_rows: &'static [RowSpec],
     /// Returns the built-in rules.
-    pub rules: fn() -> anyhow::Result<Vec<RuleFile>>,
+    pub built_in_rules: fn() -> anyhow::Result<Vec<RuleFile>>,
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tachometer::Registry;
 use tachometer::facade::openraft::SAMPLE_EVERY;
 
-use super::{Descriptor, Flags, RunContext, Sampled, System, Tasks};
+use super::{Descriptor, Flags, RunContext, SampledLatency, System, Tasks};
 use crate::alerts;
 use crate::cli::{RaftArgs, RunArgs};
 use crate::raft::cluster::Cluster;
@@ -15,7 +15,7 @@ use crate::raft::config::{ClusterConfig, NODES};
 use crate::raft::groups::{self, Groups};
 use crate::raft::nodes::Nodes;
 use crate::raft::{isolation, kills, stalls};
-use crate::report::Row;
+use crate::report::RowSpec;
 use crate::summary::Setup;
 use crate::text::format_integer;
 
@@ -27,7 +27,7 @@ const APPLY: &str = "apply, sampled";
 const APPEND_ENTRIES: &str = "append_entries call, sampled";
 
 /// The rows of the summary, in display order.
-const ROWS: &[Row] = &[
+const ROWS: &[RowSpec] = &[
     (CLIENT_WRITE, "tacho_write_duration_seconds", &[]),
     (COMMIT, "raft_commit_latency_seconds", &[]),
     (APPLY, "raft_apply_duration_seconds", &[]),
@@ -43,7 +43,7 @@ const ROWS: &[Row] = &[
 ];
 
 impl Flags for RaftArgs {
-    fn run(&self) -> &RunArgs {
+    fn run_args(&self) -> &RunArgs {
         &self.run
     }
 
@@ -63,11 +63,12 @@ impl System for Cluster {
     const DESCRIPTOR: Descriptor = Descriptor {
         operations: "writes",
         operation: "write",
-        stated_rate: Some(10_000.0),
+        reference_rate: Some(10_000.0),
         // Only the leader records this latency.
-        latency: ("commit", "raft_commit_latency_seconds"),
-        rows: ROWS,
-        rules: alerts::built_in_rules,
+        latency_title: "commit",
+        latency_histogram: "raft_commit_latency_seconds",
+        summary_rows: ROWS,
+        built_in_rules: alerts::built_in_rules,
     };
 
     async fn start(
@@ -78,13 +79,13 @@ impl System for Cluster {
         Cluster::start(config(args, metrics, sample_every)).await
     }
 
-    fn sampled(sample_every: NonZeroU32) -> Vec<Sampled> {
+    fn sampled_latencies(sample_every: NonZeroU32) -> Vec<SampledLatency> {
         vec![
-            Sampled { latency: "commit", one_in: sample_every, row: Some(COMMIT) },
-            Sampled { latency: "client write", one_in: sample_every, row: Some(CLIENT_WRITE) },
-            Sampled { latency: "log append", one_in: SAMPLE_EVERY, row: Some(LOG_APPEND) },
-            Sampled { latency: "apply", one_in: SAMPLE_EVERY, row: Some(APPLY) },
-            Sampled { latency: "append_entries", one_in: SAMPLE_EVERY, row: Some(APPEND_ENTRIES) },
+            SampledLatency { latency: "commit", one_in: sample_every, row: Some(COMMIT) },
+            SampledLatency { latency: "client write", one_in: sample_every, row: Some(CLIENT_WRITE) },
+            SampledLatency { latency: "log append", one_in: SAMPLE_EVERY, row: Some(LOG_APPEND) },
+            SampledLatency { latency: "apply", one_in: SAMPLE_EVERY, row: Some(APPLY) },
+            SampledLatency { latency: "append_entries", one_in: SAMPLE_EVERY, row: Some(APPEND_ENTRIES) },
         ]
     }
 
@@ -92,15 +93,15 @@ impl System for Cluster {
         spawn_faults(self, args, context)
     }
 
-    fn pause(&self, is_paused: bool) {
+    fn set_recording_paused(&self, is_paused: bool) {
         self.pause_recording(is_paused);
     }
 
     async fn cluster_state(&self) -> String {
-        let view = self.view().await;
-        let leader = view.leader.map_or("none".to_owned(), |leader| leader.to_string());
-        let mut text = format!("leader {leader:<4}  term {:<3}  lag", view.term);
-        for (node, lag) in &view.followers {
+        let status = self.status().await;
+        let leader = status.leader.map_or("none".to_owned(), |leader| leader.to_string());
+        let mut text = format!("leader {leader:<4}  term {:<3}  lag", status.term);
+        for (node, lag) in &status.followers {
             let lag = lag.map_or("-".to_owned(), format_integer);
             text += &format!(" {node}:{lag}");
         }
@@ -130,8 +131,8 @@ impl System for Groups {
         Groups::start(config(args, metrics, sample_every), args.groups).await
     }
 
-    fn sampled(sample_every: NonZeroU32) -> Vec<Sampled> {
-        Cluster::sampled(sample_every)
+    fn sampled_latencies(sample_every: NonZeroU32) -> Vec<SampledLatency> {
+        Cluster::sampled_latencies(sample_every)
     }
 
     fn start_faults(self: &Arc<Self>, args: &RaftArgs, context: &RunContext) -> Tasks {
@@ -140,14 +141,14 @@ impl System for Groups {
         tasks
     }
 
-    fn pause(&self, is_paused: bool) {
-        for group in self.members().all() {
+    fn set_recording_paused(&self, is_paused: bool) {
+        for group in self.active_groups().all() {
             group.pause_recording(is_paused);
         }
     }
 
     async fn cluster_state(&self) -> String {
-        let leaders: Vec<_> = self.members().all().iter().map(|group| group.leader()).collect();
+        let leaders: Vec<_> = self.active_groups().all().iter().map(|group| group.leader()).collect();
         let led_by =
             |node| format_integer(leaders.iter().filter(|leader| **leader == node).count() as u64);
         let mut text = format!("groups {}  led by", format_integer(leaders.len() as u64));
@@ -202,7 +203,7 @@ async fn take_snapshots(
     context: RunContext,
 ) -> anyhow::Result<()> {
     let mut ticker = context.ticker(interval);
-    while ticker.next().await {
+    while ticker.wait_for_tick().await {
         nodes.take_snapshots().await;
     }
     Ok(())

@@ -28,7 +28,7 @@ pub(super) struct RawAlert {
 
 /// Groups alerts by cause. Rows are ordered by state (firing first), then by severity, then by
 /// whether they name a node (those that do first), and then from newest to oldest.
-pub(super) fn by_cause(alerts: &[RawAlert], now: Duration) -> Vec<Alert> {
+pub(super) fn group_by_cause(alerts: &[RawAlert], now: Duration) -> Vec<Alert> {
     let labels: Vec<Labels> = alerts.iter().map(|alert| Labels::new(&alert.labels)).collect();
     let state = |alert: &RawAlert| match &*alert.state {
         "firing" => AlertState::Firing,

@@ -78,7 +78,7 @@ pub(super) struct Metadata {
 ///
 /// If a `declared` bundle already describes the service, returns `None` without calling `metadata`.
 /// Any bundle other than the generic `process` bundle counts as describing the service.
-pub(super) fn undeclared(
+pub(super) fn default_bundle(
     declared: &[Bundle],
     metadata: impl FnOnce() -> Option<BTreeMap<String, Vec<Metadata>>>,
 ) -> Option<Bundle> {

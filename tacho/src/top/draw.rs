@@ -42,7 +42,7 @@ const MIN_PANEL_HEIGHT: u16 = 3;
 
 pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
     let alerts = alerts(view);
-    let query_height = view.answer.as_ref().map_or(0, answer_height);
+    let query_height = view.query_result.as_ref().map_or(0, query_result_height);
     let parts = [
         Constraint::Length(2),
         Constraint::Length(u16::try_from(alerts.len()).unwrap_or(u16::MAX)),
@@ -56,7 +56,7 @@ pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
     frame.render_widget(Paragraph::new(heading(view, state)), head);
     frame.render_widget(Paragraph::new(alerts), alert_area);
     frame.render_widget(Paragraph::new(tab_line(view, state, tabs.width)), tabs);
-    match &view.answer {
+    match &view.query_result {
         Some(Ok(panel)) => draw_panel(frame, panel, query_area),
         Some(Err(error)) => frame.render_widget(Paragraph::new(error.as_str()).red(), query_area),
         None => {}
@@ -93,9 +93,9 @@ fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
         first.push(Span::from(format!(" {why}")).red());
         return vec![Row::from(first), Row::from("Showing the last data received.").dim()];
     }
-    if view.is_silent() {
-        let silence = figures::seconds(view.silence);
-        first.push(Span::styled(format!(" NO RESPONSE for {silence} "), severity_style("failing")));
+    if view.is_unresponsive() {
+        let waited = figures::format_whole_seconds(view.since_last_response);
+        first.push(Span::styled(format!(" NO RESPONSE for {waited} "), severity_style("failing")));
         return vec![Row::from(first), Row::from("Showing the last data received.").dim()];
     }
     first.push(Span::styled(format!(" {} ", view.status()), severity_style(view.status())));
@@ -103,11 +103,11 @@ fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
         first.push(Span::from(" "));
         first.push(Span::styled(" STALE ", severity_style("failing")));
     }
-    if let Some((end, ago)) = health.ended() {
-        let (end, ago) = (humantime::format_rfc3339_seconds(end), figures::seconds(ago));
+    if let Some((end, ago)) = health.history_end() {
+        let (end, ago) = (humantime::format_rfc3339_seconds(end), figures::format_whole_seconds(ago));
         first.push(Span::from(format!(" as of {end}, {ago} ago")).bold());
     } else if let Some(age) = health.age_seconds {
-        first.push(Span::from(format!(" data {} old", figures::value(age, "seconds"))).dim());
+        first.push(Span::from(format!(" data {} old", figures::format_value(age, "seconds"))).dim());
     }
     if let Some(generation) = health.generation {
         first.push(Span::from(format!("  generation {generation}")).dim());
@@ -159,7 +159,7 @@ fn alert_rows(alerts: &[Alert]) -> Vec<Row<'_>> {
                 _ => Style::new().dim(),
             };
             let age = alert.age.and_then(|age| Duration::try_from_secs_f64(age).ok());
-            let age = age.map(figures::seconds);
+            let age = age.map(figures::format_whole_seconds);
             let others = match alert.other_alerts {
                 0 => String::new(),
                 count => format!(" +{count}"),
@@ -218,7 +218,7 @@ fn tab_line<'a>(view: &'a View, state: &State, width: u16) -> Row<'a> {
 /// Draws the key help and, if some panels are hidden, the numbers of the visible panels.
 /// `last_panel` is the one-based number of the last visible panel.
 fn key_help<'a>(view: &View, state: &'a State, last_panel: usize) -> Row<'a> {
-    if let Some(text) = state.typing() {
+    if let Some(text) = state.prompt_text() {
         return Row::from(vec![
             Span::from("PromQL: ").bold(),
             Span::from(text),
@@ -240,8 +240,8 @@ fn key_help<'a>(view: &View, state: &'a State, last_panel: usize) -> Row<'a> {
 }
 
 /// The height of the result of the user's query. An error message gets at most six rows.
-fn answer_height(answer: &Result<Panel, String>) -> u16 {
-    match answer {
+fn query_result_height(result: &Result<Panel, String>) -> u16 {
+    match result {
         Ok(panel) => height(panel),
         Err(error) => u16::try_from(error.lines().count().clamp(1, 6)).unwrap_or(6),
     }
@@ -333,7 +333,7 @@ fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
 fn format_latest(panel: &Panel, line: &Line) -> String {
     match (line.last(), panel.states.is_empty()) {
         (None, _) => "-".to_owned(),
-        (Some(value), true) => figures::value(value, panel.unit_of(line)),
+        (Some(value), true) => figures::format_value(value, panel.unit_of(line)),
         (Some(value), false) => state_name(panel, value),
     }
 }

@@ -12,12 +12,12 @@ use tachometer::backend::{BackendError, parse_answer};
 use tachometer::query::{Answer, InstantSample, Labels, Sample, SampleRange};
 use tachometer_support::input::json::Document;
 
-use super::alerts::{Alerts, by_cause};
+use super::alerts::{Alerts, group_by_cause};
 use super::bundles::{self, Bundle, PanelSpec};
 use super::state::{POINTS, Selection};
 use super::view::{Health, Line, Panel, View};
 use super::worst::{self, Order};
-use crate::access::{denied, explain_error};
+use crate::access::{credentials_error, explain_error};
 use crate::limits::MAX_TOP_RESPONSE_VALUES;
 
 /// The maximum number of series that are kept for one expression.
@@ -65,7 +65,7 @@ pub struct Feed {
     url: String,
     bundles: Option<Vec<Bundle>>,
     /// Panels for the metrics of a service that has no bundle of its own.
-    undeclared: Option<Bundle>,
+    default_bundle: Option<Bundle>,
     /// The process's time at the last poll.
     now: Duration,
     /// The view from the last successful poll.
@@ -79,7 +79,7 @@ impl Feed {
             backend,
             url: url.to_owned(),
             bundles: None,
-            undeclared: None,
+            default_bundle: None,
             now: Duration::ZERO,
             last_view,
         }
@@ -90,12 +90,12 @@ impl Feed {
     /// # Errors
     ///
     /// Fails with advice if the process does not respond.
-    pub fn read(&mut self, selection: &Selection) -> anyhow::Result<View> {
+    pub fn poll(&mut self, selection: &Selection) -> anyhow::Result<View> {
         let failed = |error: BackendError| explain_error(&self.url, &error);
         let (status, health) = self.backend.get("/health", &[]).map_err(failed)?;
         let health = match parse::<Health>(&health) {
             Ok(health) if status != 404 => health,
-            _ if matches!(status, 401 | 403) => return Err(denied(&self.url)),
+            _ if matches!(status, 401 | 403) => return Err(credentials_error(&self.url)),
             _ => Health { status: "unknown".to_owned(), ..Health::default() },
         };
         self.now = health.now();
@@ -108,23 +108,23 @@ impl Feed {
         // Rebuild the default panels on every poll. New metrics can appear at any time, because a
         // metric in a `static` is registered when it is first used.
         let declared = self.bundles.as_deref().unwrap_or_default();
-        self.undeclared = bundles::undeclared(declared, || self.get_json("/api/v1/metadata").ok());
+        self.default_bundle = bundles::default_bundle(declared, || self.get_json("/api/v1/metadata").ok());
         let alerts = self.alerts();
         let mut view = View {
             url: self.url.clone(),
             poll_error: None,
-            silence: Duration::ZERO,
+            since_last_response: Duration::ZERO,
             health,
-            alerts: alerts.as_ref().map(|all| by_cause(&all.alerts, self.now)).unwrap_or_default(),
+            alerts: alerts.as_ref().map(|all| group_by_cause(&all.alerts, self.now)).unwrap_or_default(),
             alerts_error: alerts.err().map(|error| error.to_string()),
             tabs: self.tabs(),
             panels: Vec::new(),
-            answer: None,
+            query_result: None,
         };
         let specs: Vec<PanelSpec> = self.panel_specs(selection.tab).cloned().collect();
         view.panels = specs.iter().map(|panel| self.panel(panel, selection)).collect();
-        view.answer =
-            selection.expression.as_ref().map(|expression| self.answer(expression, selection));
+        view.query_result =
+            selection.expression.as_ref().map(|expression| self.run_user_query(expression, selection));
         self.last_view.clone_from(&view);
         Ok(view)
     }
@@ -162,7 +162,7 @@ impl Feed {
     }
 
     fn all_bundles(&self) -> impl Iterator<Item = &Bundle> {
-        self.undeclared.iter().chain(self.bundles.iter().flatten())
+        self.default_bundle.iter().chain(self.bundles.iter().flatten())
     }
 
     fn tabs(&self) -> Vec<String> {
@@ -200,7 +200,7 @@ impl Feed {
             error: None,
         };
         let fine = Grid::new(self.now, selection.range, POINTS);
-        let histogram_count = spec.histogram.as_ref().map_or(0, |name| self.count(name, fine));
+        let histogram_count = spec.histogram.as_ref().map_or(0, |name| self.count_series(name, fine));
         let coarse = Grid::new(self.now, selection.range, COARSE_POINTS);
         // The expressions of alerts come first, one for each threshold.
         let alert_count = spec.thresholds.len();
@@ -212,10 +212,10 @@ impl Feed {
                 if nth >= alert_count && histogram_count > MAX_LINES { coarse } else { fine };
             // A quantile over all of the histograms is a single series, so it needs no count query.
             let is_merged = nth >= alert_count && histogram_count > 0 && target.is_quantile();
-            let total = if is_merged { 1 } else { self.count(&target.expression, grid) };
-            let narrowed =
-                (total > MAX_LINES).then(|| self.narrow(&target.expression, order, grid));
-            let expression = narrowed.flatten().unwrap_or_else(|| target.expression.clone());
+            let total = if is_merged { 1 } else { self.count_series(&target.expression, grid) };
+            let restricted =
+                (total > MAX_LINES).then(|| self.restrict_to_worst(&target.expression, order, grid));
+            let expression = restricted.flatten().unwrap_or_else(|| target.expression.clone());
             // Lines are normally named by the labels in which they differ. If only the worst series
             // are shown, they may all have the same group or node. The names then always include
             // the panel's declared labels and the group, node and replica.
@@ -269,7 +269,7 @@ impl Feed {
     }
 
     /// Evaluates an expression that the user typed.
-    fn answer(&self, expression: &str, selection: &Selection) -> Result<Panel, String> {
+    fn run_user_query(&self, expression: &str, selection: &Selection) -> Result<Panel, String> {
         let grid = Grid::new(self.now, selection.range, POINTS);
         let (lines, line_count) = self.lines(expression, "", &[], grid, Order::Highest)?;
         let omitted = line_count - lines.len();
@@ -291,7 +291,7 @@ impl Feed {
 
     /// The number of series that `expression` has now. Errors are ignored here, because the range
     /// query reports them.
-    fn count(&self, expression: &str, grid: Grid) -> usize {
+    fn count_series(&self, expression: &str, grid: Grid) -> usize {
         let samples = self.instant(&format!("count({expression})"), grid).unwrap_or_default();
         match samples.first().map(|sample| &sample.value) {
             Some(Sample::Float(count)) => *count as usize,
@@ -300,8 +300,8 @@ impl Feed {
     }
 
     /// Rewrites `expression` to select its worst series, and as few other series as possible.
-    fn narrow(&self, expression: &str, order: Order<'_>, grid: Grid) -> Option<String> {
-        worst::narrow(expression, order, |ranking| self.instant(ranking, grid))
+    fn restrict_to_worst(&self, expression: &str, order: Order<'_>, grid: Grid) -> Option<String> {
+        worst::restrict(expression, order, |ranking| self.instant(ranking, grid))
     }
 
     /// Returns up to [`MAX_LINES`] lines of `expression`, worst first according to `order`, and the

@@ -8,12 +8,12 @@ const SI_PREFIXES: [&str; 5] = ["", "k", "M", "G", "T"];
 const BYTE_UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
 
 /// Formats a duration in whole seconds.
-pub fn seconds(duration: Duration) -> String {
+pub fn format_whole_seconds(duration: Duration) -> String {
     humantime::format_duration(Duration::from_secs(duration.as_secs())).to_string()
 }
 
 /// Formats a value in its panel's unit.
-pub fn value(value: f64, unit: &str) -> String {
+pub fn format_value(value: f64, unit: &str) -> String {
     if !value.is_finite() {
         let text = if value.is_nan() {
             "NaN"
@@ -25,17 +25,17 @@ pub fn value(value: f64, unit: &str) -> String {
         return text.to_owned();
     }
     match unit {
-        "seconds" => signed_seconds(value),
-        "bytes" => scaled(value, 1024.0, &BYTE_UNITS),
-        "bytes_per_second" => scaled(value, 1024.0, &BYTE_UNITS) + "/s",
+        "seconds" => format_signed_seconds(value),
+        "bytes" => format_scaled(value, 1024.0, &BYTE_UNITS),
+        "bytes_per_second" => format_scaled(value, 1024.0, &BYTE_UNITS) + "/s",
         "ratio" => format!("{:.1} %", value * 100.0),
-        "per_second" => scaled(value, 1000.0, &SI_PREFIXES) + "/s",
-        _ => scaled(value, 1000.0, &SI_PREFIXES),
+        "per_second" => format_scaled(value, 1000.0, &SI_PREFIXES) + "/s",
+        _ => format_scaled(value, 1000.0, &SI_PREFIXES),
     }
 }
 
 /// Formats a finite number of seconds, which may be negative.
-fn signed_seconds(value: f64) -> String {
+fn format_signed_seconds(value: f64) -> String {
     if value == 0.0 {
         return "0 s".to_owned();
     }
@@ -44,14 +44,14 @@ fn signed_seconds(value: f64) -> String {
         Ok(duration) if duration < Duration::from_secs(600) => {
             format!("{sign}{}", format_duration(duration))
         }
-        Ok(duration) => format!("{sign}{}", seconds(duration)),
+        Ok(duration) => format!("{sign}{}", format_whole_seconds(duration)),
         // The value is too large for a `Duration`.
         Err(_) => format!("{value:.2e} s"),
     }
 }
 
 /// Formats `value` in the largest of `units` that fits. Each unit is `base` times the one before.
-fn scaled(value: f64, base: f64, units: &[&str]) -> String {
+fn format_scaled(value: f64, base: f64, units: &[&str]) -> String {
     let mut scaled = value;
     let mut unit = 0;
     while scaled.abs() >= base && unit + 1 < units.len() {

@@ -66,7 +66,7 @@ pub fn run(args: &TopArgs) -> anyhow::Result<()> {
     let mut feed = Feed::new(args.access.backend(&args.url)?, &args.url);
     let mut state = State::new(args.range);
     // Poll before entering the alternate screen, so that a wrong address gives a plain error.
-    let first_view = feed.read(&state.selection())?;
+    let first_view = feed.poll(&state.selection())?;
     if args.once || !io::stdout().is_terminal() {
         return print(&first_view, &mut state);
     }
@@ -87,7 +87,7 @@ fn poll_loop(feed: &mut Feed, selections: &Receiver<Selection>, views: &Sender<V
     let Ok(mut selection) = selections.recv() else { return };
     loop {
         let started = Instant::now();
-        let view = feed.read(&selection).unwrap_or_else(|error| feed.disconnected(&error));
+        let view = feed.poll(&selection).unwrap_or_else(|error| feed.disconnected(&error));
         if views.send(view).is_err() {
             return;
         }
@@ -121,7 +121,7 @@ fn event_loop(
                 view = newest;
             }
         }
-        view.silence = last_response.elapsed();
+        view.since_last_response = last_response.elapsed();
         state.clamp_to(&view);
         // A synchronized update prevents flicker on terminals that support it.
         let drawn = io::stdout()
@@ -130,9 +130,11 @@ fn event_loop(
         if event::poll(KEY_POLL_TIMEOUT).context("cannot read keyboard input")?
             && let Event::Key(key) = event::read().context("cannot read keyboard input")?
             && key.kind == KeyEventKind::Press
-            && state.handle_key(key, &view)
         {
-            return Ok(());
+            let should_quit = state.handle_key(key, &view);
+            if should_quit {
+                return Ok(());
+            }
         }
         if state.selection() != selection {
             selection = state.selection();

@@ -39,12 +39,12 @@ pub struct State {
     paused: bool,
     expression: Option<String>,
     /// The expression being typed, if the prompt is open.
-    typing: Option<String>,
+    prompt_text: Option<String>,
 }
 
 impl State {
     pub fn new(range: Duration) -> State {
-        State { tab: 0, range, first_panel: 0, paused: false, expression: None, typing: None }
+        State { tab: 0, range, first_panel: 0, paused: false, expression: None, prompt_text: None }
     }
 
     pub fn selection(&self) -> Selection {
@@ -63,8 +63,8 @@ impl State {
         self.paused
     }
 
-    pub fn typing(&self) -> Option<&str> {
-        self.typing.as_deref()
+    pub fn prompt_text(&self) -> Option<&str> {
+        self.prompt_text.as_deref()
     }
 
     /// Clamps the tab and the scroll position to those that exist in `view`.
@@ -78,13 +78,13 @@ impl State {
         if key.modifiers.contains(KeyModifiers::CONTROL) && key.code == KeyCode::Char('c') {
             return true;
         }
-        if let Some(text) = &mut self.typing {
+        if let Some(text) = &mut self.prompt_text {
             match key.code {
                 KeyCode::Enter => {
-                    let text = self.typing.take().unwrap_or_default();
+                    let text = self.prompt_text.take().unwrap_or_default();
                     self.expression = Some(text.trim().to_owned()).filter(|text| !text.is_empty());
                 }
-                KeyCode::Esc => self.typing = None,
+                KeyCode::Esc => self.prompt_text = None,
                 KeyCode::Backspace => drop(text.pop()),
                 KeyCode::Char(letter) => text.push(letter),
                 _ => {}
@@ -95,7 +95,7 @@ impl State {
         match key.code {
             KeyCode::Esc if self.expression.is_some() => self.expression = None,
             KeyCode::Char('q') | KeyCode::Esc => return true,
-            KeyCode::Char('/') => self.typing = Some(self.expression.clone().unwrap_or_default()),
+            KeyCode::Char('/') => self.prompt_text = Some(self.expression.clone().unwrap_or_default()),
             KeyCode::Char(' ') => self.paused = !self.paused,
             KeyCode::Tab | KeyCode::Right | KeyCode::Char('l') => {
                 self.select_tab((self.tab + 1) % tabs)

@@ -103,7 +103,7 @@ fn screen_flags_stale_data_and_a_lost_process() {
     let mut view = view();
     view.health.age_seconds = Some(9.0);
     assert!(render(&view, &state).contains("STALE"));
-    view.silence = Duration::from_secs(5);
+    view.since_last_response = Duration::from_secs(5);
     assert!(render(&view, &state).contains("NO RESPONSE for 5s"));
     view.poll_error = Some("connection refused".into());
     let text = render(&view, &state);
@@ -138,13 +138,13 @@ fn the_status_is_not_healthy_while_something_is_pending_degraded_or_unknown() {
 fn an_expression_and_its_error_are_shown() {
     let state = State::new(Duration::from_secs(300));
     let mut view = view();
-    view.answer = Some(Ok(Panel {
+    view.query_result = Some(Ok(Panel {
         title: "up + 1".into(),
         lines: vec![line("value", &[2.0])],
         ..Panel::default()
     }));
     assert!(render(&view, &state).contains("up + 1"));
-    view.answer = Some(Err("1:3: unexpected end of input".into()));
+    view.query_result = Some(Err("1:3: unexpected end of input".into()));
     assert!(render(&view, &state).contains("unexpected end of input"));
 }
 
@@ -185,7 +185,7 @@ fn keys_navigate_query_pause_and_quit() {
         assert!(!press(&mut state, KeyCode::Char(key)));
     }
     press(&mut state, KeyCode::Backspace);
-    assert_eq!((state.typing(), state.selection().expression), (Some("uq"), None));
+    assert_eq!((state.prompt_text(), state.selection().expression), (Some("uq"), None));
     press(&mut state, KeyCode::Enter);
     assert_eq!(state.selection().expression.as_deref(), Some("uq"));
     // While a query is shown, Escape closes the query instead of quitting.
@@ -212,7 +212,7 @@ fn replicas_reporting_on_all_nodes_get_one_row_each() {
 
 #[test]
 fn figures_have_their_unit() {
-    let format_value = figures::value;
+    let format_value = figures::format_value;
     assert_eq!(format_value(0.000_412, "seconds"), "412 µs");
     assert_eq!(format_value(90_061.5, "seconds"), "1day 1h 1m 1s");
     assert_eq!(format_value(-600.0, "seconds"), "-10m");
@@ -239,7 +239,7 @@ fn figures_have_their_unit() {
 fn a_reported_time_that_is_out_of_range_is_ignored() {
     let health = Health { generated_at: Some(1e19), ..Health::default() };
     assert!(health.now() < Duration::from_secs(100_000_000_000));
-    assert_eq!(health.ended(), None);
+    assert_eq!(health.history_end(), None);
 }
 
 #[test]

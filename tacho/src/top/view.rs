@@ -20,7 +20,7 @@ pub struct View {
     /// The error of the last poll, if it failed.
     pub poll_error: Option<String>,
     /// The time since a poll last succeeded or failed.
-    pub silence: Duration,
+    pub since_last_response: Duration,
     pub health: Health,
     pub alerts: Vec<Alert>,
     /// The reason why the alerts could not be read.
@@ -30,7 +30,7 @@ pub struct View {
     /// The panels of the selected tab.
     pub panels: Vec<Panel>,
     /// The result or error of the user's query.
-    pub answer: Option<Result<Panel, String>>,
+    pub query_result: Option<Result<Panel, String>>,
 }
 
 /// The response of `/health`.
@@ -88,8 +88,8 @@ impl View {
     }
 
     /// Returns whether a response is overdue, because the process or the network has stalled.
-    pub fn is_silent(&self) -> bool {
-        self.silence > RESPONSE_TIMEOUT
+    pub fn is_unresponsive(&self) -> bool {
+        self.since_last_response > RESPONSE_TIMEOUT
     }
 }
 
@@ -103,7 +103,7 @@ impl Health {
 
     /// Returns the end of an opened history and how long ago that was, or `None` for a live
     /// process.
-    pub fn ended(&self) -> Option<(SystemTime, Duration)> {
+    pub fn history_end(&self) -> Option<(SystemTime, Duration)> {
         let end = UNIX_EPOCH + self.now();
         let ago = SystemTime::now().duration_since(end).unwrap_or_default();
         (self.state == "by hand" && ago > MAX_LIVE_LAG).then_some((end, ago))

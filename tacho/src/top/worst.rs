@@ -104,7 +104,7 @@ impl<'a> Order<'a> {
 ///
 /// Returns `None` if the restriction could change the values of the series, or if there are no
 /// labels to restrict by.
-pub(super) fn narrow(
+pub(super) fn restrict(
     expression: &str,
     order: Order<'_>,
     instant: impl FnOnce(&str) -> Option<Vec<InstantSample>>,
@@ -154,13 +154,13 @@ mod tests {
             assert_eq!(ranking, "bottomk(12, a - b)");
             Some(vec![sample("x.1"), sample("y\"")])
         };
-        let narrowed = narrow("a - b", Order::Lowest, worst).unwrap();
-        assert_eq!(narrowed, r#"a{group=~"|x\\.1|y\""} - b{group=~"|x\\.1|y\""}"#);
-        Query::parse(&narrowed).unwrap();
+        let restricted = restrict("a - b", Order::Lowest, worst).unwrap();
+        assert_eq!(restricted, r#"a{group=~"|x\\.1|y\""} - b{group=~"|x\\.1|y\""}"#);
+        Query::parse(&restricted).unwrap();
     }
 
     #[test]
     fn shares_of_a_total_are_not_restricted() {
-        assert_eq!(narrow("a / scalar(sum(a))", Order::Highest, |_| Some(vec![sample("x")])), None);
+        assert_eq!(restrict("a / scalar(sum(a))", Order::Highest, |_| Some(vec![sample("x")])), None);
     }
 }

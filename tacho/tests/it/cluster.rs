@@ -120,7 +120,7 @@ async fn survives_kills(log: LogKind) {
     })
     .await;
     // Each of the two kills has three events: the kill, the election and the restart.
-    assert_eq!(timeline.since(0).len(), 6);
+    assert_eq!(timeline.events_from(0).len(), 6);
     assert_no_write_is_lost(&cluster, &acknowledged).await;
     cluster.shutdown().await.expect("the cluster stops");
 }
@@ -186,15 +186,15 @@ async fn an_isolated_follower_catches_up_by_snapshot() {
     for key in 0..2_000 {
         client.put(key, [1; 16]).await.expect("two of three nodes are enough");
     }
-    let view = cluster.view().await;
+    let status = cluster.status().await;
     let (_, lag) =
-        view.followers.iter().find(|(id, _)| *id == isolated).expect("the follower is listed");
-    assert!(lag.is_some_and(|lag| lag >= 1_990), "{view:?}");
+        status.followers.iter().find(|(id, _)| *id == isolated).expect("the follower is listed");
+    assert!(lag.is_some_and(|lag| lag >= 1_990), "{status:?}");
 
     cluster.set_isolated(isolated, false);
     assert_eq!(agreed_state(&cluster).await.values.len(), 2_000);
     cluster.shutdown().await.expect("the cluster stops");
-    let measured = monitor.finish(Cluster::DESCRIPTOR.rows);
+    let measured = monitor.finish(Cluster::DESCRIPTOR.summary_rows);
     let rows = |name| measured.distributions.iter().filter(move |row| row.name == name);
     assert!(rows("snapshot installed").next().is_some_and(|row| row.count >= 1));
     assert!(rows("proposal to commit, sampled").next().is_some_and(|row| row.count >= 1_000));

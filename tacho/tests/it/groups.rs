@@ -34,12 +34,12 @@ async fn a_replaced_group_leaves_no_series_and_its_successor_inherits_faults() {
     groups.kill(2).await.expect("the node stops");
     groups.replace_one(&Timeline::begin()).await.expect("a group is replaced");
     assert_eq!(names(), ["demo/0", "demo/2", "demo/3"]);
-    for group in groups.members().all() {
-        assert!(group.metrics(2).await.is_none(), "{}", group.config().name());
+    for group in groups.active_groups().all() {
+        assert!(group.metrics(2).await.is_none(), "{}", group.config().group_name());
     }
     groups.restart(2).await.expect("the node restarts");
-    for group in groups.members().all() {
-        assert!(group.metrics(2).await.is_some(), "{}", group.config().name());
+    for group in groups.active_groups().all() {
+        assert!(group.metrics(2).await.is_some(), "{}", group.config().group_name());
         group.client().put(1, [7; 16]).await.expect("the group commits");
     }
     groups.shutdown().await.expect("the groups stop");

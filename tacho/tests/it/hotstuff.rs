@@ -8,7 +8,7 @@ use crate::common::command::{has_in_order, last_round, output, output_until, tac
 use crate::common::scrape::{Sample, ScrapeResponse, get};
 use crate::common::start_served_monitor;
 use tacho::hotstuff::cluster::Cluster;
-use tacho::hotstuff::config::{ClusterConfig, LIGHTEST, REPLICAS};
+use tacho::hotstuff::config::{ClusterConfig, LIGHTEST_REPLICA, REPLICAS};
 use tacho::load::Load;
 use tacho::system::System;
 use tachometer::catalogue::hotstuff2::{
@@ -60,7 +60,7 @@ fn from_replica(replica: u64) -> impl Fn(&Sample) -> bool {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_reachable_metrics_are_filled_and_consistent() {
-    let (monitor, address) = start_served_monitor(Cluster::DESCRIPTOR.rules);
+    let (monitor, address) = start_served_monitor(Cluster::DESCRIPTOR.built_in_rules);
     let config = ClusterConfig { metrics: Some(monitor.registry().clone()) };
     let cluster = Cluster::start(config).await.expect("the cluster starts");
     let load = Load::start(&cluster, 8);
@@ -82,23 +82,23 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
         scraped
     };
     // All faults target the replica with the least voting power, so the rest keep committing.
-    let is_lightest = from_replica(LIGHTEST);
+    let is_lightest = from_replica(LIGHTEST_REPLICA);
     until("transactions are final", || {
         scrape().sum("hotstuff_transactions_committed_total") > 100.0
     })
     .await;
 
-    cluster.switch().set_byzantine(LIGHTEST, true);
+    cluster.switch().set_byzantine(LIGHTEST_REPLICA, true);
     until("the invalid vote is detected", || {
         let is_invalid_vote = |sample: &Sample| {
-            sample.has("validator", &LIGHTEST.to_string()) && sample.has("kind", "invalid_vote")
+            sample.has("validator", &LIGHTEST_REPLICA.to_string()) && sample.has("kind", "invalid_vote")
         };
         scrape().sum_where("hotstuff_byzantine_behaviors_total", is_invalid_vote) > 0.0
     })
     .await;
-    cluster.switch().set_byzantine(LIGHTEST, false);
+    cluster.switch().set_byzantine(LIGHTEST_REPLICA, false);
 
-    cluster.switch().set_isolated(LIGHTEST, true);
+    cluster.switch().set_isolated(LIGHTEST_REPLICA, true);
     until("the partition is seen", || {
         let scraped = scrape();
         // The isolated replica has lost three peers, and each of those peers has lost one.
@@ -106,10 +106,10 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
         scraped.sum_where(affected_peers, &is_lightest) == 3.0 && scraped.sum(affected_peers) == 6.0
     })
     .await;
-    cluster.switch().set_isolated(LIGHTEST, false);
+    cluster.switch().set_isolated(LIGHTEST_REPLICA, false);
 
-    cluster.stop(LIGHTEST).await.expect("the replica stops");
-    let height_at_stop = height(&cluster, LIGHTEST);
+    cluster.stop(LIGHTEST_REPLICA).await.expect("the replica stops");
+    let height_at_stop = height(&cluster, LIGHTEST_REPLICA);
     let by_timeout = |scraped: &ScrapeResponse| {
         scraped.sum_where("hotstuff_view_changes_total", |sample| sample.has("reason", "timeout"))
     };
@@ -120,9 +120,9 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
     // Each of the three running replicas has two active peers.
     assert_eq!(scraped.sum_where("hotstuff_active_peers", |sample| !is_lightest(sample)), 6.0);
     assert_eq!(scraped.sum_where("hotstuff_active_peers", &is_lightest), 0.0);
-    cluster.restart(LIGHTEST).await.expect("the replica starts");
+    cluster.restart(LIGHTEST_REPLICA).await.expect("the replica starts");
     let target_height = height(&cluster, 1);
-    until("the replica has caught up", || height(&cluster, LIGHTEST) > target_height).await;
+    until("the replica has caught up", || height(&cluster, LIGHTEST_REPLICA) > target_height).await;
     until("the metrics show that the replica has caught up", || {
         scrape().sum_where("hotstuff_committed_height", &is_lightest) > target_height as f64
     })
@@ -140,7 +140,7 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
     assert!(missing.is_empty(), "never filled: {missing:?}");
     scraped.assert_histograms_are_consistent();
     assert!(scraped.samples("hotstuff_current_view").count() == REPLICAS as usize);
-    for block in 0..=height(&cluster, LIGHTEST).min(target_height) {
+    for block in 0..=height(&cluster, LIGHTEST_REPLICA).min(target_height) {
         let hashes: BTreeSet<_> = (1..=REPLICAS)
             .map(|id| cluster.replica(id).expect("the replica exists").block_at(block))
             .collect();

@@ -16,7 +16,7 @@ use hotstuff_rs::block_tree::accessors::app::AppBlockTreeView;
 use hotstuff_rs::types::update_sets::AppStateUpdates;
 use tachometer::Sampler;
 
-use super::config::{BLOCK_TRANSACTIONS, IDLE_BLOCK_EVERY, ReplicaId};
+use super::config::{MAX_BLOCK_TRANSACTIONS, IDLE_BLOCK_EVERY, ReplicaId};
 use super::ledger::Ledger;
 use super::network::Switch;
 use super::probe::{Probe, Validity};
@@ -27,11 +27,11 @@ use super::transaction::{
 use crate::profiler::profile_as_hook;
 
 /// One transaction validation in this many is timed.
-pub const ONE_CHECK_IN: NonZeroU32 = NonZeroU32::new(8).unwrap();
+pub const VALIDATION_SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(8).unwrap();
 
 thread_local! {
     /// Selects the transaction validations that are timed.
-    static CHECK_SAMPLER: RefCell<Sampler> = RefCell::new(Sampler::one_in(ONE_CHECK_IN));
+    static VALIDATION_SAMPLER: RefCell<Sampler> = RefCell::new(Sampler::one_in(VALIDATION_SAMPLE_EVERY));
 }
 
 /// How many copies of each transaction a Byzantine replica puts in its blocks. That replica
@@ -87,15 +87,15 @@ impl App<Store> for Accounts {
         // An earlier block commits only once further blocks are built on it, but this wait does not
         // delay that commit. The block's transactions stay in the pool until they commit, so the
         // wait returns at once.
-        mempool.wait_until(Instant::now() + IDLE_BLOCK_EVERY);
+        mempool.wait_for_transaction(Instant::now() + IDLE_BLOCK_EVERY);
         // Skip the transactions that an ancestor block already contains.
         let is_new_to_chain = |transaction: &Transaction| {
             transaction.nonce > last_nonce(request.block_tree(), transaction.account)
         };
-        let mut chosen = mempool.choose(BLOCK_TRANSACTIONS, is_new_to_chain);
+        let mut chosen = mempool.choose(MAX_BLOCK_TRANSACTIONS, is_new_to_chain);
         if self.switch.is_byzantine(self.replica) {
             let copies = chosen.iter().flat_map(|transaction| iter::repeat_n(*transaction, COPIES));
-            chosen = copies.take(BLOCK_TRANSACTIONS).collect();
+            chosen = copies.take(MAX_BLOCK_TRANSACTIONS).collect();
         }
         let (data, data_hash) = block_data(&chosen);
         // The response needs no state updates. hotstuff_rs gets them from `validate_block` when the
@@ -128,11 +128,11 @@ impl App<Store> for Accounts {
         let mut nonces: HashMap<u64, u64> = HashMap::new();
         let mut updates = AppStateUpdates::new();
         for datum in block.data.iter() {
-            let check_started = profile_as_hook(|| {
-                CHECK_SAMPLER.with_borrow_mut(|checks| self.probe.stamp_sampled(checks))
+            let validation_started = profile_as_hook(|| {
+                VALIDATION_SAMPLER.with_borrow_mut(|sampler| self.probe.stamp_sampled(sampler))
             });
             let Some(transaction) = Transaction::decode(datum.bytes()) else {
-                self.probe.transaction_checked(Validity::Invalid, check_started);
+                self.probe.transaction_validated(Validity::Invalid, validation_started);
                 return ValidateBlockResponse::Invalid;
             };
             let Transaction { account, nonce, .. } = transaction;
@@ -146,7 +146,7 @@ impl App<Store> for Accounts {
                 updates.insert(account_key(account).to_vec(), account_state(&transaction));
             }
             let validity = if is_new { Validity::Valid } else { Validity::Invalid };
-            self.probe.transaction_checked(validity, check_started);
+            self.probe.transaction_validated(validity, validation_started);
         }
         self.probe.block_applied(block_started);
         let app_state_updates = (!nonces.is_empty()).then_some(updates);

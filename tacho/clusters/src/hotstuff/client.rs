@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::config::{REPLICAS, ReplicaId};
-use super::mempool::Receipts;
+use super::mempool::Confirmations;
 use super::network::Switch;
 use super::replica::Slot;
 use super::transaction::{Transaction, Value};
@@ -42,17 +42,17 @@ pub struct Client {
     /// The network that connects the replicas.
     switch: Arc<Switch>,
     /// Notifies the client when its transaction is confirmed.
-    receipts: Arc<Receipts>,
+    confirmations: Arc<Confirmations>,
     last_nonce: u64,
 }
 
 impl Client {
-    pub(crate) fn new(slots: Arc<[Slot]>, switch: Arc<Switch>, receipts: Arc<Receipts>) -> Self {
-        Self { slots, switch, receipts, last_nonce: 0 }
+    pub(crate) fn new(slots: Arc<[Slot]>, switch: Arc<Switch>, confirmations: Arc<Confirmations>) -> Self {
+        Self { slots, switch, confirmations, last_nonce: 0 }
     }
 
     /// Returns the replica that serves the account's queries and records its latency.
-    fn home(account: u64) -> ReplicaId {
+    fn home_replica(account: u64) -> ReplicaId {
         account % REPLICAS + 1
     }
 
@@ -60,13 +60,13 @@ impl Client {
     pub async fn put(&mut self, account: u64, value: Value) -> Result<Confirmed, TimedOut> {
         self.last_nonce += 1;
         let nonce = self.last_nonce;
-        let home = &self.slots[Self::home(account) as usize - 1];
+        let home = &self.slots[Self::home_replica(account) as usize - 1];
         let submitted_at = home.probe().stamp();
         let transaction = Transaction { account, nonce, value, submitted_at };
         let deadline = Instant::now() + DEADLINE;
         let mut retries = 0;
         loop {
-            let confirmation = self.receipts.expect(account, nonce);
+            let confirmation = self.confirmations.add_waiter(account, nonce);
             let is_retry = retries > 0;
             if self.offer(transaction, is_retry) {
                 if let Ok(Ok(())) = tokio::time::timeout(ATTEMPT_TIMEOUT, confirmation).await {
@@ -77,7 +77,7 @@ impl Client {
                 tokio::time::sleep(RETRY_DELAY).await;
             }
             if Instant::now() >= deadline {
-                self.receipts.forget(account);
+                self.confirmations.remove_waiter(account);
                 return Err(TimedOut { timeout: DEADLINE, retries });
             }
             retries += 1;
@@ -86,7 +86,7 @@ impl Client {
 
     /// Returns the last nonce and the value of `account` on its home replica.
     pub fn get(&self, account: u64) -> Option<(u64, Value)> {
-        self.slots[Self::home(account) as usize - 1].account(account)
+        self.slots[Self::home_replica(account) as usize - 1].account(account)
     }
 
     /// Submits `transaction` to all running replicas, and returns whether any accepted it. On a

@@ -13,7 +13,7 @@ use tokio::time::MissedTickBehavior;
 use super::client::Client;
 use super::config::{ClusterConfig, Members, REPLICAS, ReplicaId};
 use super::ledger::Agreement;
-use super::mempool::Receipts;
+use super::mempool::Confirmations;
 use super::network::Switch;
 use super::probe::Probe;
 use super::replica::{Progress, Slot, run_blocking};
@@ -41,7 +41,7 @@ pub struct Cluster {
     /// Indexed like `slots`.
     threads: Mutex<Vec<Threads>>,
     /// Notifies clients when their transactions are confirmed.
-    receipts: Arc<Receipts>,
+    confirmations: Arc<Confirmations>,
     gauge_task: Option<JoinHandle<()>>,
 }
 
@@ -53,7 +53,7 @@ impl fmt::Debug for Cluster {
 
 /// The cluster's state for the status line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ClusterView {
+pub struct ClusterStatus {
     /// The highest view (round of the HotStuff protocol) that any replica has entered.
     pub view: u64,
     /// The highest number of blocks that any replica has committed.
@@ -72,14 +72,14 @@ impl Cluster {
         let probes: Result<Vec<Probe>, _> = (1..=REPLICAS).map(probe).collect();
         let probes = probes.context("the replicas' metrics cannot be registered")?;
         let switch = Arc::new(Switch::new(Members::new(), &probes));
-        let (receipts, agreement) = (Arc::<Receipts>::default(), Arc::<Agreement>::default());
+        let (confirmations, agreement) = (Arc::<Confirmations>::default(), Arc::<Agreement>::default());
         let slot =
-            |(id, probe)| Slot::new(id, switch.clone(), receipts.clone(), agreement.clone(), probe);
+            |(id, probe)| Slot::new(id, switch.clone(), confirmations.clone(), agreement.clone(), probe);
         let slots: Arc<[Slot]> = (1..).zip(probes).map(slot).collect();
         let threads = Mutex::new((0..REPLICAS).map(|_| None).collect());
         let gauge_task =
             config.metrics.is_some().then(|| tokio::spawn(update_gauges(slots.clone())));
-        let cluster = Self { switch, slots, threads, receipts, gauge_task };
+        let cluster = Self { switch, slots, threads, confirmations, gauge_task };
         if let Err(error) = cluster.initialize().await {
             // Report the initialization error, even if the shutdown fails too.
             let _ = cluster.shutdown().await;
@@ -113,7 +113,7 @@ impl Cluster {
     }
 
     pub fn client(&self) -> Client {
-        Client::new(self.slots.clone(), self.switch.clone(), self.receipts.clone())
+        Client::new(self.slots.clone(), self.switch.clone(), self.confirmations.clone())
     }
 
     /// Returns the network that connects the replicas.
@@ -124,7 +124,7 @@ impl Cluster {
     /// Pauses or resumes recording. tachometer's threads keep running.
     pub fn pause_recording(&self, is_paused: bool) {
         for slot in self.slots.iter() {
-            slot.probe().pause(is_paused);
+            slot.probe().set_paused(is_paused);
         }
     }
 
@@ -158,7 +158,7 @@ impl Cluster {
     }
 
     /// Returns the cluster's state for the status line.
-    pub fn view(&self) -> ClusterView {
+    pub fn status(&self) -> ClusterStatus {
         let running: Vec<ReplicaId> = self.switch.running().collect();
         let replicas: Vec<(ReplicaId, Progress)> =
             (1..).zip(self.slots.iter().map(|slot| slot.progress().unwrap_or_default())).collect();
@@ -167,7 +167,7 @@ impl Cluster {
         let behind = |(id, progress): &(ReplicaId, Progress)| {
             (*id, running.contains(id).then(|| highest - blocks(progress)))
         };
-        ClusterView {
+        ClusterStatus {
             view: replicas.iter().map(|(_, progress)| progress.view).max().unwrap_or(0),
             blocks: highest,
             behind: replicas.iter().map(behind).collect(),

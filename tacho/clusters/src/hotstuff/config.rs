@@ -19,7 +19,7 @@ pub type ReplicaId = u64;
 pub const REPLICAS: u64 = 4;
 
 /// The number of replicas that may crash or be Byzantine.
-pub const FAULTS: usize = 1;
+pub const MAX_FAULTY: usize = 1;
 
 /// Each replica's voting power, which also determines how often it leads. Of every seven views, the
 /// last replica leads one, and each other replica leads two.
@@ -27,11 +27,11 @@ pub const FAULTS: usize = 1;
 /// A block commits when three consecutive views have a certificate, and a certificate needs the
 /// leaders of its own view and of the next. With equal powers and one of four replicas down, there
 /// are never four consecutive live leaders, so nothing commits. With these powers, six consecutive
-/// views have a live leader while the [lightest](LIGHTEST) replica is down.
-pub const POWERS: [u64; REPLICAS as usize] = [2, 2, 2, 1];
+/// views have a live leader while [`LIGHTEST_REPLICA`] is down.
+pub const VOTING_POWERS: [u64; REPLICAS as usize] = [2, 2, 2, 1];
 
 /// The replica with the least voting power. The others keep committing while it is down.
-pub const LIGHTEST: ReplicaId = REPLICAS;
+pub const LIGHTEST_REPLICA: ReplicaId = REPLICAS;
 
 /// The timeout of a view. hotstuff_rs truncates it to whole seconds, so a shorter one would be
 /// zero.
@@ -52,13 +52,13 @@ const ADVERTISE_EVERY: Duration = Duration::from_millis(250);
 const SYNC_AFTER: Duration = Duration::from_secs(2);
 
 /// The maximum number of blocks in one sync response.
-const SYNC_BLOCKS: u32 = 200;
+const MAX_SYNC_BLOCKS: u32 = 200;
 
 /// The maximum number of transactions in one block.
-pub const BLOCK_TRANSACTIONS: usize = 1_024;
+pub const MAX_BLOCK_TRANSACTIONS: usize = 1_024;
 
 /// The capacity of a replica's mempool. Further transactions are rejected, and their clients retry.
-pub const MEMPOOL_TRANSACTIONS: usize = 16_384;
+pub const MEMPOOL_CAPACITY: usize = 16_384;
 
 /// How long a leader without transactions waits for one before it proposes an empty block.
 pub const IDLE_BLOCK_EVERY: Duration = Duration::from_millis(20);
@@ -118,7 +118,7 @@ impl Members {
     /// Returns the initial state: no data, and all members as validators.
     pub fn genesis(&self) -> (AppStateUpdates, ValidatorSetState) {
         let mut updates = ValidatorSetUpdates::new();
-        for (key, power) in self.keys.iter().zip(POWERS) {
+        for (key, power) in self.keys.iter().zip(VOTING_POWERS) {
             updates.insert(key.verifying_key(), Power::new(power));
         }
         let mut validators = ValidatorSet::new();
@@ -133,7 +133,7 @@ impl Members {
         Configuration::builder()
             .me(self.signing_key(id))
             .chain_id(ChainID::new(1))
-            .block_sync_request_limit(SYNC_BLOCKS)
+            .block_sync_request_limit(MAX_SYNC_BLOCKS)
             .block_sync_server_advertise_time(ADVERTISE_EVERY)
             .block_sync_response_timeout(Duration::from_secs(1))
             .block_sync_blacklist_expiry_time(Duration::from_secs(2))
@@ -174,8 +174,8 @@ mod tests {
 
     #[test]
     fn any_three_replicas_form_a_quorum() {
-        let total: u64 = POWERS.iter().sum();
-        for power in POWERS {
+        let total: u64 = VOTING_POWERS.iter().sum();
+        for power in VOTING_POWERS {
             assert!(total - power > total * 2 / 3, "without {power} of {total}");
         }
     }

@@ -144,7 +144,7 @@ impl Observer {
         let views = self.views.lock();
         let entered_at = views.entered_at.filter(|_| views.view == event.proposal.view.int());
         self.probe.block_proposed(since(entered_at, event.timestamp));
-        self.ledger.proposed(event.proposal.block.hash, event.timestamp);
+        self.ledger.on_proposed(event.proposal.block.hash, event.timestamp);
     }
 
     fn proposal_received(&self, event: &ReceiveProposalEvent) {
@@ -203,8 +203,7 @@ impl Observer {
 
     /// Starts a replica whose events go to this observer.
     ///
-    /// If the probe has no registered metrics, only the two handlers that confirm transactions are
-    /// registered.
+    /// If the probe is disabled, only the two handlers that confirm transactions are registered.
     pub fn start(
         self: &Arc<Self>,
         app: impl App<Store> + 'static,
@@ -238,12 +237,12 @@ impl Observer {
             .kv_store(store)
             .configuration(configuration)
             .on_insert_block(bind(self, |this, event: &InsertBlockEvent| {
-                this.ledger.inserted(&event.block, event.timestamp);
+                this.ledger.on_inserted(&event.block, event.timestamp);
             }))
             .on_commit_block(bind(self, |this, event: &CommitBlockEvent| {
-                this.ledger.committed(event.block, event.timestamp);
+                this.ledger.on_committed(event.block, event.timestamp);
             }));
-        if !self.probe.is_registered() {
+        if !self.probe.is_enabled() {
             return spec.build().start();
         }
         spec.on_start_view(bind_as_hook(self, Self::view_started))
@@ -253,7 +252,7 @@ impl Observer {
             .on_receive_phase_vote(bind_as_hook(self, Self::vote_received))
             .on_collect_pc(bind_as_hook(self, Self::certificate_collected))
             .on_update_highest_pc(bind_as_hook(self, |this, _: &UpdateHighestPCEvent| {
-                this.probe.certified();
+                this.probe.higher_certificate_seen();
             }))
             .on_phase_vote(bind_as_hook(self, Self::voted))
             .on_view_timeout(bind_as_hook(self, |this, event: &ViewTimeoutEvent| {

@@ -5,25 +5,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cluster::Cluster;
-use super::config::{LIGHTEST, MAX_DOWNTIME, ReplicaId};
+use super::config::{LIGHTEST_REPLICA, MAX_DOWNTIME, ReplicaId};
 use crate::context::RunContext;
 use crate::timeline::Event;
 
 /// The minimum duration of a fault. Two views (rounds of the protocol) take this long to time out.
-pub const SHORTEST: Duration = Duration::from_secs(2);
+pub const MIN_DURATION: Duration = Duration::from_secs(2);
 
 /// The maximum duration of a fault.
-pub const LONGEST: Duration = MAX_DOWNTIME;
+pub const MAX_DURATION: Duration = MAX_DOWNTIME;
 
 /// The latency of a slow network. Delivering a proposal and then its votes takes longer than the
 /// view timeout.
 pub const SLOW_NETWORK_DELAY: Duration = Duration::from_millis(700);
 
 /// A replica that is needed for commits. While it is down, the other replicas move from view to
-/// view but commit nothing. See [`POWERS`](super::config::POWERS).
-pub const CRITICAL: ReplicaId = 1;
+/// view but commit nothing. See [`VOTING_POWERS`](super::config::VOTING_POWERS).
+pub const CRITICAL_REPLICA: ReplicaId = 1;
 
-/// A fault. Unless noted, it affects [`LIGHTEST`], the replica with the least voting power.
+/// A fault. Unless noted, it affects [`LIGHTEST_REPLICA`], the replica with the least voting power.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// The replica is stopped, and later restarted from its stored state.
@@ -37,14 +37,14 @@ pub enum Fault {
     FillStorage,
     /// All messages between replicas are delayed by [`SLOW_NETWORK_DELAY`].
     SlowNetwork,
-    /// The outgoing messages of the [critical](CRITICAL) replica are dropped.
+    /// The outgoing messages of [`CRITICAL_REPLICA`] are dropped.
     HaltCommits,
 }
 
 impl Fault {
     /// Starts or ends the fault, and returns the event to add to the timeline.
     pub async fn set(self, cluster: &Cluster, is_on: bool) -> anyhow::Result<Event> {
-        let replica = LIGHTEST;
+        let replica = LIGHTEST_REPLICA;
         Ok(match self {
             Self::Stop if is_on => {
                 cluster.stop(replica).await?;
@@ -55,7 +55,7 @@ impl Fault {
                 Event::ReplicaRestarted { replica }
             }
             Self::HaltCommits => {
-                let replica = CRITICAL;
+                let replica = CRITICAL_REPLICA;
                 cluster.switch().set_muted(replica, is_on);
                 if is_on {
                     Event::ReplicaMuted { replica }
@@ -101,7 +101,7 @@ pub async fn inject(
 ) -> anyhow::Result<()> {
     let mut ticker = context.ticker(span);
     let mut is_on = false;
-    while ticker.next().await {
+    while ticker.wait_for_tick().await {
         is_on = !is_on;
         context.timeline.add(fault.set(&cluster, is_on).await?);
     }

@@ -55,7 +55,7 @@ impl Handles {
 }
 
 /// Returns the rules that ship with the catalogue's HotStuff metrics.
-pub fn shipped_rules() -> anyhow::Result<Vec<tachometer::rules::RuleFile>> {
+pub fn built_in_rules() -> anyhow::Result<Vec<tachometer::rules::RuleFile>> {
     let bundles = catalogue::hotstuff2::HotStuffMetrics::declarations();
     Ok(vec![tachometer::rules::RuleFile::of_bundles("hotstuff.yml", &bundles)?])
 }

@@ -11,7 +11,7 @@ use hotstuff_rs::types::data_types::CryptoHash;
 use parking_lot::Mutex;
 
 use super::config::{BLOCKS_KEPT, ReplicaId};
-use super::mempool::{Mempool, Receipts};
+use super::mempool::{Mempool, Confirmations};
 use super::probe::{CacheResult, Commit, Probe, SafetyViolation};
 use super::store::Store;
 use super::transaction::{TRANSACTION_BYTES, Transaction};
@@ -63,7 +63,7 @@ pub struct Ledger {
     replica: ReplicaId,
     mempool: Mempool,
     /// Notifies clients when their transactions are confirmed.
-    receipts: Arc<Receipts>,
+    confirmations: Arc<Confirmations>,
     agreement: Arc<Agreement>,
     blocks: Mutex<BlockCache>,
     store: Store,
@@ -73,13 +73,13 @@ pub struct Ledger {
 impl Ledger {
     pub fn new(
         replica: ReplicaId,
-        receipts: Arc<Receipts>,
+        confirmations: Arc<Confirmations>,
         agreement: Arc<Agreement>,
         store: Store,
         probe: Probe,
     ) -> Self {
         let (mempool, blocks) = (Mempool::default(), Mutex::default());
-        Self { replica, mempool, receipts, agreement, blocks, store, probe }
+        Self { replica, mempool, confirmations, agreement, blocks, store, probe }
     }
 
     pub fn mempool(&self) -> &Mempool {
@@ -94,14 +94,14 @@ impl Ledger {
     }
 
     /// Records when this replica proposed `block`, so that the time to its commit can be measured.
-    pub fn proposed(&self, block: CryptoHash, at: SystemTime) {
+    pub fn on_proposed(&self, block: CryptoHash, at: SystemTime) {
         let mut blocks = self.blocks.lock();
         blocks.proposals.truncate(MAX_TRACKED_PROPOSALS - 1);
         blocks.proposals.push_front((block, at));
     }
 
     /// Caches `block`, which hotstuff_rs has just inserted into its block tree.
-    pub fn inserted(&self, block: &Block, at: SystemTime) {
+    pub fn on_inserted(&self, block: &Block, at: SystemTime) {
         let transactions = transactions(block);
         let mut blocks = self.blocks.lock();
         let hash = block.hash.bytes();
@@ -121,7 +121,7 @@ impl Ledger {
 
     /// Processes the commit of `block`: records its metrics, removes its transactions from the
     /// mempool, and reports them to the waiting clients.
-    pub fn committed(&self, block: CryptoHash, at: SystemTime) {
+    pub fn on_committed(&self, block: CryptoHash, at: SystemTime) {
         let mut blocks = self.blocks.lock();
         let cached = blocks.by_hash.remove(&block.bytes());
         blocks.transaction_count -= cached.as_ref().map_or(0, |cached| cached.transactions.len());
@@ -149,7 +149,7 @@ impl Ledger {
         });
         if !transactions.is_empty() {
             self.mempool.remove(transactions);
-            self.receipts.committed(self.replica, transactions);
+            self.confirmations.report_commit(self.replica, transactions);
         }
     }
 
@@ -206,8 +206,8 @@ mod tests {
         let (one, two) = (ledger(1), ledger(2));
         let now = SystemTime::now();
         let commit = |ledger: &Ledger, block: &Block| {
-            ledger.inserted(block, now);
-            ledger.committed(block.hash, now);
+            ledger.on_inserted(block, now);
+            ledger.on_committed(block.hash, now);
         };
         let violations = || {
             let name = "hotstuff_safety_violations_total";
@@ -231,7 +231,7 @@ mod tests {
         let store = Store::new(Probe::default());
         let ledger = Ledger::new(1, Arc::default(), Arc::default(), store, Probe::default());
         for height in 0..2 * MAX_CACHED_BLOCKS as u64 {
-            ledger.inserted(&block(height, height), SystemTime::now());
+            ledger.on_inserted(&block(height, height), SystemTime::now());
         }
         let blocks = ledger.blocks.lock();
         assert_eq!(

@@ -3,14 +3,14 @@
 
 use super::client::Client;
 use super::cluster::Cluster;
-use crate::load::{Target, Work, Worker};
+use crate::load::{Target, ClientTask, Worker};
 
 /// A client reads its account after its first transaction, and then once per this many
 /// transactions.
 const QUERY_EVERY: u64 = 16;
 
 impl Target for Cluster {
-    fn work(&self, worker: Worker) -> Work {
+    fn client_task(&self, worker: Worker) -> ClientTask {
         Box::pin(put_until_stopped(self.client(), worker))
     }
 }
@@ -23,7 +23,7 @@ async fn put_until_stopped(mut client: Client, mut worker: Worker) {
         // Make each value unique by combining the account with the number of earlier transactions.
         let value = (u128::from(account) << 64 | u128::from(completed)).to_le_bytes();
         let result = client.put(account, value).await;
-        worker.count(result.map(|confirmed| confirmed.retries));
+        worker.count_outcome(result.map(|confirmed| confirmed.retries));
         completed += 1;
         if completed % QUERY_EVERY == 1 {
             client.get(account);

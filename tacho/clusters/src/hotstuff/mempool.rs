@@ -7,7 +7,7 @@ use hashbrown::HashMap;
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::oneshot;
 
-use super::config::{FAULTS, MEMPOOL_TRANSACTIONS, ReplicaId};
+use super::config::{MAX_FAULTY, MEMPOOL_CAPACITY, ReplicaId};
 use super::transaction::Transaction;
 
 /// One replica's pending transactions, oldest first. Each account has at most one, because a client
@@ -22,7 +22,7 @@ impl Mempool {
     /// Adds `transaction`. Returns `false` if the pool is full.
     pub fn offer(&self, transaction: Transaction) -> bool {
         let mut waiting = self.waiting.lock();
-        if waiting.len() >= MEMPOOL_TRANSACTIONS {
+        if waiting.len() >= MEMPOOL_CAPACITY {
             return false;
         }
         waiting.push_back(transaction);
@@ -41,7 +41,7 @@ impl Mempool {
     }
 
     /// Waits until the pool is not empty, or until `deadline`.
-    pub fn wait_until(&self, deadline: Instant) {
+    pub fn wait_for_transaction(&self, deadline: Instant) {
         let mut waiting = self.waiting.lock();
         while waiting.is_empty() && !self.not_empty.wait_until(&mut waiting, deadline).timed_out() {
         }
@@ -82,10 +82,10 @@ impl Mempool {
     }
 }
 
-/// The clients that wait for a confirmation, by account. Up to [`FAULTS`] replicas may be
-/// Byzantine, so a transaction is confirmed only when `FAULTS + 1` replicas have committed it.
+/// The clients that wait for a confirmation, by account. Up to [`MAX_FAULTY`] replicas may be
+/// Byzantine, so a transaction is confirmed only when `MAX_FAULTY + 1` replicas have committed it.
 #[derive(Debug, Default)]
-pub struct Receipts(Mutex<HashMap<u64, Waiter>>);
+pub struct Confirmations(Mutex<HashMap<u64, Waiter>>);
 
 #[derive(Debug)]
 struct Waiter {
@@ -95,23 +95,23 @@ struct Waiter {
     confirmation: oneshot::Sender<()>,
 }
 
-impl Receipts {
+impl Confirmations {
     /// Returns a receiver that is notified when transaction `nonce` of `account` is confirmed. This
     /// replaces any earlier waiter for the account.
-    pub fn expect(&self, account: u64, nonce: u64) -> oneshot::Receiver<()> {
+    pub fn add_waiter(&self, account: u64, nonce: u64) -> oneshot::Receiver<()> {
         let (confirmation, receiver) = oneshot::channel();
         self.0.lock().insert(account, Waiter { nonce, confirmed_by: 0, confirmation });
         receiver
     }
 
     /// Removes the waiter for `account`.
-    pub fn forget(&self, account: u64) {
+    pub fn remove_waiter(&self, account: u64) {
         self.0.lock().remove(&account);
     }
 
     /// Records that `replica` has committed `transactions`, and notifies the clients whose
     /// transactions are now confirmed.
-    pub fn committed(&self, replica: ReplicaId, transactions: &[Transaction]) {
+    pub fn report_commit(&self, replica: ReplicaId, transactions: &[Transaction]) {
         let mut waiting = self.0.lock();
         for transaction in transactions {
             let Some(client) = waiting.get_mut(&transaction.account) else { continue };
@@ -119,7 +119,7 @@ impl Receipts {
                 continue;
             }
             client.confirmed_by |= 1 << replica;
-            if client.confirmed_by.count_ones() as usize > FAULTS
+            if client.confirmed_by.count_ones() as usize > MAX_FAULTY
                 && let Some(client) = waiting.remove(&transaction.account)
             {
                 // The client may have timed out.
@@ -167,21 +167,21 @@ mod tests {
     fn a_full_pool_rejects_transactions() {
         let pool = Mempool::default();
         assert!(
-            (0..MEMPOOL_TRANSACTIONS as u64).all(|account| pool.offer(transaction(account, 1)))
+            (0..MEMPOOL_CAPACITY as u64).all(|account| pool.offer(transaction(account, 1)))
         );
         assert!(!pool.offer(transaction(0, 2)));
-        assert_eq!(pool.len(), MEMPOOL_TRANSACTIONS);
+        assert_eq!(pool.len(), MEMPOOL_CAPACITY);
     }
 
     #[test]
     fn confirmation_needs_two_distinct_replicas() {
-        let receipts = Receipts::default();
-        let mut confirmation = receipts.expect(7, 3);
-        receipts.committed(1, &[transaction(7, 3)]);
-        receipts.committed(1, &[transaction(7, 3)]);
-        receipts.committed(2, &[transaction(7, 2), transaction(8, 3)]);
+        let confirmations = Confirmations::default();
+        let mut confirmation = confirmations.add_waiter(7, 3);
+        confirmations.report_commit(1, &[transaction(7, 3)]);
+        confirmations.report_commit(1, &[transaction(7, 3)]);
+        confirmations.report_commit(2, &[transaction(7, 2), transaction(8, 3)]);
         assert!(confirmation.try_recv().is_err());
-        receipts.committed(2, &[transaction(7, 3)]);
+        confirmations.report_commit(2, &[transaction(7, 3)]);
         assert!(confirmation.try_recv().is_ok());
     }
 }

@@ -6,7 +6,7 @@
 //! ```text
 //! client ─► mempool of each replica ─► app ──► hotstuff_rs ──► network ─► hotstuff_rs ─► app ─► store
 //!   ▲                                 (leader)                (switch)    (all)
-//!   └──── receipts, from two replicas ◄── ledger ◄── events ◄──┘
+//!   └─ confirmations, from 2 replicas ◄── ledger ◄── events ◄──┘
 //! ```
 //!
 //! `load` runs the clients. `cluster` starts and stops replicas, `replica` assembles one replica,
@@ -41,7 +41,7 @@
 //! # Workarounds for hotstuff_rs 0.4
 //!
 //! - Timeouts are whole seconds (`config::VIEW_TIMEOUT`).
-//! - Four replicas of equal power commit nothing while one is down (`config::POWERS`).
+//! - Four replicas of equal power commit nothing while one is down (`config::VOTING_POWERS`).
 //! - The unused part of a view's timeout carries over to later views (`config::EPOCH_VIEWS`).
 //! - Two threads of each replica busy-poll (`priority`). A third would busy-poll if receiving a
 //!   message did not block (`network`).

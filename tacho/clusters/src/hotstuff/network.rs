@@ -49,7 +49,7 @@ struct Port {
     /// `None` while the replica is stopped.
     inbox: RwLock<Option<Sender<Envelope>>>,
     /// The number of messages in the inbox.
-    waiting: AtomicUsize,
+    inbox_len: AtomicUsize,
     is_isolated: AtomicBool,
     is_muted: AtomicBool,
     is_byzantine: AtomicBool,
@@ -94,7 +94,7 @@ impl Switch {
         let (sender, inbox) = channel();
         let local = self.port(id);
         // Relaxed: the count publishes nothing else, and there is no sender yet.
-        local.waiting.store(0, Ordering::Relaxed);
+        local.inbox_len.store(0, Ordering::Relaxed);
         *local.inbox.write() = Some(sender);
         for peer in self.running().filter(|peer| *peer != id) {
             // The connection is inbound for the peer, and outbound for `id`.
@@ -199,9 +199,9 @@ impl Switch {
     }
 
     /// Returns the number of messages in the inbox of `id`.
-    pub fn waiting(&self, id: ReplicaId) -> usize {
+    pub fn inbox_len(&self, id: ReplicaId) -> usize {
         // Relaxed: a statistic.
-        self.port(id).waiting.load(Ordering::Relaxed)
+        self.port(id).inbox_len.load(Ordering::Relaxed)
     }
 
     /// Returns the number of messages delivered to all replicas.
@@ -225,10 +225,10 @@ impl Switch {
         let inbox = inbox.as_ref().ok_or(ConnectionError::ConnectionRefused)?;
         // Count the message as sent before the receiver can count it as received.
         on_send();
-        // Relaxed: `waiting` and `delivered` are only statistics.
-        port.waiting.fetch_add(1, Ordering::Relaxed);
+        // Relaxed: `inbox_len` and `delivered` are only statistics.
+        port.inbox_len.fetch_add(1, Ordering::Relaxed);
         if inbox.send(envelope).is_err() {
-            port.waiting.fetch_sub(1, Ordering::Relaxed);
+            port.inbox_len.fetch_sub(1, Ordering::Relaxed);
             return Err(ConnectionError::ConnectionRefused);
         }
         self.delivered.fetch_add(1, Ordering::Relaxed);
@@ -330,7 +330,7 @@ impl Network for Endpoint {
             std::thread::sleep(due.saturating_duration_since(Instant::now()));
         }
         // Relaxed: see `Switch::deliver`.
-        self.switch.port(self.id).waiting.fetch_sub(1, Ordering::Relaxed);
+        self.switch.port(self.id).inbox_len.fetch_sub(1, Ordering::Relaxed);
         if origin != self.id {
             let taken_at = self.probe().stamp();
             self.probe().message_received(origin, kind, bytes.len());

@@ -12,7 +12,7 @@ use super::app::Accounts;
 use super::config::{ReplicaId, STORAGE_BYTES};
 use super::events::Observer;
 use super::ledger::{Agreement, Ledger};
-use super::mempool::Receipts;
+use super::mempool::Confirmations;
 use super::network::Switch;
 use super::probe::{Observation, Probe};
 use super::store::Store;
@@ -49,14 +49,14 @@ impl Slot {
     pub fn new(
         id: ReplicaId,
         switch: Arc<Switch>,
-        receipts: Arc<Receipts>,
+        confirmations: Arc<Confirmations>,
         agreement: Arc<Agreement>,
         probe: Probe,
     ) -> Self {
         let store = Store::new(probe.clone());
         let (state, validators) = switch.members().genesis();
         Replica::initialize(store.clone(), state, validators);
-        let ledger = Ledger::new(id, receipts, agreement, store.clone(), probe.clone());
+        let ledger = Ledger::new(id, confirmations, agreement, store.clone(), probe.clone());
         Self { id, switch, store, ledger: Arc::new(ledger), probe, is_running: Arc::default() }
     }
 
@@ -145,7 +145,7 @@ impl Slot {
             self.probe.set_sampled_gauges(&Observation {
                 size: self.store.size(),
                 cache_bytes: self.ledger.cache_bytes(),
-                waiting: self.switch.waiting(self.id),
+                inbox_len: self.switch.inbox_len(self.id),
             });
         }
     }

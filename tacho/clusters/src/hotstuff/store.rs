@@ -21,14 +21,14 @@ use crate::clock::Stamp;
 use crate::profiler::profile_as_hook;
 
 /// One in this many reads is timed.
-pub const ONE_READ_IN: NonZeroU32 = NonZeroU32::new(32).unwrap();
+pub const READ_SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(32).unwrap();
 
 /// One written key in this many is timed. Every batch is timed.
-pub const ONE_WRITE_IN: NonZeroU32 = NonZeroU32::new(8).unwrap();
+pub const WRITE_SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(8).unwrap();
 
 thread_local! {
-    static READ_SAMPLER: RefCell<Sampler> = RefCell::new(Sampler::one_in(ONE_READ_IN));
-    static WRITE_SAMPLER: RefCell<Sampler> = RefCell::new(Sampler::one_in(ONE_WRITE_IN));
+    static READ_SAMPLER: RefCell<Sampler> = RefCell::new(Sampler::one_in(READ_SAMPLE_EVERY));
+    static WRITE_SAMPLER: RefCell<Sampler> = RefCell::new(Sampler::one_in(WRITE_SAMPLE_EVERY));
 }
 
 /// The size of a store.

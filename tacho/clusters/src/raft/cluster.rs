@@ -41,7 +41,7 @@ pub struct Cluster {
 
 /// The cluster's state for the status line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ClusterView {
+pub struct ClusterStatus {
     pub leader: Option<NodeId>,
     pub term: u64,
     /// Each follower's lag in entries, or `None` if it is stopped.
@@ -62,7 +62,7 @@ impl Cluster {
             };
             let probe = match &config.metrics {
                 Some(registry) => {
-                    NodeProbe::register(registry, &config.name(), id, config.sample_every)?
+                    NodeProbe::register(registry, &config.group_name(), id, config.sample_every)?
                 }
                 None => NodeProbe::off(),
             };
@@ -90,7 +90,7 @@ impl Cluster {
         let first = self.router.endpoint(self.config.group % NODES + 1);
         let first = first.context("the first node has stopped")?;
         first.raft.initialize(members).await.context("the cluster cannot be formed")?;
-        self.wait_for_leader(self.config.election_timeout()).await?;
+        self.wait_for_leader(self.config.leader_wait_timeout()).await?;
         Ok(())
     }
 
@@ -188,7 +188,7 @@ impl Cluster {
     }
 
     /// Returns the cluster's state for the status line.
-    pub async fn view(&self) -> ClusterView {
+    pub async fn status(&self) -> ClusterStatus {
         let (term, leader) = self.router.leader().unwrap_or_default();
         let slots = self.slots.lock().await;
         let leader_metrics =
@@ -203,7 +203,7 @@ impl Cluster {
         let followers = slots.iter().filter(|(id, _)| **id != leader);
         let followers =
             followers.map(|(id, slot)| (*id, slot.node.as_ref().and_then(|_| lag(id)))).collect();
-        ClusterView { leader: leader_metrics.map(|_| leader), term, followers }
+        ClusterStatus { leader: leader_metrics.map(|_| leader), term, followers }
     }
 
     /// Returns an error if a node has stopped unexpectedly.

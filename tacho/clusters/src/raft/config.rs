@@ -24,21 +24,21 @@ pub const SNAPSHOT_AFTER_BYTES: u64 = 64 << 20;
 pub const ENTRIES_KEPT_BEHIND_SNAPSHOT: u64 = 1_000;
 
 /// The maximum number of entries in one `append_entries` call.
-pub const ENTRIES_PER_CALL: u64 = 1_000;
+pub const MAX_ENTRIES_PER_CALL: u64 = 1_000;
 
 /// The maximum number of commands in one entry.
-pub const COMMANDS_PER_ENTRY: usize = 256;
+pub const MAX_COMMANDS_PER_ENTRY: usize = 256;
 
 /// The heartbeat interval when only one Raft group runs.
 pub const HEARTBEAT: Duration = Duration::from_millis(50);
 
 /// A run fails if no leader is elected within this time.
-pub const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
+pub const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 // The entries that remain after a snapshot must not trigger the next one. A command takes less than
 // 64 bytes.
 const _: () =
-    assert!(ENTRIES_KEPT_BEHIND_SNAPSHOT * (COMMANDS_PER_ENTRY as u64) * 64 < SNAPSHOT_AFTER_BYTES);
+    assert!(ENTRIES_KEPT_BEHIND_SNAPSHOT * (MAX_COMMANDS_PER_ENTRY as u64) * 64 < SNAPSHOT_AFTER_BYTES);
 
 /// Where the log is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, serde::Serialize)]
@@ -96,17 +96,17 @@ impl ClusterConfig {
     }
 
     /// The value of the `group` label.
-    pub fn name(&self) -> String {
+    pub fn group_name(&self) -> String {
         format!("demo/{}", self.group)
     }
 
-    /// [`ELECTION_TIMEOUT`], scaled to the heartbeat interval.
-    pub fn election_timeout(&self) -> Duration {
-        ELECTION_TIMEOUT.mul_f64(self.heartbeat.div_duration_f64(HEARTBEAT))
+    /// [`LEADER_WAIT_TIMEOUT`], scaled to the heartbeat interval.
+    pub fn leader_wait_timeout(&self) -> Duration {
+        LEADER_WAIT_TIMEOUT.mul_f64(self.heartbeat.div_duration_f64(HEARTBEAT))
     }
 
     /// Converts this to openraft's configuration.
-    pub(crate) fn openraft(&self) -> anyhow::Result<Arc<openraft::Config>> {
+    pub(crate) fn to_openraft(&self) -> anyhow::Result<Arc<openraft::Config>> {
         // openraft takes all durations in milliseconds.
         let heartbeat_ms = u64::try_from(self.heartbeat.as_millis())?;
         let config = openraft::Config {
@@ -115,7 +115,7 @@ impl ClusterConfig {
             election_timeout_min: 3 * heartbeat_ms,
             election_timeout_max: 6 * heartbeat_ms,
             install_snapshot_timeout: 2_000,
-            max_payload_entries: ENTRIES_PER_CALL,
+            max_payload_entries: MAX_ENTRIES_PER_CALL,
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_after_entries),
             max_in_snapshot_log_to_keep: ENTRIES_KEPT_BEHIND_SNAPSHOT
                 .min(self.snapshot_after_entries),

@@ -56,9 +56,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The current groups. This handle is shared with the clients.
 #[derive(Clone, Debug, Default)]
-pub struct Members(Arc<RwLock<VecDeque<Arc<Cluster>>>>);
+pub struct ActiveGroups(Arc<RwLock<VecDeque<Arc<Cluster>>>>);
 
-impl Members {
+impl ActiveGroups {
     pub fn count(&self) -> usize {
         self.0.read().len()
     }
@@ -87,7 +87,7 @@ struct State {
 #[derive(Debug)]
 pub struct Groups {
     config: ClusterConfig,
-    members: Members,
+    active_groups: ActiveGroups,
     state: Mutex<State>,
 }
 
@@ -114,13 +114,13 @@ impl Groups {
             allow_more_open_files();
         }
         let state = Mutex::new(State { next_group: count, ..State::default() });
-        let groups = Self { config, members: Members::default(), state };
+        let groups = Self { config, active_groups: ActiveGroups::default(), state };
         let starts = (0..count).map(|group| {
             let start = groups.start_group(group);
-            let members = groups.members();
+            let active_groups = groups.active_groups();
             async move {
                 let group = Arc::new(start.await?);
-                members.0.write().push_back(group);
+                active_groups.0.write().push_back(group);
                 Ok(())
             }
         });
@@ -129,7 +129,7 @@ impl Groups {
             let _ = groups.shutdown().await;
             return Err(error);
         }
-        groups.members.0.write().make_contiguous().sort_by_key(|group| group.config().group);
+        groups.active_groups.0.write().make_contiguous().sort_by_key(|group| group.config().group);
         Ok(groups)
     }
 
@@ -139,12 +139,12 @@ impl Groups {
             LogKind::Disk => "use fewer groups or --log memory",
             LogKind::Memory => "use fewer groups",
         };
-        let failure = format!("group {} cannot start ({advice})", config.name());
+        let failure = format!("group {} cannot start ({advice})", config.group_name());
         async move { Cluster::start(config).await.context(failure) }
     }
 
-    pub fn members(&self) -> Members {
-        self.members.clone()
+    pub fn active_groups(&self) -> ActiveGroups {
+        self.active_groups.clone()
     }
 
     /// Creates a group, and then removes the oldest group other than the first.
@@ -154,19 +154,19 @@ impl Groups {
         // a quorum.
         let created = Arc::new(self.start_group(state.next_group).await?);
         state.next_group += 1;
-        self.members.0.write().push_back(created.clone());
+        self.active_groups.0.write().push_back(created.clone());
         for node in &state.isolated_nodes {
             created.set_isolated(*node, true);
         }
         for node in &state.stopped_nodes {
             created.kill(*node).await?;
         }
-        timeline.add(Event::GroupCreated { group: created.config().name() });
+        timeline.add(Event::GroupCreated { group: created.config().group_name() });
 
-        let oldest = self.members.0.write().remove(1).context("there is no group to remove")?;
+        let oldest = self.active_groups.0.write().remove(1).context("there is no group to remove")?;
         // Release the lock before waiting for the clients, whose writes may need a node to restart.
         drop(state);
-        let group = oldest.config().name();
+        let group = oldest.config().group_name();
         into_exclusive(oldest).await.remove().await.with_context(|| format!("group {group}"))?;
         timeline.add(Event::GroupRemoved { group });
         Ok(())
@@ -174,15 +174,15 @@ impl Groups {
 
     /// Returns an error if a replica that should be running has stopped.
     pub async fn check(&self) -> anyhow::Result<()> {
-        for group in self.members.all() {
-            group.check().await.with_context(|| format!("group {}", group.config().name()))?;
+        for group in self.active_groups.all() {
+            group.check().await.with_context(|| format!("group {}", group.config().group_name()))?;
         }
         Ok(())
     }
 
     /// Stops all groups and deletes their logs. All clients must have stopped.
     pub async fn shutdown(self) -> anyhow::Result<()> {
-        let groups = std::mem::take(&mut *self.members.0.write());
+        let groups = std::mem::take(&mut *self.active_groups.0.write());
         let stops =
             groups.into_iter().map(|group| async { into_exclusive(group).await.shutdown().await });
         run_all(stops.collect()).await
@@ -191,20 +191,20 @@ impl Groups {
 
 impl Nodes for Groups {
     async fn elected_leader(&self) -> anyhow::Result<NodeId> {
-        self.members.nth(0).elected_leader().await
+        self.active_groups.nth(0).elected_leader().await
     }
 
     async fn kill(&self, node: NodeId) -> anyhow::Result<()> {
         let mut state = self.state.lock().await;
         state.stopped_nodes.insert(node);
-        let groups = self.members.all().into_iter();
+        let groups = self.active_groups.all().into_iter();
         run_all(groups.map(|group| async move { group.kill(node).await }).collect()).await
     }
 
     async fn restart(&self, node: NodeId) -> anyhow::Result<()> {
         let mut state = self.state.lock().await;
         state.stopped_nodes.remove(&node);
-        let groups = self.members.all().into_iter();
+        let groups = self.active_groups.all().into_iter();
         run_all(groups.map(|group| async move { group.restart(node).await }).collect()).await
     }
 
@@ -215,17 +215,17 @@ impl Nodes for Groups {
         } else {
             state.isolated_nodes.remove(&node);
         }
-        for group in self.members.all() {
+        for group in self.active_groups.all() {
             group.set_isolated(node, is_isolated);
         }
     }
 
     fn stall_leader(&self, stall: Stall) -> Option<(String, NodeId)> {
-        self.members.nth(0).stall_leader(stall)
+        self.active_groups.nth(0).stall_leader(stall)
     }
 
     async fn take_snapshots(&self) {
-        for group in self.members.all() {
+        for group in self.active_groups.all() {
             group.take_snapshots().await;
         }
     }
@@ -234,7 +234,7 @@ impl Nodes for Groups {
 /// Replaces one group at a regular interval until the run ends.
 pub async fn replace_groups(groups: Arc<Groups>, context: RunContext) -> anyhow::Result<()> {
     let mut ticker = context.ticker(REPLACE_EVERY);
-    while ticker.next().await {
+    while ticker.wait_for_tick().await {
         groups.replace_one(&context.timeline).await?;
     }
     Ok(())

@@ -9,7 +9,7 @@ use crate::context::RunContext;
 use crate::timeline::Event;
 
 /// The minimum duration of a partition. Shorter outages are normal in a network.
-pub const SHORTEST: Duration = Duration::from_secs(1);
+pub const MIN_DURATION: Duration = Duration::from_secs(1);
 
 /// Alternately disconnects and reconnects a follower, once every `span`. Leaves all nodes connected
 /// when the run ends.
@@ -21,7 +21,7 @@ pub async fn isolate_followers(
     let timeline = &context.timeline;
     let mut ticker = context.ticker(span);
     let mut isolated = None;
-    while ticker.next().await {
+    while ticker.wait_for_tick().await {
         isolated = match isolated {
             Some(node) => {
                 cluster.isolate(node, false).await;

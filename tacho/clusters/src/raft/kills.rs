@@ -13,7 +13,7 @@ use crate::timeline::{Event, Timeline};
 pub const DOWNTIME: Duration = Duration::from_secs(1);
 
 /// The shortest interval between kills that leaves time for an election and a restart.
-pub const SHORTEST_INTERVAL: Duration = Duration::from_secs(2);
+pub const MIN_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Kills the leader every `interval` until the run is over.
 pub async fn kill_leaders(
@@ -22,7 +22,7 @@ pub async fn kill_leaders(
     context: RunContext,
 ) -> anyhow::Result<()> {
     let mut ticker = context.ticker(interval);
-    while ticker.next().await {
+    while ticker.wait_for_tick().await {
         kill_leader(&*cluster, &context.timeline).await?;
     }
     Ok(())

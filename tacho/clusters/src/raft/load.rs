@@ -2,52 +2,52 @@
 
 use super::client::Client;
 use super::cluster::Cluster;
-use super::groups::{Groups, Members};
+use super::groups::{Groups, ActiveGroups};
 use super::types::Value;
 pub use crate::load::{Load, Totals};
-use crate::load::{Target, Work, Worker};
+use crate::load::{Target, ClientTask, Worker};
 
 /// The number of distinct keys, which bounds the size of the state and its snapshots.
 const KEYS: u64 = 16_384;
 
 impl Target for Cluster {
-    fn work(&self, worker: Worker) -> Work {
+    fn client_task(&self, worker: Worker) -> ClientTask {
         Box::pin(write_until_stopped(self.client(), worker))
     }
 }
 
 async fn write_until_stopped(mut client: Client, mut worker: Worker) {
-    let (index, clients) = (worker.number(), worker.clients());
+    let (index, clients) = (worker.number(), worker.client_count());
     let mut writes = 0;
     while !worker.is_stopped() {
         worker.wait_until_due().await;
         let result = client.put((index + writes * clients) % KEYS, value(index, writes)).await;
-        worker.count(result.map(|written| written.retries));
+        worker.count_outcome(result.map(|written| written.retries));
         writes += 1;
     }
 }
 
 impl Target for Groups {
-    fn work(&self, worker: Worker) -> Work {
-        Box::pin(write_to_each_group(self.members(), worker))
+    fn client_task(&self, worker: Worker) -> ClientTask {
+        Box::pin(write_to_each_group(self.active_groups(), worker))
     }
 }
 
 /// Writes to the groups in turn. The keys are divided among the groups, so that the total stays
 /// near `KEYS`.
-async fn write_to_each_group(members: Members, mut worker: Worker) {
-    let (index, clients) = (worker.number(), worker.clients());
-    let mut client = members.nth(0).client();
-    let key_count = KEYS.div_ceil(members.count() as u64);
+async fn write_to_each_group(active_groups: ActiveGroups, mut worker: Worker) {
+    let (index, clients) = (worker.number(), worker.client_count());
+    let mut client = active_groups.nth(0).client();
+    let key_count = KEYS.div_ceil(active_groups.count() as u64);
     let mut writes = 0;
     while !worker.is_stopped() {
         worker.wait_until_due().await;
         // The clients start at evenly spaced groups, and move on by one group per write. Holding
         // `group` delays its removal until the write completes.
-        let group = members.nth(index * members.count() as u64 / clients + writes);
+        let group = active_groups.nth(index * active_groups.count() as u64 / clients + writes);
         client.switch_to(group.router());
         let result = client.put((index + writes * clients) % key_count, value(index, writes)).await;
-        worker.count(result.map(|written| written.retries));
+        worker.count_outcome(result.map(|written| written.retries));
         writes += 1;
     }
 }

@@ -54,7 +54,7 @@ impl Link {
     /// Returns the peer's endpoint. Every failure is reported as `Unreachable`, because openraft
     /// retries other errors without a backoff.
     fn endpoint(&self) -> Result<Arc<Endpoint>, Unreachable> {
-        self.local.router.peer(self.local.node, self.peer)
+        self.local.router.peer_endpoint(self.local.node, self.peer)
     }
 
     fn map_remote_error<T, E: std::error::Error>(

@@ -91,7 +91,7 @@ impl Node {
             let machine = StateMachine::restored(snapshots)?.with_stalls(next_stall.clone());
             let (log_handle, state) = (log.handle(), machine.handle());
             let network = Network { node: id, router: router.clone() };
-            let settings = config.openraft()?;
+            let settings = config.to_openraft()?;
             // `application` and `hook` only mark, for the profiler, where the adapter's code begins
             // and ends.
             let (network, log, machine) =

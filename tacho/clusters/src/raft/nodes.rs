@@ -31,7 +31,7 @@ pub trait Nodes: Send + Sync + 'static {
 
 impl Nodes for Cluster {
     async fn elected_leader(&self) -> anyhow::Result<NodeId> {
-        self.wait_for_leader(self.config().election_timeout()).await
+        self.wait_for_leader(self.config().leader_wait_timeout()).await
     }
 
     async fn kill(&self, node: NodeId) -> anyhow::Result<()> {
@@ -49,7 +49,7 @@ impl Nodes for Cluster {
     fn stall_leader(&self, stall: Stall) -> Option<(String, NodeId)> {
         let leader = self.router().leader_endpoint()?;
         leader.next_stall.set(stall);
-        Some((self.config().name(), leader.node))
+        Some((self.config().group_name(), leader.node))
     }
 
     async fn take_snapshots(&self) {

@@ -15,7 +15,7 @@ use openraft::error::{ClientWriteError, RaftError};
 use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio::task::JoinSet;
 
-use super::config::COMMANDS_PER_ENTRY;
+use super::config::MAX_COMMANDS_PER_ENTRY;
 use super::router::Router;
 use super::types::{Command, Raft};
 use crate::profiler::attribute;
@@ -83,7 +83,7 @@ impl Lanes {
 }
 
 async fn run_lane(raft: Raft, queue: Queue, router: Arc<Router>) {
-    let mut pending = Vec::with_capacity(COMMANDS_PER_ENTRY);
+    let mut pending = Vec::with_capacity(MAX_COMMANDS_PER_ENTRY);
     loop {
         if !take_pending(&queue, &mut pending).await {
             return;
@@ -118,13 +118,13 @@ async fn run_lane(raft: Raft, queue: Queue, router: Arc<Router>) {
 /// `pending`. Returns `false` if the queue is closed.
 async fn take_pending(queue: &Queue, pending: &mut Vec<Proposal>) -> bool {
     let mut queue = queue.lock().await;
-    if queue.recv_many(pending, COMMANDS_PER_ENTRY).await == 0 {
+    if queue.recv_many(pending, MAX_COMMANDS_PER_ENTRY).await == 0 {
         return false;
     }
     // The other lane may have just responded to its clients. Yield, so that their next writes can
     // join this batch.
     tokio::task::yield_now().await;
-    while pending.len() < COMMANDS_PER_ENTRY
+    while pending.len() < MAX_COMMANDS_PER_ENTRY
         && let Ok(proposal) = queue.try_recv()
     {
         pending.push(proposal);

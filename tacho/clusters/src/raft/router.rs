@@ -130,7 +130,7 @@ impl Router {
     }
 
     /// Returns the endpoint of `to` for a call from its peer `from`.
-    pub fn peer(&self, from: NodeId, to: NodeId) -> Result<Arc<Endpoint>, Unreachable> {
+    pub fn peer_endpoint(&self, from: NodeId, to: NodeId) -> Result<Arc<Endpoint>, Unreachable> {
         // Relaxed: see `set_isolated`.
         let is_isolated = |port: &Port| port.is_isolated.load(Ordering::Relaxed);
         if [from, to].into_iter().filter_map(|node| self.port(node)).any(is_isolated) {

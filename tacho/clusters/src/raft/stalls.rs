@@ -52,7 +52,7 @@ pub async fn stall_leaders(
     context: RunContext,
 ) -> anyhow::Result<()> {
     let mut ticker = context.ticker(INTERVAL);
-    while ticker.next().await {
+    while ticker.wait_for_tick().await {
         if let Some((group, node)) = nodes.stall_leader(stall) {
             context.timeline.add(Event::LeaderStalled { node, group, stall });
         }

@@ -3,8 +3,8 @@
 //! the network is slowed down.
 
 use tacho::hotstuff::cluster::Cluster;
-use tacho::hotstuff::config::{ClusterConfig, LIGHTEST, REPLICAS, ReplicaId};
-use tacho::hotstuff::fault::{CRITICAL, Fault};
+use tacho::hotstuff::config::{ClusterConfig, LIGHTEST_REPLICA, REPLICAS, ReplicaId};
+use tacho::hotstuff::fault::{CRITICAL_REPLICA, Fault};
 use tacho::load::Load;
 use tachometer::catalogue::hotstuff2::HotStuffMetrics;
 
@@ -71,14 +71,14 @@ async fn every_panel_has_data_and_every_alert_fires() {
         .await;
     set_fault(&cluster, Fault::Isolate, false).await;
     set_fault(&cluster, Fault::FillStorage, false).await;
-    wait_until_caught_up(&cluster, LIGHTEST).await;
+    wait_until_caught_up(&cluster, LIGHTEST_REPLICA).await;
 
-    // Trigger `HotStuffPeerDisconnects`: each stop closes three connections. `LIGHTEST` is the
-    // replica with the least voting power, so the cluster keeps committing.
+    // Trigger `HotStuffPeerDisconnects`: each stop closes three connections.
+    // `LIGHTEST_REPLICA` has the least voting power, so the cluster keeps committing.
     for _ in 0..2 {
-        cluster.stop(LIGHTEST).await.expect("the replica stops");
-        cluster.restart(LIGHTEST).await.expect("the replica starts");
-        wait_until_caught_up(&cluster, LIGHTEST).await;
+        cluster.stop(LIGHTEST_REPLICA).await.expect("the replica stops");
+        cluster.restart(LIGHTEST_REPLICA).await.expect("the replica starts");
+        wait_until_caught_up(&cluster, LIGHTEST_REPLICA).await;
     }
     set_fault(&cluster, Fault::HaltCommits, true).await;
     wait_for_alerts(
@@ -93,8 +93,8 @@ async fn every_panel_has_data_and_every_alert_fires() {
     )
     .await;
     set_fault(&cluster, Fault::HaltCommits, false).await;
-    // `HaltCommits` dropped the messages from `CRITICAL`, a replica that every commit needs.
-    wait_until_caught_up(&cluster, CRITICAL).await;
+    // `HaltCommits` dropped the messages from `CRITICAL_REPLICA`, which every commit needs.
+    wait_until_caught_up(&cluster, CRITICAL_REPLICA).await;
     set_fault(&cluster, Fault::SlowNetwork, true).await;
     wait_for_alerts(server, &["HotStuffPeerLatencyHigh"]).await;
     set_fault(&cluster, Fault::SlowNetwork, false).await;

@@ -61,7 +61,7 @@ fn sender_and_receiver_count_exact_bytes() {
     network.send(1, 2, request());
     network.send(1, 1, request());
     // The message that replica 1 sends to itself is delivered, but has no metrics.
-    assert_eq!((network.switch.waiting(2), network.switch.delivered()), (1, 2));
+    assert_eq!((network.switch.inbox_len(2), network.switch.delivered()), (1, 2));
     let sent = network.snapshot();
     let count = |snapshot: &Snapshot, name: &str, replica: &str| {
         snapshot.counter_with(name, &[("replica", replica)]).unwrap_or(0)
@@ -73,7 +73,7 @@ fn sender_and_receiver_count_exact_bytes() {
     assert!(from == 1 && matches!(message, Message::BlockSyncMessage(_)));
     let received = network.snapshot();
     assert_eq!(count(&received, "hotstuff_bytes_received_total", "2"), bytes);
-    assert_eq!(network.switch.waiting(2), 0);
+    assert_eq!(network.switch.inbox_len(2), 0);
     assert!(network.receive(2).is_none());
 }
 

@@ -29,7 +29,7 @@ impl Probe {
     /// This replica proposed a block. `took` is the time since it entered the view.
     pub fn block_proposed(&self, took: Option<Duration>) {
         let _section = enter_hook();
-        let Some(handles) = self.recording() else { return };
+        let Some(handles) = self.active_handles() else { return };
         let group = group();
         group.add(&handles.metrics.consensus.blocks_proposed, 1);
         if let Some(took) = took {
@@ -40,7 +40,7 @@ impl Probe {
     /// This replica committed a block.
     pub fn block_committed(&self, commit: &Commit<'_>) {
         let _section = enter_hook();
-        let Some(handles) = self.recording() else { return };
+        let Some(handles) = self.active_handles() else { return };
         let (consensus, performance) = (&handles.metrics.consensus, &handles.metrics.performance);
         consensus.committed_height.set(commit.height as f64);
         let now = Stamp::now();
@@ -63,16 +63,16 @@ impl Probe {
     }
 
     /// This replica saw a certificate with a higher view than any before.
-    pub fn certified(&self) {
+    pub fn higher_certificate_seen(&self) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording() {
+        if let Some(handles) = self.active_handles() {
             handles.metrics.consensus.quorum_certificates.inc();
         }
     }
 
     pub fn view_entered(&self, view: u64) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording() {
+        if let Some(handles) = self.active_handles() {
             handles.metrics.consensus.current_view.set(view as f64);
         }
     }
@@ -80,7 +80,7 @@ impl Probe {
     /// A view ended without a quorum of votes for its block.
     pub fn view_changed(&self, reason: ViewChange) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording() {
+        if let Some(handles) = self.active_handles() {
             handles.metrics.consensus.view_changes.at(reason).inc();
         }
     }
@@ -89,7 +89,7 @@ impl Probe {
     /// those views failed.
     pub fn view_change_finished(&self, took: Duration) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording() {
+        if let Some(handles) = self.active_handles() {
             handles.metrics.consensus.view_change_duration.record(ns(took));
         }
     }
@@ -97,21 +97,21 @@ impl Probe {
     /// A view timed out.
     pub fn view_timed_out(&self) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording() {
+        if let Some(handles) = self.active_handles() {
             handles.metrics.consensus.liveness_timeouts.inc();
         }
     }
 
     pub fn vote_sent(&self, phase: VotePhase) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording() {
+        if let Some(handles) = self.active_handles() {
             handles.metrics.consensus.votes_sent.at(phase).inc();
         }
     }
 
     pub fn vote_received(&self, validator: ReplicaId, phase: VotePhase) {
         let _section = enter_hook();
-        if let Some(member) = self.recording().and_then(|handles| handles.member(validator)) {
+        if let Some(member) = self.active_handles().and_then(|handles| handles.member(validator)) {
             member.validator.votes(phase).inc();
         }
     }
@@ -119,7 +119,7 @@ impl Probe {
     /// A vote was checked and counted.
     pub fn vote_processed(&self, took: Duration) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording() {
+        if let Some(handles) = self.active_handles() {
             handles.metrics.consensus.vote_processing_duration.record(ns(took));
         }
     }
@@ -127,7 +127,7 @@ impl Probe {
     /// Another replica committed a different block at the same height.
     pub fn safety_violated(&self, kind: SafetyViolation) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording() {
+        if let Some(handles) = self.active_handles() {
             handles.metrics.consensus.safety_violations.at(kind).inc();
         }
     }
@@ -135,7 +135,7 @@ impl Probe {
     /// `validator` violated the protocol.
     pub fn misbehaved(&self, validator: ReplicaId, kind: ByzantineBehavior) {
         let _section = enter_hook();
-        if let Some(member) = self.recording().and_then(|handles| handles.member(validator)) {
+        if let Some(member) = self.active_handles().and_then(|handles| handles.member(validator)) {
             member.validator.misbehaved(kind).inc();
         }
     }
@@ -143,7 +143,7 @@ impl Probe {
     /// A client of this replica received its confirmation.
     pub fn transaction_confirmed(&self, submitted_at: Stamp) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording()
+        if let Some(handles) = self.active_handles()
             && let Some(took) = elapsed_ns(submitted_at)
         {
             handles.metrics.performance.end_to_end_duration.record(took);

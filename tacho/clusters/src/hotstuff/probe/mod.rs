@@ -45,7 +45,7 @@ pub struct Observation {
     /// The size of the replica's cache of uncommitted blocks.
     pub cache_bytes: usize,
     /// The number of messages in the replica's inbox.
-    pub waiting: usize,
+    pub inbox_len: usize,
 }
 
 /// Returns the nanoseconds since `started`, or `None` if the operation is not timed.
@@ -66,29 +66,29 @@ impl Probe {
 
     /// Pauses or resumes recording. An operation that starts during a pause is not timed. If one
     /// hook records both its count and its duration, the operation is not counted either.
-    pub fn pause(&self, is_paused: bool) {
+    pub fn set_paused(&self, is_paused: bool) {
         if let Some(handles) = &self.handles {
-            // Relaxed, here and in `recording`: threads need not see the change at the same time.
+            // Relaxed, here and in `active_handles`: threads need not see the change at once.
             handles.is_paused.store(is_paused, Ordering::Relaxed);
         }
     }
 
     /// Returns whether the probe is enabled, even if it is paused.
-    pub fn is_registered(&self) -> bool {
+    pub fn is_enabled(&self) -> bool {
         self.handles.is_some()
     }
 
     /// Returns the handles, unless the probe is disabled or paused.
     #[inline]
-    fn recording(&self) -> Option<&Handles> {
-        // Relaxed: see `pause`.
+    fn active_handles(&self) -> Option<&Handles> {
+        // Relaxed: see `set_paused`.
         self.handles.as_deref().filter(|handles| !handles.is_paused.load(Ordering::Relaxed))
     }
 
     /// Returns whether the probe is enabled and not paused.
     #[inline]
     pub fn is_recording(&self) -> bool {
-        self.recording().is_some()
+        self.active_handles().is_some()
     }
 
     /// Returns the current time, or [`Stamp::NONE`] if the probe is not recording.
@@ -106,13 +106,13 @@ impl Probe {
 
     /// Sets the gauges that are sampled periodically.
     pub fn set_sampled_gauges(&self, observation: &Observation) {
-        let Some(handles) = self.recording() else { return };
+        let Some(handles) = self.active_handles() else { return };
         let metrics = &handles.metrics;
         metrics.storage.storage_size.set(observation.size.bytes as f64);
         metrics.storage.cache_size.set(observation.cache_bytes as f64);
         metrics.state.state_size.set(observation.size.state_bytes as f64);
         metrics.state.accounts.set(observation.size.accounts as f64);
-        metrics.network.message_queue_length.set(observation.waiting as f64);
+        metrics.network.message_queue_length.set(observation.inbox_len as f64);
     }
 
     /// Sets the storage capacity.
@@ -140,18 +140,18 @@ mod tests {
         };
         // Record through clones, to check that they share the probe's state.
         let record = |started| {
-            probe.clone().certified();
+            probe.clone().higher_certificate_seen();
             probe.clone().batch_written(1, 1, 0, started);
         };
         record(probe.stamp());
         assert_eq!(certificates_and_batches(), (1, 1));
-        probe.pause(true);
+        probe.set_paused(true);
         let paused_stamp = probe.stamp();
         assert_eq!(paused_stamp, Stamp::NONE);
         record(paused_stamp);
         assert!(!probe.is_recording());
         assert_eq!(certificates_and_batches(), (1, 1));
-        probe.pause(false);
+        probe.set_paused(false);
         // The batch started during the pause, so its duration is unknown.
         record(paused_stamp);
         assert_eq!(certificates_and_batches(), (2, 1));

@@ -16,7 +16,7 @@ impl Probe {
     /// A connection was opened, either by the peer or by this replica.
     pub fn peer_connected(&self, by_peer: bool) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording() {
+        if let Some(handles) = self.active_handles() {
             let direction = if by_peer { Connection::Inbound } else { Connection::Outbound };
             handles.metrics.network.peer_connections.at(direction).inc();
         }
@@ -24,7 +24,7 @@ impl Probe {
 
     pub fn peer_disconnected(&self, reason: Disconnection) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording() {
+        if let Some(handles) = self.active_handles() {
             handles.metrics.network.peer_disconnections.at(reason).inc();
         }
     }
@@ -33,7 +33,7 @@ impl Probe {
     /// a partition.
     pub fn set_peer_counts(&self, reachable: usize, partitioned: usize) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording() {
+        if let Some(handles) = self.active_handles() {
             handles.metrics.network.active_peers.set(reachable as f64);
             handles.metrics.network.partition_affected_peers.set(partitioned as f64);
         }
@@ -42,7 +42,7 @@ impl Probe {
     /// The network was partitioned.
     pub fn network_partitioned(&self) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording() {
+        if let Some(handles) = self.active_handles() {
             handles.metrics.network.network_partitions.inc();
         }
     }
@@ -50,7 +50,7 @@ impl Probe {
     /// A message is about to be delivered to `to`.
     pub fn message_sent(&self, to: ReplicaId, kind: MessageKind, bytes: usize) {
         let _section = enter_hook();
-        if let Some(member) = self.recording().and_then(|handles| handles.member(to))
+        if let Some(member) = self.active_handles().and_then(|handles| handles.member(to))
             && let Some(peer) = &member.peer
         {
             let group = group();
@@ -62,7 +62,7 @@ impl Probe {
     /// A message could not be delivered to `to`. It counts as both sent and lost.
     pub fn message_lost(&self, to: ReplicaId, kind: MessageKind, error: ConnectionError) {
         let _section = enter_hook();
-        let Some(handles) = self.recording() else { return };
+        let Some(handles) = self.active_handles() else { return };
         let group = group();
         if let Some(member) = handles.member(to)
             && let Some(peer) = &member.peer
@@ -76,7 +76,7 @@ impl Probe {
     /// A message from `from` was taken out of the inbox.
     pub fn message_received(&self, from: ReplicaId, kind: MessageKind, bytes: usize) {
         let _section = enter_hook();
-        if let Some(member) = self.recording().and_then(|handles| handles.member(from))
+        if let Some(member) = self.active_handles().and_then(|handles| handles.member(from))
             && let Some(peer) = &member.peer
         {
             let group = group();
@@ -91,7 +91,7 @@ impl Probe {
     pub fn message_arrived(&self, peer: ReplicaId, taken_at: Stamp, sent_at: Stamp) {
         let _section = enter_hook();
         if sent_at != Stamp::NONE
-            && let Some(member) = self.recording().and_then(|handles| handles.member(peer))
+            && let Some(member) = self.active_handles().and_then(|handles| handles.member(peer))
             && let Some(peer) = &member.peer
         {
             peer.latency.record(taken_at.ns_since(sent_at));
@@ -101,7 +101,7 @@ impl Probe {
     /// A message was handled.
     pub fn message_processed(&self, kind: MessageKind, took: Duration) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording() {
+        if let Some(handles) = self.active_handles() {
             handles.metrics.network.message_processing_duration.at(kind).record(ns(took));
         }
     }

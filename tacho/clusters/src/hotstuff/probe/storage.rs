@@ -7,8 +7,8 @@ use tachometer::{Sampler, group};
 
 use super::{CacheResult, KeyType, Outcome, Probe, StorageOperation, Validity, elapsed_ns};
 use crate::clock::Stamp;
-use crate::hotstuff::app::ONE_CHECK_IN;
-use crate::hotstuff::store::{ONE_READ_IN, ONE_WRITE_IN};
+use crate::hotstuff::app::VALIDATION_SAMPLE_EVERY;
+use crate::hotstuff::store::{READ_SAMPLE_EVERY, WRITE_SAMPLE_EVERY};
 use crate::profiler::enter_hook;
 
 impl Probe {
@@ -16,33 +16,33 @@ impl Probe {
     /// for timing, and otherwise [`Stamp::NONE`].
     #[inline]
     pub fn read_started(&self, sampler: &mut Sampler) -> Stamp {
-        let Some(handles) = self.recording() else { return Stamp::NONE };
+        let Some(handles) = self.active_handles() else { return Stamp::NONE };
         handles.metrics.storage.storage_operations.at((StorageOperation::Read, Outcome::Ok)).inc();
         if sampler.draw().is_some() { Stamp::now() } else { Stamp::NONE }
     }
 
-    /// A timed read finished. Only one read in [`ONE_READ_IN`] is timed, so the duration is
+    /// A timed read finished. Only one read in [`READ_SAMPLE_EVERY`] is timed, so the duration is
     /// recorded that many times.
     #[cold]
     pub fn timed_read_finished(&self, key: KeyType, started: Stamp) {
         if let Some(took) = elapsed_ns(started)
-            && let Some(handles) = self.recording()
+            && let Some(handles) = self.active_handles()
         {
             let histogram = handles.metrics.storage.storage_read_duration.at(key);
-            histogram.record_n(took, ONE_READ_IN.get().into());
+            histogram.record_n(took, READ_SAMPLE_EVERY.get().into());
         }
     }
 
-    /// A timed write of a key finished. Only one write in [`ONE_WRITE_IN`] is timed, so the
+    /// A timed write of a key finished. Only one write in [`WRITE_SAMPLE_EVERY`] is timed, so the
     /// duration is recorded that many times. `batch_written` counts the writes.
     #[cold]
     pub fn timed_write_finished(&self, key: KeyType, started: Stamp) {
         let _section = enter_hook();
         if let Some(took) = elapsed_ns(started)
-            && let Some(handles) = self.recording()
+            && let Some(handles) = self.active_handles()
         {
             let histogram = handles.metrics.storage.storage_write_duration.at(key);
-            histogram.record_n(took, ONE_WRITE_IN.get().into());
+            histogram.record_n(took, WRITE_SAMPLE_EVERY.get().into());
         }
     }
 
@@ -50,7 +50,7 @@ impl Probe {
     /// that it set and deleted. `deleted` includes the keys of pruned blocks.
     pub fn batch_written(&self, operations: u64, set: u64, deleted: u64, started: Stamp) {
         let _section = enter_hook();
-        let Some(handles) = self.recording() else { return };
+        let Some(handles) = self.active_handles() else { return };
         let Some(took) = elapsed_ns(started) else { return };
         let storage = &handles.metrics.storage;
         let group = group();
@@ -63,7 +63,7 @@ impl Probe {
     /// A block was looked up in the cache of recent blocks.
     pub fn cache_lookup(&self, result: CacheResult) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording() {
+        if let Some(handles) = self.active_handles() {
             handles.metrics.storage.cache_requests.at(result).inc();
         }
     }
@@ -71,7 +71,7 @@ impl Probe {
     /// A block's transactions were executed.
     pub fn block_applied(&self, started: Stamp) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording()
+        if let Some(handles) = self.active_handles()
             && let Some(took) = elapsed_ns(started)
         {
             let group = group();
@@ -80,14 +80,14 @@ impl Probe {
         }
     }
 
-    /// A transaction was validated. One in [`ONE_CHECK_IN`] is timed.
-    pub fn transaction_checked(&self, validity: Validity, started: Stamp) {
+    /// A transaction was validated. One in [`VALIDATION_SAMPLE_EVERY`] is timed.
+    pub fn transaction_validated(&self, validity: Validity, started: Stamp) {
         let _section = enter_hook();
-        let Some(handles) = self.recording() else { return };
+        let Some(handles) = self.active_handles() else { return };
         let state = &handles.metrics.state;
         state.transaction_validations.at(validity).inc();
         if let Some(took) = elapsed_ns(started) {
-            let weight = ONE_CHECK_IN.get().into();
+            let weight = VALIDATION_SAMPLE_EVERY.get().into();
             state.transaction_validation_duration.record_n(took, weight);
         }
     }
@@ -95,7 +95,7 @@ impl Probe {
     /// A client queried an account.
     pub fn state_queried(&self, started: Stamp) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording()
+        if let Some(handles) = self.active_handles()
             && let Some(took) = elapsed_ns(started)
         {
             let group = group();
@@ -107,7 +107,7 @@ impl Probe {
     /// A snapshot of the store was taken.
     pub fn snapshot_taken(&self, started: Stamp) {
         let _section = enter_hook();
-        if let Some(handles) = self.recording()
+        if let Some(handles) = self.active_handles()
             && let Some(took) = elapsed_ns(started)
         {
             let group = group();

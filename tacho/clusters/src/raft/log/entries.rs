@@ -35,7 +35,7 @@ impl Entries {
     }
 
     /// The last entry that was purged.
-    pub fn purged(&self) -> Option<LogId> {
+    pub fn last_purged(&self) -> Option<LogId> {
         self.purged
     }
 

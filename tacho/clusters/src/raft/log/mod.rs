@@ -141,7 +141,7 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn get_log_state(&mut self) -> Result<LogState<Types>, StorageError> {
         let entries = self.reader.entries.lock();
-        Ok(LogState { last_purged_log_id: entries.purged(), last_log_id: entries.last() })
+        Ok(LogState { last_purged_log_id: entries.last_purged(), last_log_id: entries.last() })
     }
 
     async fn get_log_reader(&mut self) -> LogReader {
