@@ -4,7 +4,7 @@
 //! working memory of a group is charged to the request's memory limit, and released again when the
 //! group is finished.
 
-use super::distribution::{Fit, HistogramSum};
+use super::distribution::{LayoutFit, HistogramSum};
 use super::error::{QueryError, Result};
 use super::eval::Evaluation;
 use super::functions::number::{Mean, Sum, cmp_nan_last, quantile};
@@ -13,7 +13,7 @@ use super::labels::Labels;
 use super::notes::MIXED_SAMPLES;
 use super::number::number_text;
 use super::plan::{Aggregate, AggregateOp, Grouping, Node};
-use super::value::{Members, Point, Sample, StepSeries, grouped};
+use super::value::{Members, Point, Sample, StepSeries, group_series};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
@@ -28,13 +28,13 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
         None => Vec::new(),
     };
     if expr.op == AggregateOp::Quantile {
-        evaluation.annotate(Some(expr.at)).check_quantiles(&param);
+        evaluation.notes_at(Some(expr.byte_offset)).warn_if_invalid_quantile(&param);
     }
-    let (vector, skipped_histograms) = evaluation.vector_with(&expr.inner, expr.op.needs())?;
+    let (vector, skipped_histograms) = evaluation.vector_with_needs(&expr.inner, expr.op.histogram_needs())?;
     if skipped_histograms {
         report_ignored_histogram(evaluation, expr);
     }
-    let groups = grouped(&evaluation.request, &vector, |_| true, |name| expr.grouping.keeps(name))?;
+    let groups = group_series(&evaluation.request, &vector, |_| true, |name| expr.grouping.is_key_label(name))?;
     if expr.op == AggregateOp::LimitRatio {
         return limit_ratio(evaluation, expr, vector, &param);
     }
@@ -47,7 +47,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
             _ => top_k(evaluation, expr, &vector, groups, k_at),
         };
     }
-    let notes = evaluation.annotate(expr.inner.at());
+    let notes = evaluation.notes_at(expr.inner.byte_offset());
     let mut out = Vec::with_capacity(groups.len());
     let mut accumulators: Vec<Option<Accumulator>> = Vec::new();
     for (labels, members) in groups {
@@ -66,7 +66,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
                 match accumulator.add(&point.value) {
                     Added::Allocated(bytes) => evaluation.request.charge(bytes)?,
                     Added::Merged(fit) => {
-                        notes.check_fit(fit, "aggregation", &vector[member].labels);
+                        notes.report_layout_fit(fit, "aggregation", &vector[member].labels);
                     }
                     Added::IgnoredHistogram => report_ignored_histogram(evaluation, expr),
                     Added::Plain => {}
@@ -89,7 +89,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
 }
 
 fn report_ignored_histogram(evaluation: &Evaluation<'_>, expr: &Aggregate) {
-    let notes = evaluation.annotate(expr.inner.at());
+    let notes = evaluation.notes_at(expr.inner.byte_offset());
     notes.inform(format_args!("ignored histogram in {} aggregation", expr.op.name()));
 }
 
@@ -100,7 +100,7 @@ pub(crate) enum Added {
     /// The accumulator allocated this many bytes.
     Allocated(usize),
     /// A histogram was added to a sum or mean, with this outcome.
-    Merged(Fit),
+    Merged(LayoutFit),
     /// A histogram was ignored because the aggregation only takes floats.
     IgnoredHistogram,
 }
@@ -181,7 +181,7 @@ impl Accumulator {
                     return Added::Allocated(HistogramSum::extra_bytes(histogram));
                 };
                 let fit = sum.add(histogram);
-                if fit == Fit::Incompatible {
+                if fit == LayoutFit::Incompatible {
                     *self = Accumulator::Incompatible;
                 }
                 return Added::Merged(fit);
@@ -251,7 +251,7 @@ fn top_k(
         let (bytes_before, first_output) = (evaluation.request.bytes(), out.len());
         // For each step, the value and input index of each series. These lists grow by doubling, so
         // each entry is charged twice its size against the memory limit.
-        let mut by_step: Vec<Vec<(f64, usize)>> = evaluation.by_step()?;
+        let mut by_step: Vec<Vec<(f64, usize)>> = evaluation.list_per_step()?;
         for member in members {
             let points = &vector[member].points;
             evaluation.count_work(points.len())?;
@@ -316,7 +316,7 @@ fn limit_ratio(
             return Err(QueryError::execution("the ratio of limit_ratio is NaN"));
         }
         let (got, capped) = (number_text(ratio), ratio.signum());
-        evaluation.annotate(Some(expr.at)).warn(format_args!(
+        evaluation.notes_at(Some(expr.byte_offset)).warn(format_args!(
             "ratio value should be between -1 and 1, got {got}, capping to {capped}"
         ));
     }
@@ -369,7 +369,7 @@ fn count_values(
     let vector = evaluation.vector(&expr.inner)?;
     // `label` is added before grouping, so `without (label)` removes it again.
     let drops_label =
-        matches!(expr.grouping, Grouping::Without(_)) && !expr.grouping.includes(label);
+        matches!(expr.grouping, Grouping::Without(_)) && !expr.grouping.selects_label(label);
     // The count at each step for each group, in order of first appearance.
     let mut counts: LabelMap<BTreeMap<u32, f64>> = LabelMap::default();
     for series in &vector {

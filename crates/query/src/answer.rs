@@ -44,7 +44,7 @@ pub struct Query {
     pub(crate) uses_step_or_range: bool,
     language: Language,
     /// The metric names in the query's selectors.
-    names: Arc<[Box<str>]>,
+    metric_names: Arc<[Box<str>]>,
 }
 
 /// The result of a query.
@@ -116,14 +116,14 @@ impl Query {
         let mut selectors = Vec::new();
         root.selectors(0, &mut selectors);
         let matchers = selectors.into_iter().flat_map(|(matchers, _)| matchers);
-        let names = matchers.filter_map(Matcher::metric).map(Box::from).collect();
-        Ok(Query { text: text.to_owned(), root, uses_step_or_range, language, names })
+        let metric_names = matchers.filter_map(Matcher::metric).map(Box::from).collect();
+        Ok(Query { text: text.to_owned(), root, uses_step_or_range, language, metric_names })
     }
 
     /// Makes `context` and this query's metric names available to sources on this thread, until the
     /// returned guard is dropped.
     pub(crate) fn enter(&self, context: &Context) -> current::Entered {
-        Scope { names: Some(self.names.clone()), ..Scope::of(context) }.enter()
+        Scope { metric_names: Some(self.metric_names.clone()), ..Scope::of(context) }.enter()
     }
 
     /// Returns the expression with `step()` and `range()` resolved in its durations.
@@ -156,7 +156,7 @@ impl Query {
         self.instant_in(source, time_ms, &Context::implicit(settings))
     }
 
-    /// Like [`Query::instant`], with the settings, limits and annotations of `context`.
+    /// Like [`Query::instant`], with the settings, limits and notes of `context`.
     pub fn instant_in(
         &self,
         source: &dyn Source,
@@ -183,7 +183,7 @@ impl Query {
             }
             Value::Vector(vector) => {
                 if vector.is_empty() {
-                    explain::annotate_empty_result(&mut evaluation, &root);
+                    explain::add_notes_on_empty_result(&mut evaluation, &root);
                 }
                 let sample = |mut series: StepSeries| {
                     let value = series.points.pop()?.value;
@@ -211,7 +211,7 @@ impl Query {
         self.range_in(source, (start_ms, end_ms), step_ms, &Context::implicit(settings))
     }
 
-    /// Like [`Query::range`], with the settings, limits and annotations of `context`.
+    /// Like [`Query::range`], with the settings, limits and notes of `context`.
     pub fn range_in(
         &self,
         source: &dyn Source,
@@ -256,7 +256,7 @@ impl Query {
             }
             Value::Vector(vector) => {
                 if vector.is_empty() {
-                    explain::annotate_empty_result(&mut evaluation, &root);
+                    explain::add_notes_on_empty_result(&mut evaluation, &root);
                 }
                 vector.into_iter().map(|series| series.into_range(&steps)).collect()
             }

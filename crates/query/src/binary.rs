@@ -3,7 +3,7 @@
 //! As in Prometheus, vectors are matched separately at each step (evaluation time). Work that
 //! depends only on labels is done once for all steps.
 
-use super::distribution::{Distribution, Fit};
+use super::distribution::{Distribution, LayoutFit};
 use super::error::{QueryError, Result};
 use super::eval::Evaluation;
 use super::labels::Labels;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Binary) -> Result<Value> {
     let lhs = evaluation.eval(&expr.lhs)?;
     // Skip the right side if it cannot change the result. It must still be evaluated while
-    // annotations (warnings and infos) are being collected, because it may add some.
+    // notes (warnings and infos) are being collected, because it may add some.
     if matches!(&lhs, Value::Vector(vector) if vector.is_empty())
         && !evaluation.notes.is_collecting()
         && expr.skips_rhs_if_empty()
@@ -73,7 +73,7 @@ type OpResult = std::result::Result<Option<Sample>, ()>;
 /// Applies the operator to two samples. Returns `Ok(None)` if a comparison without `bool` is false.
 fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample) -> OpResult {
     use Sample::{Float, Histogram};
-    let (op, notes) = (expr.op, evaluation.annotate(Some(expr.at)));
+    let (op, notes) = (expr.op, evaluation.notes_at(Some(expr.byte_offset)));
     // A result that can have negative counts is a gauge histogram.
     let (mut result, is_gauge) = match (lhs, op, rhs) {
         (Float(a), _, Float(b)) if !op.is_trim() => {
@@ -91,9 +91,9 @@ fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample)
                 if op == Op::Add { (1.0, "addition") } else { (-1.0, "subtraction") };
             let mut result = Distribution::clone(a);
             match result.merge(b, sign) {
-                Fit::Compatible => {}
-                Fit::Reconciled => notes.inform_reconciled(operation),
-                Fit::Incompatible => {
+                LayoutFit::Compatible => {}
+                LayoutFit::Reconciled => notes.inform_reconciled(operation),
+                LayoutFit::Incompatible => {
                     let message = "incompatible bucket layout encountered for binary operator";
                     notes.warn(format_args!("{message} {}", op.name()));
                     return Err(());
@@ -170,7 +170,7 @@ fn signatures(
     grouping: &Grouping,
 ) -> Result<([Vec<usize>; 2], usize)> {
     let series_count = sides[0].len() + sides[1].len();
-    let mut ids = LabelSetIds::new(request, series_count, |name| grouping.keeps(name))?;
+    let mut ids = LabelSetIds::new(request, series_count, |name| grouping.is_key_label(name))?;
     let sides = sides.map(|vector| vector.iter().map(|series| ids.id(&series.labels)).collect());
     Ok((sides, ids.len()))
 }
@@ -245,9 +245,9 @@ fn result_labels(many: &Labels, one: &Labels, expr: &Binary) -> Labels {
         result.drop_name();
     }
     if expr.matching.narrows_labels() {
-        // Use `includes` rather than `keeps`: `ignoring` never matches by the metric name, but the
-        // result of a comparison still has that name.
-        result = result.filtered(|name| labels.includes(name));
+        // Use `selects_label` rather than `is_key_label`: `ignoring` never matches by the metric
+        // name, but the result of a comparison still has that name.
+        result = result.filtered(|name| labels.selects_label(name));
     }
     for name in include {
         result = result.with(name, one.get(name).unwrap_or_default());

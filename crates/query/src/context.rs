@@ -1,17 +1,17 @@
-//! [`Context`]: the settings, limits and annotations (warnings and infos) of a request.
+//! [`Context`]: the settings, limits and notes (warnings and infos on the results) of a request.
 
 use super::current::Scope;
 use super::language::Language;
-use super::notes::{Annotations, Notes};
+use super::notes::{NoteCollector, Notes};
 use super::request::Request;
 use super::settings::{Bounds, Settings};
 use std::rc::Rc;
 
-/// The settings, limits and annotations of one request, which can consist of several queries.
+/// The settings, limits and notes of one request, which can consist of several queries.
 ///
 /// Pass a context to [`Query::parse_in`](crate::Query::parse_in),
 /// [`Query::instant_in`](crate::Query::instant_in) and [`Query::range_in`](crate::Query::range_in).
-/// It overrides the process-wide [`Bounds`] and [`Language`] for these calls only.
+/// It overrides the process-wide limits ([`Bounds`]) and [`Language`] for these calls only.
 ///
 /// The queries of a context and of its clones share one timeout, which starts when the context is
 /// created, and one limit each on samples and memory. Create a new context for each request.
@@ -38,19 +38,20 @@ pub struct Context {
     pub(crate) settings: Settings,
     pub(crate) language: Language,
     pub(crate) request: Rc<Request>,
-    pub(crate) notes: Annotations,
+    pub(crate) notes: NoteCollector,
 }
 
 impl Context {
     /// Starts a request. Its memory limit and dialect default to the process-wide ones.
     pub fn new(settings: Settings) -> Context {
-        Request::new(settings, Bounds::now().bytes, None).context()
+        let process_limits = Bounds::now();
+        Request::new(settings, process_limits.bytes, /* client */ None).context()
     }
 
     /// Returns the context for a query that was called with `settings` and no context.
     ///
     /// If this thread is already running a request, the query becomes part of that request. The
-    /// query's annotations go to the enclosing query or [`noted`](crate::noted) call, if any.
+    /// query's notes go to the enclosing query or [`noted`](crate::noted) call, if any.
     pub(crate) fn implicit(settings: &Settings) -> Context {
         let Scope { request, notes, .. } = Scope::current();
         let context = match request {
@@ -75,11 +76,13 @@ impl Context {
         Context { language, ..self }
     }
 
-    /// Collects annotations for [`Context::take_notes`]. This is off by default, because explaining
-    /// an empty result reads the source again.
+    /// Collects notes for [`Context::take_notes`].
+    ///
+    /// This is off by default because it has a cost: if a result is empty, the source is read again
+    /// to add a note that explains why.
     #[must_use]
     pub fn collect_notes(self) -> Context {
-        Context { notes: Annotations::collecting(), ..self }
+        Context { notes: NoteCollector::collecting(), ..self }
     }
 
     /// Returns a context for the same request whose queries use `settings`. Those queries still
@@ -95,7 +98,7 @@ impl Context {
         &self.settings
     }
 
-    /// Removes and returns the annotations that have been collected.
+    /// Removes and returns the notes that have been collected.
     pub fn take_notes(&self) -> Notes {
         self.notes.take()
     }

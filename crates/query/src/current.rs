@@ -7,7 +7,7 @@
 
 use super::context::Context;
 use super::error::QueryError;
-use super::notes::Annotations;
+use super::notes::NoteCollector;
 use super::request::Request;
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -21,11 +21,11 @@ thread_local! {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Scope {
     pub(crate) request: Option<Rc<Request>>,
-    pub(crate) notes: Annotations,
+    pub(crate) notes: NoteCollector,
     /// The metric names in the query's selectors; see [`selects`].
-    pub(crate) names: Option<Arc<[Box<str>]>>,
+    pub(crate) metric_names: Option<Arc<[Box<str>]>>,
     /// See [`counts_from_zero`].
-    pub(crate) from_zero: bool,
+    pub(crate) counts_from_zero: bool,
     /// See [`skipped_ms`].
     pub(crate) skipped_ms: i64,
 }
@@ -83,7 +83,7 @@ pub fn warn(text: impl FnOnce() -> String) {
     read(|scope| scope.notes.clone()).warn(text);
 }
 
-/// Adds an info annotation to the result.
+/// Adds an info note to the result.
 pub fn inform(text: impl FnOnce() -> String) {
     read(|scope| scope.notes.clone()).inform(text);
 }
@@ -94,13 +94,13 @@ pub fn inform(text: impl FnOnce() -> String) {
 /// selects both: `rate(x[1m]) or rate(x_bucket[1m])`. A source that has both forms returns the
 /// classic series only if the query does not select the histogram itself.
 pub fn selects(name: &str) -> bool {
-    read(|scope| scope.names.iter().flat_map(|names| &**names).any(|selected| **selected == *name))
+    read(|scope| scope.metric_names.iter().flat_map(|names| &**names).any(|selected| **selected == *name))
 }
 
 /// Returns `true` if the selector being read is the argument of `rate`, `increase` or `irate`. A
 /// source that has a counter's start time can then add a zero before the counter's first sample.
 pub fn counts_from_zero() -> bool {
-    read(|scope| scope.from_zero)
+    read(|scope| scope.counts_from_zero)
 }
 
 /// Returns the milliseconds from the start of the query to the first step being evaluated.

@@ -7,8 +7,8 @@
 use super::current::Scope;
 use super::error::{QueryError, Result};
 use super::eval::Evaluation;
-use super::notes::Annotations;
-use super::plan::{Needs, Node};
+use super::notes::NoteCollector;
+use super::plan::{HistogramNeeds, Node};
 use super::request::ResponseLimit;
 use super::value::{Steps, Value};
 
@@ -60,7 +60,7 @@ impl Evaluation<'_> {
             return self.eval(node);
         }
         if let Some((value, [bytes, points])) =
-            self.trial(node, self.steps, self.notes, UNESTIMATED_BYTES)?
+            self.eval_capped(node, self.steps, self.notes, UNESTIMATED_BYTES)?
         {
             self.peak_bytes = self.peak_bytes.max(bytes);
             self.peak_points = self.peak_points.max(points);
@@ -77,11 +77,11 @@ impl Evaluation<'_> {
     ///
     /// Returns `None` if the evaluation exceeds `max_bytes` while the request's own limit is
     /// higher. Exceeding the request's own limit is an error.
-    fn trial(
+    fn eval_capped(
         &self,
         node: &Node,
         steps: Steps,
-        notes: &Annotations,
+        notes: &NoteCollector,
         max_bytes: usize,
     ) -> Result<Option<(Value, [usize; 2])>> {
         let request = &self.request;
@@ -93,7 +93,7 @@ impl Evaluation<'_> {
             sizing: if is_capped { Sizing::Trial } else { Sizing::Unknown },
             peak_bytes: 0,
             peak_points: 0,
-            needs: Needs::All,
+            histogram_needs: HistogramNeeds::All,
             quantiles: None,
             request: request.clone(),
             ..*self
@@ -114,7 +114,7 @@ impl Evaluation<'_> {
 
     /// Evaluates the `count` steps before step `end`, and discards the result. Returns its size,
     /// and the peak memory in bytes including raw samples. Returns `None` if the evaluation exceeds
-    /// `max_bytes`, as [`Evaluation::trial`] does.
+    /// `max_bytes`, as [`Evaluation::eval_capped`] does.
     fn measure(
         &self,
         node: &Node,
@@ -123,14 +123,14 @@ impl Evaluation<'_> {
         max_bytes: usize,
     ) -> Result<Option<(Size, usize)>> {
         let steps = Steps { start_ms: self.steps.time(end - count), count, ..self.steps };
-        let mut scope = Scope { notes: Annotations::default(), ..Scope::current() };
+        let mut scope = Scope { notes: NoteCollector::default(), ..Scope::current() };
         let skipped_ms = steps.start_ms.saturating_sub(self.steps.start_ms);
         scope.skipped_ms = scope.skipped_ms.saturating_add(skipped_ms);
         let _entered = scope.enter();
         let (bytes, samples) = (self.request.bytes(), self.request.samples());
         let (result, peak) = self
             .request
-            .measure_peak(|| self.trial(node, steps, &Annotations::default(), max_bytes));
+            .measure_peak(|| self.eval_capped(node, steps, &NoteCollector::default(), max_bytes));
         self.check_time()?;
         let Some((value, [peak_bytes, points])) = result? else { return Ok(None) };
         self.request.rewind(bytes, samples);

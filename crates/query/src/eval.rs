@@ -7,8 +7,8 @@ use super::distribution::Distribution;
 use super::error::{QueryError, Result};
 use super::estimate::Sizing;
 use super::functions;
-use super::notes::{Annotations, Annotator};
-use super::plan::{At, Needs, Node, Shift, Subquery};
+use super::notes::{NoteCollector, NoteWriter};
+use super::plan::{At, HistogramNeeds, Node, Shift, Subquery};
 use super::request::Request;
 use super::settings::Settings;
 use super::source::Source;
@@ -25,8 +25,8 @@ const WORK_PER_TIMEOUT_CHECK: u64 = 1 << 14;
 pub(crate) struct Evaluation<'a> {
     pub(crate) source: &'a dyn Source,
     pub(crate) settings: &'a Settings,
-    pub(crate) notes: &'a Annotations,
-    /// The query text, for the positions in annotations.
+    pub(crate) notes: &'a NoteCollector,
+    /// The query text, for the positions in notes (warnings and infos).
     pub(crate) text: &'a str,
     /// The current evaluation times. A subquery temporarily replaces them with its own.
     pub(crate) steps: Steps,
@@ -36,7 +36,7 @@ pub(crate) struct Evaluation<'a> {
     /// The interval between the steps of the query, or 0 for an instant query.
     pub(crate) step_ms: i64,
     /// How much of each histogram the current selector must load.
-    pub(crate) needs: Needs,
+    pub(crate) histogram_needs: HistogramNeeds,
     /// Whether the current selector skipped a histogram series.
     pub(crate) skipped_histograms: bool,
     /// The quantile at each step, set by `histogram_quantile` if its argument is a range function
@@ -76,7 +76,7 @@ impl<'a> Evaluation<'a> {
             start_ms: steps.start_ms,
             end_ms: end_ms.unwrap_or(steps.start_ms),
             step_ms: end_ms.map_or(0, |_| steps.step_ms),
-            needs: Needs::All,
+            histogram_needs: HistogramNeeds::All,
             skipped_histograms: false,
             quantiles: None,
             request: request.clone(),
@@ -88,9 +88,9 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    /// Returns an annotator, which adds warnings and infos about the byte offset `at` in the query.
-    pub(crate) fn annotate(&self, at: Option<u32>) -> Annotator<'a> {
-        Annotator { annotations: self.notes, query: self.text, at }
+    /// Returns a writer of warnings and infos about the expression at `byte_offset` in the query.
+    pub(crate) fn notes_at(&self, byte_offset: Option<u32>) -> NoteWriter<'a> {
+        NoteWriter { collector: self.notes, query: self.text, byte_offset }
     }
 
     /// Counts samples that were read towards the request's sample limit, and as work.
@@ -130,7 +130,7 @@ impl<'a> Evaluation<'a> {
     }
 
     /// Allocates an empty list for each step.
-    pub(crate) fn by_step<T: Clone>(&self) -> Result<Vec<Vec<T>>> {
+    pub(crate) fn list_per_step<T: Clone>(&self) -> Result<Vec<Vec<T>>> {
         self.request.charge(self.steps.count * size_of::<Vec<T>>())?;
         Ok(vec![Vec::new(); self.steps.count])
     }
@@ -209,16 +209,16 @@ impl<'a> Evaluation<'a> {
 
     /// Evaluates an instant vector, loading only as much of its histograms as `needs` requires.
     /// Also returns whether any histogram was skipped.
-    pub(crate) fn vector_with(
+    pub(crate) fn vector_with_needs(
         &mut self,
         node: &Node,
-        needs: Needs,
+        needs: HistogramNeeds,
     ) -> Result<(Vec<StepSeries>, bool)> {
         // `needs` only applies to a direct selector. Any other expression may use the histograms.
         let is_selector = matches!(node.bare(), Node::Selector(_));
-        self.needs = if is_selector { needs } else { Needs::All };
+        self.histogram_needs = if is_selector { needs } else { HistogramNeeds::All };
         let vector = self.vector(node);
-        self.needs = Needs::All;
+        self.histogram_needs = HistogramNeeds::All;
         Ok((vector?, std::mem::take(&mut self.skipped_histograms)))
     }
 

@@ -11,9 +11,9 @@ use super::spelling::suggestion;
 /// The maximum number of selectors to examine.
 const MAX_SELECTORS: usize = 8;
 
-/// Adds info annotations that explain an empty result. Errors from the source are ignored, because
-/// the result itself is already complete.
-pub(crate) fn annotate_empty_result(evaluation: &mut Evaluation<'_>, root: &Node) {
+/// Adds info notes that explain an empty result. Errors from the source are ignored, because the
+/// result itself is already complete.
+pub(crate) fn add_notes_on_empty_result(evaluation: &mut Evaluation<'_>, root: &Node) {
     if !evaluation.notes.is_collecting() {
         return;
     }

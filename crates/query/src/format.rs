@@ -11,11 +11,11 @@ impl Display for Node {
             Node::Number(number) => f.write_str(&number_text(*number)),
             Node::Text(text) => f.write_str(&quoted(text)),
             Node::Selector(selector) => {
-                write!(f, "{selector}{}{}", selector.shift, ends_modifier(selector))
+                write!(f, "{selector}{}{}", selector.shift, boundary_modifier(selector))
             }
             Node::Matrix(selector, range_ms) => {
                 let range = format_duration(*range_ms);
-                write!(f, "{selector}[{range}]{}{}", selector.shift, ends_modifier(selector))
+                write!(f, "{selector}[{range}]{}{}", selector.shift, boundary_modifier(selector))
             }
             Node::Subquery(subquery) => {
                 let step = subquery.step_ms.map(format_duration).unwrap_or_default();
@@ -60,7 +60,7 @@ impl Display for Selector {
 }
 
 /// Formats the `anchored` or `smoothed` modifier with a leading space, if the selector has one.
-fn ends_modifier(selector: &Selector) -> String {
+fn boundary_modifier(selector: &Selector) -> String {
     match selector.ends.name() {
         "" => String::new(),
         name => format!(" {name}"),

@@ -14,7 +14,7 @@ pub struct LabelMap<V> {
     entries: Vec<Entry<V>>,
     positions: LabelIndex,
     /// The position that was last found or inserted. Like [`Entry::next`], it is only a hint.
-    last: usize,
+    last_found: usize,
 }
 
 #[derive(Debug)]
@@ -27,7 +27,7 @@ struct Entry<V> {
 
 impl<V> Default for LabelMap<V> {
     fn default() -> Self {
-        LabelMap { entries: Vec::new(), positions: LabelIndex::default(), last: 0 }
+        LabelMap { entries: Vec::new(), positions: LabelIndex::default(), last_found: 0 }
     }
 }
 
@@ -58,13 +58,13 @@ impl<V> LabelMap<V> {
     /// Returns the position of `labels`, and records the order of lookups to speed up later calls.
     #[inline]
     pub fn find(&mut self, labels: &Labels) -> Option<usize> {
-        let expected = self.entries.get(self.last).map_or(0, |entry| entry.next as usize);
+        let expected = self.entries.get(self.last_found).map_or(0, |entry| entry.next as usize);
         if self.entries.get(expected).is_some_and(|entry| entry.labels == *labels) {
-            self.last = expected;
+            self.last_found = expected;
         } else {
             self.advance_to(self.search(labels)?);
         }
-        Some(self.last)
+        Some(self.last_found)
     }
 
     /// Adds an entry for `labels`, which must not be in the map yet, and returns its position.
@@ -81,12 +81,12 @@ impl<V> LabelMap<V> {
         position
     }
 
-    /// Records that the entry at `position` was looked up after the one at `self.last`.
+    /// Records that the entry at `position` was looked up after the one at `self.last_found`.
     fn advance_to(&mut self, position: u32) {
-        if let Some(previous) = self.entries.get_mut(self.last) {
+        if let Some(previous) = self.entries.get_mut(self.last_found) {
             previous.next = position;
         }
-        self.last = position as usize;
+        self.last_found = position as usize;
     }
 
     /// Removes the entry at `position`, and moves the last entry there.

@@ -1,20 +1,21 @@
-//! The annotations of query results: warnings, and informational messages called infos.
+//! The notes on query results: warnings, and informational messages called infos. Prometheus calls
+//! them annotations.
 
 use super::current::Scope;
-use super::distribution::Fit;
+use super::distribution::LayoutFit;
 use super::labels::Labels;
 use super::number::number_text;
-use super::parse::position;
+use super::parse::line_and_column;
 use std::cell::RefCell;
 use std::fmt::Display;
 use std::rc::Rc;
 
 /// The maximum number of warnings. The same limit applies separately to infos.
-const MAX_ANNOTATIONS: usize = 10;
+const MAX_NOTES: usize = 10;
 
-/// Annotations on query results, without duplicates.
+/// The warnings and infos on query results, without duplicates. Prometheus calls them annotations.
 ///
-/// An annotation that Prometheus also produces has the same wording as in Prometheus, and ends with
+/// A note that Prometheus also produces has the same wording as in Prometheus, and ends with
 /// the position in the query to which it refers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Notes {
@@ -24,7 +25,7 @@ pub struct Notes {
     pub infos: Vec<String>,
 }
 
-/// Calls `read` and returns its result, together with the annotations of the queries that it
+/// Calls `read` and returns its result, together with the notes of the queries that it
 /// evaluated on this thread without a [`Context`](crate::Context).
 ///
 /// ```
@@ -42,18 +43,18 @@ pub struct Notes {
 /// # Ok::<(), QueryError>(())
 /// ```
 pub fn noted<R>(read: impl FnOnce() -> R) -> (R, Notes) {
-    let notes = Annotations::collecting();
+    let notes = NoteCollector::collecting();
     let _entered = Scope { notes: notes.clone(), ..Scope::current() }.enter();
     (read(), notes.take())
 }
 
-/// Collects annotations. The default value discards them instead. Clones share one collection.
+/// Collects notes. The default value discards them instead. Clones share one collection.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Annotations(Option<Rc<RefCell<Notes>>>);
+pub(crate) struct NoteCollector(Option<Rc<RefCell<Notes>>>);
 
-impl Annotations {
-    pub(crate) fn collecting() -> Annotations {
-        Annotations(Some(Rc::default()))
+impl NoteCollector {
+    pub(crate) fn collecting() -> NoteCollector {
+        NoteCollector(Some(Rc::default()))
     }
 
     pub(crate) fn is_collecting(&self) -> bool {
@@ -75,7 +76,7 @@ impl Annotations {
     /// Appends `text` to the list that `list` selects, unless that list is full or already has it.
     fn add(&self, list: fn(&mut Notes) -> &mut Vec<String>, text: impl FnOnce() -> String) {
         let Some(notes) = &self.0 else { return };
-        if list(&mut notes.borrow_mut()).len() >= MAX_ANNOTATIONS {
+        if list(&mut notes.borrow_mut()).len() >= MAX_NOTES {
             return;
         }
         let (text, mut notes) = (text(), notes.borrow_mut());
@@ -88,30 +89,30 @@ impl Annotations {
 /// The warning for a series that has both types of sample where only one is allowed.
 pub(crate) const MIXED_SAMPLES: &str = "encountered a mix of histograms and floats";
 
-/// Adds annotations about one position in a query, in the wording of Prometheus.
+/// Adds notes about one position in a query, in the wording of Prometheus.
 #[derive(Clone, Copy)]
-pub(crate) struct Annotator<'a> {
-    /// The annotations of the whole request.
-    pub(crate) annotations: &'a Annotations,
+pub(crate) struct NoteWriter<'a> {
+    /// Collects the notes of the whole request.
+    pub(crate) collector: &'a NoteCollector,
     pub(crate) query: &'a str,
     /// The byte offset in `query`, if it is known.
-    pub(crate) at: Option<u32>,
+    pub(crate) byte_offset: Option<u32>,
 }
 
-impl Annotator<'_> {
+impl NoteWriter<'_> {
     /// Formats the position as ` (line:column)`, or returns an empty string if it is unknown.
     pub(crate) fn position(&self) -> String {
-        let Some(at) = self.at else { return String::new() };
-        let (line, column) = position(self.query, at as usize);
+        let Some(byte_offset) = self.byte_offset else { return String::new() };
+        let (line, column) = line_and_column(self.query, byte_offset as usize);
         format!(" ({line}:{column})")
     }
 
     pub(crate) fn warn(&self, message: impl Display) {
-        self.annotations.warn(|| format!("PromQL warning: {message}{}", self.position()));
+        self.collector.warn(|| format!("PromQL warning: {message}{}", self.position()));
     }
 
     pub(crate) fn inform(&self, message: impl Display) {
-        self.annotations.inform(|| format!("PromQL info: {message}{}", self.position()));
+        self.collector.inform(|| format!("PromQL info: {message}{}", self.position()));
     }
 
     /// Adds a warning that names the metric of `labels`.
@@ -120,29 +121,29 @@ impl Annotator<'_> {
         self.warn(format_args!("{message} for metric name {metric:?}"));
     }
 
-    /// Adds an info annotation that names the metric of `labels`.
+    /// Adds an info note that names the metric of `labels`.
     pub(crate) fn inform_about(&self, labels: &Labels, message: impl Display) {
         let metric = labels.metric().unwrap_or_default();
         self.inform(format_args!("{message} for metric name {metric:?}"));
     }
 
     /// Warns about the first of `quantiles` that is outside the range 0 to 1.
-    pub(crate) fn check_quantiles(&self, quantiles: &[f64]) {
+    pub(crate) fn warn_if_invalid_quantile(&self, quantiles: &[f64]) {
         if let Some(q) = quantiles.iter().find(|q| !(0.0..=1.0).contains(*q)) {
             let q = number_text(*q);
             self.warn(format_args!("quantile value should be between 0 and 1, got {q}"));
         }
     }
 
-    /// Adds an annotation if `operation` merged histograms with different bucket layouts, as
+    /// Adds a note if `operation` merged histograms with different bucket layouts, as
     /// reported by `fit`. Returns `None` if the layouts were incompatible.
-    pub(crate) fn check_fit(&self, fit: Fit, operation: &str, labels: &Labels) -> Option<()> {
+    pub(crate) fn report_layout_fit(&self, fit: LayoutFit, operation: &str, labels: &Labels) -> Option<()> {
         match fit {
-            Fit::Compatible => {}
-            Fit::Reconciled => self.inform_reconciled(operation),
-            Fit::Incompatible => self.warn_incompatible(labels),
+            LayoutFit::Compatible => {}
+            LayoutFit::Reconciled => self.inform_reconciled(operation),
+            LayoutFit::Incompatible => self.warn_incompatible(labels),
         }
-        (fit != Fit::Incompatible).then_some(())
+        (fit != LayoutFit::Incompatible).then_some(())
     }
 
     /// Reports that `operation` kept only the bounds that two histograms share.

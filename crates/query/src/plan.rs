@@ -120,15 +120,15 @@ impl Node {
     }
 
     /// Returns the byte offset of the expression in the query. Literals do not record one.
-    pub(crate) fn at(&self) -> Option<u32> {
+    pub(crate) fn byte_offset(&self) -> Option<u32> {
         match self {
             Node::Number(_) | Node::Text(_) => None,
-            Node::Selector(selector) | Node::Matrix(selector, _) => Some(selector.at),
-            Node::Subquery(subquery) => subquery.inner.at(),
-            Node::Paren(inner) | Node::Negate(inner) => inner.at(),
-            Node::Binary(binary) => binary.lhs.at().or(binary.rhs.at()),
-            Node::Aggregate(aggregate) => Some(aggregate.at),
-            Node::Call(_, function, _) => Some(function.at),
+            Node::Selector(selector) | Node::Matrix(selector, _) => Some(selector.byte_offset),
+            Node::Subquery(subquery) => subquery.inner.byte_offset(),
+            Node::Paren(inner) | Node::Negate(inner) => inner.byte_offset(),
+            Node::Binary(binary) => binary.lhs.byte_offset().or(binary.rhs.byte_offset()),
+            Node::Aggregate(aggregate) => Some(aggregate.byte_offset),
+            Node::Call(_, function, _) => Some(function.byte_offset),
         }
     }
 
@@ -203,7 +203,7 @@ pub struct Selector {
     /// The `anchored` or `smoothed` modifier.
     pub ends: Ends,
     /// The selector's byte offset in the query.
-    pub at: u32,
+    pub byte_offset: u32,
 }
 
 impl Selector {
@@ -289,7 +289,7 @@ pub struct Binary {
     /// How the series of two vectors are paired.
     pub matching: Matching,
     /// The operator's byte offset in the query.
-    pub at: u32,
+    pub byte_offset: u32,
 }
 
 impl Binary {
@@ -353,9 +353,9 @@ pub enum Grouping {
 }
 
 impl Grouping {
-    /// Returns `true` if the clause selects this label. Unlike `keeps`, this treats the metric
-    /// name like any other label.
-    pub(crate) fn includes(&self, name: &str) -> bool {
+    /// Returns `true` if the clause selects this label. Unlike `is_key_label`, this treats the
+    /// metric name like any other label.
+    pub(crate) fn selects_label(&self, name: &str) -> bool {
         match self {
             Grouping::Only(names) => names.iter().any(|n| n == name),
             Grouping::Without(names) => !names.iter().any(|n| n == name),
@@ -364,13 +364,13 @@ impl Grouping {
 
     /// Returns `true` if this label is part of the grouping key. The metric's name, type and unit
     /// are only part of the key if `by` or `on` lists them.
-    pub(crate) fn keeps(&self, name: &str) -> bool {
-        self.includes(name) && !(matches!(self, Grouping::Without(_)) && is_metadata(name))
+    pub(crate) fn is_key_label(&self, name: &str) -> bool {
+        self.selects_label(name) && !(matches!(self, Grouping::Without(_)) && is_metadata(name))
     }
 
     /// Returns the grouping key of a series.
     pub(crate) fn key(&self, labels: &Labels) -> Labels {
-        labels.filtered(|name| self.keeps(name))
+        labels.filtered(|name| self.is_key_label(name))
     }
 }
 
@@ -383,7 +383,7 @@ pub struct Aggregate {
     pub param: Option<Node>,
     pub grouping: Grouping,
     /// The aggregation's byte offset in the query.
-    pub at: u32,
+    pub byte_offset: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -423,7 +423,7 @@ const AGGREGATE_OPS: [(&str, AggregateOp); 14] = [
 
 /// How much of each selected histogram the enclosing expression needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Needs {
+pub(crate) enum HistogramNeeds {
     /// Histograms are loaded in full.
     #[default]
     All,
@@ -449,7 +449,7 @@ impl AggregateOp {
     }
 
     /// Returns how much of each input histogram the aggregation needs.
-    pub(crate) fn needs(self) -> Needs {
+    pub(crate) fn histogram_needs(self) -> HistogramNeeds {
         match self {
             AggregateOp::Bottomk
             | AggregateOp::Max
@@ -457,9 +457,9 @@ impl AggregateOp {
             | AggregateOp::Quantile
             | AggregateOp::Stddev
             | AggregateOp::Stdvar
-            | AggregateOp::Topk => Needs::FloatsOnly,
-            AggregateOp::Count | AggregateOp::Group => Needs::Presence,
-            _ => Needs::All,
+            | AggregateOp::Topk => HistogramNeeds::FloatsOnly,
+            AggregateOp::Count | AggregateOp::Group => HistogramNeeds::Presence,
+            _ => HistogramNeeds::All,
         }
     }
 

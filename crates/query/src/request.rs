@@ -4,7 +4,7 @@ use super::answer::SampleRange;
 use super::context::Context;
 use super::error::{QueryError, Result};
 use super::language::Language;
-use super::notes::Annotations;
+use super::notes::NoteCollector;
 use super::settings::Settings;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -77,7 +77,7 @@ impl Request {
     /// Returns a context whose queries count towards this request.
     pub fn context(self: Rc<Self>) -> Context {
         let (settings, language) = (self.settings.clone(), Language::now());
-        Context { settings, language, request: self, notes: Annotations::default() }
+        Context { settings, language, request: self, notes: NoteCollector::default() }
     }
 
     /// Declares the limit on the response to the request's range queries.

@@ -15,7 +15,7 @@ const MIN_BYTES_TO_PROJECT: usize = 2 << 20;
 const LARGE_RESULT_BYTES: usize = 32 << 20;
 
 /// The part of a result that comes from one series.
-pub(crate) trait Part {
+pub(crate) trait ResultPart {
     /// Frees spare capacity. Returns the number of points, and the memory in bytes.
     fn shrink(&mut self) -> (usize, usize);
 }
@@ -26,7 +26,7 @@ impl Evaluation<'_> {
     /// If the result is likely to be large, its size is measured first: each remaining part is
     /// made, counted and discarded. Making those parts twice slows down large queries, but a query
     /// that is too large then fails without first allocating all the memory that it is allowed.
-    pub(crate) fn map_series<S, P: Part>(
+    pub(crate) fn map_series<S, P: ResultPart>(
         &mut self,
         series: &[S],
         mut make: impl FnMut(&mut Self, &S) -> Result<P>,
@@ -68,14 +68,14 @@ impl Evaluation<'_> {
     }
 }
 
-impl Part for StepSeries {
+impl ResultPart for StepSeries {
     fn shrink(&mut self) -> (usize, usize) {
         self.points.shrink_to_fit();
         (self.points.len(), self.bytes())
     }
 }
 
-impl Part for SampleRange {
+impl ResultPart for SampleRange {
     fn shrink(&mut self) -> (usize, usize) {
         self.floats.shrink_to_fit();
         let histograms = self.histograms.iter().map(|(_, histogram)| histogram.bytes());

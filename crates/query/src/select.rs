@@ -8,7 +8,7 @@ use super::eval::Evaluation;
 use super::functions::over_time::pick_sample;
 use super::functions::window::Span;
 use super::labels::Labels;
-use super::plan::{Ends, Needs, Node, Selector};
+use super::plan::{Ends, HistogramNeeds, Node, Selector};
 use super::source::{Content, Series, is_stale};
 use super::value::{Histograms, Point, Points, Sample, StepSeries, Steps};
 use std::cmp::Ordering;
@@ -37,11 +37,11 @@ impl Evaluation<'_> {
     }
 
     /// Evaluates an instant selector: at each step, the last sample within the lookback period. If
-    /// `timestamps` is set, returns each sample's time instead of its value.
+    /// `returns_timestamps` is set, returns each sample's time instead of its value.
     pub(crate) fn instant(
         &mut self,
         selector: &Selector,
-        timestamps: bool,
+        returns_timestamps: bool,
     ) -> Result<Vec<StepSeries>> {
         let fixed_time = self.fixed_time(&selector.shift);
         // The times at which to look up a sample. With `@`, all steps share a single lookup.
@@ -59,14 +59,14 @@ impl Evaluation<'_> {
             && selector.or_matchers.is_empty()
             && let Some(latest) = self.source.latest(&selector.matchers, from_ms, last_ms)?
         {
-            return self.latest_to_vector(latest, timestamps);
+            return self.latest_to_vector(latest, returns_timestamps);
         }
         let last_ms = last_ms.saturating_add(margin_after);
         let (mut floats, mut histograms) = (Vec::new(), Vec::new());
         let selected = self.select(selector, from_ms, last_ms)?;
         self.map_series(&selected, |evaluation, series| {
             let labels = series.labels().clone();
-            if evaluation.needs == Needs::FloatsOnly && series.content() == Content::Histograms {
+            if evaluation.histogram_needs == HistogramNeeds::FloatsOnly && series.content() == Content::Histograms {
                 evaluation.skipped_histograms = true;
                 return Ok(StepSeries::empty(labels));
             }
@@ -79,7 +79,7 @@ impl Evaluation<'_> {
                     1 if margin_after == 0 => {
                         histograms.extend(series.latest_histogram(from_ms, last_ms))
                     }
-                    _ if timestamps || evaluation.needs == Needs::Presence => {
+                    _ if returns_timestamps || evaluation.histogram_needs == HistogramNeeds::Presence => {
                         // Only the times matter, so read each histogram's count as a float.
                         series.counts(from_ms, last_ms, &mut floats);
                         floats.sort_by_key(|(time, _)| *time);
@@ -89,8 +89,8 @@ impl Evaluation<'_> {
             }
             evaluation.count_loaded(bytes_before, &floats, &histograms)?;
             let mut points =
-                evaluation.last_samples(&lookups, offset_ms, &floats, &histograms, timestamps);
-            if selector.ends == Ends::Smoothed && !timestamps {
+                evaluation.last_samples(&lookups, offset_ms, &floats, &histograms, returns_timestamps);
+            if selector.ends == Ends::Smoothed && !returns_timestamps {
                 floats.retain(|(_, value)| !is_stale(*value));
                 points = evaluation.smooth_points(
                     selector,
@@ -103,7 +103,7 @@ impl Evaluation<'_> {
             }
             evaluation.count_work(lookups.count)?;
             if fixed_time.is_some() {
-                points = repeated(&points, evaluation.steps.count);
+                points = repeat_at_each_step(&points, evaluation.steps.count);
             }
             Ok(StepSeries { labels, points })
         })
@@ -129,7 +129,7 @@ impl Evaluation<'_> {
     fn latest_to_vector(
         &mut self,
         mut latest: Vec<InstantSample>,
-        timestamps: bool,
+        returns_timestamps: bool,
     ) -> Result<Vec<StepSeries>> {
         self.count_samples(latest.len())?;
         sort_by_labels(&mut latest, |sample| &sample.labels);
@@ -138,8 +138,8 @@ impl Evaluation<'_> {
             if value.as_float().is_some_and(is_stale) {
                 continue;
             }
-            let value = if timestamps { Sample::Float(time_ms as f64 / 1000.0) } else { value };
-            let points = repeated(&[Point { step: 0, value }], self.steps.count);
+            let value = if returns_timestamps { Sample::Float(time_ms as f64 / 1000.0) } else { value };
+            let points = repeat_at_each_step(&[Point { step: 0, value }], self.steps.count);
             self.push_series(&mut vector, StepSeries { labels, points })?;
         }
         Ok(vector)
@@ -153,7 +153,7 @@ impl Evaluation<'_> {
         offset_ms: i64,
         floats: &[(i64, f64)],
         histograms: &Histograms,
-        timestamps: bool,
+        returns_timestamps: bool,
     ) -> Points {
         let mut points = Points::new();
         let (mut float_end, mut histogram_end) = (0, 0);
@@ -168,7 +168,7 @@ impl Evaluation<'_> {
             let sample = pick_sample(float, histogram, Ordering::Greater);
             let live = sample.filter(|(_, value)| !value.as_float().is_some_and(is_stale));
             points.extend(live.map(|(at, value)| {
-                let value = if timestamps { Sample::Float(at as f64 / 1000.0) } else { value };
+                let value = if returns_timestamps { Sample::Float(at as f64 / 1000.0) } else { value };
                 Point { step: step as u32, value }
             }));
         }
@@ -211,7 +211,7 @@ impl Evaluation<'_> {
     /// Returns the window of `length_ms` that a selector reads at the first step, for use with
     /// shortcuts such as `Source::ends`. Returns `None` if the selector has `or` alternatives,
     /// `anchored` or `smoothed`, because those shortcuts do not support them.
-    pub(crate) fn simple_span(&self, selector: &Selector, length_ms: i64) -> Option<Span> {
+    pub(crate) fn plain_selector_span(&self, selector: &Selector, length_ms: i64) -> Option<Span> {
         if selector.ends != Ends::Samples || !selector.or_matchers.is_empty() {
             return None;
         }
@@ -238,7 +238,7 @@ pub(crate) fn sort_by_labels<T>(all: &mut [T], labels: impl Fn(&T) -> &Labels) {
 }
 
 /// Repeats the first of `points` at each of `count` steps, as an expression with `@` requires.
-fn repeated(points: &[Point], count: usize) -> Points {
+fn repeat_at_each_step(points: &[Point], count: usize) -> Points {
     let Some(point) = points.first() else { return Points::new() };
     (0..count).map(|step| Point { step: step as u32, value: point.value.clone() }).collect()
 }

@@ -138,7 +138,7 @@ pub(crate) struct LabelSetIds<'a, F> {
     /// Pairs of the hash of a set's kept labels and the set's ID.
     by_hash: HashTable<(u64, usize)>,
     /// The ID that was returned last.
-    last: usize,
+    last_id: usize,
 }
 
 impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
@@ -152,7 +152,7 @@ impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
     /// Like [`LabelSetIds::new`], but does not count the table's memory.
     fn uncounted(sets: usize, keep: F) -> Self {
         let by_hash = HashTable::with_capacity(sets / 2);
-        LabelSetIds { keep, representatives: Vec::new(), by_hash, last: 0 }
+        LabelSetIds { keep, representatives: Vec::new(), by_hash, last_id: 0 }
     }
 
     /// Returns the ID of `labels`, and assigns the next unused ID if no earlier set agrees with it.
@@ -162,18 +162,18 @@ impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
         let agrees = |id: &usize| {
             self.representatives.get(*id).is_some_and(|first| first.agrees_with(labels, &self.keep))
         };
-        if let Some(adjacent) = [self.last + 1, self.last].into_iter().find(agrees) {
-            self.last = adjacent;
+        if let Some(adjacent) = [self.last_id + 1, self.last_id].into_iter().find(agrees) {
+            self.last_id = adjacent;
             return adjacent;
         }
         let hash = labels.filtered_hash(&self.keep);
         let is_match = |(other, id): &(u64, usize)| *other == hash && agrees(id);
         let entry = self.by_hash.entry(hash, is_match, |(hash, _)| *hash);
-        self.last = entry.or_insert((hash, self.representatives.len())).get().1;
-        if self.last == self.representatives.len() {
+        self.last_id = entry.or_insert((hash, self.representatives.len())).get().1;
+        if self.last_id == self.representatives.len() {
             self.representatives.push(labels);
         }
-        self.last
+        self.last_id
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -186,7 +186,7 @@ pub(crate) type Members = smallvec::SmallVec<[usize; 6]>;
 
 /// Groups series by the labels whose names `keep` accepts, and skips the series that `include`
 /// rejects. Returns the labels and members of each group, in order of first appearance.
-pub(crate) fn grouped(
+pub(crate) fn group_series(
     request: &Request,
     vector: &[StepSeries],
     include: impl Fn(&Labels) -> bool,

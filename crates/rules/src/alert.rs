@@ -109,7 +109,7 @@ impl Alert {
 }
 
 /// State changes, each with the previous state and the updated alert.
-pub(crate) type Changes = Vec<(AlertState, Alert)>;
+pub(crate) type StateChanges = Vec<(AlertState, Alert)>;
 
 /// Updates a rule's alerts from the current result of its expression.
 ///
@@ -125,7 +125,7 @@ pub(crate) fn advance(
     rule: &Rule,
     max_alerts: usize,
     has_cleared: impl Fn(&Alert) -> bool,
-) -> (Changes, usize) {
+) -> (StateChanges, usize) {
     let mut changes = Vec::new();
     let (hold_ms, keep_firing_ms) = (millis(rule.hold), millis(rule.keep_firing));
     alerts.retain(|labels, alert| {

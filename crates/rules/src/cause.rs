@@ -74,7 +74,7 @@ const GROUP_LABELS: [&str; 3] = ["group", "shard", "partition"];
 const PROCESS_LABELS: [&str; 2] = ["instance", "source"];
 /// The values of the `component` label for which one node's fault also affects the other nodes.
 const SHARED_COMPONENTS: [&str; 2] = ["consensus", "network"];
-/// The rank that [`severity`] returns for `critical`.
+/// The rank that [`severity_rank`] returns for `critical`.
 const CRITICAL_RANK: usize = 1;
 
 /// The values of [`CLUSTER_LABELS`], and the `instance` label. The second field is empty unless it
@@ -120,7 +120,7 @@ impl<'a> Report<'a> {
     }
 
     /// The alert's group and name.
-    fn kind(&self) -> (Group<'a>, Option<&'a str>) {
+    fn group_and_name(&self) -> (Group<'a>, Option<&'a str>) {
         (self.group, self.labels.get("alertname"))
     }
 
@@ -129,7 +129,7 @@ impl<'a> Report<'a> {
         let is_leaderless =
             self.labels.get("alertname").is_some_and(|name| name.ends_with("NoLeader"));
         let is_critical = self.labels.get("component") == Some("consensus")
-            && severity(self.labels) <= CRITICAL_RANK;
+            && severity_rank(self.labels) <= CRITICAL_RANK;
         self.accused.is_none() && (is_leaderless || is_critical)
     }
 
@@ -141,7 +141,7 @@ impl<'a> Report<'a> {
     }
 
     /// The alert's process, if the alert is about the whole process rather than a node.
-    fn process(&self) -> Option<&'a str> {
+    fn affected_process(&self) -> Option<&'a str> {
         let names_no_node = self.reporter.is_none() && self.accused.is_none();
         process_of(self.labels).filter(|_| names_no_node && !self.is_complaint())
     }
@@ -156,9 +156,9 @@ fn unreachable_processes<'a>(reports: &[Report<'a>]) -> BTreeSet<&'a str> {
     let is_unreachable = |report: &&Report<'_>| {
         report.is_firing
             && report.labels.get("component") == Some("fleet")
-            && severity(report.labels) <= CRITICAL_RANK
+            && severity_rank(report.labels) <= CRITICAL_RANK
     };
-    reports.iter().filter(is_unreachable).filter_map(Report::process).collect()
+    reports.iter().filter(is_unreachable).filter_map(Report::affected_process).collect()
 }
 
 /// Whether several processes use the same node name, so that only the process distinguishes those
@@ -200,7 +200,7 @@ fn tally<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
 /// in most of the groups in which it accuses a peer, it accuses several peers that no other node
 /// accuses. The second condition excludes a node that merely shares a few groups with two dead
 /// peers.
-fn cut_off<'a>(reports: &[Report<'a>], is_down: impl Fn(Node<'a>) -> bool) -> BTreeSet<Host<'a>> {
+fn cut_off_hosts<'a>(reports: &[Report<'a>], is_down: impl Fn(Node<'a>) -> bool) -> BTreeSet<Host<'a>> {
     let pairs = accusations(reports, |report| Some(report.origin));
     let accuser_counts = tally(pairs.iter().map(|(_, accused)| *accused));
     let unconfirmed =
@@ -324,12 +324,12 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
             report.accused = None;
         }
     }
-    let directory = Directory::of(&reports);
+    let directory = NodeDirectory::of(&reports);
     let pairs = accusations(&reports, |report| report.reporter);
     let involvement = tally(pairs.iter().flat_map(|(reporter, accused)| [*reporter, *accused]));
     let is_down =
         |node| directory.process_of(node).is_some_and(|process| unreachable.contains(process));
-    let cut_off = cut_off(&reports, is_down);
+    let cut_off = cut_off_hosts(&reports, is_down);
     // The blame for a firing alert is based on firing alerts only, and the blame for a pending
     // alert on all alerts.
     let all = Accusations::of(reports.iter(), &involvement, &cut_off);
@@ -342,14 +342,14 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
     // without being accused.
     let self_reports = reports.iter().zip(&blamed).filter_map(|(report, node)| {
         node.filter(|node| !accusations_for(report).is_culprit(*node))
-            .map(|node| (report.kind(), node))
+            .map(|node| (report.group_and_name(), node))
     });
     let reporter_counts =
         tally(self_reports.collect::<BTreeSet<_>>().into_iter().map(|(kind, _)| kind));
     // For each process with alerts about it as a whole, whether any of them is firing.
     let mut is_firing_by_process: BTreeMap<&str, bool> = BTreeMap::new();
     for report in &reports {
-        if let Some(process) = report.process() {
+        if let Some(process) = report.affected_process() {
             *is_firing_by_process.entry(process).or_default() |= report.is_firing;
         }
     }
@@ -371,18 +371,18 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
                 .is_some_and(|is_firing| *is_firing || !report.is_firing)
         };
         match (process.filter(has_whole_process_alert), blamed[index]) {
-            (Some(process), _) => Key::Process(process),
+            (Some(process), _) => CauseKey::Process(process),
             (None, Some(node))
                 if accusations_for(report).is_culprit(node)
-                    || reporter_counts[&report.kind()] == 1 =>
+                    || reporter_counts[&report.group_and_name()] == 1 =>
             {
                 directory.key_of(node)
             }
             // No single node is at fault if several report the same problem and none is accused.
             (None, blamed) if blamed.is_some() || report.is_complaint() => {
-                Key::Complaint(report.group.0, report.labels.get("alertname"))
+                CauseKey::Complaint(report.group.0, report.labels.get("alertname"))
             }
-            (None, _) => Key::Other(
+            (None, _) => CauseKey::Other(
                 report.labels.iter().filter(|(name, _)| !GROUP_LABELS.contains(name)).collect(),
             ),
         }
@@ -401,13 +401,13 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
         // blamed node, then the blamed node's own alerts, then all remaining alerts.
         cause.alerts.sort_by_cached_key(|index| {
             let (report, node) = (&reports[*index], blamed[*index]);
-            let rank = match (report.process(), report.accused) {
+            let rank = match (report.affected_process(), report.accused) {
                 (Some(_), ..) => 0,
                 (_, Some(accused)) if Some(accused) == node => 1,
                 (_, None) if Some(report.origin) == node => 2,
                 _ => 3,
             };
-            (!report.is_firing, severity(report.labels), rank)
+            (!report.is_firing, severity_rank(report.labels), rank)
         });
     }
     causes
@@ -415,7 +415,7 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
 
 /// The identity of a cause.
 #[derive(PartialEq, Eq, Hash)]
-enum Key<'a> {
+enum CauseKey<'a> {
     Process(&'a str),
     /// A node, with its process if several processes use its name.
     Node(Host<'a>, Option<&'a str>),
@@ -428,19 +428,19 @@ enum Key<'a> {
 /// Information about nodes, collected from the alerts that they raise: the process that each node
 /// runs in, and the label that holds its name.
 #[derive(Default)]
-struct Directory<'a> {
-    processes: HashMap<Node<'a>, &'a str>,
+struct NodeDirectory<'a> {
+    process_by_node: HashMap<Node<'a>, &'a str>,
     /// The process of each node name, or `None` if the name occurs in several processes.
-    hosts: HashMap<Host<'a>, Option<&'a str>>,
+    process_by_host: HashMap<Host<'a>, Option<&'a str>>,
     /// The label by which the nodes of a cluster identify themselves.
-    labels: HashMap<Cluster<'a>, &'static str>,
+    node_label_by_cluster: HashMap<Cluster<'a>, &'static str>,
     /// The origins of alerts without a node label.
     unlabelled: BTreeSet<Host<'a>>,
 }
 
-impl<'a> Directory<'a> {
+impl<'a> NodeDirectory<'a> {
     fn of(reports: &[Report<'a>]) -> Self {
-        let mut directory = Directory::default();
+        let mut directory = NodeDirectory::default();
         for report in reports {
             let Some(node) = report.reporter else {
                 directory.unlabelled.insert(host_of(report.origin));
@@ -449,11 +449,11 @@ impl<'a> Directory<'a> {
             if let Some(label) =
                 REPORTER_LABELS.into_iter().find(|name| report.labels.get(name).is_some())
             {
-                directory.labels.entry(report.group.0).or_insert(label);
+                directory.node_label_by_cluster.entry(report.group.0).or_insert(label);
             }
             if let Some(process) = process_of(report.labels) {
-                directory.processes.entry(node).or_insert(process);
-                let host_process = directory.hosts.entry(host_of(node)).or_insert(Some(process));
+                directory.process_by_node.entry(node).or_insert(process);
+                let host_process = directory.process_by_host.entry(host_of(node)).or_insert(Some(process));
                 *host_process = host_process.filter(|host_process| *host_process == process);
             }
         }
@@ -461,28 +461,28 @@ impl<'a> Directory<'a> {
     }
 
     fn process_of(&self, node: Node<'a>) -> Option<&'a str> {
-        self.processes.get(&node).copied().or_else(|| *self.hosts.get(&host_of(node))?)
+        self.process_by_node.get(&node).copied().or_else(|| *self.process_by_host.get(&host_of(node))?)
     }
 
-    fn key_of(&self, node: Node<'a>) -> Key<'a> {
-        let is_ambiguous = self.hosts.get(&host_of(node)) == Some(&None);
-        Key::Node(host_of(node), self.process_of(node).filter(|_| is_ambiguous))
+    fn key_of(&self, node: Node<'a>) -> CauseKey<'a> {
+        let is_ambiguous = self.process_by_host.get(&host_of(node)) == Some(&None);
+        CauseKey::Node(host_of(node), self.process_of(node).filter(|_| is_ambiguous))
     }
 
-    fn name(&self, key: &Key<'a>) -> Option<String> {
+    fn name(&self, key: &CauseKey<'a>) -> Option<String> {
         match key {
-            Key::Process(process) => Some((*process).to_owned()),
-            Key::Node(host, _) if self.unlabelled.contains(host) => Some(host.1.to_owned()),
-            Key::Node((cluster, id), _) => {
-                Some(format!("{} {id}", self.labels.get(cluster).unwrap_or(&"node")))
+            CauseKey::Process(process) => Some((*process).to_owned()),
+            CauseKey::Node(host, _) if self.unlabelled.contains(host) => Some(host.1.to_owned()),
+            CauseKey::Node((cluster, id), _) => {
+                Some(format!("{} {id}", self.node_label_by_cluster.get(cluster).unwrap_or(&"node")))
             }
-            Key::Complaint(..) | Key::Other(_) => None,
+            CauseKey::Complaint(..) | CauseKey::Other(_) => None,
         }
     }
 }
 
 /// The rank of an alert's severity, where 0 is `page`, 1 is `critical`, and higher is less severe.
-fn severity(labels: &Labels) -> usize {
+fn severity_rank(labels: &Labels) -> usize {
     let order = ["page", "critical", "warning", "info"];
     let severity = labels.get("severity").unwrap_or_default();
     order.iter().position(|name| *name == severity).unwrap_or(order.len())

@@ -2,7 +2,7 @@
 
 use super::alert::{Alert, AlertState, Transition};
 use super::binding::{BindingBudget, BindingSlot};
-use super::evaluate::{Context, Output, Samples, millis};
+use super::evaluate::{RuleContext, RuleOutput, Samples, millis};
 use super::file::{Group, Rule, RuleFile};
 use super::missing::MetricCheck;
 use super::output::{OutputLabels, replace_series};
@@ -105,7 +105,7 @@ impl Evaluation {
         silences: &Silences,
     ) {
         let to = alert.state;
-        let is_silenced = silences.cover(&alert, time_ms);
+        let is_silenced = silences.any_covers(&alert, time_ms);
         self.transitions.push(Transition { time_ms, group, rule, from, to, alert, is_silenced });
     }
 
@@ -222,7 +222,7 @@ pub struct Rules {
     /// The alerts and series of removed rules, which the next evaluation ends.
     pub(crate) removed: RemovedRules,
     /// Limits the total memory of the rules' bindings.
-    budget: BindingBudget,
+    binding_budget: BindingBudget,
     /// The total number of rule evaluations, including those of removed rules.
     pub(crate) evaluations: u64,
     /// The time of the last evaluation, as passed to [`Rules::advance_to`].
@@ -243,7 +243,7 @@ impl Rules {
             recorded: Recorded::default(),
             settings,
             removed: RemovedRules::default(),
-            budget: BindingBudget::default(),
+            binding_budget: BindingBudget::default(),
             evaluations: 0,
             last_time_ms: None,
             registry: None,
@@ -299,12 +299,12 @@ impl Rules {
         let failing = self.iter().filter(|(_, _, state)| state.status.last_error.is_some());
         let mut failing_outputs: HashSet<Labels> =
             failing.map(|(_, rule, _)| rule.known_labels()).collect();
-        let Rules { groups, silences, recorded, settings, removed, budget, evaluations, .. } = self;
-        budget.recount(groups.iter().flat_map(|group| &group.rules).map(|state| &state.bindings));
+        let Rules { groups, silences, recorded, settings, removed, binding_budget, evaluations, .. } = self;
+        binding_budget.recount(groups.iter().flat_map(|group| &group.rules).map(|state| &state.bindings));
         let overlay = Overlay { recorded, base: source };
         let bind = bind.map(|base| Layers { recorded: &*recorded, base });
-        let mut out = Evaluation::default();
-        removed.end_alerts(now_ms, silences, &mut out);
+        let mut evaluation = Evaluation::default();
+        removed.end_alerts(now_ms, silences, &mut evaluation);
         let elapsed = || settings.query.clock.elapsed();
         for group_state in &mut *groups {
             let interval = group_state.interval;
@@ -319,7 +319,7 @@ impl Rules {
                 continue;
             }
             group_state.interval_number = interval_number;
-            out.groups += 1;
+            evaluation.groups += 1;
             let group_started = elapsed();
             let group = &*group_state.group;
             let query_time_ms = now_ms.saturating_sub(millis(group.query_offset()));
@@ -336,9 +336,9 @@ impl Rules {
                 let on_read = |has_data| tracked.record_read(|| has_data);
                 let bound = bind.as_ref().map(|bind| Inputs { source, bind, on_read: &on_read });
                 let context =
-                    Context { source, settings, now_ms, query_time_ms, limit, lacks_input };
+                    RuleContext { source, settings, now_ms, query_time_ms, limit, lacks_input };
                 let started = elapsed();
-                let result = context.evaluate(rule, state, bound, budget);
+                let result = context.evaluate(rule, state, bound, binding_budget);
                 state.has_no_data = rule.is_alert && tracked.found_no_data();
                 if reads_failing || result.is_err() {
                     failing_outputs.insert(rule.known_labels());
@@ -349,24 +349,24 @@ impl Rules {
                     Err(error) => Some(error.clone()),
                 };
                 *evaluations += 1;
-                out.failures += u64::from(error.is_some());
+                evaluation.failures += u64::from(error.is_some());
                 state.status.record(now_ms, elapsed().saturating_sub(started), error);
-                let Ok(Output { samples, changes, omitted }) = result else { continue };
+                let Ok(RuleOutput { samples, changes, omitted }) = result else { continue };
                 state.left_out = omitted;
                 state.status.series = samples.len();
                 for (from, alert) in changes {
                     let names = (group.name.clone(), rule.name.clone());
-                    out.push_transition(now_ms, names, from, alert, silences);
+                    evaluation.push_transition(now_ms, names, from, alert, silences);
                 }
                 let ended = replace_series(&mut state.last_series, &samples);
-                out.record(recorded, query_time_ms, samples, ended);
+                evaluation.record(recorded, query_time_ms, samples, ended);
             }
             group_state.last = Some((now_ms, elapsed().saturating_sub(group_started)));
         }
-        out.record(recorded, now_ms, Samples::new(), removed.take_ended_series(groups));
+        evaluation.record(recorded, now_ms, Samples::new(), removed.take_ended_series(groups));
         recorded.write().expire(now_ms, millis(settings.recorded_retention));
         self.check_metrics(now_ms, source);
-        out
+        evaluation
     }
 
     /// Returns a source that combines `source` with the recorded series, including `ALERTS` and
@@ -426,7 +426,7 @@ impl Rules {
 
     /// Returns `true` if a silence covers `alert` at `now_ms`.
     pub fn is_silenced(&self, alert: &Alert, now_ms: i64) -> bool {
-        self.silences.cover(alert, now_ms)
+        self.silences.any_covers(alert, now_ms)
     }
 
     /// Returns the number of alerts in `state`.

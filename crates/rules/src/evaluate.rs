@@ -1,11 +1,11 @@
 //! Evaluates one rule: its query, the series it records, its alerts.
 
-use super::alert::{self, Alert, Changes};
+use super::alert::{self, Alert, StateChanges};
 use super::binding::BindingBudget;
 use super::engine::{RuleSettings, RuleState};
 use super::file::Rule;
-use super::resolution::{PresentSeries, restart_hold_ms};
-use super::template::{Data, Template};
+use super::resolution::{PresentSeries, restart_grace_ms};
+use super::template::{TemplateInputs, Template};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer_query::bound::Inputs;
@@ -24,7 +24,7 @@ const DUPLICATE_LABELS_ERROR: &str =
     "vector contains metrics with the same labelset after applying ";
 
 /// The inputs and settings for evaluating one rule.
-pub(crate) struct Context<'a> {
+pub(crate) struct RuleContext<'a> {
     pub(crate) source: &'a dyn Source,
     pub(crate) settings: &'a RuleSettings,
     pub(crate) now_ms: i64,
@@ -42,14 +42,14 @@ pub(crate) type Samples = Vec<(Labels, Sample)>;
 
 /// The result of evaluating one rule.
 #[derive(Default)]
-pub(crate) struct Output {
+pub(crate) struct RuleOutput {
     pub(crate) samples: Samples,
-    pub(crate) changes: Changes,
+    pub(crate) changes: StateChanges,
     /// The number of alerts that were omitted because of the limit.
     pub(crate) omitted: usize,
 }
 
-impl Context<'_> {
+impl RuleContext<'_> {
     /// Evaluates `rule` and updates its alerts.
     ///
     /// If there are `binding_inputs`, the query uses the rule's bindings, which cache the series
@@ -60,10 +60,10 @@ impl Context<'_> {
         state: &mut RuleState,
         binding_inputs: Option<Inputs<'_>>,
         budget: &mut BindingBudget,
-    ) -> Result<Output, String> {
+    ) -> Result<RuleOutput, String> {
         if let Some(stored) = &rule.stored {
             self.load_stored(rule, stored, &mut state.alerts);
-            return Ok(Output::default());
+            return Ok(RuleOutput::default());
         }
         let results = match binding_inputs {
             Some(inputs) => samples_of(budget.lend(&mut state.bindings, |bindings| {
@@ -82,7 +82,7 @@ impl Context<'_> {
         }
         let values = results.into_iter().map(|sample| sample.value);
         let samples = clone_labels(series.iter()).zip(values).collect();
-        Ok(Output { samples, ..Output::default() })
+        Ok(RuleOutput { samples, ..RuleOutput::default() })
     }
 
     /// Evaluates `query` at `time_ms`, without bindings.
@@ -100,7 +100,7 @@ impl Context<'_> {
         rule: &Rule,
         state: &mut RuleState,
         results: Vec<InstantSample>,
-    ) -> Result<Output, String> {
+    ) -> Result<RuleOutput, String> {
         let alerts = &mut state.alerts;
         let mut current_alerts = BTreeMap::new();
         for sample in results {
@@ -119,15 +119,15 @@ impl Context<'_> {
         let is_missing =
             |alert: &Alert| alert.is_active() && !current_alerts.contains_key(&alert.labels);
         // Just after a restart, the expression may return nothing merely because samples are still
-        // missing. During this "restart hold", a restored alert therefore resolves only if its
-        // series are present. No hold is needed if the source evaluates queries itself, because it
-        // is then a remote server that still has the data from before the restart.
-        let is_in_restart_hold = !self.source.evaluates()
+        // missing. For a grace period, a restored alert therefore resolves only if its series are
+        // present. No grace period is needed if the source evaluates queries itself, because it is
+        // then a remote server that still has the data from before the restart.
+        let is_in_restart_grace = !self.source.evaluates()
             && state.restored_ms.is_some_and(|restored_ms| {
                 self.query_time_ms.saturating_sub(restored_ms).max(0)
-                    < restart_hold_ms(&rule.query, lookback_ms)
+                    < restart_grace_ms(&rule.query, lookback_ms)
             });
-        let present_series = (is_in_restart_hold && alerts.values().any(is_missing)).then(|| {
+        let present_series = (is_in_restart_grace && alerts.values().any(is_missing)).then(|| {
             let time_and_lookback_ms = (self.query_time_ms, lookback_ms);
             PresentSeries::of(alerts.values(), &rule.query, self.source, time_and_lookback_ms)
         });
@@ -153,7 +153,7 @@ impl Context<'_> {
             samples.push((labels.with("alertstate", alert.state.as_str()), Sample::Float(1.0)));
             samples.push((base.with(METRIC_NAME, ALERTS_FOR_STATE), Sample::Float(active_at_secs)));
         }
-        Ok(Output { samples, changes, omitted })
+        Ok(RuleOutput { samples, changes, omitted })
     }
 
     /// Returns the error of a rule that has omitted alerts.
@@ -194,7 +194,7 @@ impl Context<'_> {
             let query = Query::parse(text).map_err(|error| error.to_string())?;
             self.query_at(&query, self.now_ms)
         };
-        template.expand(&Data {
+        template.expand(&TemplateInputs {
             name,
             labels: &sample.labels,
             value: &sample.value,

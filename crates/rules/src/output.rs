@@ -26,7 +26,7 @@ impl OutputLabels {
             let added = [(METRIC_NAME, rule.name.as_str())].into_iter().chain(rule.labels());
             let added: Vec<_> =
                 added.map(|(name, value)| SharedLabel::new(name.into(), value.into())).collect();
-            let positions = find_all(&self.results, results.clone());
+            let positions = find_positions(&self.results, results.clone());
             let output = |(result, position): (&Labels, &Option<usize>)| match position {
                 Some(position) => self.recorded[*position].clone(),
                 None => SharedLabel::add_to(result, &added),
@@ -58,7 +58,7 @@ pub(crate) fn replace_series(
         return Vec::new();
     }
     let mut is_found = vec![false; previous.len()];
-    for position in find_all(previous, current.clone()).into_iter().flatten() {
+    for position in find_positions(previous, current.clone()).into_iter().flatten() {
         is_found[position] = true;
     }
     let missing = previous.iter().zip(is_found).filter(|(_, is_found)| !is_found);
@@ -78,7 +78,7 @@ pub(crate) fn replace_series(
 ///
 /// The lists are usually sorted and nearly equal, so a first pass walks both in step and pairs the
 /// equal sets. Only the sets that remain unpaired are matched through a hash table.
-fn find_all<'a>(
+fn find_positions<'a>(
     old: &[Labels],
     new: impl Iterator<Item = &'a Labels> + Clone,
 ) -> Vec<Option<usize>> {

@@ -27,8 +27,8 @@ pub(crate) fn parse_file(name: &str, text: &str) -> Result<RuleFile, RuleErrors>
         group: None,
         rule: None,
         errors: Vec::new(),
-        texts: Allowance::new(MAX_RULE_FILE_EXPANDED_BYTES),
-        regexes: Allowance::new(MAX_RULE_FILE_REGEX_BYTES),
+        text_allowance: Allowance::new(MAX_RULE_FILE_EXPANDED_BYTES),
+        regex_allowance: Allowance::new(MAX_RULE_FILE_REGEX_BYTES),
         templates: HashMap::new(),
     };
     let groups = match yaml::read(text) {
@@ -38,7 +38,7 @@ pub(crate) fn parse_file(name: &str, text: &str) -> Result<RuleFile, RuleErrors>
             Vec::new()
         }
     };
-    let expanded_bytes = reader.texts.used() + reader.regexes.used();
+    let expanded_bytes = reader.text_allowance.used() + reader.regex_allowance.used();
     if reader.errors.is_empty() {
         Ok(RuleFile { name: name.to_owned(), groups, expanded_bytes })
     } else {
@@ -57,9 +57,9 @@ struct Reader<'a> {
     rule: Option<(usize, String)>,
     errors: Vec<RuleError>,
     /// Counts the bytes of text in rules and in errors.
-    texts: Allowance,
+    text_allowance: Allowance,
     /// Counts the bytes of compiled regular expressions.
-    regexes: Allowance,
+    regex_allowance: Allowance,
     /// Parsed templates by their text, so that text repeated by YAML aliases or group labels is
     /// parsed only once.
     templates: HashMap<String, Result<Template, String>>,
@@ -77,43 +77,43 @@ impl Reader<'_> {
     /// Whether a limit was exceeded. If so, no further errors are reported and the remaining rules
     /// are skipped.
     fn has_stopped(&self) -> bool {
-        self.texts.is_exceeded() || self.regexes.is_exceeded()
+        self.text_allowance.is_exceeded() || self.regex_allowance.is_exceeded()
     }
 
     /// Counts `bytes` towards the limit on text. Returns `None` if any limit has been exceeded.
     fn count_text(&mut self, position: Position, bytes: usize) -> Option<()> {
-        if !self.has_stopped() && self.texts.take(bytes).is_err() {
-            self.report(position, yaml::too_large());
+        if !self.has_stopped() && self.text_allowance.take(bytes).is_err() {
+            self.push_error(position, yaml::too_large());
         }
         (!self.has_stopped()).then_some(())
     }
 
     fn count_regexes(&mut self, position: Position, query: &Query) {
-        if !self.has_stopped() && self.regexes.take(query.regex_bytes()).is_err() {
+        if !self.has_stopped() && self.regex_allowance.take(query.regex_bytes()).is_err() {
             let reason = format!(
                 "the file's regular expressions take more than {MAX_RULE_FILE_REGEX_BYTES} bytes; \
                  split the file, or simplify them"
             );
-            self.report(position, reason);
+            self.push_error(position, reason);
         }
     }
 
     /// The combined length of the current group and rule names, which are copied into each error
     /// and each rule.
-    fn names_bytes(&self) -> usize {
+    fn current_names_bytes(&self) -> usize {
         let names = self.group.iter().chain(self.rule.iter().map(|(_, name)| name));
         names.map(String::len).sum()
     }
 
     /// Reports an error and counts its text, unless a limit has been exceeded.
     fn fail(&mut self, position: Position, reason: impl AsRef<str>) {
-        if self.count_text(position, self.names_bytes() + reason.as_ref().len()).is_some() {
-            self.report(position, reason);
+        if self.count_text(position, self.current_names_bytes() + reason.as_ref().len()).is_some() {
+            self.push_error(position, reason);
         }
     }
 
     /// Reports an error regardless of the limits.
-    fn report(&mut self, position: Position, reason: impl AsRef<str>) {
+    fn push_error(&mut self, position: Position, reason: impl AsRef<str>) {
         self.errors.push(RuleError {
             file: self.file.to_owned(),
             line: position.line,
@@ -209,10 +209,10 @@ impl Reader<'_> {
         entries: &mut Vec<(bool, &'n (Node, Node))>,
     ) {
         let pairs = self.map(root, what);
-        let Some(kind) = value(pairs, "kind") else {
+        let Some(kind) = value_of(pairs, "kind") else {
             return entries.extend(pairs.iter().map(|pair| (false, pair)));
         };
-        match (kind.text(), value(pairs, "spec"), value(pairs, "items")) {
+        match (kind.text(), value_of(pairs, "spec"), value_of(pairs, "items")) {
             ("PrometheusRule", Some(spec), _) => {
                 entries.extend(self.map(spec, "spec").iter().map(|pair| (true, pair)));
             }
@@ -237,13 +237,13 @@ impl Reader<'_> {
     fn group(&mut self, node: &Node, is_manifest: bool) -> Group {
         let mut group = Group::new(String::new(), Vec::new());
         let pairs = self.map(node, "a group");
-        group.name = value(pairs, "name").map_or(String::new(), |node| self.text(node, "name"));
+        group.name = value_of(pairs, "name").map_or(String::new(), |node| self.text(node, "name"));
         if group.name.is_empty() {
             self.fail(node.position, "a group needs a name");
         } else {
             self.group = Some(group.name.clone());
         }
-        let labels = value(pairs, "labels").map(|node| self.entries(node, "label"));
+        let labels = value_of(pairs, "labels").map(|node| self.entries(node, "label"));
         let labels = labels.unwrap_or_default();
         for (key, value) in pairs {
             match key.text() {
@@ -278,14 +278,14 @@ impl Reader<'_> {
         let errors_before = self.errors.len();
         self.rule = Some((number, String::new()));
         let pairs = self.map(node, "a rule");
-        let value = |name: &str| value(pairs, name);
+        let value = |name: &str| value_of(pairs, name);
         let mut text = |name: &str| value(name).map_or(String::new(), |node| self.text(node, name));
         let record = text("record");
         let alert = text("alert");
         let expr = text("expr");
         let name = if record.is_empty() { alert.clone() } else { record.clone() };
         self.rule = Some((number, name.clone()));
-        self.count_text(node.position, self.names_bytes() + EXPRESSION_WEIGHT * expr.len())?;
+        self.count_text(node.position, self.current_names_bytes() + EXPRESSION_WEIGHT * expr.len())?;
         match (record.is_empty(), alert.is_empty()) {
             (true, true) => self.fail(node.position, "one of record and alert must be set"),
             (false, false) => self.fail(node.position, "only one of record and alert may be set"),
@@ -388,6 +388,6 @@ impl Reader<'_> {
 }
 
 /// Returns the value of the key `name` in a mapping.
-fn value<'n>(pairs: &'n [(Node, Node)], name: &str) -> Option<&'n Node> {
+fn value_of<'n>(pairs: &'n [(Node, Node)], name: &str) -> Option<&'n Node> {
     pairs.iter().find(|(key, _)| key.text() == name).map(|(_, value)| value)
 }

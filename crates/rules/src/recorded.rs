@@ -27,18 +27,18 @@ struct QuerySeries {
     labels: Labels,
     /// The series with the same labels in the underlying source. It provides the samples before the
     /// first recorded one.
-    stored: Option<Arc<dyn Series>>,
+    base_series: Option<Arc<dyn Series>>,
 }
 
 impl QuerySeries {
-    /// Returns the stored series and the time up to which to read it: `to_ms`, or just before the
+    /// Returns `base_series` and the time up to which to read it: `to_ms`, or just before the
     /// first recorded sample if that is earlier. Returns `None` if there is nothing to read.
-    fn stored_part(&self, from_ms: i64, to_ms: i64) -> Option<(&dyn Series, i64)> {
-        let stored = self.stored.as_deref()?;
+    fn base_part(&self, from_ms: i64, to_ms: i64) -> Option<(&dyn Series, i64)> {
+        let base_series = self.base_series.as_deref()?;
         let table = self.recorded.read();
         let first = table.series.get(&self.labels).and_then(|series| series.samples.front());
         let end_ms = first.map_or(to_ms, |(first_ms, _)| to_ms.min(first_ms.saturating_sub(1)));
-        (from_ms <= end_ms).then_some((stored, end_ms))
+        (from_ms <= end_ms).then_some((base_series, end_ms))
     }
 
     fn for_each_recorded(&self, from_ms: i64, to_ms: i64, mut visit: impl FnMut(i64, &Sample)) {
@@ -57,8 +57,8 @@ impl Series for QuerySeries {
     }
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        if let Some((stored, end_ms)) = self.stored_part(from_ms, to_ms) {
-            stored.floats(from_ms, end_ms, out);
+        if let Some((base_series, end_ms)) = self.base_part(from_ms, to_ms) {
+            base_series.floats(from_ms, end_ms, out);
         }
         self.for_each_recorded(from_ms, to_ms, |time, sample| {
             out.extend(sample.as_float().map(|value| (time, value)));
@@ -66,8 +66,8 @@ impl Series for QuerySeries {
     }
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
-        if let Some((stored, end_ms)) = self.stored_part(from_ms, to_ms) {
-            stored.histograms(from_ms, end_ms, out);
+        if let Some((base_series, end_ms)) = self.base_part(from_ms, to_ms) {
+            base_series.histograms(from_ms, end_ms, out);
         }
         self.for_each_recorded(from_ms, to_ms, |time, sample| {
             out.extend(sample.as_histogram().map(|histogram| (time, histogram.clone())));
@@ -137,8 +137,8 @@ where
         if selected.is_empty() {
             return Ok(all);
         }
-        let with_recorded = |labels: &Labels, stored| -> Arc<dyn Series> {
-            Arc::new(QuerySeries { recorded: recorded.clone(), labels: labels.clone(), stored })
+        let with_recorded = |labels: &Labels, base_series| -> Arc<dyn Series> {
+            Arc::new(QuerySeries { recorded: recorded.clone(), labels: labels.clone(), base_series })
         };
         for series in &mut all {
             if selected.remove(series.labels()) {
@@ -182,7 +182,7 @@ where
         // source's sample in place keeps the list sorted.
         latest.retain_mut(|sample| {
             let series = recorded.remove(&sample.labels);
-            let Some((time_ms, value)) = series.and_then(|series| series.last_until(to_ms)) else {
+            let Some((time_ms, value)) = series.and_then(|series| series.last_at_or_before(to_ms)) else {
                 return true;
             };
             sample.time_ms = *time_ms;
@@ -191,7 +191,7 @@ where
         });
         latest.extend(recorded.into_iter().filter_map(|(labels, series)| {
             let (time_ms, value) =
-                series.last_until(to_ms).filter(|last| last.0 >= from_ms)?.clone();
+                series.last_at_or_before(to_ms).filter(|last| last.0 >= from_ms)?.clone();
             Some(InstantSample { labels: labels.clone(), time_ms, value })
         }));
         Ok(Some(latest))

@@ -24,7 +24,7 @@ pub(crate) fn reads_any(query: &Query, candidates: &HashSet<Labels>) -> bool {
 /// Returns the length of the period after a restart during which a rule's alerts resolve only if
 /// their series are present. The period lasts until new samples can fill the ranges that the rule
 /// reads, but no longer than [`RULE_OUTAGE_TOLERANCE`].
-pub(crate) fn restart_hold_ms(query: &Query, lookback_ms: i64) -> i64 {
+pub(crate) fn restart_grace_ms(query: &Query, lookback_ms: i64) -> i64 {
     reach_ms(query).saturating_add(lookback_ms).min(millis(RULE_OUTAGE_TOLERANCE))
 }
 

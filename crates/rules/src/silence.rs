@@ -63,7 +63,7 @@ impl Silences {
         Ok(self.last_id)
     }
 
-    pub(crate) fn cover(&self, alert: &Alert, now_ms: i64) -> bool {
+    pub(crate) fn any_covers(&self, alert: &Alert, now_ms: i64) -> bool {
         self.all.iter().any(|(_, silence)| silence.covers(&alert.labels, now_ms))
     }
 }

@@ -74,7 +74,7 @@ fn to_map(labels: &Labels) -> BTreeMap<String, String> {
 ///
 /// A negative `elapsed_ms` means that the clock was set back. All of the alert's times then move
 /// back by the same amount, so that their ages stay the same.
-fn shift(alert: &mut Alert, elapsed_ms: i64) {
+fn adjust_for_gap(alert: &mut Alert, elapsed_ms: i64) {
     if elapsed_ms < 0 || alert.state == AlertState::Pending {
         alert.active_at_ms = alert.active_at_ms.saturating_add(elapsed_ms);
     }
@@ -148,7 +148,7 @@ impl Rules {
                 resolved_at_ms: saved.resolved_at_ms,
                 keep_firing_since_ms: saved.keep_firing_since_ms,
             };
-            shift(&mut alert, downtime_ms);
+            adjust_for_gap(&mut alert, downtime_ms);
             let state = &mut self.groups[group].rules[rule];
             state.restored_ms = Some(now_ms);
             state.alerts.entry(alert.labels.clone()).or_insert(alert);
@@ -189,7 +189,7 @@ impl Rules {
         if !(0..=millis(HISTORY_GAP)).contains(&elapsed_ms) {
             let rules = self.groups.iter_mut().flat_map(|group| &mut group.rules);
             for alert in rules.flat_map(|rule| rule.alerts.values_mut()) {
-                shift(alert, elapsed_ms);
+                adjust_for_gap(alert, elapsed_ms);
             }
             self.recorded.write().shift(elapsed_ms.min(0));
         }

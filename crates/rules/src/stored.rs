@@ -5,7 +5,7 @@
 //! alert. The value and annotations are not stored, so they are derived from a rule of the same
 //! name.
 
-use crate::evaluate::{ALERTS, ALERTS_FOR_STATE, Context};
+use crate::evaluate::{ALERTS, ALERTS_FOR_STATE, RuleContext};
 use crate::file::Group;
 use crate::{Alert, AlertState, Rule, RuleFile};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -83,7 +83,7 @@ pub fn file_of_stored_alerts(
     RuleFile { name: name.to_owned(), groups: Vec::from_iter(groups), expanded_bytes: 0 }
 }
 
-impl Context<'_> {
+impl RuleContext<'_> {
     /// On the first evaluation of `rule`, fills `active` with the `stored` alerts.
     pub(crate) fn load_stored(
         &self,
@@ -97,7 +97,7 @@ impl Context<'_> {
         // The results of the rule's expression, by query time and then by alert labels.
         let mut results: HashMap<i64, HashMap<Labels, InstantSample>> = HashMap::new();
         for &StoredAlert { ref labels, state, active_at_ms, time_ms } in stored {
-            let context = Context { now_ms: time_ms, query_time_ms: time_ms, ..*self };
+            let context = RuleContext { now_ms: time_ms, query_time_ms: time_ms, ..*self };
             let results = results.entry(time_ms).or_insert_with(|| {
                 let samples = context.query_at(&rule.query, time_ms).unwrap_or_default();
                 let labelled = |sample| (context.alert_labels(rule, &sample), sample);

@@ -20,7 +20,7 @@ const BYTES_PER_LOOKUP: usize = 48;
 #[derive(Default)]
 pub(super) struct Mapping {
     /// For each input, the position that its shape's change log had at the last update.
-    positions: [LogPosition; 2],
+    log_positions: [LogPosition; 2],
     /// For each input, the ID of each of its series.
     ids: [Vec<u32>; 2],
     /// The kept labels of each ID. An ID is an index in this shape.
@@ -48,17 +48,17 @@ impl Mapping {
         }
         for (side, input) in inputs.iter().enumerate() {
             let log = input.shape.changes();
-            if self.positions[side] == log.end() {
+            if self.log_positions[side] == log.end() {
                 continue;
             }
             let limit = input.shape.index_limit();
-            let changed: Vec<u32> = match log.since(self.positions[side]) {
+            let changed: Vec<u32> = match log.since(self.log_positions[side]) {
                 Some(changed) => changed.iter().collect(),
                 // The log does not reach back far enough, so treat every index as changed.
                 None => (0..limit.max(self.ids[side].len()) as u32).collect(),
             };
             request.charge(changed.len() * BYTES_PER_LOOKUP)?;
-            self.positions[side] = log.end();
+            self.log_positions[side] = log.end();
             grow(&mut self.ids[side], limit, UNUSED);
             let keep = |name: &str| keep(name) && !(input.drops_name && is_metadata(name));
             let mut old_ids = Vec::new();

@@ -28,7 +28,7 @@ use crate::error::{QueryError, Result};
 use crate::eval::Evaluation;
 use crate::functions::Body;
 use crate::labels::{Labels, clone_labels};
-use crate::plan::{Needs, Node, Type};
+use crate::plan::{HistogramNeeds, Node, Type};
 use crate::settings::Settings;
 use crate::source::Source;
 use crate::value::{Sample, Steps};
@@ -60,7 +60,7 @@ impl fmt::Debug for Inputs<'_> {
 ///
 /// A `Bindings` value must always be used with the same query and the same source of series.
 #[derive(Default)]
-pub struct Bindings(State);
+pub struct Bindings(NodeState);
 
 tachometer_engine::debug! { Bindings {} }
 
@@ -75,7 +75,8 @@ impl Bindings {
     ) -> Result<Answer, QueryError> {
         let context = Context::implicit(settings);
         // Bound evaluation returns only instant vectors, does not resolve `step()` or `range()`,
-        // and omits most annotations. It would also bypass a source that evaluates queries itself.
+        // and omits most warnings and infos. It would also bypass a source that evaluates queries
+        // itself.
         if query.root.returns() == Type::Vector
             && !query.uses_step_or_range
             && !inputs.source.evaluates()
@@ -84,7 +85,7 @@ impl Bindings {
             let _entered = query.enter(&context);
             let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
             let general = Evaluation::new(inputs.source, &context, query.text(), steps, None);
-            if let Some(vector) = (Run { general, inputs }).try_bound(&mut self.0, &query.root)? {
+            if let Some(vector) = (BoundEvaluation { general, inputs }).try_bound(&mut self.0, &query.root)? {
                 return Ok(Answer::Vector(vector.to_samples(time_ms)));
             }
         }
@@ -98,7 +99,7 @@ impl Bindings {
 
     /// Frees the bindings. The next `MAX_BACKOFF` evaluations use the general evaluator.
     pub fn release(&mut self) {
-        self.0 = State { backoff_left: MAX_BACKOFF, ..State::default() };
+        self.0 = NodeState { backoff_left: MAX_BACKOFF, ..NodeState::default() };
     }
 }
 
@@ -132,9 +133,9 @@ impl Vector {
 
 /// The state that one node of the expression keeps between evaluations.
 #[derive(Default)]
-struct State {
+struct NodeState {
     /// The states of the node's operands, created on first use.
-    operands: Option<Box<[State; 2]>>,
+    operands: Option<Box<[NodeState; 2]>>,
     /// The selected series, if the node reads a selector directly.
     selection: Option<Box<dyn Selection>>,
     /// Maps the series of both operands to the labels by which they are matched.
@@ -142,25 +143,25 @@ struct State {
     /// Maps the series of the operands to the series of the result.
     results: Mapping,
     /// The series of the last result from the general evaluator.
-    fallback: Shape,
+    fallback_shape: Shape,
     /// The number of evaluations left until bound evaluation is retried.
     backoff_left: u32,
     /// The value of `backoff_left` after the next fallback to the general evaluator.
     next_backoff: u32,
 }
 
-impl State {
-    fn operand(&mut self, index: usize) -> &mut State {
+impl NodeState {
+    fn operand(&mut self, index: usize) -> &mut NodeState {
         &mut self.operands.get_or_insert_default()[index]
     }
 
     fn bytes(&self) -> usize {
         let operands = self.operands.iter().flat_map(|both| both.iter());
-        operands.map(State::bytes).sum::<usize>()
+        operands.map(NodeState::bytes).sum::<usize>()
             + self.selection.as_ref().map_or(0, |selection| selection.bytes())
             + self.signatures.bytes()
             + self.results.bytes()
-            + self.fallback.get(0).map_or(0, Labels::bytes) * self.fallback.index_limit()
+            + self.fallback_shape.get(0).map_or(0, Labels::bytes) * self.fallback_shape.index_limit()
     }
 }
 
@@ -168,20 +169,20 @@ impl State {
 type Outcome = Result<Option<Vector>>;
 
 /// One evaluation of a bound query.
-struct Run<'a> {
+struct BoundEvaluation<'a> {
     /// The general evaluator, which also enforces the limits of the request.
     general: Evaluation<'a>,
     inputs: Inputs<'a>,
 }
 
-impl Run<'_> {
+impl BoundEvaluation<'_> {
     /// Evaluates an operand from its bindings, or falls back to the general evaluator. Returns
     /// `None` if the result contains histograms.
-    fn operand(&mut self, state: &mut State, node: &Node, needs: Needs) -> Outcome {
+    fn operand(&mut self, state: &mut NodeState, node: &Node, needs: HistogramNeeds) -> Outcome {
         if let Some(vector) = self.try_bound(state, node)? {
             return Ok(Some(vector));
         }
-        let (vector, _) = self.general.vector_with(node, needs)?;
+        let (vector, _) = self.general.vector_with_needs(node, needs)?;
         let present = vector.iter().filter(|series| !series.points.is_empty());
         let floats = present.clone().map(|series| series.points[0].value.as_float());
         let samples = floats.zip(0..).map(|(value, index)| Some((index, value?)));
@@ -189,15 +190,15 @@ impl Run<'_> {
         let labels = present.map(|series| &series.labels);
         // Keep the previous shape if the series are the same, so that the parent node does not have
         // to process their labels again.
-        if !labels.clone().eq(state.fallback.iter().map(|(_, labels)| labels)) {
-            state.fallback = labels.cloned().collect();
+        if !labels.clone().eq(state.fallback_shape.iter().map(|(_, labels)| labels)) {
+            state.fallback_shape = labels.cloned().collect();
         }
-        Ok(Some(Vector::new(state.fallback.clone(), samples)))
+        Ok(Some(Vector::new(state.fallback_shape.clone(), samples)))
     }
 
     /// Evaluates a node from its bindings, and applies the limits to the result. Returns `None` if
     /// the node needs the general evaluator, or needed it recently and is still backing off.
-    fn try_bound(&mut self, state: &mut State, node: &Node) -> Outcome {
+    fn try_bound(&mut self, state: &mut NodeState, node: &Node) -> Outcome {
         if state.backoff_left > 0 {
             state.backoff_left -= 1;
             return Ok(None);
@@ -219,19 +220,19 @@ impl Run<'_> {
     }
 
     /// Calls the bound implementation of the node's operation. Returns `None` if there is none.
-    fn dispatch(&mut self, state: &mut State, node: &Node) -> Outcome {
+    fn dispatch(&mut self, state: &mut NodeState, node: &Node) -> Outcome {
         match node {
-            // The last argument of `latest` selects the samples' times instead of their values.
-            Node::Selector(selector) => self.latest(state, selector, false),
+            // The last argument of `instant_selector` is `returns_timestamps`.
+            Node::Selector(selector) => self.instant_selector(state, selector, false),
             Node::Binary(expr) => self.binary(state, expr),
             Node::Aggregate(expr) => self.aggregate(state, expr),
             Node::Call(name, function, args) => match (name.as_str(), function.body, &args[..]) {
-                (_, Body::Number(function), _) => self.map(state, function, args),
-                (_, Body::Range(function), [matrix]) => self.ends(state, function, matrix),
-                ("histogram_quantile", _, [q, inner]) => self.quantile(state, q, inner),
+                (_, Body::Math(function), _) => self.math_function(state, function, args),
+                (_, Body::Range(function), [matrix]) => self.range_function(state, function, matrix),
+                ("histogram_quantile", _, [q, inner]) => self.histogram_quantile(state, q, inner),
                 ("absent", _, [inner]) => self.absent(state, inner),
                 ("timestamp", _, [inner]) => match inner.bare() {
-                    Node::Selector(selector) => self.latest(state, selector, true),
+                    Node::Selector(selector) => self.instant_selector(state, selector, true),
                     _ => Ok(None),
                 },
                 _ => Ok(None),

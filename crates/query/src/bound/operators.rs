@@ -4,25 +4,25 @@
 //! The arithmetic is shared with the general evaluator, which keeps no such state. A method returns
 //! `Ok(None)` if the general evaluator must evaluate the node instead.
 
-use super::{Outcome, Run, Shape, State, Vector};
+use super::{Outcome, BoundEvaluation, Shape, NodeState, Vector};
 use crate::aggregate::Accumulator;
 use crate::binary::apply_to_floats;
 use crate::functions::label::absent_labels;
-use crate::functions::math::NumberFunction;
+use crate::functions::math::MathFunction;
 use crate::functions::number::Sum;
 use crate::labels::is_metadata;
-use crate::plan::{Aggregate, AggregateOp, Binary, ManySide, Needs, Node, Op, Type};
+use crate::plan::{Aggregate, AggregateOp, Binary, ManySide, HistogramNeeds, Node, Op, Type};
 use crate::value::Sample;
 
-impl Run<'_> {
+impl BoundEvaluation<'_> {
     /// Applies a function, such as `abs`, to each sample.
-    pub(super) fn map(
+    pub(super) fn math_function(
         &mut self,
-        state: &mut State,
-        function: NumberFunction,
+        state: &mut NodeState,
+        function: MathFunction,
         args: &[Node],
     ) -> Outcome {
-        let vector = self.operand(state.operand(0), &args[0], Needs::FloatsOnly)?;
+        let vector = self.operand(state.operand(0), &args[0], HistogramNeeds::FloatsOnly)?;
         let Some(mut vector) = vector else { return Ok(None) };
         // Omitted parameters default to 1.
         let mut parameters = [1.0; 2];
@@ -34,8 +34,8 @@ impl Run<'_> {
     }
 
     /// Evaluates `absent`: one sample with the value 1 if `inner` is empty, and otherwise nothing.
-    pub(super) fn absent(&mut self, state: &mut State, inner: &Node) -> Outcome {
-        Ok(self.operand(state.operand(0), inner, Needs::All)?.map(|vector| {
+    pub(super) fn absent(&mut self, state: &mut NodeState, inner: &Node) -> Outcome {
+        Ok(self.operand(state.operand(0), inner, HistogramNeeds::All)?.map(|vector| {
             if !vector.samples.is_empty() {
                 return Vector::default();
             }
@@ -44,19 +44,19 @@ impl Run<'_> {
     }
 
     /// Evaluates an aggregation. Of those that take a parameter, only `quantile` is supported.
-    pub(super) fn aggregate(&mut self, state: &mut State, expr: &Aggregate) -> Outcome {
+    pub(super) fn aggregate(&mut self, state: &mut NodeState, expr: &Aggregate) -> Outcome {
         let param = match &expr.param {
             None => None,
             Some(param) if expr.op == AggregateOp::Quantile => Some(self.scalar(param)?),
             Some(_) => return Ok(None),
         };
-        let vector = self.operand(state.operand(0), &expr.inner, expr.op.needs())?;
+        let vector = self.operand(state.operand(0), &expr.inner, expr.op.histogram_needs())?;
         let Some(vector) = vector else { return Ok(None) };
         if vector.samples.is_empty() {
             return Ok(Some(vector));
         }
         let (groups, request) = (&mut state.results, &self.general.request);
-        groups.update(request, &[&vector], |name| expr.grouping.keeps(name))?;
+        groups.update(request, &[&vector], |name| expr.grouping.is_key_label(name))?;
         request.charge(groups.id_limit() * size_of::<(u32, Accumulator)>())?;
         // `sum` has its own path because it is the most common aggregation, and a `Sum` is far
         // smaller than an `Accumulator`.
@@ -78,17 +78,17 @@ impl Run<'_> {
 
     /// Evaluates a binary operator. The trim operators (`</` and `>/`), the `fill` modifiers, and
     /// labels listed in `group_left` or `group_right` are not supported.
-    pub(super) fn binary(&mut self, state: &mut State, expr: &Binary) -> Outcome {
+    pub(super) fn binary(&mut self, state: &mut NodeState, expr: &Binary) -> Outcome {
         if expr.op.is_trim() || expr.matching.has_fill() || !expr.matching.include.is_empty() {
             return Ok(None);
         }
         if expr.lhs.returns() == Type::Scalar {
             let scalar = self.scalar(&expr.lhs)?;
-            let rhs = self.operand(state.operand(1), &expr.rhs, Needs::All)?;
+            let rhs = self.operand(state.operand(1), &expr.rhs, HistogramNeeds::All)?;
             let Some(rhs) = rhs else { return Ok(None) };
             return self.with_scalar(state, expr, rhs, |value| (scalar, value));
         }
-        let lhs = self.operand(state.operand(0), &expr.lhs, Needs::All)?;
+        let lhs = self.operand(state.operand(0), &expr.lhs, HistogramNeeds::All)?;
         let Some(lhs) = lhs else { return Ok(None) };
         if expr.rhs.returns() == Type::Scalar {
             let scalar = self.scalar(&expr.rhs)?;
@@ -97,7 +97,7 @@ impl Run<'_> {
         if lhs.samples.is_empty() && expr.skips_rhs_if_empty() {
             return Ok(Some(lhs));
         }
-        let rhs = self.operand(state.operand(1), &expr.rhs, Needs::All)?;
+        let rhs = self.operand(state.operand(1), &expr.rhs, HistogramNeeds::All)?;
         let Some(rhs) = rhs else { return Ok(None) };
         match (expr.op, lhs.samples.is_empty(), rhs.samples.is_empty()) {
             (Op::Or, true, _) => return Ok(Some(rhs)),
@@ -108,7 +108,7 @@ impl Run<'_> {
         // Put the "many" side of a many-to-one match first, as `match_vectors` expects.
         let (lhs, rhs) =
             if expr.matching.side == ManySide::Right { (rhs, lhs) } else { (lhs, rhs) };
-        let keep = |name: &str| expr.matching.labels.keeps(name);
+        let keep = |name: &str| expr.matching.labels.is_key_label(name);
         state.signatures.update(&self.general.request, &[&lhs, &rhs], keep)?;
         if expr.op.is_set() {
             self.set_operation(state, expr.op, lhs, rhs)
@@ -121,7 +121,7 @@ impl Run<'_> {
     /// the left and right operands.
     fn with_scalar(
         &self,
-        state: &mut State,
+        state: &mut NodeState,
         expr: &Binary,
         mut vector: Vector,
         operands: impl Fn(f64) -> (f64, f64),
@@ -139,8 +139,8 @@ impl Run<'_> {
     }
 
     /// Applies `and`, `or` or `unless`. `state.signatures` must be up to date for both vectors.
-    fn set_operation(&self, state: &mut State, op: Op, mut lhs: Vector, rhs: Vector) -> Outcome {
-        let State { signatures, results, .. } = state;
+    fn set_operation(&self, state: &mut NodeState, op: Op, mut lhs: Vector, rhs: Vector) -> Outcome {
+        let NodeState { signatures, results, .. } = state;
         // Two series match if they have the same signature, which is the ID of their matching
         // labels. `side` is 0 for `lhs` and 1 for `rhs`.
         let signature = |side: usize, index: u32| signatures.id(side, index) as usize;
@@ -169,12 +169,12 @@ impl Run<'_> {
     /// reports.
     fn match_vectors(
         &self,
-        state: &mut State,
+        state: &mut NodeState,
         expr: &Binary,
         many: Vector,
         one: &Vector,
     ) -> Outcome {
-        let (State { signatures, results, .. }, side) = (state, expr.matching.side);
+        let (NodeState { signatures, results, .. }, side) = (state, expr.matching.side);
         // For each signature (the ID of a set of matching labels), the value on the "one" side.
         let mut one_values = vec![None; signatures.id_limit()];
         for &(index, value) in &one.samples {
@@ -197,7 +197,7 @@ impl Run<'_> {
         let keeps_name = expr.is_filter();
         if expr.matching.narrows_labels() {
             results.retain_labels(request, vector, |name| {
-                (keeps_name || !is_metadata(name)) && expr.matching.labels.includes(name)
+                (keeps_name || !is_metadata(name)) && expr.matching.labels.selects_label(name)
             })
         } else if keeps_name {
             Ok(Some(vector))

@@ -3,33 +3,33 @@
 //! Each selector keeps its matching series in a [`Selection`] between evaluations. A method returns
 //! `Ok(None)` if the general evaluator, which keeps no such state, must evaluate the node instead.
 
-use super::{Found, Gained, Outcome, Run, Selection, State, Vector};
+use super::{Found, Gained, Outcome, BoundEvaluation, Selection, NodeState, Vector};
 use crate::current::Scope;
 use crate::functions::Body;
 use crate::functions::range::RangeFunction;
-use crate::functions::rate::histogram_factor;
+use crate::functions::rate::histogram_extrapolation_factor;
 use crate::functions::window::{Span, Window};
 use crate::plan::{Node, Selector};
 use crate::source::is_stale;
 
-impl Run<'_> {
+impl BoundEvaluation<'_> {
     /// Returns the series of a selector, binding it on first use, and the window of `length_ms`
     /// that it reads. Returns `None` if the selector cannot be bound.
     fn selection<'s>(
         &self,
-        state: &'s mut State,
+        state: &'s mut NodeState,
         selector: &Selector,
         length_ms: i64,
     ) -> Option<(&'s mut dyn Selection, Span)> {
-        let span = self.general.simple_span(selector, length_ms)?;
+        let span = self.general.plain_selector_span(selector, length_ms)?;
         let bind = || self.inputs.bind.bind(&selector.matchers);
         Some((&mut **state.selection.get_or_insert_with(bind), span))
     }
 
-    /// Like [`Run::selection`], for a range selector.
-    fn range<'s>(
+    /// Like [`BoundEvaluation::selection`], for a range selector.
+    fn range_selection<'s>(
         &self,
-        state: &'s mut State,
+        state: &'s mut NodeState,
         matrix: &Node,
     ) -> Option<(&'s mut dyn Selection, Span)> {
         let Node::Matrix(selector, range_ms) = matrix.bare() else { return None };
@@ -39,9 +39,9 @@ impl Run<'_> {
     /// Builds the result from `samples`, which are pairs of a series index and a value.
     /// `read_count` is the number of samples read from the source, which counts towards the query's
     /// limit. The metric name is dropped unless `keeps_name` is set.
-    fn finish(
+    fn build_result(
         &mut self,
-        state: &mut State,
+        state: &mut NodeState,
         found: Option<Found>,
         (samples, read_count): (Vec<(u32, f64)>, usize),
         keeps_name: bool,
@@ -56,13 +56,13 @@ impl Run<'_> {
         state.results.drop_name(&self.general.request, vector)
     }
 
-    /// Evaluates an instant selector. If `timestamps` is set, returns the times of the samples
-    /// instead of their values.
-    pub(super) fn latest(
+    /// Evaluates an instant selector. If `returns_timestamps` is set, returns the times of the
+    /// samples instead of their values.
+    pub(super) fn instant_selector(
         &mut self,
-        state: &mut State,
+        state: &mut NodeState,
         selector: &Selector,
-        timestamps: bool,
+        returns_timestamps: bool,
     ) -> Outcome {
         let lookback_ms = self.general.settings.lookback_ms();
         let Some((selection, span)) = self.selection(state, selector, lookback_ms) else {
@@ -72,22 +72,22 @@ impl Run<'_> {
         let found = selection.latest(span.oldest_ms(), span.to_ms, &mut |index, time_ms, value| {
             read_count += 1;
             if !is_stale(value) {
-                samples.push((index, if timestamps { time_ms as f64 / 1000.0 } else { value }));
+                samples.push((index, if returns_timestamps { time_ms as f64 / 1000.0 } else { value }));
             }
         });
-        self.finish(state, found, (samples, read_count), !timestamps)
+        self.build_result(state, found, (samples, read_count), !returns_timestamps)
     }
 
     /// Evaluates a range function that needs only the first and last samples of each window.
-    pub(super) fn ends(
+    pub(super) fn range_function(
         &mut self,
-        state: &mut State,
+        state: &mut NodeState,
         function: RangeFunction,
         matrix: &Node,
     ) -> Outcome {
         let Some(eval_ends) = function.eval_ends else { return Ok(None) };
-        let Some((selection, span)) = self.range(state, matrix) else { return Ok(None) };
-        let _entered = Scope { from_zero: function.from_zero, ..Scope::current() }.enter();
+        let Some((selection, span)) = self.range_selection(state, matrix) else { return Ok(None) };
+        let _entered = Scope { counts_from_zero: function.counts_from_zero, ..Scope::current() }.enter();
         let (mut samples, mut read_count, mut has_reset_data) = (Vec::new(), 0, true);
         let found = selection.ends(span.oldest_ms(), span.to_ms, &mut |index, ends| {
             read_count += ends.samples as usize;
@@ -97,26 +97,26 @@ impl Run<'_> {
         // `rate` and `increase`, the functions that have a `counter_scale`, must correct for
         // counter resets. Fall back if the source did not report the resets of every series.
         let found = found.filter(|_| has_reset_data || function.counter_scale(span).is_none());
-        self.finish(state, found, (samples, read_count), function.keeps_name)
+        self.build_result(state, found, (samples, read_count), function.keeps_name)
     }
 
     /// Evaluates `histogram_quantile` of the `rate` or `increase` of native histograms.
-    pub(super) fn quantile(&mut self, state: &mut State, q: &Node, inner: &Node) -> Outcome {
+    pub(super) fn histogram_quantile(&mut self, state: &mut NodeState, q: &Node, inner: &Node) -> Outcome {
         let (&Node::Number(q @ 0.0..=1.0), Node::Call(_, function, args)) =
             (q.bare(), inner.bare())
         else {
             return Ok(None);
         };
         let (Body::Range(function), [matrix]) = (function.body, &args[..]) else { return Ok(None) };
-        let Some((selection, span)) = self.range(state, matrix) else { return Ok(None) };
+        let Some((selection, span)) = self.range_selection(state, matrix) else { return Ok(None) };
         let Some(scale) = function.counter_scale(span) else { return Ok(None) };
-        let _entered = Scope { from_zero: function.from_zero, ..Scope::current() }.enter();
-        let (time_ms, notes) = (self.general.start_ms, self.general.annotate(None));
+        let _entered = Scope { counts_from_zero: function.counts_from_zero, ..Scope::current() }.enter();
+        let (time_ms, notes) = (self.general.start_ms, self.general.notes_at(None));
         let quantile = |gained: Gained<'_>| match gained {
             Gained::Counts(counts) => {
                 let times = (counts.first_ms, counts.last_ms);
                 let (initial, total) = (counts.initial as f64, counts.total as f64);
-                let factor = histogram_factor(span, times, counts.samples, initial, total);
+                let factor = histogram_extrapolation_factor(span, times, counts.samples, initial, total);
                 Some(counts.quantile(q, factor * scale))
             }
             Gained::Series(series) => {
@@ -139,6 +139,6 @@ impl Run<'_> {
             samples.extend(quantile(gained).map(|value| (index, value)));
         });
         let (read_count, keeps_name) = (0, false);
-        self.finish(state, found, (samples, read_count), keeps_name)
+        self.build_result(state, found, (samples, read_count), keeps_name)
     }
 }

@@ -9,7 +9,7 @@
 //! even if the first and last histograms in the range expose their explicit view. A sum that
 //! includes a histogram without fine buckets is exactly the sum of the explicit buckets.
 
-use super::{Bucket, Distribution, Fit, Layout};
+use super::{Bucket, Distribution, LayoutFit, Layout};
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -29,24 +29,24 @@ pub fn explicit_distribution(
 }
 
 impl Distribution {
-    /// Combines two views. The view that the result does not expose is stored in `hidden`.
+    /// Combines two views. The view that the result does not expose is stored in `hidden_view`.
     fn from_views(explicit: Distribution, detail: Distribution) -> Distribution {
         let (count, sum, is_gauge) = (explicit.count, explicit.sum, explicit.is_gauge);
         let is_complete = count == detail.count && !detail.buckets.is_empty();
         let (visible, hidden) = if is_complete { (detail, explicit) } else { (explicit, detail) };
         let hidden = Some(Box::new(Distribution { sum, ..hidden }));
-        Distribution { sum, is_gauge, hidden, ..visible }
+        Distribution { sum, is_gauge, hidden_view: hidden, ..visible }
     }
 
     /// Returns the explicit view, or `None` if the distribution has only one view.
     pub(super) fn explicit(&self) -> Option<&Distribution> {
-        let hidden = self.hidden.as_deref()?;
+        let hidden = self.hidden_view.as_deref()?;
         Some(if self.layout == Layout::Free { hidden } else { self })
     }
 
     /// Returns the view with fine buckets, if there is one.
     fn detail(&self) -> Option<&Distribution> {
-        if self.layout == Layout::Free { Some(self) } else { self.hidden.as_deref() }
+        if self.layout == Layout::Free { Some(self) } else { self.hidden_view.as_deref() }
     }
 
     /// Returns the explicit bounds at which both distributions can be compared. Returns `None` if
@@ -72,7 +72,7 @@ impl Distribution {
     /// with these `bounds`. As in a scrape, a bound that falls inside an HDR bucket counts all of
     /// that bucket's values.
     pub(super) fn at_bounds(&self, bounds: &Arc<[f64]>) -> Cow<'_, Distribution> {
-        if self.layout != Layout::Free || self.hidden.is_some() {
+        if self.layout != Layout::Free || self.hidden_view.is_some() {
             return Cow::Borrowed(self.explicit().unwrap_or(self));
         }
         let mut counts = vec![0.0; bounds.len() + 1];
@@ -83,9 +83,9 @@ impl Distribution {
     }
 
     /// [`Distribution::merge`] for distributions with [shared bounds](Distribution::shared_bounds).
-    pub(super) fn merge_views(&mut self, other: &Self, sign: f64, bounds: &Arc<[f64]>) -> Fit {
+    pub(super) fn merge_views(&mut self, other: &Self, sign: f64, bounds: &Arc<[f64]>) -> LayoutFit {
         let mut visible = std::mem::take(self);
-        let (hidden, is_gauge) = (visible.hidden.take().map(|hidden| *hidden), visible.is_gauge);
+        let (hidden, is_gauge) = (visible.hidden_view.take().map(|hidden| *hidden), visible.is_gauge);
         let (mut explicit, mut detail) = match visible.layout {
             Layout::Free => {
                 (hidden.unwrap_or_else(|| visible.at_bounds(bounds).into_owned()), visible)
@@ -98,13 +98,13 @@ impl Distribution {
         }
         *self = Distribution::from_views(Distribution { is_gauge, ..explicit }, detail);
         // `fit` describes the explicit views, so it does not apply if the fine view is exposed.
-        if self.layout == Layout::Free { Fit::Compatible } else { fit }
+        if self.layout == Layout::Free { LayoutFit::Compatible } else { fit }
     }
 
     /// Clamps `rank` to the range that the explicit buckets allow. `rank` is the number of
     /// observations below `value`, as estimated from the fine buckets.
-    pub(super) fn exact_rank(&self, value: f64, rank: f64) -> f64 {
-        let Some(explicit) = self.hidden.as_deref().filter(|_| self.layout == Layout::Free) else {
+    pub(super) fn clamp_to_explicit_rank(&self, value: f64, rank: f64) -> f64 {
+        let Some(explicit) = self.hidden_view.as_deref().filter(|_| self.layout == Layout::Free) else {
             return rank;
         };
         let buckets = explicit.buckets.iter();
@@ -153,7 +153,7 @@ mod tests {
             assert_eq!(added, expected);
             for is_mean in [false, true] {
                 let mut sum = HistogramSum::new(&terms[0], is_mean);
-                assert!(terms[1..].iter().all(|term| sum.add(term) == Fit::Compatible));
+                assert!(terms[1..].iter().all(|term| sum.add(term) == LayoutFit::Compatible));
                 let mut expected = expected.clone();
                 expected.divide(if is_mean { 3.0 } else { 1.0 });
                 assert_eq!(sum.finish(), expected);

@@ -1,6 +1,6 @@
 //! Bucket layouts, and how two of them are reconciled before their histograms are added.
 
-use super::{Bucket, Distribution, push};
+use super::{Bucket, Distribution, push_or_merge};
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ pub enum Layout {
 
 /// Whether the bucket layouts of two distributions can be combined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fit {
+pub(crate) enum LayoutFit {
     Compatible,
     /// The layouts have different custom bounds, and only the shared bounds remain.
     Reconciled,
@@ -35,27 +35,27 @@ pub(crate) enum Fit {
     Incompatible,
 }
 
-/// Converts both distributions to their common layout. Modifies `mine` in place and returns the
-/// converted buckets of `theirs`.
+/// Converts both distributions to their common layout. Modifies `target` in place and returns the
+/// converted buckets of `other`.
 pub(super) fn reconcile<'a>(
-    mine: &mut Distribution,
-    theirs: &'a Distribution,
-) -> (Fit, Cow<'a, [Bucket]>) {
-    let all = mine.buckets.iter().chain(&theirs.buckets).copied();
-    let (fit, layout) = common(&mine.layout, &theirs.layout, all);
-    let Some(layout) = layout else { return (fit, Cow::Borrowed(&theirs.buckets)) };
+    target: &mut Distribution,
+    other: &'a Distribution,
+) -> (LayoutFit, Cow<'a, [Bucket]>) {
+    let all = target.buckets.iter().chain(&other.buckets).copied();
+    let (fit, layout) = common_layout(&target.layout, &other.layout, all);
+    let Some(layout) = layout else { return (fit, Cow::Borrowed(&other.buckets)) };
     let convert = |from: &Distribution| {
         let mut out = Vec::with_capacity(from.buckets.len());
         for bucket in &from.buckets {
             let (lower, upper) = bounds_in(bucket, &from.layout, &layout);
-            push(&mut out, Bucket { lower, upper, count: bucket.count });
+            push_or_merge(&mut out, Bucket { lower, upper, count: bucket.count });
         }
         out
     };
-    mine.buckets = convert(mine);
-    let theirs = convert(theirs);
-    mine.layout = layout;
-    (fit, theirs.into())
+    target.buckets = convert(target);
+    let other = convert(other);
+    target.layout = layout;
+    (fit, other.into())
 }
 
 /// Returns the layout in which two histograms with the layouts `a` and `b` can be added. `buckets`
@@ -63,24 +63,24 @@ pub(super) fn reconcile<'a>(
 ///
 /// The returned layout is `None` if there is nothing to convert, because `a` and `b` are either
 /// equal or incompatible.
-pub(super) fn common(
+pub(super) fn common_layout(
     a: &Layout,
     b: &Layout,
     buckets: impl Iterator<Item = Bucket> + Clone,
-) -> (Fit, Option<Layout>) {
+) -> (LayoutFit, Option<Layout>) {
     use Layout::{Custom, Exponential, Free};
     match (a, b) {
-        (a, b) if a == b => (Fit::Compatible, None),
+        (a, b) if a == b => (LayoutFit::Compatible, None),
         (&Exponential { schema: a, zero: zero_a }, &Exponential { schema: b, zero: zero_b }) => {
             let zero = common_zero_threshold(zero_a, zero_b, buckets);
-            (Fit::Compatible, Some(Exponential { schema: a.min(b), zero }))
+            (LayoutFit::Compatible, Some(Exponential { schema: a.min(b), zero }))
         }
         (Custom(a), Custom(b)) => {
             let shared = a.iter().filter(|bound| b.contains(bound)).copied().collect();
-            (Fit::Reconciled, Some(Custom(shared)))
+            (LayoutFit::Reconciled, Some(Custom(shared)))
         }
-        (Free, _) | (_, Free) => (Fit::Compatible, Some(Free)),
-        _ => (Fit::Incompatible, None),
+        (Free, _) | (_, Free) => (LayoutFit::Compatible, Some(Free)),
+        _ => (LayoutFit::Incompatible, None),
     }
 }
 
@@ -107,7 +107,7 @@ fn common_zero_threshold(
 }
 
 /// Returns the upper bound of the exponential bucket `index`.
-pub(super) fn bound(schema: i32, index: i64) -> f64 {
+pub(super) fn exponential_bound(schema: i32, index: i64) -> f64 {
     if schema <= 0 {
         return 2f64.powi((index << -schema) as i32);
     }
@@ -129,7 +129,7 @@ pub(super) fn bounds_in(bucket: &Bucket, from: &Layout, to: &Layout) -> (f64, f6
             // decrement of the schema joins two buckets, which halves the index, rounding up.
             let index = (end.log2() * 2f64.powi(from)).round() as i64;
             let index = ((index - 1) >> (from - to)) + 1;
-            let (near, far) = (bound(to, index - 1), bound(to, index));
+            let (near, far) = (exponential_bound(to, index - 1), exponential_bound(to, index));
             if bucket.upper > 0.0 { (near, far) } else { (-far, -near) }
         }
         (_, Layout::Custom(bounds)) => {

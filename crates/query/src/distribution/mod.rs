@@ -10,7 +10,7 @@ mod sum;
 mod trim;
 
 pub use detail::explicit_distribution;
-pub(crate) use layout::Fit;
+pub(crate) use layout::LayoutFit;
 pub use layout::Layout;
 pub(crate) use sum::HistogramSum;
 
@@ -59,9 +59,9 @@ pub struct Distribution {
     /// Whether this is a gauge histogram rather than a cumulative one.
     is_gauge: bool,
     /// A second set of buckets for the same values, if the histogram has both explicit bounds and
-    /// HDR buckets; see [`detail`]. Each set is called a view. The hidden view's own `hidden` is
-    /// always `None`.
-    hidden: Option<Box<Distribution>>,
+    /// HDR buckets; see [`detail`]. Each set is called a view. The hidden view's own
+    /// `hidden_view` is always `None`.
+    hidden_view: Option<Box<Distribution>>,
 }
 
 impl PartialEq for Distribution {
@@ -99,7 +99,7 @@ impl Distribution {
             buckets.sort_by(|a, b| a.lower.total_cmp(&b.lower).then(a.upper.total_cmp(&b.upper)));
             let mut merged = Vec::with_capacity(buckets.len());
             for bucket in buckets {
-                push(&mut merged, bucket);
+                push_or_merge(&mut merged, bucket);
             }
             buckets = merged;
         }
@@ -127,7 +127,7 @@ impl Distribution {
     ) -> Self {
         let schema = schema.clamp(-4, 8);
         let ends = |index: i32| {
-            [i64::from(index) - 1, i64::from(index)].map(|index| layout::bound(schema, index))
+            [i64::from(index) - 1, i64::from(index)].map(|index| layout::exponential_bound(schema, index))
         };
         let positive = positive.into_iter().map(|(index, count)| {
             let [lower, upper] = ends(index);
@@ -200,7 +200,7 @@ impl Distribution {
 
     /// Estimates the memory that the histogram uses.
     pub fn bytes(&self) -> usize {
-        let hidden = self.hidden.as_deref().map_or(0, Distribution::bytes);
+        let hidden = self.hidden_view.as_deref().map_or(0, Distribution::bytes);
         // The constant approximates the fixed size of a distribution.
         64 + self.buckets.capacity() * size_of::<Bucket>() + hidden
     }
@@ -236,7 +236,7 @@ impl Distribution {
     /// Adds `other` multiplied by `sign`. If the layouts are incompatible, switches to
     /// [`Layout::Free`], which is compatible with every layout.
     fn combine(&mut self, other: &Distribution, sign: f64) {
-        if self.merge(other, sign) == Fit::Incompatible {
+        if self.merge(other, sign) == LayoutFit::Incompatible {
             self.layout = Layout::Free;
             self.merge(other, sign);
         }
@@ -249,7 +249,7 @@ impl Distribution {
         for bucket in &mut self.buckets {
             bucket.count *= factor;
         }
-        if let Some(hidden) = &mut self.hidden {
+        if let Some(hidden) = &mut self.hidden_view {
             hidden.scale(factor);
         }
     }
@@ -262,7 +262,7 @@ impl Distribution {
         for bucket in &mut self.buckets {
             bucket.count /= divisor;
         }
-        if let Some(hidden) = &mut self.hidden {
+        if let Some(hidden) = &mut self.hidden_view {
             hidden.divide(divisor);
         }
         if divisor == 0.0 {
@@ -278,24 +278,24 @@ impl Distribution {
     /// Drops buckets that have become empty.
     pub fn compact(&mut self) {
         self.buckets.retain(|bucket| bucket.count != 0.0);
-        if let Some(hidden) = &mut self.hidden {
+        if let Some(hidden) = &mut self.hidden_view {
             hidden.compact();
         }
     }
 
     /// Adds `other` multiplied by `sign`. Does nothing if the layouts are incompatible.
-    pub(crate) fn merge(&mut self, other: &Distribution, sign: f64) -> Fit {
+    pub(crate) fn merge(&mut self, other: &Distribution, sign: f64) -> LayoutFit {
         if let Some(bounds) = self.shared_bounds(other) {
             return self.merge_views(other, sign, &bounds);
         }
-        self.hidden = None;
+        self.hidden_view = None;
         self.merge_visible(other, sign)
     }
 
     /// Like [`Distribution::merge`], but ignores hidden views.
-    fn merge_visible(&mut self, other: &Distribution, sign: f64) -> Fit {
+    fn merge_visible(&mut self, other: &Distribution, sign: f64) -> LayoutFit {
         let (fit, other_buckets) = layout::reconcile(self, other);
-        if fit == Fit::Incompatible {
+        if fit == LayoutFit::Incompatible {
             return fit;
         }
         self.count += sign * other.count;
@@ -313,12 +313,12 @@ impl Distribution {
         let mut mine = self.buckets.iter().peekable();
         for theirs in &*other_buckets {
             while let Some(earlier) = mine.next_if(|bucket| precedes(bucket, theirs)) {
-                push(&mut merged, *earlier);
+                push_or_merge(&mut merged, *earlier);
             }
-            push(&mut merged, Bucket { count: sign * theirs.count, ..*theirs });
+            push_or_merge(&mut merged, Bucket { count: sign * theirs.count, ..*theirs });
         }
         for remaining in mine {
-            push(&mut merged, *remaining);
+            push_or_merge(&mut merged, *remaining);
         }
         self.buckets = merged;
         fit
@@ -410,7 +410,7 @@ fn overlap(last: &Bucket, next: &Bucket) -> bool {
 }
 
 /// Appends `next`, or merges it into the last bucket if the two overlap.
-fn push(buckets: &mut Vec<Bucket>, next: Bucket) {
+fn push_or_merge(buckets: &mut Vec<Bucket>, next: Bucket) {
     match buckets.last_mut().filter(|last| overlap(last, &next)) {
         Some(last) => {
             last.upper = last.upper.max(next.upper);

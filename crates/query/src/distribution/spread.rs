@@ -24,7 +24,7 @@ impl Distribution {
         let is_free = self.layout == Layout::Free;
         // A histogram that exposes its explicit buckets (and hides its HDR buckets) must have the
         // same quantiles as the classic `_bucket` series that are exported for it.
-        let is_classic = !is_free && self.hidden.is_some();
+        let is_classic = !is_free && self.hidden_view.is_some();
         if is_classic && matches!(&self.layout, Layout::Custom(bounds) if bounds.is_empty()) {
             return f64::NAN;
         }
@@ -109,7 +109,7 @@ impl Distribution {
                 break;
             }
         }
-        self.exact_rank(value, rank).min(self.count)
+        self.clamp_to_explicit_rank(value, rank).min(self.count)
     }
 
     /// Returns the number of observations in `bucket` that are below `value`.

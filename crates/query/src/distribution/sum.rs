@@ -1,7 +1,7 @@
 //! Sums and means of histograms. Sums are compensated for rounding error, and means do not
 //! overflow.
 
-use super::layout::{self, Fit};
+use super::layout::{self, LayoutFit};
 use super::{Bucket, Distribution, Layout, overlap, precedes};
 use crate::functions::number::Sum;
 
@@ -16,10 +16,10 @@ pub(crate) struct HistogramSum {
     layout: Layout,
     is_gauge: bool,
     /// Present if the result is the mean.
-    mean: Option<Scaling>,
+    mean_scaling: Option<Scaling>,
     /// The running total, once a histogram with two views (both explicit and HDR buckets) has been
     /// added. Both views must be summed, so this then replaces `count`, `sum` and `buckets`.
-    with_views: Option<Box<Distribution>>,
+    two_view_total: Option<Box<Distribution>>,
 }
 
 /// A [`Bucket`] whose count is a compensated sum.
@@ -56,8 +56,8 @@ impl HistogramSum {
             buckets: Vec::new(),
             layout: first.layout.clone(),
             is_gauge: false,
-            mean: is_mean.then_some(Scaling { histograms: 0.0, factor: 1.0, magnitude: 0.0 }),
-            with_views: None,
+            mean_scaling: is_mean.then_some(Scaling { histograms: 0.0, factor: 1.0, magnitude: 0.0 }),
+            two_view_total: None,
         };
         total.add(first);
         total
@@ -69,24 +69,24 @@ impl HistogramSum {
     }
 
     /// Adds a histogram, unless its layout is incompatible.
-    pub(crate) fn add(&mut self, other: &Distribution) -> Fit {
-        if self.with_views.is_none() && other.hidden.is_some() {
-            let factor = self.mean.as_ref().map_or(1.0, |mean| mean.factor);
-            self.with_views = Some(Box::new(self.divided(factor)));
+    pub(crate) fn add(&mut self, other: &Distribution) -> LayoutFit {
+        if self.two_view_total.is_none() && other.hidden_view.is_some() {
+            let factor = self.mean_scaling.as_ref().map_or(1.0, |mean| mean.factor);
+            self.two_view_total = Some(Box::new(self.divided(factor)));
         }
-        if let Some(total) = &mut self.with_views {
+        if let Some(total) = &mut self.two_view_total {
             let fit = total.merge(other, 1.0);
-            if fit != Fit::Incompatible {
+            if fit != LayoutFit::Incompatible {
                 total.is_gauge |= other.is_gauge;
-                if let Some(mean) = &mut self.mean {
+                if let Some(mean) = &mut self.mean_scaling {
                     mean.histograms += 1.0;
                 }
             }
             return fit;
         }
         let all = self.buckets.iter().map(BucketSum::bucket).chain(other.buckets.iter().copied());
-        let (fit, common) = layout::common(&self.layout, &other.layout, all);
-        if fit == Fit::Incompatible {
+        let (fit, common) = layout::common_layout(&self.layout, &other.layout, all);
+        if fit == LayoutFit::Incompatible {
             return fit;
         }
         if let Some(common) = common {
@@ -127,7 +127,7 @@ impl HistogramSum {
     /// For a sum, the factor is 1. For a mean, this counts `next` as added, and halves the factor
     /// and the totals until adding `next` cannot overflow.
     fn prepare_to_add(&mut self, next: &Distribution) -> f64 {
-        let Some(mean) = &mut self.mean else { return 1.0 };
+        let Some(mean) = &mut self.mean_scaling else { return 1.0 };
         mean.histograms += 1.0;
         loop {
             let terms =
@@ -149,11 +149,11 @@ impl HistogramSum {
 
     /// Returns the sum or the mean, without empty buckets.
     pub(crate) fn finish(self) -> Distribution {
-        let Some(mut total) = self.with_views else {
-            let divisor = self.mean.as_ref().map_or(1.0, |mean| mean.histograms * mean.factor);
+        let Some(mut total) = self.two_view_total else {
+            let divisor = self.mean_scaling.as_ref().map_or(1.0, |mean| mean.histograms * mean.factor);
             return self.divided(divisor);
         };
-        if let Some(mean) = &self.mean {
+        if let Some(mean) = &self.mean_scaling {
             total.divide(mean.histograms);
         }
         total.compact();
@@ -170,7 +170,7 @@ impl HistogramSum {
             buckets: buckets.collect(),
             layout: self.layout.clone(),
             is_gauge: self.is_gauge,
-            hidden: None,
+            hidden_view: None,
         };
         total.compact();
         total

@@ -13,7 +13,7 @@ impl Distribution {
         trimmed.compact();
         let (mut count, mut sum, mut has_changed) = (0.0, 0.0, false);
         for bucket in &mut trimmed.buckets {
-            let (share, value) = self.remainder(bucket, threshold, keeps_below);
+            let (share, value) = self.share_and_mean_kept(bucket, threshold, keeps_below);
             has_changed |= share != 1.0;
             if share == 0.0 {
                 bucket.count = 0.0;
@@ -24,7 +24,7 @@ impl Distribution {
             sum += bucket.count * value;
         }
         if has_changed {
-            trimmed = Distribution { count, sum, hidden: None, ..trimmed };
+            trimmed = Distribution { count, sum, hidden_view: None, ..trimmed };
             trimmed.compact();
         }
         trimmed
@@ -32,11 +32,11 @@ impl Distribution {
 
     /// Returns the fraction of a bucket's observations that remain after trimming, and an estimate
     /// of their mean value.
-    fn remainder(&self, bucket: &Bucket, threshold: f64, keeps_below: bool) -> (f64, f64) {
+    fn share_and_mean_kept(&self, bucket: &Bucket, threshold: f64, keeps_below: bool) -> (f64, f64) {
         let is_geometric = self.is_exponential(bucket);
         let is_zero_bucket = !is_geometric && matches!(self.layout, Layout::Exponential { .. });
         let (lower, upper) =
-            if is_zero_bucket { self.zero_range(bucket) } else { (bucket.lower, bucket.upper) };
+            if is_zero_bucket { self.zero_bucket_bounds(bucket) } else { (bucket.lower, bucket.upper) };
         // The zero bucket is the bucket of an exponential layout that contains zero. If its width
         // is 0, Prometheus removes it in `</ 0`, but keeps it in `>/ 0`.
         let is_zero_bucket_removed = is_zero_bucket && keeps_below && threshold <= lower;
@@ -66,7 +66,7 @@ impl Distribution {
 
     /// Returns the bounds of the zero bucket. If all other observations have the same sign, the
     /// bucket is cut at zero so that it has that sign too.
-    fn zero_range(&self, zero: &Bucket) -> (f64, f64) {
+    fn zero_bucket_bounds(&self, zero: &Bucket) -> (f64, f64) {
         let others = self.buckets.iter().filter(|other| other.count != 0.0 && !other.has_zero());
         let has_negative = others.clone().any(|other| other.upper < 0.0);
         let has_positive = others.clone().any(|other| other.lower > 0.0);

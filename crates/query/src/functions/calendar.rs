@@ -8,10 +8,10 @@ const MAX_SECONDS: f64 = 100_000.0 * 365.0 * 86_400.0;
 
 /// Extracts a calendar field, such as the month. The arguments are the two results of [`civil`].
 /// The year must be taken from the first argument, because the year of the `DateTime` is shifted.
-pub(crate) type Part = fn(i64, DateTime) -> i64;
+pub(crate) type Field = fn(i64, DateTime) -> i64;
 
 /// Looks up a date or time function by its PromQL name.
-pub(crate) fn named(name: &str) -> Option<Part> {
+pub(crate) fn named(name: &str) -> Option<Field> {
     Some(match name {
         "days_in_month" => |_, time| time.days_in_month().into(),
         "day_of_month" => |_, time| time.day().into(),
@@ -26,10 +26,10 @@ pub(crate) fn named(name: &str) -> Option<Part> {
 }
 
 /// Returns a calendar field of a Unix timestamp, or NaN if the timestamp is out of range.
-pub(crate) fn extract(part: Part, seconds: f64) -> f64 {
+pub(crate) fn extract(field: Field, seconds: f64) -> f64 {
     if !(-MAX_SECONDS..MAX_SECONDS).contains(&seconds) {
         return f64::NAN;
     }
     let (year, time) = civil(seconds as i64 * 1_000);
-    part(year, time) as f64
+    field(year, time) as f64
 }

@@ -135,7 +135,7 @@ pub(super) fn boundary_change(
         let change = change(window.floats, window.span, is_smoothed, is_counter)?;
         return Some(Sample::Float(change * scale));
     }
-    window.check_kind(window.histograms, is_counter);
+    window.warn_if_wrong_kind(window.histograms, is_counter);
     if !layouts_are_compatible(window.histograms) {
         window.notes.warn_incompatible(window.series.labels());
         return None;
@@ -189,7 +189,7 @@ impl Evaluation<'_> {
         histograms: &Histograms,
         mut points: Points,
     ) -> Points {
-        let notes = self.annotate(Some(selector.at));
+        let notes = self.notes_at(Some(selector.byte_offset));
         if !floats.is_empty() && !histograms.is_empty() && !points.is_empty() {
             notes.warn_about(labels, MIXED_SAMPLES);
             return Points::new();

@@ -10,9 +10,9 @@ use crate::distribution::Distribution;
 use crate::error::Result;
 use crate::eval::Evaluation;
 use crate::labels::{BUCKET_BOUND, Labels};
-use crate::notes::Annotator;
+use crate::notes::NoteWriter;
 use crate::plan::Node;
-use crate::value::{Point, Points, Sample, StepSeries, grouped, merge_duplicates};
+use crate::value::{Point, Points, Sample, StepSeries, group_series, merge_duplicates};
 use tachometer_engine::naming::canonical_bound;
 
 const NOT_MONOTONIC: &str = "input to histogram_quantile needed to be fixed for monotonicity (see \
@@ -35,7 +35,7 @@ struct Histograms<'a> {
     native: Vec<StepSeries>,
     /// The labels of each classic histogram, without `le`, and its buckets at each step.
     classic: Vec<(Labels, Vec<Vec<ClassicBucket>>)>,
-    notes: Annotator<'a>,
+    notes: NoteWriter<'a>,
 }
 
 impl<'a> Histograms<'a> {
@@ -43,7 +43,7 @@ impl<'a> Histograms<'a> {
     /// classic histogram have the same labels at a step, both are ignored at that step.
     fn collect_from(evaluation: &mut Evaluation<'a>, arg: &Node) -> Result<Self> {
         let mut vector = evaluation.vector(arg)?;
-        let notes = evaluation.annotate(arg.at());
+        let notes = evaluation.notes_at(arg.byte_offset());
         for series in &vector {
             let is_float = |point: &Point| point.value.as_float().is_some();
             if evaluation.notes.is_collecting()
@@ -63,10 +63,10 @@ impl<'a> Histograms<'a> {
         // Group by all labels except `le`. That includes the name, so different metrics stay
         // separate.
         let has_bound = |labels: &Labels| upper_bound(labels).is_some();
-        let groups = grouped(&evaluation.request, &vector, has_bound, |name| name != BUCKET_BOUND)?;
+        let groups = group_series(&evaluation.request, &vector, has_bound, |name| name != BUCKET_BOUND)?;
         let mut classic = Vec::new();
         for (labels, members) in groups {
-            let mut by_step: Vec<Vec<ClassicBucket>> = evaluation.by_step()?;
+            let mut by_step: Vec<Vec<ClassicBucket>> = evaluation.list_per_step()?;
             for series in members.into_iter().map(|index| &vector[index]) {
                 evaluation.count_work(series.points.len())?;
                 // The lists grow by doubling, so each bucket is charged twice its size.
@@ -135,8 +135,8 @@ impl<'a> Histograms<'a> {
         q: &[f64],
         q_node: &Node,
     ) -> Result<Vec<StepSeries>> {
-        evaluation.annotate(q_node.at().or(self.notes.at)).check_quantiles(q);
-        for (labels, step, histogram) in self.with_nan() {
+        evaluation.notes_at(q_node.byte_offset().or(self.notes.byte_offset)).warn_if_invalid_quantile(q);
+        for (labels, step, histogram) in self.native_with_nan() {
             let result = if histogram.quantile(q[step]).is_nan() { "NaN" } else { "skewed higher" };
             let message = "input to histogram_quantile has NaN observations, result is";
             self.notes.inform_about(labels, format_args!("{message} {result}"));
@@ -151,7 +151,7 @@ impl<'a> Histograms<'a> {
     }
 
     /// Returns the native histograms that have NaN observations, with their labels and steps.
-    fn with_nan(&self) -> impl Iterator<Item = (&Labels, usize, &Distribution)> {
+    fn native_with_nan(&self) -> impl Iterator<Item = (&Labels, usize, &Distribution)> {
         self.native.iter().flat_map(|series| {
             series.points.iter().filter_map(|point| {
                 let histogram = point.value.as_histogram().filter(|all| all.has_nan())?;
@@ -191,7 +191,7 @@ pub(crate) fn quantiles(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Resul
 pub(crate) fn fraction(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let (from, to) = (evaluation.scalar(&args[0])?, evaluation.scalar(&args[1])?);
     let histograms = Histograms::collect_from(evaluation, &args[2])?;
-    for (labels, ..) in histograms.with_nan() {
+    for (labels, ..) in histograms.native_with_nan() {
         let message = "input to histogram_fraction has NaN observations, which are excluded from \
                        all fractions";
         histograms.notes.inform_about(labels, message);

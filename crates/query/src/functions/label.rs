@@ -30,7 +30,7 @@ pub(super) fn warn_if_range_query(evaluation: &Evaluation<'_>, args: &[Node]) {
     if evaluation.step_ms > 0 {
         let message =
             "sort is ineffective for range queries since results are always ordered by labels";
-        evaluation.annotate(args[0].at()).warn(message);
+        evaluation.notes_at(args[0].byte_offset()).warn(message);
     }
 }
 
@@ -83,7 +83,7 @@ pub(crate) fn join(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec
 }
 
 /// Evaluates `sort_by_label` and `sort_by_label_desc`, which only affect instant queries.
-pub(crate) fn sorted(
+pub(crate) fn sort_by_label(
     evaluation: &mut Evaluation<'_>,
     args: &[Node],
     descending: bool,

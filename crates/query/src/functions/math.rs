@@ -4,10 +4,10 @@ use super::number::{larger, smaller};
 
 /// A function of a sample's value and up to two further arguments, such as the limits of `clamp`.
 /// An omitted argument is 1. The function returns `None` to drop the sample.
-pub(crate) type NumberFunction = fn(f64, [f64; 2]) -> Option<f64>;
+pub(crate) type MathFunction = fn(f64, [f64; 2]) -> Option<f64>;
 
 /// Looks up a function by its PromQL name.
-pub(crate) fn named(name: &str) -> Option<NumberFunction> {
+pub(crate) fn named(name: &str) -> Option<MathFunction> {
     Some(match name {
         "abs" => |value, _| Some(value.abs()),
         "acos" => |value, _| Some(value.acos()),

@@ -15,14 +15,14 @@ pub(crate) mod window;
 use super::distribution::Distribution;
 use super::error::{QueryError, Result};
 use super::eval::Evaluation;
-use super::plan::{Needs, Node, Type};
+use super::plan::{HistogramNeeds, Node, Type};
 use super::value::{Sample, StepSeries, Value, merge_duplicates};
 
 /// The signature and implementation of a PromQL function.
 #[derive(Clone, Copy, Debug)]
 pub struct Function {
     /// The byte offset of the function's name in the query.
-    pub(crate) at: u32,
+    pub(crate) byte_offset: u32,
     parameters: &'static [Type],
     /// The number of required arguments.
     required: usize,
@@ -57,24 +57,24 @@ pub(crate) const EXPERIMENTAL: [&str; 10] = [
 ];
 
 /// The implementation of a function that receives its arguments as unevaluated expressions.
-type Call<T> = fn(&mut Evaluation<'_>, &[Node]) -> Result<Vec<T>>;
+type EvalFn<T> = fn(&mut Evaluation<'_>, &[Node]) -> Result<Vec<T>>;
 
 /// How a function is evaluated.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Body {
     /// Returns one float per step.
-    Scalar(Call<f64>),
+    Scalar(EvalFn<f64>),
     /// Returns an instant vector.
-    Vector(Call<StepSeries>),
+    Vector(EvalFn<StepSeries>),
     /// Maps each float sample.
-    Number(math::NumberFunction),
+    Math(math::MathFunction),
     /// Maps each histogram sample to a float.
     Histogram(fn(&Distribution) -> f64),
     /// Combines two scalars.
     Pair(fn(f64, f64) -> f64),
     /// Maps each Unix timestamp, in seconds, to a calendar field. If the call has no argument, the
     /// evaluation time is used.
-    Time(calendar::Part),
+    Time(calendar::Field),
     /// Maps each window of a range vector to one sample, as `rate` does.
     Range(range::RangeFunction),
 }
@@ -89,7 +89,7 @@ impl Function {
     pub(crate) fn named(name: &str) -> Option<Function> {
         use Type::{Matrix, Scalar, Text, Vector};
         let new = |parameters: &'static [Type], body| Function {
-            at: 0,
+            byte_offset: 0,
             parameters,
             required: parameters.len(),
             is_variadic: false,
@@ -116,10 +116,10 @@ impl Function {
                 "clamp_min" | "clamp_max" => (&[Vector, Scalar], 2),
                 _ => (&[Vector], 1),
             };
-            return Some(Function { required, ..new(parameters, Body::Number(function)) });
+            return Some(Function { required, ..new(parameters, Body::Math(function)) });
         }
-        if let Some(part) = calendar::named(name) {
-            return Some(Function { required: 0, ..new(&[Vector], Body::Time(part)) });
+        if let Some(field) = calendar::named(name) {
+            return Some(Function { required: 0, ..new(&[Vector], Body::Time(field)) });
         }
         let by_label = |sort| Function { required: 1, ..variadic(&[Vector, Text], sort) };
         let nullary = |body| new(&[], Body::Scalar(body));
@@ -152,11 +152,11 @@ impl Function {
             }
             "step" => nullary(|e, _| Ok(vec![e.step_ms as f64 / 1000.0; e.steps.count])),
             "scalar" => new(&[Vector], Body::Scalar(scalar)),
-            // The last argument of both `sorted` functions is `descending`.
-            "sort" => vector(&[Vector], |e, args| sorted(e, args, false)),
-            "sort_desc" => vector(&[Vector], |e, args| sorted(e, args, true)),
-            "sort_by_label" => by_label(|e, args| label::sorted(e, args, false)),
-            "sort_by_label_desc" => by_label(|e, args| label::sorted(e, args, true)),
+            // The last argument of both sorting functions is `descending`.
+            "sort" => vector(&[Vector], |e, args| sort_by_value(e, args, false)),
+            "sort_desc" => vector(&[Vector], |e, args| sort_by_value(e, args, true)),
+            "sort_by_label" => by_label(|e, args| label::sort_by_label(e, args, false)),
+            "sort_by_label_desc" => by_label(|e, args| label::sort_by_label(e, args, true)),
             // Start times are not recorded, so the result is empty, as in a Prometheus that does
             // not store them.
             "start_timestamp" => vector(&[Vector], |_, _| Ok(Vec::new())),
@@ -197,7 +197,7 @@ impl Function {
         }
         for (index, arg) in args.iter().enumerate() {
             if let Node::Matrix(selector, _) = arg.bare() {
-                range::check_ends(name, selector.ends)?;
+                range::check_boundary_modifier(name, selector.ends)?;
             }
             let (expected, found) = (types[index.min(types.len() - 1)], arg.returns());
             if found != expected {
@@ -227,9 +227,9 @@ pub(crate) fn call(
             return Ok(Value::Scalar(a.into_iter().zip(b).map(|(a, b)| function(a, b)).collect()));
         }
         Body::Vector(vector_function) => vector_function(evaluation, args)?,
-        Body::Range(range_function) => range::call(evaluation, range_function, args, function.at)?,
-        Body::Number(function) => {
-            let (vector, _) = evaluation.vector_with(&args[0], Needs::FloatsOnly)?;
+        Body::Range(range_function) => range::call(evaluation, range_function, args, function.byte_offset)?,
+        Body::Math(function) => {
+            let (vector, _) = evaluation.vector_with_needs(&args[0], HistogramNeeds::FloatsOnly)?;
             let parameters = args[1..].iter().map(|arg| evaluation.scalar(arg));
             let parameters = parameters.collect::<Result<Vec<_>>>()?;
             map_to_floats(vector, |step, value| {
@@ -243,12 +243,12 @@ pub(crate) fn call(
             let vector = evaluation.vector(&args[0])?;
             map_to_floats(vector, |_, value| Some(function(value.as_histogram()?)))?
         }
-        Body::Time(part) => {
+        Body::Time(field) => {
             let times = match args.first() {
                 Some(arg) => evaluation.vector(arg)?,
                 None => vec![StepSeries::unlabelled(evaluation.steps.seconds())],
             };
-            map_to_floats(times, |_, time| Some(calendar::extract(part, time.as_float()?)))?
+            map_to_floats(times, |_, time| Some(calendar::extract(field, time.as_float()?)))?
         }
     }))
 }
@@ -273,7 +273,7 @@ fn map_to_floats(
 
 /// Evaluates `sort` and `sort_desc`, which sort by value and drop histograms. They only affect
 /// instant queries.
-fn sorted(
+fn sort_by_value(
     evaluation: &mut Evaluation<'_>,
     args: &[Node],
     descending: bool,
@@ -311,8 +311,8 @@ fn scalar(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<f64>> {
 /// for any other expression.
 fn timestamp(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     if let Node::Selector(selector) = args[0].bare() {
-        let timestamps = true;
-        return map_to_floats(evaluation.instant(selector, timestamps)?, |_, time| time.as_float());
+        let returns_timestamps = true;
+        return map_to_floats(evaluation.instant(selector, returns_timestamps)?, |_, time| time.as_float());
     }
     let (vector, steps) = (evaluation.vector(&args[0])?, evaluation.steps);
     map_to_floats(vector, |step, _| Some(steps.time(step) as f64 / 1000.0))

@@ -50,7 +50,7 @@ fn sum_histograms(window: &Window<'_>, is_mean: bool) -> Option<Sample> {
     let ((_, first), rest) = window.histograms.split_first()?;
     let mut sum = HistogramSum::new(first, is_mean);
     for (_, histogram) in rest {
-        window.check_fit(sum.add(histogram), "aggregation")?;
+        window.report_layout_fit(sum.add(histogram), "aggregation")?;
     }
     Some(Sample::Histogram(Arc::new(sum.finish())))
 }
@@ -102,7 +102,7 @@ pub(crate) fn variance(window: &Window<'_>) -> Option<f64> {
 pub(crate) fn quantile(window: &Window<'_>) -> Option<Sample> {
     let mut values: Vec<_> = window.values()?.collect();
     let q = window.parameters[0];
-    window.notes.check_quantiles(&[q]);
+    window.notes.warn_if_invalid_quantile(&[q]);
     Some(Sample::Float(number::quantile(q, &mut values)))
 }
 

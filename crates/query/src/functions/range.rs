@@ -10,7 +10,7 @@ use crate::distribution::Distribution;
 use crate::error::{QueryError, Result};
 use crate::eval::Evaluation;
 use crate::labels::Labels;
-use crate::notes::{Annotator, MIXED_SAMPLES};
+use crate::notes::{NoteWriter, MIXED_SAMPLES};
 use crate::plan::{Ends as Boundary, Node};
 use crate::select::{Windows, sort_by_labels};
 use crate::source::{Content, Series, is_stale};
@@ -24,25 +24,25 @@ pub(crate) struct RangeFunction {
     /// A faster implementation, for functions that only need the window's
     /// [`Ends`](crate::source::Ends): its first and last sample, sample count and resets.
     pub(crate) eval_ends: Option<EndsFunction>,
-    histograms: HistogramInput,
+    histogram_input: HistogramInput,
     /// Whether a window that mixes floats and histograms has no result.
     rejects_mixed: bool,
     /// Whether the result keeps the metric name.
     pub(crate) keeps_name: bool,
     /// Whether the function measures a counter's increase, so that the counter's initial zero
     /// counts as a sample.
-    pub(crate) from_zero: bool,
+    pub(crate) counts_from_zero: bool,
     /// How the function is evaluated with `anchored` or `smoothed`, if it supports them.
-    change: Option<Change>,
+    boundary_evaluation: Option<BoundaryEvaluation>,
     /// Validates the function's scalar arguments. It is only called for windows that have floats.
-    check: fn([f64; 2]) -> Result<()>,
+    check_parameters: fn([f64; 2]) -> Result<()>,
 }
 
 /// What a function computes from a window that is `anchored` or `smoothed`.
 #[derive(Clone, Copy, Debug)]
-enum Change {
+enum BoundaryEvaluation {
     /// The change from the start of the window to its end.
-    Total { is_counter: bool, is_rate: bool },
+    Change { is_counter: bool, is_rate: bool },
     /// Counts transitions between consecutive samples.
     Transitions,
 }
@@ -65,35 +65,35 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
     // - `all` reads both floats and histograms. The remaining closures extend it.
     // - `unmixed` has no result for a window that has both floats and histograms.
     // - `transitions` counts changes between samples, and supports `anchored`.
-    // - `total` adds support for `anchored` and `smoothed` to another function. Its first two
-    //   arguments are `is_counter` and `is_rate`.
+    // - `with_boundaries` adds support for `anchored` and `smoothed` to another function. Its
+    //   first two arguments are `is_counter` and `is_rate`.
     // - `ends` also has the faster `eval_ends` implementation.
     // - `counter` is like `ends`, for a function of a counter's increase.
     // - `value` is like `ends`, for a function that returns a sample and keeps the metric name.
     let floats = |eval_window| RangeFunction {
         eval_window,
         eval_ends: None,
-        histograms: HistogramInput::None,
+        histogram_input: HistogramInput::None,
         rejects_mixed: false,
         keeps_name: false,
-        from_zero: false,
-        change: None,
-        check: |_| Ok(()),
+        counts_from_zero: false,
+        boundary_evaluation: None,
+        check_parameters: |_| Ok(()),
     };
     let all =
-        |eval_window| RangeFunction { histograms: HistogramInput::Each, ..floats(eval_window) };
+        |eval_window| RangeFunction { histogram_input: HistogramInput::Each, ..floats(eval_window) };
     let unmixed = |eval_window| RangeFunction { rejects_mixed: true, ..all(eval_window) };
     let transitions =
-        |eval_window| RangeFunction { change: Some(Change::Transitions), ..all(eval_window) };
-    let total = |is_counter, is_rate, function| {
-        let change = Some(Change::Total { is_counter, is_rate });
-        RangeFunction { change, rejects_mixed: true, ..function }
+        |eval_window| RangeFunction { boundary_evaluation: Some(BoundaryEvaluation::Transitions), ..all(eval_window) };
+    let with_boundaries = |is_counter, is_rate, function| {
+        let boundary_evaluation = Some(BoundaryEvaluation::Change { is_counter, is_rate });
+        RangeFunction { boundary_evaluation, rejects_mixed: true, ..function }
     };
     let ends =
         |eval_window, eval_ends| RangeFunction { eval_ends: Some(eval_ends), ..all(eval_window) };
     let counter = |eval_window, eval_ends| RangeFunction {
-        histograms: HistogramInput::Increase,
-        from_zero: true,
+        histogram_input: HistogramInput::Increase,
+        counts_from_zero: true,
         ..ends(eval_window, eval_ends)
     };
     let value =
@@ -102,18 +102,18 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
         "avg_over_time" => unmixed(over_time::avg),
         "changes" => transitions(over_time::changes),
         "count_over_time" => ends(over_time::count, |ends, _| Some(ends.samples as f64)),
-        "delta" => total(false, false, ends(rate::delta, rate::DELTA)),
+        "delta" => with_boundaries(false, false, ends(rate::delta, rate::DELTA)),
         "deriv" => floats(rate::deriv),
         "first_over_time" => value(|w| Some(over_time::first(w)?.1), |ends, _| Some(ends.first.1)),
         "holt_winters" | "double_exponential_smoothing" => {
-            RangeFunction { check: over_time::check_factors, ..floats(over_time::holt_winters) }
+            RangeFunction { check_parameters: over_time::check_factors, ..floats(over_time::holt_winters) }
         }
         // The flag of `between_last_two` is `is_rate`.
         "idelta" => all(|window| rate::between_last_two(window, false)),
-        "increase" => total(true, false, counter(rate::increase, rate::INCREASE)),
+        "increase" => with_boundaries(true, false, counter(rate::increase, rate::INCREASE)),
         "integral" => floats(over_time::integral),
         "irate" => {
-            RangeFunction { from_zero: true, ..all(|window| rate::between_last_two(window, true)) }
+            RangeFunction { counts_from_zero: true, ..all(|window| rate::between_last_two(window, true)) }
         }
         "last_over_time" => value(|w| Some(over_time::last(w)?.1), |ends, _| Some(ends.last.1)),
         "mad_over_time" => floats(over_time::median_deviation),
@@ -124,7 +124,7 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
             ends(|w| over_time::count(w).map(|_| Sample::Float(1.0)), |_, _| Some(1.0))
         }
         "quantile_over_time" => floats(over_time::quantile),
-        "rate" => total(true, true, counter(rate::rate, rate::RATE)),
+        "rate" => with_boundaries(true, true, counter(rate::rate, rate::RATE)),
         "resets" => transitions(over_time::resets),
         "stddev_over_time" => floats(|w| over_time::variance(w).map(f64::sqrt).map(Sample::Float)),
         "stdvar_over_time" => floats(|window| over_time::variance(window).map(Sample::Float)),
@@ -148,13 +148,13 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
 }
 
 /// Fails if the function does not support the `anchored` or `smoothed` modifier.
-pub(super) fn check_ends(name: &str, ends: Boundary) -> Result<()> {
-    let change = named(name).and_then(|function| function.change);
+pub(super) fn check_boundary_modifier(name: &str, ends: Boundary) -> Result<()> {
+    let boundary_evaluation = named(name).and_then(|function| function.boundary_evaluation);
     let (is_supported, supported_functions) = match ends {
         Boundary::Samples => return Ok(()),
-        Boundary::Anchored => (change.is_some(), "changes, delta, increase, rate, resets"),
+        Boundary::Anchored => (boundary_evaluation.is_some(), "changes, delta, increase, rate, resets"),
         Boundary::Smoothed => {
-            (matches!(change, Some(Change::Total { .. })), "delta, increase, rate")
+            (matches!(boundary_evaluation, Some(BoundaryEvaluation::Change { .. })), "delta, increase, rate")
         }
     };
     if is_supported {
@@ -171,38 +171,37 @@ impl RangeFunction {
     /// Returns the factor by which `rate` or `increase` multiplies a counter's increase, or `None`
     /// for other functions.
     pub(crate) fn counter_scale(&self, span: Span) -> Option<f64> {
-        let Change::Total { is_counter: true, is_rate } = self.change? else { return None };
+        let BoundaryEvaluation::Change { is_counter: true, is_rate } = self.boundary_evaluation? else { return None };
         Some(if is_rate { 1.0 / span.seconds() } else { 1.0 })
     }
 
-    /// Evaluates the function for one window, and adds any annotations.
+    /// Evaluates the function for one window, and adds any notes.
     fn evaluate(&self, window: &Window<'_>, ends: Boundary) -> Option<Sample> {
         let is_mixed = !window.floats.is_empty() && !window.histograms.is_empty();
         if is_mixed && self.rejects_mixed {
             window.warn(MIXED_SAMPLES);
             return None;
         }
-        if is_mixed && self.histograms == HistogramInput::None {
+        if is_mixed && self.histogram_input == HistogramInput::None {
             let message = "ignored histograms in a range containing both floats and histograms";
             window.notes.inform_about(window.series.labels(), message);
         }
-        match self.change.filter(|_| ends != Boundary::Samples) {
-            Some(Change::Total { is_counter, is_rate }) => {
+        match self.boundary_evaluation.filter(|_| ends != Boundary::Samples) {
+            Some(BoundaryEvaluation::Change { is_counter, is_rate }) => {
                 ends::boundary_change(window, ends, is_counter, is_rate)
             }
-            Some(Change::Transitions) => (self.eval_window)(&ends::anchored(window)?),
+            Some(BoundaryEvaluation::Transitions) => (self.eval_window)(&ends::anchored(window)?),
             None => (self.eval_window)(window),
         }
     }
 
-    /// Adds an annotation if a counter function is applied to a metric that is not named like a
-    /// counter.
-    fn check_counter_name(&self, notes: Annotator<'_>, labels: &Labels) {
+    /// Adds a note if a counter function is applied to a metric that is not named like a counter.
+    fn inform_if_not_counter(&self, notes: NoteWriter<'_>, labels: &Labels) {
         let name = labels.metric().unwrap_or_default();
         let is_counter =
             ["_total", "_sum", "_count", "_bucket"].iter().any(|suffix| name.ends_with(suffix))
                 || matches!(labels.get("__type__"), Some("counter" | "histogram"));
-        if self.histograms == HistogramInput::Increase && !is_counter && !name.is_empty() {
+        if self.histogram_input == HistogramInput::Increase && !is_counter && !name.is_empty() {
             let message = "metric might not be a counter, name does not end in";
             notes.inform(format_args!("{message} _total/_sum/_count/_bucket: {name:?}"));
         }
@@ -217,12 +216,12 @@ impl RangeFunction {
     }
 }
 
-/// Evaluates a call of a range function. `at` is the call's byte offset in the query.
+/// Evaluates the call of a range function that is at `byte_offset` in the query.
 pub(crate) fn call(
     evaluation: &mut Evaluation<'_>,
     function: RangeFunction,
     args: &[Node],
-    at: u32,
+    byte_offset: u32,
 ) -> Result<Vec<StepSeries>> {
     // If this call is the argument of `histogram_quantile`, only these quantiles of its histograms
     // are needed. Each histogram is then reduced to one bucket below, to save memory.
@@ -233,11 +232,11 @@ pub(crate) fn call(
     };
     let scalar_args = args.iter().filter(|arg| !is_range(arg));
     let parameters = scalar_args.map(|arg| evaluation.scalar(arg)).collect::<Result<Vec<_>>>()?;
-    let notes = evaluation.annotate(matrix.at().or(Some(at)));
+    let notes = evaluation.notes_at(matrix.byte_offset().or(Some(byte_offset)));
     // While the series are selected, the scope tells the source whether it may add a counter's
     // initial zero. That applies only to a range selector, not to the selectors inside a subquery.
-    let from_zero = function.from_zero && matches!(matrix.bare(), Node::Matrix(..));
-    let scope_guard = Scope { from_zero, ..Scope::current() }.enter();
+    let counts_from_zero = function.counts_from_zero && matches!(matrix.bare(), Node::Matrix(..));
+    let scope_guard = Scope { counts_from_zero, ..Scope::current() }.enter();
     if let Some(vector) = eval_from_ends(evaluation, function, matrix, notes)? {
         return Ok(vector);
     }
@@ -245,7 +244,7 @@ pub(crate) fn call(
     drop(scope_guard);
     let mut sliding = SlidingWindow::new(&windows, notes);
     let vector = evaluation.map_series(&windows.series, |evaluation, series| {
-        sliding.load(evaluation, &**series, function.histograms)?;
+        sliding.load(evaluation, &**series, function.histogram_input)?;
         let mut points = Points::new();
         for (step, time) in steps.times().enumerate() {
             // An omitted parameter is NaN.
@@ -255,7 +254,7 @@ pub(crate) fn call(
             let window = sliding.window(&**series, time, parameters);
             evaluation.count_work(window.floats.len() + window.histograms.len())?;
             if !window.floats.is_empty() {
-                (function.check)(parameters)?;
+                (function.check_parameters)(parameters)?;
             }
             if let Some(mut value) = function.evaluate(&window, windows.ends) {
                 if let (Some(quantiles), Sample::Histogram(histogram)) = (&quantiles, &mut value)
@@ -270,9 +269,9 @@ pub(crate) fn call(
         }
         if evaluation.notes.is_collecting() {
             if points.iter().any(|point| point.value.as_float().is_some()) {
-                function.check_counter_name(notes, series.labels());
+                function.inform_if_not_counter(notes, series.labels());
             }
-            if points.is_empty() && function.change.is_some() {
+            if points.is_empty() && function.boundary_evaluation.is_some() {
                 sliding.warn_if_range_too_short();
             }
         }
@@ -288,20 +287,20 @@ fn eval_from_ends(
     evaluation: &mut Evaluation<'_>,
     function: RangeFunction,
     matrix: &Node,
-    notes: Annotator<'_>,
+    notes: NoteWriter<'_>,
 ) -> Result<Option<Vec<StepSeries>>> {
     let (Node::Matrix(selector, range_ms), 1, Some(eval_ends)) =
         (matrix.bare(), evaluation.steps.count, function.eval_ends)
     else {
         return Ok(None);
     };
-    let Some(span) = evaluation.simple_span(selector, *range_ms) else { return Ok(None) };
+    let Some(span) = evaluation.plain_selector_span(selector, *range_ms) else { return Ok(None) };
     let summaries = evaluation.source.ends(&selector.matchers, span.oldest_ms(), span.to_ms)?;
     let Some(mut summaries) = summaries else {
         return Ok(None);
     };
     // `rate` and `increase` must correct for counter resets, so the source must have reported them.
-    if function.histograms == HistogramInput::Increase
+    if function.histogram_input == HistogramInput::Increase
         && summaries.iter().any(|(_, ends)| ends.lost.is_none())
     {
         return Ok(None);
@@ -317,7 +316,7 @@ fn eval_from_ends(
         evaluation.count_samples(ends.samples as usize)?;
         if let Some(value) = eval_ends(&ends, span) {
             if evaluation.notes.is_collecting() {
-                function.check_counter_name(notes, &labels);
+                function.inform_if_not_counter(notes, &labels);
             }
             let points = Points::from_buf([Point::float(0, value)]);
             let series = StepSeries { labels: function.output_labels(labels), points };
@@ -334,7 +333,7 @@ pub(crate) fn absent_over_time(
 ) -> Result<Vec<StepSeries>> {
     let (windows, steps) = (evaluation.windows(&args[0])?, evaluation.steps);
     let mut present = vec![false; steps.count];
-    let mut sliding = SlidingWindow::new(&windows, evaluation.annotate(None));
+    let mut sliding = SlidingWindow::new(&windows, evaluation.notes_at(None));
     for series in &windows.series {
         let bytes_before = evaluation.request.bytes();
         sliding.load(evaluation, &**series, HistogramInput::Each)?;
@@ -351,7 +350,7 @@ pub(crate) fn absent_over_time(
 /// The samples of one series for all steps, and the position of the current window in them.
 struct SlidingWindow<'a> {
     windows: &'a Windows,
-    notes: Annotator<'a>,
+    notes: NoteWriter<'a>,
     floats: Vec<(i64, f64)>,
     histograms: Vec<(i64, Arc<Distribution>)>,
     /// The start and end index of the window in `floats` and in `histograms`.
@@ -359,7 +358,7 @@ struct SlidingWindow<'a> {
 }
 
 impl<'a> SlidingWindow<'a> {
-    fn new(windows: &'a Windows, notes: Annotator<'a>) -> Self {
+    fn new(windows: &'a Windows, notes: NoteWriter<'a>) -> Self {
         let (floats, histograms) = (Vec::new(), Vec::new());
         SlidingWindow { windows, notes, floats, histograms, bounds: [(0, 0); 2] }
     }
@@ -380,7 +379,7 @@ impl<'a> SlidingWindow<'a> {
         if content != Content::Histograms {
             series.floats(from, to, &mut self.floats);
         }
-        // Always read the histograms of a mixed series, so that an annotation can report that they
+        // Always read the histograms of a mixed series, so that a note can report that they
         // were ignored. A window with a margin (`anchored` or `smoothed`) also needs each of them.
         let needs_each = input == HistogramInput::Each || self.windows.margin.0 > 0;
         if content == Content::Mixed || (content == Content::Histograms && needs_each) {
@@ -413,7 +412,7 @@ impl<'a> SlidingWindow<'a> {
         if interval >= self.windows.range_ms {
             let [range, interval, suggested] = [self.windows.range_ms, interval, 3 * interval]
                 .map(|ms| crate::duration::canonical(ms.unsigned_abs()));
-            self.notes.annotations.warn(|| {
+            self.notes.collector.warn(|| {
                 format!(
                     "the range [{range}] is too short: the function needs two samples, and they \
                      are {interval} apart; use [{suggested}]{}",

@@ -29,8 +29,8 @@ pub(crate) fn delta(window: &Window<'_>) -> Option<Sample> {
         return DELTA(&Ends::of(window.floats)?, window.span).map(Sample::Float);
     };
     // `delta` expects gauge histograms, so `is_counter` is `false`.
-    window.check_kind(std::slice::from_ref(oldest), false);
-    window.check_kind(std::slice::from_ref(newest), false);
+    window.warn_if_wrong_kind(std::slice::from_ref(oldest), false);
+    window.warn_if_wrong_kind(std::slice::from_ref(newest), false);
     let mut delta = window.difference(last, first)?;
     let samples = window.histograms.len() as u64;
     delta.scale(extrapolation_factor(window.span, *first_ms, *last_ms, samples, None));
@@ -70,22 +70,22 @@ fn counter_change(window: &Window<'_>, float_function: EndsFunction, scale: f64)
         _ => return None,
     };
     let times = (first_ms, last_ms);
-    let factor = histogram_factor(window.span, times, samples, initial_count, total.count());
+    let factor = histogram_extrapolation_factor(window.span, times, samples, initial_count, total.count());
     total.scale(factor * scale);
     Some(gauge_sample(total))
 }
 
 /// Returns the factor that extrapolates a histogram's increase to the whole window. The histogram
 /// had `initial` observations in its first sample, and `gained` more in its last sample.
-pub(crate) fn histogram_factor(
+pub(crate) fn histogram_extrapolation_factor(
     span: Span,
     (first_ms, last_ms): (i64, i64),
     samples: u64,
     initial: f64,
     gained: f64,
 ) -> f64 {
-    let to_zero = (gained > 0.0 && !span.is_prometheus_2).then_some(initial / gained);
-    extrapolation_factor(span, first_ms, last_ms, samples, to_zero)
+    let periods_since_zero = (gained > 0.0 && !span.is_prometheus_2).then_some(initial / gained);
+    extrapolation_factor(span, first_ms, last_ms, samples, periods_since_zero)
 }
 
 /// Returns the increase of the window's histograms, accounting for resets.
@@ -93,14 +93,14 @@ fn histogram_increase(window: &Window<'_>) -> Option<Distribution> {
     let all = window.histograms;
     let (first, last) = (&all.first()?.1, &all.last()?.1);
     let is_counter = true;
-    window.check_kind(all, is_counter);
+    window.warn_if_wrong_kind(all, is_counter);
     let is_reset = |index: &usize| all[*index].1.is_reset_of(&all[index - 1].1);
     // If the second sample is a reset, the first is ignored and may have a different layout.
     let mut total =
         if is_reset(&1) { Distribution::clone(last) } else { window.difference(last, first)? };
     for index in 1..all.len() {
         if index > 1 && is_reset(&index) {
-            window.check_fit(total.merge(&all[index - 1].1, 1.0), "addition")?;
+            window.report_layout_fit(total.merge(&all[index - 1].1, 1.0), "addition")?;
         } else if !all[index].1.has_compatible_layout(&total) {
             window.notes.warn_incompatible(window.series.labels());
             return None;
@@ -125,8 +125,8 @@ fn change(ends: &Ends, span: Span, is_counter: bool, scale: f64) -> Option<f64> 
         return Some(change);
     }
     // A counter must not be extrapolated below zero.
-    let to_zero = (is_counter && change > 0.0 && first >= 0.0).then_some(first / change);
-    Some(change * extrapolation_factor(span, first_ms, last_ms, ends.samples, to_zero) * scale)
+    let periods_since_zero = (is_counter && change > 0.0 && first >= 0.0).then_some(first / change);
+    Some(change * extrapolation_factor(span, first_ms, last_ms, ends.samples, periods_since_zero) * scale)
 }
 
 /// Returns the factor that extrapolates from the sampled period to the whole window.
@@ -135,27 +135,28 @@ fn change(ends: &Ends, span: Span, is_counter: bool, scale: f64) -> Option<f64> 
 /// window's boundary if that is less than 1.1 sample intervals away, and otherwise by half an
 /// interval.
 ///
-/// The start is not extended past the time at which a counter would have been zero. `to_zero` is
-/// the distance from that time to the first sample, as a multiple of the sampled period.
+/// The start is not extended past the time at which a counter would have been zero.
+/// `periods_since_zero` is the distance from that time to the first sample, as a multiple of the
+/// sampled period.
 fn extrapolation_factor(
     span: Span,
     first_ms: i64,
     last_ms: i64,
     samples: u64,
-    to_zero: Option<f64>,
+    periods_since_zero: Option<f64>,
 ) -> f64 {
     let seconds = |ms: i64| ms as f64 / 1000.0;
     let sampled = seconds(last_ms - first_ms);
     let interval = sampled / (samples - 1) as f64;
     let extension = |gap: f64| if gap < interval * 1.1 { gap } else { interval / 2.0 };
-    let seconds_to_zero = to_zero.map_or(f64::INFINITY, |to_zero| sampled * to_zero);
+    let seconds_since_zero = periods_since_zero.map_or(f64::INFINITY, |periods| sampled * periods);
     let to_start = seconds(first_ms.saturating_sub(span.from_ms));
     let to_end = seconds(span.to_ms.saturating_sub(last_ms));
     // Prometheus 2 extends by half an interval even if that passes the counter's zero.
     let to_start = if span.is_prometheus_2 {
-        extension(to_start.min(seconds_to_zero))
+        extension(to_start.min(seconds_since_zero))
     } else {
-        extension(to_start).min(seconds_to_zero)
+        extension(to_start).min(seconds_since_zero)
     };
     (sampled + to_start + extension(to_end)) / sampled
 }
@@ -171,7 +172,7 @@ pub(crate) fn between_last_two(window: &Window<'_>, is_rate: bool) -> Option<Sam
             Some(Sample::Float(if is_rate { change / seconds } else { change }))
         }
         ([], [(previous_ms, previous), (last_ms, last)]) => {
-            window.check_kind(histograms, is_rate);
+            window.warn_if_wrong_kind(histograms, is_rate);
             let mut change = if is_rate && last.is_reset_of(previous) {
                 Distribution::clone(last)
             } else {

@@ -1,7 +1,7 @@
 //! The input of a range function: the samples of one series in one window.
 
-use crate::distribution::{Distribution, Fit};
-use crate::notes::Annotator;
+use crate::distribution::{Distribution, LayoutFit};
+use crate::notes::NoteWriter;
 use crate::source::Series;
 use crate::value::{Floats, Histograms};
 use std::sync::Arc;
@@ -17,7 +17,7 @@ pub(crate) struct Window<'a> {
     pub(crate) time_ms: i64,
     /// The function's scalar arguments, in order. An absent argument is NaN.
     pub(crate) parameters: [f64; 2],
-    pub(crate) notes: Annotator<'a>,
+    pub(crate) notes: NoteWriter<'a>,
 }
 
 impl<'a> Window<'a> {
@@ -33,7 +33,7 @@ impl<'a> Window<'a> {
 
     /// Warns if any of `histograms` is of the wrong kind. The expected kind is a counter if
     /// `is_counter` is set, and otherwise a gauge.
-    pub(crate) fn check_kind(&self, histograms: &Histograms, is_counter: bool) {
+    pub(crate) fn warn_if_wrong_kind(&self, histograms: &Histograms, is_counter: bool) {
         if histograms.iter().any(|(_, histogram)| histogram.is_gauge() == is_counter) {
             let kind = if is_counter { "counter" } else { "gauge" };
             let metric = self.series.labels().metric().unwrap_or_default();
@@ -49,14 +49,14 @@ impl<'a> Window<'a> {
         earlier: &Distribution,
     ) -> Option<Distribution> {
         let mut difference = later.clone();
-        self.check_fit(difference.merge(earlier, -1.0), "subtraction")?;
+        self.report_layout_fit(difference.merge(earlier, -1.0), "subtraction")?;
         Some(difference)
     }
 
-    /// Adds an annotation if `operation` merged histograms with different bucket layouts. Returns
+    /// Adds a note if `operation` merged histograms with different bucket layouts. Returns
     /// `None` if the layouts were incompatible.
-    pub(crate) fn check_fit(&self, fit: Fit, operation: &str) -> Option<()> {
-        self.notes.check_fit(fit, operation, self.series.labels())
+    pub(crate) fn report_layout_fit(&self, fit: LayoutFit, operation: &str) -> Option<()> {
+        self.notes.report_layout_fit(fit, operation, self.series.labels())
     }
 
     /// Returns the last `limit` samples, counting floats and histograms together.

@@ -5,7 +5,7 @@
 //! evaluated. The first parse gives both a placeholder value of one second, and each evaluation
 //! parses the query again with the real values.
 
-use super::token::{Kind, Token};
+use super::token::{TokenKind, Token};
 use super::{MAX_DURATION_MS, POW_PRECEDENCE, Parser, check_depth};
 use crate::error::QueryError;
 use crate::plan::Op;
@@ -16,20 +16,20 @@ impl Parser<'_> {
     /// Parses a duration in brackets, which must be at least a millisecond. `what` names the
     /// duration in the error message.
     pub(super) fn range_ms(&mut self, what: &str) -> Result<i64, QueryError> {
-        let start = self.token();
+        let start = self.peek();
         let seconds = self.duration_expression(0, 0)?;
         match self.checked_ms(start, seconds)? {
             ms @ 1.. => Ok(ms),
             _ if self.has_placeholders() => Ok(1),
-            _ => Err(self.invalid(start, format!("{what} must be at least a millisecond"))),
+            _ => Err(self.error_at(start, format!("{what} must be at least a millisecond"))),
         }
     }
 
     /// Parses the duration after `offset`. Operators are only allowed inside parentheses.
     pub(super) fn offset_ms(&mut self) -> Result<i64, QueryError> {
-        let start = self.token();
+        let start = self.peek();
         let mut sign = 1.0;
-        while self.token().is("-") || self.token().is("+") {
+        while self.peek().is("-") || self.peek().is("+") {
             sign = if self.advance().is("-") { -sign } else { sign };
         }
         let seconds = self.duration_operand(0)?;
@@ -48,7 +48,7 @@ impl Parser<'_> {
         if self.has_placeholders() || ms.abs() <= MAX_DURATION_MS as f64 {
             return Ok(ms as i64);
         }
-        Err(self.invalid(start, "a duration must be a finite number of at most 1,000 years"))
+        Err(self.error_at(start, "a duration must be a finite number of at most 1,000 years"))
     }
 
     /// Parses a duration expression whose operators have at least `min_precedence`. `depth` is its
@@ -66,10 +66,10 @@ impl Parser<'_> {
             let rhs = self.duration_expression(rhs_precedence, depth + 1)?;
             if !matches!(op, Op::Add | Op::Sub | Op::Mul | Op::Div | Op::Mod | Op::Pow) {
                 let reason = "duration expressions support only the operators + - * / % and ^";
-                return Err(self.invalid(start, reason));
+                return Err(self.error_at(start, reason));
             }
             if matches!(op, Op::Div | Op::Mod) && rhs == 0.0 && !self.has_placeholders() {
-                return Err(self.invalid(start, "a duration cannot be divided by zero"));
+                return Err(self.error_at(start, "a duration cannot be divided by zero"));
             }
             value = op.apply(value, rhs);
         }
@@ -80,12 +80,12 @@ impl Parser<'_> {
     /// `max_of`.
     fn duration_operand(&mut self, depth: usize) -> SecondsResult {
         check_depth(depth)?;
-        let token = self.token();
-        if token.kind == Kind::Number {
+        let token = self.peek();
+        if token.kind == TokenKind::Number {
             self.advance();
             let reason =
                 "is not a duration of at most 1,000 years: use a value such as 5m or 1h30m";
-            let invalid = || self.invalid(token, format!("{:?} {reason}", token.text));
+            let invalid = || self.error_at(token, format!("{:?} {reason}", token.text));
             return token.seconds().ok_or_else(invalid);
         }
         if self.eat("(") {

@@ -2,7 +2,7 @@
 //! `fill`.
 
 use super::Parser;
-use super::token::Kind;
+use super::token::TokenKind;
 use crate::error::QueryError;
 use crate::plan::{Grouping, ManySide, Matching};
 
@@ -21,7 +21,7 @@ impl Parser<'_> {
             for (name, side) in [("group_left", ManySide::Left), ("group_right", ManySide::Right)] {
                 if self.eat(name) {
                     matching.side = side;
-                    if self.token().is("(") {
+                    if self.peek().is("(") {
                         matching.include = self.labels()?;
                     }
                 }
@@ -30,7 +30,7 @@ impl Parser<'_> {
         // `sides` is the range of `matching.fill` to set: index 0 is the left side, and 1 the
         // right.
         for (name, sides) in [("fill", 0..2), ("fill_left", 0..1), ("fill_right", 1..2)] {
-            let start = self.token();
+            let start = self.peek();
             // If no parenthesis follows, a word such as `fill` is a metric name, not a modifier.
             if !start.is(name) || !self.tokens[self.next + 1].is("(") {
                 continue;
@@ -49,10 +49,10 @@ impl Parser<'_> {
     /// Parses a label name, which may be quoted. `closer` is the symbol that ends the enclosing
     /// list, and is only used in the error message.
     pub(super) fn label_name(&mut self, closer: &str) -> Result<String, QueryError> {
-        let token = self.token();
+        let token = self.peek();
         match token.kind {
-            Kind::Word if !token.text.contains(':') => Ok(self.advance().text.to_owned()),
-            Kind::Text => self.string(),
+            TokenKind::Word if !token.text.contains(':') => Ok(self.advance().text.to_owned()),
+            TokenKind::Text => self.string(),
             _ => Err(self.expected(&format!("a label name or {closer:?}"))),
         }
     }
@@ -63,7 +63,7 @@ impl Parser<'_> {
         let mut labels = Vec::new();
         while !self.eat(")") {
             labels.push(self.label_name(")")?);
-            if !self.token().is(")") {
+            if !self.peek().is(")") {
                 self.expect(",")?;
             }
         }

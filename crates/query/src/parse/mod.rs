@@ -16,8 +16,8 @@ use super::plan::{Aggregate, AggregateOp, Binary, Ends, Grouping, ManySide, Node
 use super::spelling::suggestion;
 use std::fmt::Display;
 use tachometer_support::limits::MAX_QUERY_DEPTH;
-pub(crate) use token::position;
-use token::{Kind, Token, invalid, tokens};
+pub(crate) use token::line_and_column;
+use token::{TokenKind, Token, error_at, tokens};
 
 /// The longest duration, in milliseconds. It is about 1,000 years, so adding several durations
 /// cannot overflow.
@@ -73,8 +73,8 @@ pub(crate) fn parse(
         is_in_info: false,
     };
     let (node, _) = parser.expression(0, 0)?;
-    match parser.token().kind {
-        Kind::End => Ok((node, parser.uses_step_or_range)),
+    match parser.peek().kind {
+        TokenKind::End => Ok((node, parser.uses_step_or_range)),
         _ => Err(parser.expected("an operator or the end of the query")),
     }
 }
@@ -97,20 +97,20 @@ struct Parser<'a> {
 
 impl<'a> Parser<'a> {
     /// Returns the next token without consuming it.
-    fn token(&self) -> Token<'a> {
+    fn peek(&self) -> Token<'a> {
         self.tokens[self.next]
     }
 
     /// Consumes and returns the next token. The end token is never consumed.
     fn advance(&mut self) -> Token<'a> {
-        let token = self.token();
+        let token = self.peek();
         self.next = (self.next + 1).min(self.tokens.len() - 1);
         token
     }
 
     /// Consumes the next token if it is the symbol or keyword `text`, and returns whether it was.
     fn eat(&mut self, text: &str) -> bool {
-        let is_match = self.token().is(text);
+        let is_match = self.peek().is(text);
         if is_match {
             self.advance();
         }
@@ -134,7 +134,7 @@ impl<'a> Parser<'a> {
     /// Consumes a binary operator if it has at least `min_precedence`. Returns its token, the
     /// operator, and the minimum precedence of its right operand.
     fn operator(&mut self, min_precedence: u8) -> Option<(Token<'a>, Op, u8)> {
-        let (op, precedence) = Op::named(self.token().text)?;
+        let (op, precedence) = Op::named(self.peek().text)?;
         // Only `^` is right-associative.
         let rhs_precedence = if op == Op::Pow { precedence } else { precedence + 1 };
         (precedence >= min_precedence).then(|| (self.advance(), op, rhs_precedence))
@@ -142,9 +142,9 @@ impl<'a> Parser<'a> {
 
     /// Returns an error stating that `what` was expected instead of the next token.
     fn expected(&self, what: &str) -> QueryError {
-        let found = match self.token() {
-            Token { kind: Kind::End, .. } => "the end".to_owned(),
-            Token { kind: Kind::Word, text, .. } if !KEYWORDS.contains(&text) => {
+        let found = match self.peek() {
+            Token { kind: TokenKind::End, .. } => "the end".to_owned(),
+            Token { kind: TokenKind::Word, text, .. } if !KEYWORDS.contains(&text) => {
                 // The previous word may be a misspelled keyword that was parsed as a metric name.
                 let previous =
                     self.next.checked_sub(1).map_or("", |previous| self.tokens[previous].text);
@@ -156,7 +156,7 @@ impl<'a> Parser<'a> {
             }
             Token { text, .. } => format!("{text:?}"),
         };
-        self.invalid(self.token(), format!("expected {what}, found {found}"))
+        self.error_at(self.peek(), format!("expected {what}, found {found}"))
     }
 
     /// Fails unless experimental features are enabled.
@@ -167,11 +167,11 @@ impl<'a> Parser<'a> {
         let reason = format!(
             "{what} is experimental and disabled: set `experimental = true` in [queries] to enable it"
         );
-        Err(self.invalid(start, reason))
+        Err(self.error_at(start, reason))
     }
 
-    fn invalid(&self, start: Token<'_>, reason: impl Display) -> QueryError {
-        invalid(self.text, start.at, reason)
+    fn error_at(&self, start: Token<'_>, reason: impl Display) -> QueryError {
+        error_at(self.text, start.byte_offset, reason)
     }
 
     /// Fails unless `node` has one of `types`. `context` names the enclosing construct in the error
@@ -189,7 +189,7 @@ impl<'a> Parser<'a> {
         }
         let names: Vec<_> = types.iter().map(|expected_type| expected_type.name()).collect();
         let reason = format!("expected {} in {context}, got {}", names.join(" or "), found.name());
-        Err(self.invalid(start, reason))
+        Err(self.error_at(start, reason))
     }
 
     /// Parses an expression whose operators have at least `min_precedence`. `depth` is its nesting
@@ -201,7 +201,7 @@ impl<'a> Parser<'a> {
             let matching = self.matching()?;
             let (rhs, rhs_height) = self.expression(rhs_precedence, depth + 1)?;
             height = check_depth(height.max(rhs_height) + 1)?;
-            let binary = Binary { op, lhs, rhs, return_bool, matching, at: start.at as u32 };
+            let binary = Binary { op, lhs, rhs, return_bool, matching, byte_offset: start.byte_offset as u32 };
             self.check_binary(start, &binary)?;
             lhs = Node::Binary(Box::new(binary));
         }
@@ -237,13 +237,13 @@ impl<'a> Parser<'a> {
         } else {
             return Ok(());
         };
-        Err(self.invalid(start, reason))
+        Err(self.error_at(start, reason))
     }
 
     /// Parses an operand with an optional sign.
     fn signed(&mut self, depth: usize) -> Parsed {
         check_depth(depth)?;
-        let start = self.token();
+        let start = self.peek();
         if !start.is("-") && !start.is("+") {
             return self.operand(depth);
         }
@@ -262,17 +262,17 @@ impl<'a> Parser<'a> {
     fn operand(&mut self, depth: usize) -> Parsed {
         let (mut node, mut height) = self.primary(depth)?;
         loop {
-            let start = self.token();
+            let start = self.peek();
             if self.eat("[") {
                 node = self.range(start, node)?;
                 height = check_depth(height + usize::from(matches!(node, Node::Subquery(_))))?;
                 self.expect("]")?;
             } else if self.eat("offset") || self.eat("@") {
-                self.shift(start, &mut node)?;
+                self.shift_modifier(start, &mut node)?;
             } else if self.eat("anchored") {
-                self.set_ends(start, &mut node, Ends::Anchored)?;
+                self.set_boundary_modifier(start, &mut node, Ends::Anchored)?;
             } else if self.eat("smoothed") {
-                self.set_ends(start, &mut node, Ends::Smoothed)?;
+                self.set_boundary_modifier(start, &mut node, Ends::Smoothed)?;
             } else {
                 return Ok((node, height));
             }
@@ -281,9 +281,9 @@ impl<'a> Parser<'a> {
 
     /// Parses a number, or a duration as seconds.
     fn number(&mut self) -> Option<f64> {
-        let token = self.token();
+        let token = self.peek();
         let number = match token.kind {
-            Kind::Number => token.seconds(),
+            TokenKind::Number => token.seconds(),
             _ if token.is("inf") => Some(f64::INFINITY),
             _ if token.is("nan") => Some(f64::NAN),
             _ => None,
@@ -293,22 +293,22 @@ impl<'a> Parser<'a> {
     }
 
     fn string(&mut self) -> Result<String, QueryError> {
-        let token = self.token();
-        if token.kind != Kind::Text {
+        let token = self.peek();
+        if token.kind != TokenKind::Text {
             return Err(self.expected("a quoted string"));
         }
         self.advance();
-        let parsed = literal::quoted(token.text).map_err(|reason| self.invalid(token, reason));
+        let parsed = literal::quoted(token.text).map_err(|reason| self.error_at(token, reason));
         Ok(parsed?.0)
     }
 
     /// Parses a literal, selector, call, aggregation or expression in parentheses.
     fn primary(&mut self, depth: usize) -> Parsed {
-        let start = self.token();
+        let start = self.peek();
         if let Some(number) = self.number() {
             return Ok((Node::Number(number), 0));
         }
-        if start.kind == Kind::Text {
+        if start.kind == TokenKind::Text {
             return Ok((Node::Text(self.string()?), 0));
         }
         if start.is("{") {
@@ -321,11 +321,11 @@ impl<'a> Parser<'a> {
         }
         // These keywords cannot be metric names. All other keywords can.
         let keywords = ["bool", "on", "ignoring", "group_left", "group_right", "atan2"];
-        if start.kind != Kind::Word || keywords.iter().any(|keyword| start.is(keyword)) {
+        if start.kind != TokenKind::Word || keywords.iter().any(|keyword| start.is(keyword)) {
             return Err(self.expected("a metric, a function, a number, a string or \"(\""));
         }
         self.advance();
-        let next = self.token();
+        let next = self.peek();
         let is_called = next.is("(");
         if is_called || next.is("by") || next.is("without") {
             let name = start.text.to_ascii_lowercase();
@@ -368,7 +368,7 @@ impl<'a> Parser<'a> {
             let names = Function::names().chain(AggregateOp::names());
             let reason =
                 format!("unknown function {}(){}", name.text, suggestion(name.text, names));
-            return Err(self.invalid(name, reason));
+            return Err(self.error_at(name, reason));
         };
         if EXPERIMENTAL.contains(&name.text) {
             self.require_experimental(name, &format!("{}()", name.text))?;
@@ -376,15 +376,15 @@ impl<'a> Parser<'a> {
         let was_in_info = std::mem::replace(&mut self.is_in_info, name.text == "info");
         let (arguments, height) = self.arguments(depth)?;
         self.is_in_info = was_in_info;
-        function.check(name.text, &arguments).map_err(|error| self.locate(name, error))?;
-        function.at = name.at as u32;
+        function.check(name.text, &arguments).map_err(|error| self.add_position(name, error))?;
+        function.byte_offset = name.byte_offset as u32;
         Ok((Node::Call(name.text.to_owned(), function, arguments), height))
     }
 
     /// Adds a position to a syntax or type error.
-    fn locate(&self, start: Token<'_>, error: QueryError) -> QueryError {
+    fn add_position(&self, start: Token<'_>, error: QueryError) -> QueryError {
         match error {
-            QueryError::Invalid { reason } => self.invalid(start, reason),
+            QueryError::Invalid { reason } => self.error_at(start, reason),
             other => other,
         }
     }
@@ -400,7 +400,7 @@ impl<'a> Parser<'a> {
         let arity = if op.parameter().is_some() { 2 } else { 1 };
         let (Some(inner), true) = (arguments.pop(), arguments.len() + 1 == arity) else {
             let reason = format!("{}() takes {arity} argument(s)", op.name());
-            return Err(self.invalid(start, reason));
+            return Err(self.error_at(start, reason));
         };
         self.expect_type(start, &inner, &[Type::Vector], "an aggregation")?;
         let param = arguments.pop();
@@ -408,8 +408,8 @@ impl<'a> Parser<'a> {
             self.expect_type(start, param, &[expected_type], "an aggregation's parameter")?;
         }
         let grouping = grouping.unwrap_or(Grouping::Only(Vec::new()));
-        let at = start.at as u32;
-        Ok((Node::Aggregate(Box::new(Aggregate { op, inner, param, grouping, at })), height))
+        let byte_offset = start.byte_offset as u32;
+        Ok((Node::Aggregate(Box::new(Aggregate { op, inner, param, grouping, byte_offset })), height))
     }
 
     fn grouping(&mut self) -> Result<Option<Grouping>, QueryError> {

@@ -1,6 +1,6 @@
 //! Parses selectors: their matchers, ranges and modifiers.
 
-use super::token::{Kind, Token};
+use super::token::{TokenKind, Token};
 use super::{MAX_DURATION_MS, Parser};
 use crate::error::QueryError;
 use crate::labels::METRIC_NAME;
@@ -12,7 +12,7 @@ use tachometer_support::limits::MAX_QUERY_REGEXES;
 impl<'a> Parser<'a> {
     /// Parses the optional matchers in braces. `name` is the metric name before them, if any.
     pub(super) fn selector(&mut self, name: Option<Token<'a>>) -> Result<Selector, QueryError> {
-        let start = name.unwrap_or(self.token());
+        let start = name.unwrap_or(self.peek());
         let is_named = name.is_some();
         let name_matcher = name.map(|name| Matcher::new(METRIC_NAME, MatchOp::Equal, name.text));
         let name_matcher = Vec::from_iter(name_matcher.transpose()?);
@@ -25,15 +25,15 @@ impl<'a> Parser<'a> {
                 if self.eat("or") {
                     let finished = std::mem::replace(&mut matchers, name_matcher.clone());
                     alternatives.push(self.validate_matchers(start, finished, is_named)?);
-                } else if !self.token().is("}") && !self.eat(",") {
+                } else if !self.peek().is("}") && !self.eat(",") {
                     return Err(self.expected("\",\", \"or\" or \"}\""));
                 }
             }
         }
         alternatives.push(self.validate_matchers(start, matchers, is_named)?);
         let matchers = alternatives.remove(0);
-        let at = start.at as u32;
-        Ok(Selector { matchers, or_matchers: alternatives, is_named, at, ..Selector::default() })
+        let byte_offset = start.byte_offset as u32;
+        Ok(Selector { matchers, or_matchers: alternatives, is_named, byte_offset, ..Selector::default() })
     }
 
     /// Rejects matchers that select every series or that set the metric name twice. `is_named` is
@@ -46,24 +46,24 @@ impl<'a> Parser<'a> {
     ) -> Result<Arc<[Matcher]>, QueryError> {
         let is_name = |matcher: &Matcher| matcher.name() == METRIC_NAME;
         if is_named && matchers[1..].iter().any(is_name) {
-            return Err(self.invalid(start, "the metric name is set twice"));
+            return Err(self.error_at(start, "the metric name is set twice"));
         }
         if !self.is_in_info && matchers.iter().all(|matcher| matcher.matches_value("")) {
             let reason = "a selector must have a metric name or at least one matcher that does not match the empty string";
-            return Err(self.invalid(start, reason));
+            return Err(self.error_at(start, reason));
         }
         Ok(matchers.into())
     }
 
     fn matcher(&mut self) -> Result<Matcher, QueryError> {
-        let start = self.token();
+        let start = self.peek();
         let name = self.label_name("}")?;
-        let operator = self.token();
+        let operator = self.peek();
         let ops = [MatchOp::Equal, MatchOp::NotEqual, MatchOp::Regex, MatchOp::NotRegex];
         let Some(op) = ops.into_iter().find(|op| operator.is(op.as_str())) else {
             // A quoted string without an operator is a metric name, as in {"http.requests"}.
             return match start.kind {
-                Kind::Text => Matcher::new(METRIC_NAME, MatchOp::Equal, &name),
+                TokenKind::Text => Matcher::new(METRIC_NAME, MatchOp::Equal, &name),
                 _ => Err(self.expected("=, !=, =~ or !~")),
             };
         };
@@ -76,9 +76,9 @@ impl<'a> Parser<'a> {
                 advice: "split it into several queries",
             });
         }
-        let start = self.token();
+        let start = self.peek();
         let value = self.string()?;
-        Matcher::new(&name, op, &value).map_err(|error| self.locate(start, error))
+        Matcher::new(&name, op, &value).map_err(|error| self.add_position(start, error))
     }
 
     /// Parses what follows the opening bracket `start`: a range as in `[5m]`, or the range and step
@@ -88,7 +88,7 @@ impl<'a> Parser<'a> {
         if self.eat(":") {
             self.expect_type(start, &node, &[Type::Vector], "a subquery")?;
             let step_ms =
-                if self.token().is("]") { None } else { Some(self.range_ms("a subquery's step")?) };
+                if self.peek().is("]") { None } else { Some(self.range_ms("a subquery's step")?) };
             let subquery = Subquery { inner: node, range_ms, step_ms, shift: Shift::default() };
             return Ok(Node::Subquery(Box::new(subquery)));
         }
@@ -96,14 +96,14 @@ impl<'a> Parser<'a> {
                       subquery, add a colon: [5m:]";
         match node {
             Node::Selector(inner) if inner.shift.is_none() => Ok(Node::Matrix(inner, range_ms)),
-            _ => Err(self.invalid(start, reason)),
+            _ => Err(self.error_at(start, reason)),
         }
     }
 
     /// Parses the argument of an `offset` or `@` modifier, and stores it in `node`. `start` is the
     /// modifier's token.
-    pub(super) fn shift(&mut self, start: Token<'_>, node: &mut Node) -> Result<(), QueryError> {
-        let problem = |what| Err(self.invalid(start, format!("`{}` {what}", start.text)));
+    pub(super) fn shift_modifier(&mut self, start: Token<'_>, node: &mut Node) -> Result<(), QueryError> {
+        let problem = |what| Err(self.error_at(start, format!("`{}` {what}", start.text)));
         let shift = match node {
             Node::Selector(selector) | Node::Matrix(selector, _) => &mut selector.shift,
             Node::Subquery(subquery) => &mut subquery.shift,
@@ -114,7 +114,7 @@ impl<'a> Parser<'a> {
             return problem("cannot be specified twice");
         }
         if start.is("@") {
-            shift.at = Some(self.time()?);
+            shift.at = Some(self.at_argument()?);
         } else {
             shift.offset_ms = self.offset_ms()?;
         }
@@ -125,7 +125,7 @@ impl<'a> Parser<'a> {
     ///
     /// A range selector accepts either modifier, and an instant selector only `smoothed`. A
     /// selector can have at most one of them.
-    pub(super) fn set_ends(
+    pub(super) fn set_boundary_modifier(
         &self,
         start: Token<'_>,
         node: &mut Node,
@@ -139,25 +139,25 @@ impl<'a> Parser<'a> {
             selector.ends = ends;
             return Ok(());
         }
-        Err(self.invalid(start, format!("`{}` must follow a range selector", ends.name())))
+        Err(self.error_at(start, format!("`{}` must follow a range selector", ends.name())))
     }
 
     /// Parses the argument of `@`.
-    fn time(&mut self) -> Result<At, QueryError> {
+    fn at_argument(&mut self) -> Result<At, QueryError> {
         for (name, at) in [("start", At::Start), ("end", At::End)] {
             if self.eat_call(name)? {
                 return Ok(at);
             }
         }
         let sign = self.sign();
-        let start = self.token();
+        let start = self.peek();
         let seconds = self
             .number()
             .ok_or_else(|| self.expected("a Unix timestamp in seconds, start() or end()"))?;
         let ms = (seconds * 1000.0).round();
         if !(0.0..=MAX_DURATION_MS as f64).contains(&ms) {
             let reason = "the timestamp after `@` must be within 1,000 years of 1970";
-            return Err(self.invalid(start, reason));
+            return Err(self.error_at(start, reason));
         }
         Ok(At::Time(sign * ms as i64))
     }

@@ -7,7 +7,7 @@ use tachometer_engine::declare::scan::{is_of_name, quoted};
 use tachometer_support::limits::{MAX_QUERY_BYTES, MAX_QUERY_OPERATIONS};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum TokenKind {
     /// A name, a keyword, or an operator such as `and`.
     Word,
     /// A number or a duration.
@@ -20,10 +20,10 @@ pub(super) enum Kind {
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Token<'a> {
-    pub(super) kind: Kind,
+    pub(super) kind: TokenKind,
     pub(super) text: &'a str,
     /// The token's byte offset in the query.
-    pub(super) at: usize,
+    pub(super) byte_offset: usize,
 }
 
 /// The two-character symbols come first, so that `<=` is not read as `<` followed by `=`.
@@ -42,41 +42,41 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
             advice: "split it into several queries",
         });
     }
-    let (mut out, mut at, mut operations) = (Vec::new(), 0, 0);
+    let (mut out, mut byte_offset, mut operations) = (Vec::new(), 0, 0);
     // Symbols inside braces belong to matchers, so they do not count as operations. Inside
     // brackets, as in `[5m:1m]`, a colon is a separator. Elsewhere it can start a metric name.
     let (mut in_braces, mut in_brackets) = (false, false);
-    while let Some(first) = text[at..].chars().next() {
-        let rest = &text[at..];
+    while let Some(first) = text[byte_offset..].chars().next() {
+        let rest = &text[byte_offset..];
         let (kind, length) = match first {
             '#' => {
-                at += rest.find(['\n', '\r']).unwrap_or(rest.len());
+                byte_offset += rest.find(['\n', '\r']).unwrap_or(rest.len());
                 continue;
             }
             _ if first.is_whitespace() => {
-                at += first.len_utf8();
+                byte_offset += first.len_utf8();
                 continue;
             }
-            '"' | '\'' | '`' => (Kind::Text, quoted(rest)),
-            '0'..='9' | '.' => (Kind::Number, number_length(rest)),
-            ':' if in_brackets => (Kind::Symbol, 1),
+            '"' | '\'' | '`' => (TokenKind::Text, quoted(rest)),
+            '0'..='9' | '.' => (TokenKind::Number, number_length(rest)),
+            ':' if in_brackets => (TokenKind::Symbol, 1),
             _ if is_of_name(first) => {
-                (Kind::Word, rest.find(|c| !is_of_name(c)).unwrap_or(rest.len()))
+                (TokenKind::Word, rest.find(|c| !is_of_name(c)).unwrap_or(rest.len()))
             }
             _ => match SYMBOLS.iter().find(|symbol| rest.starts_with(**symbol)) {
-                Some(symbol) => (Kind::Symbol, symbol.len()),
-                None => return Err(invalid(text, at, format!("unexpected character {first:?}"))),
+                Some(symbol) => (TokenKind::Symbol, symbol.len()),
+                None => return Err(error_at(text, byte_offset, format!("unexpected character {first:?}"))),
             },
         };
-        let token = Token { kind, text: &rest[..length], at };
+        let token = Token { kind, text: &rest[..length], byte_offset };
         match token.text {
             "{" | "}" => in_braces = token.text == "{",
             "[" | "]" => in_brackets = token.text == "[",
             _ => {}
         }
         let is_operation = match kind {
-            Kind::Symbol => !in_braces && !matches!(token.text, ")" | "}" | "]" | "," | ":"),
-            Kind::Word => ["and", "or", "unless", "atan2", "offset"].iter().any(|op| token.is(op)),
+            TokenKind::Symbol => !in_braces && !matches!(token.text, ")" | "}" | "]" | "," | ":"),
+            TokenKind::Word => ["and", "or", "unless", "atan2", "offset"].iter().any(|op| token.is(op)),
             _ => false,
         };
         operations += usize::from(is_operation);
@@ -88,10 +88,10 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
             });
         }
         out.push(token);
-        at += length;
+        byte_offset += length;
     }
-    let end = out.last().map_or(0, |last: &Token<'_>| last.at + last.text.len());
-    out.push(Token { kind: Kind::End, text: "the end", at: end });
+    let end = out.last().map_or(0, |last: &Token<'_>| last.byte_offset + last.text.len());
+    out.push(Token { kind: TokenKind::End, text: "the end", byte_offset: end });
     Ok(out)
 }
 
@@ -110,7 +110,7 @@ fn number_length(rest: &str) -> usize {
 impl Token<'_> {
     /// Returns `true` if this is the given symbol or keyword. Keywords ignore case.
     pub(super) fn is(&self, text: &str) -> bool {
-        matches!(self.kind, Kind::Word | Kind::Symbol) && self.text.eq_ignore_ascii_case(text)
+        matches!(self.kind, TokenKind::Word | TokenKind::Symbol) && self.text.eq_ignore_ascii_case(text)
     }
 
     /// Parses a number, or a duration as seconds.
@@ -130,14 +130,14 @@ impl Token<'_> {
 }
 
 /// Returns the one-based line and column of a byte offset.
-pub(crate) fn position(query: &str, at: usize) -> (usize, usize) {
-    let before = query.get(..at).unwrap_or(query);
+pub(crate) fn line_and_column(query: &str, byte_offset: usize) -> (usize, usize) {
+    let before = query.get(..byte_offset).unwrap_or(query);
     let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
     (before.matches('\n').count() + 1, column)
 }
 
 /// Returns a parse error in the format of Prometheus, which editors use to mark the position.
-pub(super) fn invalid(query: &str, at: usize, reason: impl Display) -> QueryError {
-    let (line, column) = position(query, at);
+pub(super) fn error_at(query: &str, byte_offset: usize, reason: impl Display) -> QueryError {
+    let (line, column) = line_and_column(query, byte_offset);
     QueryError::invalid(format!("{line}:{column}: parse error: {reason}"))
 }

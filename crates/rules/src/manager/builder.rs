@@ -183,7 +183,7 @@ impl RuleManagerBuilder {
             priority: Mutex::default(),
             state_file,
         });
-        evaluator.configure_history(&mut evaluator.rules());
+        evaluator.configure_history(&mut evaluator.lock_rules());
         let thread = if handle.is_manual() {
             Worker::without_thread()
         } else {

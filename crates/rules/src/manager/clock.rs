@@ -11,21 +11,21 @@ use tachometer_support::limits::HISTORY_GAP;
 #[derive(Debug, Default)]
 pub(super) struct EvaluationClock {
     /// The time of the last evaluation, if it is later than the time of the last snapshot.
-    ahead_ms: Option<i64>,
+    time_ahead_of_snapshot_ms: Option<i64>,
 }
 
 impl EvaluationClock {
     /// Records an evaluation at `now_ms` for which no snapshot arrived, and returns `now_ms`.
     pub(super) fn without_snapshot(&mut self, now_ms: i64) -> i64 {
-        *self.ahead_ms.insert(now_ms)
+        *self.time_ahead_of_snapshot_ms.insert(now_ms)
     }
 
     /// Returns the time at which to evaluate a snapshot that was taken at `time_ms`.
     pub(super) fn of_snapshot(&mut self, time_ms: i64) -> i64 {
         // A snapshot that is `HISTORY_GAP` or more behind indicates a real change of the clock.
         let is_late = |last: &i64| (0..millis(HISTORY_GAP)).contains(&last.saturating_sub(time_ms));
-        self.ahead_ms = self.ahead_ms.filter(is_late).map(|last| last + 1);
-        self.ahead_ms.unwrap_or(time_ms)
+        self.time_ahead_of_snapshot_ms = self.time_ahead_of_snapshot_ms.filter(is_late).map(|last| last + 1);
+        self.time_ahead_of_snapshot_ms.unwrap_or(time_ms)
     }
 }
 

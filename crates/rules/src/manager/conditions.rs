@@ -28,9 +28,9 @@ pub(super) struct Conditions {
     /// An evaluation or an observer panicked.
     panics: Condition,
     /// Recorded samples were lost because of a limit.
-    unrecorded: Condition,
+    lost_samples: Condition,
     /// The manager was dropped without being stopped.
-    dropped: Condition,
+    manager_dropped: Condition,
     /// How long a snapshot may wait before rules count as late.
     max_wait_ms: i64,
     progress: Mutex<Progress>,
@@ -40,9 +40,8 @@ pub(super) struct Conditions {
 struct Progress {
     /// The time of the first snapshot that arrived after the latest evaluation began.
     waiting_since_ms: i64,
-    /// The value of [`RecordedTable::losses`](crate::recorded::table::RecordedTable::losses) after
-    /// the previous evaluation, which counts how often a limit caused recorded samples to be lost.
-    losses: u64,
+    /// How often a limit had caused recorded samples to be lost, as of the previous evaluation.
+    limit_hits: u64,
 }
 
 impl Conditions {
@@ -53,8 +52,8 @@ impl Conditions {
             beyond_retention: condition("the history reaches back far enough for all rules again"),
             late: condition("rules are evaluated on time again"),
             panics: condition("rule evaluation no longer panics"),
-            unrecorded: condition("rule results fit within their memory limit again"),
-            dropped: condition("a new RuleManager evaluates rules"),
+            lost_samples: condition("rule results fit within their memory limit again"),
+            manager_dropped: condition("a new RuleManager evaluates rules"),
             max_wait_ms: millis(engine.interval().saturating_mul(2).max(MIN_LATENESS)),
             progress: Mutex::default(),
         }
@@ -87,11 +86,11 @@ impl Conditions {
     pub(super) fn on_evaluation(&self, rules: &Rules) {
         let effect = "cannot be evaluated";
         report(&self.failing, rules, effect, |state| state.status.last_error.as_deref());
-        let losses = rules.recorded.read().losses;
-        if std::mem::replace(&mut self.progress.lock().losses, losses) < losses {
+        let limit_hits = rules.recorded.read().limit_hits;
+        if std::mem::replace(&mut self.progress.lock().limit_hits, limit_hits) < limit_hits {
             let message = "the results of rules exceed their limit, so other rules may miss samples; \
                         record fewer series, or raise the memory budget";
-            self.unrecorded.occurred(Level::Warn, message);
+            self.lost_samples.occurred(Level::Warn, message);
         }
     }
 
@@ -104,8 +103,8 @@ impl Conditions {
     pub(super) fn report_dropped_manager(&self) {
         let message = "a RuleManager was dropped, so its rules are not evaluated and its alerts cannot fire; \
                     keep it in a variable, or call `stop` to end it deliberately";
-        self.dropped.raise_after(DROP_GRACE, message);
-        self.dropped.persist();
+        self.manager_dropped.raise_after(DROP_GRACE, message);
+        self.manager_dropped.persist();
     }
 }
 

@@ -102,7 +102,7 @@ impl Subscriber for Evaluator {
         }
         let has_skipped = self.mailbox.post(snapshot.generation(), now_ms);
         if has_skipped {
-            self.count(|metrics| &metrics.skipped);
+            self.increment(|metrics| &metrics.skipped);
         }
         self.conditions.on_snapshot(now_ms, has_skipped);
     }
@@ -112,11 +112,11 @@ impl Subscriber for Evaluator {
         // Observers must have the result of the final snapshot before they finish.
         self.mailbox.stop();
         self.mailbox.wait_until_idle(limit);
-        self.save();
+        self.save_state();
         for observer in &self.observers {
             let finish = || observer.finish(limit.saturating_sub(started.elapsed()));
             if catch_unwind(AssertUnwindSafe(finish)).is_err() {
-                self.count(|metrics| &metrics.panics);
+                self.increment(|metrics| &metrics.panics);
             }
         }
     }
@@ -147,14 +147,14 @@ impl Evaluator {
             .map_err(spawn_error)
     }
 
-    fn count(&self, counter: fn(&ManagerMetrics) -> &Counter) {
+    fn increment(&self, counter: fn(&ManagerMetrics) -> &Counter) {
         if let Some(metrics) = &self.metrics {
             counter(metrics).inc();
         }
     }
 
     fn report_panic(&self) {
-        self.count(|metrics| &metrics.panics);
+        self.increment(|metrics| &metrics.panics);
         self.conditions.report_panic();
     }
 
@@ -196,22 +196,22 @@ impl Evaluator {
         }
         let priority = prioritize(history, interest);
         *self.priority.lock() = Some(priority);
-        self.recorded.write().share_with_history(&selectors);
+        self.recorded.write().mark_stored_in_history(&selectors);
     }
 
     /// The main loop of the manager's thread.
     fn run(&self) {
         let mut clock = EvaluationClock::default();
         loop {
-            match self.mailbox.take() {
+            match self.mailbox.receive() {
                 Message::Snapshot(generation, now_ms) => {
                     self.evaluate(Some(generation), clock.of_snapshot(now_ms));
                 }
                 Message::Overdue => {
-                    self.count(|metrics| &metrics.overdue);
+                    self.increment(|metrics| &metrics.overdue);
                     self.evaluate(None, clock.without_snapshot(self.clock_ms()));
                 }
-                Message::Stop => return self.save(),
+                Message::Stop => return self.save_state(),
             }
         }
     }
@@ -233,7 +233,7 @@ impl Evaluator {
         let started = Instant::now();
         // Counts this evaluation against the CPU budget until the guard is dropped.
         let _working = self.mailbox.pace.begin();
-        let mut rules = self.rules();
+        let mut rules = self.lock_rules();
         rules.advance_to(now_ms);
         let evaluations_before = rules.evaluations;
         // If the engine is about to stop, there may be no later evaluation, so every group is due.
@@ -270,11 +270,11 @@ impl Evaluator {
         }
         let has_active_alerts =
             rules.alerts().any(|(_, _, alert)| alert.state != AlertState::Resolved);
-        // With a manual clock, `save` does not write while an evaluation holds the lock. If the
-        // manager was stopped during this evaluation, the final write must therefore happen here.
+        // With a manual clock, `save_state` does not write while an evaluation holds the lock. If
+        // the manager was stopped during this evaluation, the final write must happen here instead.
         let is_final = self.engine.is_manual() && self.mailbox.is_stopping();
         if is_final || file.is_due(now_ms, has_active_alerts) {
-            self.write(file, rules, now_ms);
+            self.write_state(file, rules, now_ms);
         }
     }
 
@@ -298,13 +298,13 @@ impl Evaluator {
         self.view.load_full()
     }
 
-    pub(super) fn rules(&self) -> MutexGuard<'_, Rules> {
+    pub(super) fn lock_rules(&self) -> MutexGuard<'_, Rules> {
         self.rules.lock()
     }
 
     /// Sets the base URL for links to the rules, unless the settings already have an external URL.
     pub fn set_default_external_url(&self, url: &str) {
-        let mut rules = self.rules();
+        let mut rules = self.lock_rules();
         if rules.settings.external_url.is_empty() {
             url.clone_into(&mut rules.settings.external_url);
         }
@@ -317,7 +317,7 @@ impl Evaluator {
         }
     }
 
-    fn write(&self, file: &StateFile, mut rules: MutexGuard<'_, Rules>, now_ms: i64) {
+    fn write_state(&self, file: &StateFile, mut rules: MutexGuard<'_, Rules>, now_ms: i64) {
         // If this process has only now acquired the file, restore the state that the previous owner
         // left in it.
         if let Ok((Some(state), _)) = file.acquire() {
@@ -326,7 +326,7 @@ impl Evaluator {
         let state = rules.state(now_ms);
         drop(rules);
         if !file.write(&state, now_ms) {
-            self.count(|metrics| &metrics.state_failures);
+            self.increment(|metrics| &metrics.state_failures);
         }
         if self.mailbox.is_stopping() {
             file.release();
@@ -335,13 +335,13 @@ impl Evaluator {
 
     /// Writes the state. With a manual clock, this does nothing if an evaluation is in progress,
     /// because that evaluation writes the state when it ends.
-    pub(super) fn save(&self) {
+    pub(super) fn save_state(&self) {
         let Some(file) = &self.state_file else { return };
         let rules = match self.rules.try_lock() {
             Some(rules) => rules,
             None if self.engine.is_manual() => return,
-            None => self.rules(),
+            None => self.lock_rules(),
         };
-        self.write(file, rules, self.clock_ms());
+        self.write_state(file, rules, self.clock_ms());
     }
 }

@@ -93,7 +93,7 @@ impl Mailbox {
     }
 
     /// Waits until a snapshot arrives or is overdue, or the thread must stop.
-    pub(super) fn take(&self) -> Message {
+    pub(super) fn receive(&self) -> Message {
         // The timeout if there is no deadline. The loop waits again when it expires.
         const MAX_WAIT: Duration = Duration::from_secs(86_400);
         let mut inner = self.inner.lock();
@@ -137,13 +137,13 @@ mod tests {
     fn the_latest_snapshot_wins_and_a_missing_one_becomes_overdue() {
         let mailbox = Mailbox::new(Duration::MAX);
         assert!(!mailbox.post(1, 10) && mailbox.post(2, 20));
-        assert_eq!(mailbox.take(), Message::Snapshot(2, 20));
+        assert_eq!(mailbox.receive(), Message::Snapshot(2, 20));
         assert!(!mailbox.post(3, 30), "the previous snapshot was received");
         assert!(mailbox.stop() && !mailbox.stop() && mailbox.is_stopping());
-        assert_eq!([mailbox.take(), mailbox.take()], [Message::Snapshot(3, 30), Message::Stop]);
+        assert_eq!([mailbox.receive(), mailbox.receive()], [Message::Snapshot(3, 30), Message::Stop]);
         let mailbox = Mailbox::new(Duration::from_millis(1));
         let started = Instant::now();
-        assert_eq!([mailbox.take(), mailbox.take()], [Message::Overdue; 2]);
+        assert_eq!([mailbox.receive(), mailbox.receive()], [Message::Overdue; 2]);
         assert!(
             started.elapsed() >= Duration::from_millis(4),
             "the first wait is three intervals, and the second is one"

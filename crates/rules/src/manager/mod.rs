@@ -108,7 +108,7 @@ impl RuleManager {
     ///
     /// Must not be called from an observer, which receives the rules as an argument.
     pub fn read<R>(&self, read: impl FnOnce(&Rules) -> R) -> R {
-        read(&self.evaluator.rules())
+        read(&self.evaluator.lock_rules())
     }
 
     /// Adds a silence and returns its ID. Blocks like [`RuleManager::read`].
@@ -118,7 +118,7 @@ impl RuleManager {
     /// Returns the same errors as [`Rules::silence`].
     pub fn silence(&self, silence: Silence) -> Result<u64, QueryError> {
         let now_ms = self.evaluator.clock_ms();
-        let id = self.evaluator.rules().silence(silence, now_ms)?;
+        let id = self.evaluator.lock_rules().silence(silence, now_ms)?;
         self.evaluator.mark_state_changed();
         Ok(id)
     }
@@ -126,7 +126,7 @@ impl RuleManager {
     /// Removes the silence with the given ID, and returns `true` if it existed. Blocks like
     /// [`RuleManager::read`].
     pub fn unsilence(&self, id: u64) -> bool {
-        let existed = self.evaluator.rules().unsilence(id);
+        let existed = self.evaluator.lock_rules().unsilence(id);
         self.evaluator.mark_state_changed();
         existed
     }
@@ -136,7 +136,7 @@ impl RuleManager {
     pub fn replace(&self, files: impl IntoIterator<Item = RuleFile>) {
         // Collect before locking, because the iterator may read files.
         let files: Vec<_> = files.into_iter().collect();
-        let mut rules = self.evaluator.rules();
+        let mut rules = self.evaluator.lock_rules();
         rules.replace(files);
         self.evaluator.configure_history(&mut rules);
         drop(rules);
@@ -179,7 +179,7 @@ impl RuleManager {
         if !self.thread.is_forked() {
             // If there is a thread, it saves the state when it exits.
             if self.evaluator.mailbox.stop() && !self.thread.has_thread() {
-                self.evaluator.save();
+                self.evaluator.save_state();
             }
             self.thread.join();
         }

@@ -9,7 +9,7 @@ use tachometer_engine::{Counter, EnumFamily, Gauge, Histogram, Unit};
 
 tachometer_engine::labels! {
     /// The state of an active alert, as in the `ALERTS` series.
-    enum Active("alertstate") {
+    enum ActiveState("alertstate") {
         Pending = "pending",
         Firing = "firing",
     }
@@ -31,7 +31,7 @@ tachometer_engine::bundle! {
         /// Evaluations triggered by the clock because no snapshot arrived.
         pub(super) overdue: Counter = "overdue_evaluations_total";
         /// Pending and firing alerts.
-        alerts: EnumFamily<Gauge, Active> = "alerts";
+        alerts: EnumFamily<Gauge, ActiveState> = "alerts";
         /// Alerts omitted because their rules reached their limits.
         left_out: Gauge = "left_out_alerts";
         /// Panics in rule evaluations and their observers.
@@ -61,8 +61,8 @@ impl Manager {
         self.evaluations.add(rule_count);
         self.failures.add(evaluation.failures);
         self.duration.record_duration(elapsed);
-        self.alerts.at(Active::Pending).set(rules.count(AlertState::Pending) as f64);
-        self.alerts.at(Active::Firing).set(rules.count(AlertState::Firing) as f64);
+        self.alerts.at(ActiveState::Pending).set(rules.count(AlertState::Pending) as f64);
+        self.alerts.at(ActiveState::Firing).set(rules.count(AlertState::Firing) as f64);
         self.left_out.set(rules.iter().map(|(_, _, state)| state.left_out).sum::<usize>() as f64);
         self.dropped.set(rules.dropped() as f64);
     }

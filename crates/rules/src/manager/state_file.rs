@@ -224,7 +224,7 @@ impl StateFile {
         *self.schedule.lock() = WriteSchedule { has_changed: false, last_attempt_ms: Some(now_ms) };
         let ownership = self.ownership.lock();
         let is_written = ownership.write_lock.is_some() && {
-            let written = self.replace(state);
+            let written = self.replace_file(state);
             self.write_status.set(written.as_ref().err().map(with_advice));
             written.is_ok()
         };
@@ -234,7 +234,7 @@ impl StateFile {
         is_written
     }
 
-    fn replace(&self, state: &RulesState) -> io::Result<()> {
+    fn replace_file(&self, state: &RulesState) -> io::Result<()> {
         let content = Content { format: "tachometer-rules".to_owned(), version: VERSION, state };
         let bytes = serde_json::to_vec(&content)?;
         if bytes.len() > MAX_RULE_STATE_BYTES {

@@ -142,7 +142,7 @@ impl AlertConfig {
             self.memory.map(|max| host_usage("NodeMemoryHigh", "node_memory_usage", max, "memory")),
             self.disk.map(|max| host_usage("NodeDiskFull", "node_disk_usage", max, "disk")),
             self.byzantine_rate.map(|max| {
-                let events = new_events("$byzantine_behaviors_total");
+                let events = events_in_5m("$byzantine_behaviors_total");
                 // Dividing by the window's 300 seconds gives events per second.
                 let expression = for_protocol(&format!("sum without (kind) ({events}) / 300"), "");
                 Recipe::threshold("ConsensusByzantineBehavior", expression, Above(max))
@@ -154,7 +154,7 @@ impl AlertConfig {
                     .action("Inspect the validator's votes and proposals; it may have to be removed.")
             }),
             self.safety_violations.map(|max| {
-                let events = new_events("$safety_violations_total");
+                let events = events_in_5m("$safety_violations_total");
                 let expression = for_protocol(&format!("round({events})"), "");
                 Recipe::threshold("ConsensusSafetyViolation", expression, Above(max as f64))
                     .keep_firing(Duration::from_secs(900))
@@ -166,8 +166,8 @@ impl AlertConfig {
             }),
             self.liveness_timeouts.map(|max| {
                 let events = for_protocol(
-                    &new_events("$liveness_timeouts_total"),
-                    &new_events(r#"$elections_total{result="lost"}"#),
+                    &events_in_5m("$liveness_timeouts_total"),
+                    &events_in_5m(r#"$elections_total{result="lost"}"#),
                 );
                 let expression = format!("round({events})");
                 Recipe::threshold("ConsensusLivenessTimeouts", expression, Above(max as f64))
@@ -200,7 +200,7 @@ fn p99(histogram: &str, labels: &str) -> String {
 /// Returns an expression for a counter's increase over 5 minutes, or for its whole value if the
 /// series is newer than that. The series of a rare event only appears when the event first occurs,
 /// so `increase` alone would miss the first occurrence.
-fn new_events(counter: &str) -> String {
+fn events_in_5m(counter: &str) -> String {
     format!("({counter} unless {counter} offset 5m) or increase({counter}[5m])")
 }
 

@@ -93,7 +93,7 @@ impl Anomaly {
 
     pub(super) fn draft(&self) -> Result<Draft, SettingError> {
         let subject = Subject::new("expression", &self.expression)?;
-        let window = parts::window("window", self.window)?;
+        let window = parts::format_window("window", self.window)?;
         if !(self.z > 0.0 && self.z.is_finite()) {
             let problem = "the number of standard deviations must be greater than 0";
             return Err(("z", format!("{}: {problem}", self.z)));

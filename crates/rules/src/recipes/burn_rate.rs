@@ -155,7 +155,7 @@ impl BurnRate {
         // Adds a recording rule for the error ratio over `window`, unless there already is one, and
         // returns the rule's name.
         let mut record = |window: Duration| -> Result<String, SettingError> {
-            let text = parts::window("windows", window)?;
+            let text = parts::format_window("windows", window)?;
             let name = format!("{prefix}:error_ratio:rate{text}");
             if !draft.records.iter().any(|(existing, _)| *existing == name) {
                 let [errors, total] = [&errors, &total].map(|s| s.range(window, Duration::ZERO));
@@ -167,8 +167,8 @@ impl BurnRate {
         let mut alerts = Vec::new();
         for pair in self.usable_pairs()? {
             let (long, short) = (record(pair.long)?, record(pair.short)?);
-            let max_ratio = parts::number("windows", rounded(pair.factor * budget))?;
-            let window = parts::window("windows", pair.long)?;
+            let max_ratio = parts::format_number("windows", rounded(pair.factor * budget))?;
+            let window = parts::format_window("windows", pair.long)?;
             alerts.push(AlertDraft {
                 expr: format!("{long} > {max_ratio} and {short} > {max_ratio}"),
                 severity: pair.severity,

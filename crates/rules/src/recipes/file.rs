@@ -26,7 +26,7 @@ impl Recipe {
             duration::format(span).map_err(|reason| (setting, reason))?;
         }
         if let Some(interval) = self.interval {
-            parts::window("interval", interval)?;
+            parts::format_window("interval", interval)?;
         }
         let draft = self.draft.clone()?;
         let mut rules = Vec::with_capacity(draft.records.len() + draft.alerts.len());

@@ -110,7 +110,7 @@ fn offset_clause(offset: Duration) -> Result<String, SettingError> {
 }
 
 /// Formats a window, which must be at least a millisecond.
-pub(super) fn window(setting: &'static str, window: Duration) -> Result<String, SettingError> {
+pub(super) fn format_window(setting: &'static str, window: Duration) -> Result<String, SettingError> {
     if window.is_zero() {
         return Err((setting, "a length of 0s contains no samples: use 1ms or more".to_owned()));
     }
@@ -118,7 +118,7 @@ pub(super) fn window(setting: &'static str, window: Duration) -> Result<String, 
 }
 
 /// Formats a number for an expression. It must be finite.
-pub(super) fn number(setting: &'static str, value: f64) -> Result<String, SettingError> {
+pub(super) fn format_number(setting: &'static str, value: f64) -> Result<String, SettingError> {
     if !value.is_finite() {
         return Err((setting, format!("{value} is not a finite number")));
     }

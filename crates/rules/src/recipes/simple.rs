@@ -103,7 +103,7 @@ impl Recipe {
     /// The alert carries the labels of the selector's `=` matchers.
     pub fn absence(name: impl Into<String>, series: impl Into<String>, window: Duration) -> Recipe {
         Recipe::with_subject(name, SERIES, series, |subject| {
-            let window_text = parts::window("window", window)?;
+            let window_text = parts::format_window("window", window)?;
             Ok(Draft::alert(
                 Severity::Critical,
                 format!("absent_over_time({})", subject.range(window, Duration::ZERO)?),
@@ -126,7 +126,7 @@ impl Recipe {
         window: Duration,
     ) -> Recipe {
         Recipe::with_subject(name, SERIES, series, |subject| {
-            let window_text = parts::window("window", window)?;
+            let window_text = parts::format_window("window", window)?;
             let range = subject.range(window, Duration::ZERO)?;
             Ok(Draft::alert(
                 Severity::Warning,
@@ -157,7 +157,7 @@ impl Recipe {
     /// [`Rules::evaluate`](crate::Rules::evaluate).
     pub fn stale_data(name: impl Into<String>, series: impl Into<String>, age: Duration) -> Recipe {
         Recipe::with_subject(name, SERIES, series, |subject| {
-            let age_text = parts::window("age", age)?;
+            let age_text = parts::format_window("age", age)?;
             Ok(Draft::alert(
                 Severity::Critical,
                 format!("absent_over_time({})", subject.range(age, Duration::ZERO)?),
@@ -181,7 +181,7 @@ fn change_draft(
     bound: Bound,
     needs_full_window: bool,
 ) -> Result<Draft, SettingError> {
-    let window_text = parts::window("window", window)?;
+    let window_text = parts::format_window("window", window)?;
     let range = subject.range(window, Duration::ZERO)?;
     let mut expr = format!("{function}({range}) {}", comparison(bound)?);
     if needs_full_window {
@@ -201,7 +201,7 @@ fn change_draft(
 
 /// Formats the operator and the right operand of a comparison.
 fn comparison(bound: Bound) -> Result<String, SettingError> {
-    Ok(format!("{} {}", bound.operator(), parts::number("bound", bound.value())?))
+    Ok(format!("{} {}", bound.operator(), parts::format_number("bound", bound.value())?))
 }
 
 fn describe(bound: Bound) -> &'static str {

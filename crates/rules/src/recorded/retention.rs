@@ -18,12 +18,12 @@ impl RecordedTable {
     /// the samples that rules read. `selectors` has the matchers of each selector in the rules, and
     /// how many milliseconds it reads back.
     #[cfg(feature = "history")]
-    pub(crate) fn share_with_history(&mut self, selectors: &[(&[Matcher], i64)]) {
+    pub(crate) fn mark_stored_in_history(&mut self, selectors: &[(&[Matcher], i64)]) {
         let mut reach = Reach::default();
         for &(matchers, back_ms) in selectors {
             let longest = match matchers.iter().find_map(Matcher::metric) {
-                Some(name) => reach.by_name.entry(name.to_owned()).or_default(),
-                None => &mut reach.unnamed,
+                Some(name) => reach.ms_by_name.entry(name.to_owned()).or_default(),
+                None => &mut reach.any_name_ms,
             };
             *longest = back_ms.max(*longest);
         }
@@ -45,7 +45,7 @@ impl RecordedTable {
         }
         let limit = self.allowance.request(bytes, within_cgroup(MAX_RECORDED_BYTES));
         let mut age_ms = now_ms.saturating_sub(first_ms);
-        self.losses += u64::from(bytes > limit);
+        self.limit_hits += u64::from(bytes > limit);
         // Shorten the retention by a quarter at a time until the samples fit.
         while bytes > limit && age_ms > 0 {
             age_ms = age_ms / 4 * 3;

@@ -67,13 +67,13 @@ impl Selection for OverlaySelection {
         let mut base_samples = base_samples.into_iter().peekable();
         for member in &self.union.members {
             let base_index = member.position(Layer::Base);
-            let stored = base_samples.next_if(|(index, _)| Some(*index) == base_index);
+            let base_sample = base_samples.next_if(|(index, _)| Some(*index) == base_index);
             // A recorded sample takes precedence over the source's, which is older.
             let recorded = member.position(Layer::Recorded).and_then(|position| {
                 table.prefetch_after(position as usize);
-                table.series[position as usize].last_until(to_ms)
+                table.series[position as usize].last_at_or_before(to_ms)
             });
-            let (time_ms, value) = match (recorded, stored) {
+            let (time_ms, value) = match (recorded, base_sample) {
                 (Some((time_ms, sample)), _) if *time_ms >= from_ms => {
                     (*time_ms, sample.as_float()?)
                 }

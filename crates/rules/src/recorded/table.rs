@@ -19,7 +19,7 @@ pub(super) struct RecordedSeries {
 impl RecordedSeries {
     /// Returns the last sample at or before `to_ms`, which may be a staleness marker.
     #[inline]
-    pub(super) fn last_until(&self, to_ms: i64) -> Option<&(i64, Sample)> {
+    pub(super) fn last_at_or_before(&self, to_ms: i64) -> Option<&(i64, Sample)> {
         let samples = &self.samples;
         samples.back().filter(|(time, _)| *time <= to_ms).or_else(|| {
             samples.get(samples.partition_point(|(time, _)| *time <= to_ms).checked_sub(1)?)
@@ -30,14 +30,14 @@ impl RecordedSeries {
 /// How far back rules read each metric, in milliseconds.
 #[derive(Debug, Default)]
 pub(super) struct Reach {
-    pub(super) by_name: HashMap<String, i64>,
+    pub(super) ms_by_name: HashMap<String, i64>,
     /// How far back selectors without a metric name read. This applies to every metric.
-    pub(super) unnamed: i64,
+    pub(super) any_name_ms: i64,
 }
 
 impl Reach {
     pub(super) fn for_series(&self, labels: &Labels) -> i64 {
-        self.by_name.get(name_of(labels)).copied().unwrap_or(0).max(self.unnamed)
+        self.ms_by_name.get(name_of(labels)).copied().unwrap_or(0).max(self.any_name_ms)
     }
 }
 
@@ -54,7 +54,7 @@ pub(crate) struct RecordedTable {
     pub(crate) dropped: u64,
     /// The number of times that a series was rejected, or the retention shortened, to stay within a
     /// limit.
-    pub(crate) losses: u64,
+    pub(crate) limit_hits: u64,
     pub(super) reach: Reach,
     /// Whether a history stores the float samples too.
     pub(super) is_in_history: bool,
@@ -87,7 +87,7 @@ impl RecordedTable {
     pub(crate) fn append(&mut self, labels: &Labels, time_ms: i64, sample: Sample) {
         let Some(position) = self.series.find(labels).or_else(|| self.insert(labels)) else {
             self.dropped += 1;
-            self.losses += 1;
+            self.limit_hits += 1;
             return;
         };
         self.prefetch_after(position);

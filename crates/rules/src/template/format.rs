@@ -59,30 +59,30 @@ fn take_number(rest: &mut &str) -> Option<usize> {
 
 fn format_arg(letter: char, verb: &Verb<'_>, arg: &Value) -> String {
     let text = match (letter, arg) {
-        ('v' | 'g', Value::Float(value)) => signed(verb, general(*value, verb.precision)),
+        ('v' | 'g', Value::Float(value)) => apply_sign_flag(verb, general(*value, verb.precision)),
         ('f' | 'F' | 'e', Value::Float(value)) if !value.is_finite() => {
-            signed(verb, general(*value, None))
+            apply_sign_flag(verb, general(*value, None))
         }
         ('f' | 'F', Value::Float(value)) => {
-            signed(verb, format!("{value:.*}", verb.precision.unwrap_or(6)))
+            apply_sign_flag(verb, format!("{value:.*}", verb.precision.unwrap_or(6)))
         }
         ('e', Value::Float(value)) => {
-            signed(verb, with_exponent(*value, verb.precision.or(Some(6))))
+            apply_sign_flag(verb, with_exponent(*value, verb.precision.or(Some(6))))
         }
-        ('v' | 'd', Value::Int(value)) | ('d', Value::Named(value, _)) => {
-            signed(verb, value.to_string())
+        ('v' | 'd', Value::Int(value)) | ('d', Value::MonthOrWeekday(value, _)) => {
+            apply_sign_flag(verb, value.to_string())
         }
         ('v' | 's', Value::Text(text)) => truncate(text, verb.precision),
         ('v', other) => other.to_text(),
         ('s', Value::Map(_) | Value::List(_) | Value::Histogram(_)) => arg.to_text(),
-        ('s', Value::Time(_) | Value::Span(..) | Value::Named(..)) => arg.to_text(),
+        ('s', Value::Time(_) | Value::Duration(..) | Value::MonthOrWeekday(..)) => arg.to_text(),
         ('q', Value::Text(text)) => format!("{:?}", truncate(text, verb.precision)),
         ('t', Value::Bool(value)) => value.to_string(),
         ('T', other) => other.type_name().to_owned(),
-        ('x', Value::Int(value)) => with_sign(verb, *value, |n| format!("{n:x}")),
-        ('X', Value::Int(value)) => with_sign(verb, *value, |n| format!("{n:X}")),
-        ('o', Value::Int(value)) => with_sign(verb, *value, |n| format!("{n:o}")),
-        ('b', Value::Int(value)) => with_sign(verb, *value, |n| format!("{n:b}")),
+        ('x', Value::Int(value)) => format_in_radix(verb, *value, |n| format!("{n:x}")),
+        ('X', Value::Int(value)) => format_in_radix(verb, *value, |n| format!("{n:X}")),
+        ('o', Value::Int(value)) => format_in_radix(verb, *value, |n| format!("{n:o}")),
+        ('b', Value::Int(value)) => format_in_radix(verb, *value, |n| format!("{n:b}")),
         ('c', Value::Int(value)) => {
             u32::try_from(*value).ok().and_then(char::from_u32).unwrap_or('\u{fffd}').to_string()
         }
@@ -99,7 +99,7 @@ fn truncate(text: &str, precision: Option<usize>) -> String {
 }
 
 /// Prefixes a number that has no sign with `+` or a space, if the verb has that flag.
-fn signed(verb: &Verb<'_>, text: String) -> String {
+fn apply_sign_flag(verb: &Verb<'_>, text: String) -> String {
     let sign = ["+", " "].into_iter().find(|sign| verb.flags.contains(sign));
     match sign {
         Some(sign) if !text.starts_with(['-', '+']) => sign.to_owned() + &text,
@@ -109,9 +109,9 @@ fn signed(verb: &Verb<'_>, text: String) -> String {
 
 /// Formats an integer as a sign and the `digits` of its magnitude. Rust would print a negative
 /// number in two's complement.
-fn with_sign(verb: &Verb<'_>, value: i64, digits: fn(u64) -> String) -> String {
+fn format_in_radix(verb: &Verb<'_>, value: i64, digits: fn(u64) -> String) -> String {
     let sign = if value < 0 { "-" } else { "" };
-    signed(verb, format!("{sign}{}", digits(value.unsigned_abs())))
+    apply_sign_flag(verb, format!("{sign}{}", digits(value.unsigned_abs())))
 }
 
 fn padded(text: String, verb: &Verb<'_>, is_number: bool) -> String {

@@ -1,9 +1,9 @@
 //! Template functions: those of Go, and those that Prometheus adds.
 
 use super::format::printf;
-use super::humanize::{humanize, number};
+use super::humanize::{humanize, to_float};
 use super::value::{Value, joined};
-use super::{Data, time};
+use super::{TemplateInputs, time};
 use regex::RegexBuilder;
 use std::cmp::Ordering;
 use tachometer_query::{Labels, Sample, duration};
@@ -39,7 +39,7 @@ pub(crate) fn find(name: &str) -> Result<Function, String> {
 }
 
 /// Calls a function. The caller has checked the number of arguments.
-pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value, String> {
+pub(crate) fn call(name: &str, args: &[Value], inputs: &TemplateInputs<'_>) -> Result<Value, String> {
     let text = |index: usize| -> Result<&str, String> {
         match &args[index] {
             Value::Text(text) => Ok(text),
@@ -73,7 +73,7 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
         },
         "index" => args[1..].iter().try_fold(args[0].clone(), |value, key| index(&value, key)),
         "slice" => slice(args),
-        "query" => (data.query)(text(0)?).map(|samples| {
+        "query" => (inputs.query)(text(0)?).map(|samples| {
             let items = samples.into_iter().map(|item| Value::Sample(item.labels, item.value));
             Value::List(items.collect())
         }),
@@ -97,9 +97,9 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
             let named = args.iter().enumerate().map(|(i, arg)| (format!("arg{i}"), arg.clone()));
             Ok(Value::Args(named.collect()))
         }
-        "now" => Ok(Value::Float(data.now_ms as f64 / 1e3)),
-        "toTime" => number(&args[0]).and_then(time::from_seconds).map(Value::Time),
-        "toDuration" => number(&args[0]).map(|seconds| Value::Span((seconds * 1e9) as i64, true)),
+        "now" => Ok(Value::Float(inputs.now_ms as f64 / 1e3)),
+        "toTime" => to_float(&args[0]).and_then(time::from_seconds).map(Value::Time),
+        "toDuration" => to_float(&args[0]).map(|seconds| Value::Duration((seconds * 1e9) as i64, true)),
         "urlQueryEscape" => Ok(Value::Text(escape_url_query(text(0)?))),
         "title" => Ok(Value::Text(title(text(0)?))),
         "toUpper" => Ok(Value::Text(text(0)?.to_uppercase())),
@@ -121,9 +121,9 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
             let (sign, span) = text.strip_prefix('-').map_or((1.0, text), |span| (-1.0, span));
             duration::parse(span).map(|span| Value::Float(sign * span.as_secs_f64()))
         }
-        "externalURL" => Ok(Value::Text(data.external_url.to_owned())),
+        "externalURL" => Ok(Value::Text(inputs.external_url.to_owned())),
         "pathPrefix" => {
-            let url = data.external_url;
+            let url = inputs.external_url;
             let path = url.split_once("://").map_or(url, |(_, rest)| rest);
             Ok(Value::Text(path.find('/').map_or("", |at| &path[at..]).to_owned()))
         }
@@ -132,7 +132,7 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
             Ok(Value::Text(format!("/graph?g0.expr={}&g0.tab={tab}", escape_url_query(text(0)?))))
         }
         // The remaining functions are `humanize` and its variants.
-        _ => number(&args[0]).and_then(|value| humanize(name, value)).map(Value::Text),
+        _ => to_float(&args[0]).and_then(|value| humanize(name, value)).map(Value::Text),
     };
     result.map_err(with_context)
 }
@@ -181,11 +181,11 @@ fn print(args: &[Value]) -> String {
 fn compare(name: &str, args: &[Value]) -> Result<bool, String> {
     let is_equality = matches!(name, "eq" | "ne");
     let order = |a: &Value, b: &Value| match (a, b) {
-        (Value::Int(a) | Value::Named(a, _), Value::Int(b) | Value::Named(b, _)) => {
+        (Value::Int(a) | Value::MonthOrWeekday(a, _), Value::Int(b) | Value::MonthOrWeekday(b, _)) => {
             Ok(a.partial_cmp(b))
         }
         (Value::Time(a), Value::Time(b)) if is_equality => Ok(a.partial_cmp(b)),
-        (Value::Span(a, false), Value::Span(b, false)) => Ok(a.partial_cmp(b)),
+        (Value::Duration(a, false), Value::Duration(b, false)) => Ok(a.partial_cmp(b)),
         (Value::Float(a), Value::Float(b)) => Ok(a.partial_cmp(b)),
         (Value::Text(a), Value::Text(b)) => Ok(a.partial_cmp(b)),
         (Value::Bool(a), Value::Bool(b)) if is_equality => Ok(a.partial_cmp(b)),

@@ -8,11 +8,11 @@ use tachometer_query::number::general;
 const PRECISION: Option<usize> = Some(4);
 
 /// Converts a number, a duration or a numeric string to a float. A duration becomes seconds.
-pub(super) fn number(value: &Value) -> Result<f64, String> {
+pub(super) fn to_float(value: &Value) -> Result<f64, String> {
     match value {
         Value::Float(value) => Ok(*value),
         Value::Int(value) => Ok(*value as f64),
-        Value::Span(ns, false) => Ok(*ns as f64 / 1e9),
+        Value::Duration(ns, false) => Ok(*ns as f64 / 1e9),
         Value::Text(text) => {
             let parsed = text.parse::<f64>();
             parsed.map_err(|_| format!("strconv.ParseFloat: parsing {text:?}: invalid syntax"))

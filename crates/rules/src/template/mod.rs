@@ -29,7 +29,7 @@ pub(crate) struct Template {
 }
 
 /// The inputs for expanding a template.
-pub(crate) struct Data<'a> {
+pub(crate) struct TemplateInputs<'a> {
     /// The template's name in errors: `__alert_` followed by the rule's name.
     pub(crate) name: &'a str,
     /// `$labels`
@@ -64,7 +64,7 @@ impl Template {
     }
 
     /// Expands the template. As in Prometheus, if that fails, the result is the error message.
-    pub(crate) fn expand(&self, data: &Data<'_>) -> String {
-        run::run(self, data).unwrap_or_else(|error| format!("<error expanding template: {error}>"))
+    pub(crate) fn expand(&self, inputs: &TemplateInputs<'_>) -> String {
+        run::run(self, inputs).unwrap_or_else(|error| format!("<error expanding template: {error}>"))
     }
 }

@@ -115,14 +115,14 @@ impl<'a> Parser<'a> {
             } else {
                 items.extend(self.action()?);
             }
-            trims_start = self.close()?;
+            trims_start = self.close_action()?;
         }
     }
 
     /// Consumes the `}}` of the current action, and parses the items up to `end`. With
     /// `allows_else`, the items may also end at `else`.
     fn body(&mut self, allows_else: bool) -> Result<(Vec<Item>, Terminator), String> {
-        let trims_start = self.close()?;
+        let trims_start = self.close_action()?;
         match self.items(trims_start)? {
             (_, Terminator::EndOfText) => {
                 self.fail("unexpected end of template: `{{end}}` is missing")
@@ -134,7 +134,7 @@ impl<'a> Parser<'a> {
 
     /// Consumes the end of an action. Returns `true` for `-}}`, which trims the following
     /// whitespace.
-    fn close(&mut self) -> Result<bool, String> {
+    fn close_action(&mut self) -> Result<bool, String> {
         self.skip_spaces();
         if self.text[..self.offset].ends_with(SPACES) && self.eat("-}}") {
             return Ok(true);

@@ -2,7 +2,7 @@
 
 use super::tree::{Arg, ArgKind, Command, Item, Pipe};
 use super::value::Value;
-use super::{Data, Template, functions, time};
+use super::{TemplateInputs, Template, functions, time};
 use std::mem;
 use tachometer_query::literal::quoted;
 use tachometer_support::limits::{MAX_TEMPLATE_BYTES, MAX_TEMPLATE_LEVELS, MAX_TEMPLATE_STEPS};
@@ -52,9 +52,9 @@ impl Failure {
 
 /// The state of one expansion of a template. The `dot` parameter of its methods is the current
 /// value of `.`.
-struct Run<'a> {
+struct Expansion<'a> {
     template: &'a Template,
-    data: &'a Data<'a>,
+    inputs: &'a TemplateInputs<'a>,
     /// The current nesting depth of actions.
     depth: usize,
     /// The variables in scope, innermost last. Names omit the `$`, so the empty name is `$` itself.
@@ -65,16 +65,16 @@ struct Run<'a> {
 }
 
 /// Expands a template. Errors are worded as in Prometheus.
-pub(crate) fn run(template: &Template, data: &Data<'_>) -> Result<String, String> {
+pub(crate) fn run(template: &Template, inputs: &TemplateInputs<'_>) -> Result<String, String> {
     let variables = [
         ("", Value::Root),
-        ("labels", Value::Map(data.labels.clone())),
-        ("externalLabels", Value::Map(data.external_labels.clone())),
-        ("externalURL", Value::Text(data.external_url.to_owned())),
-        ("value", Value::from(data.value)),
+        ("labels", Value::Map(inputs.labels.clone())),
+        ("externalLabels", Value::Map(inputs.external_labels.clone())),
+        ("externalURL", Value::Text(inputs.external_url.to_owned())),
+        ("value", Value::from(inputs.value)),
     ];
     let variables = variables.map(|(name, value)| (name.to_owned(), value)).to_vec();
-    let mut run = Run { template, data, depth: 0, variables, out: String::new(), steps: 0 };
+    let mut run = Expansion { template, inputs, depth: 0, variables, out: String::new(), steps: 0 };
     match run.run_nested(&template.items, &Value::Root) {
         Ok(_) => Ok(run.out),
         Err(Failure { report_at, start, end, reason, defined_template, is_call }) => {
@@ -84,7 +84,7 @@ pub(crate) fn run(template: &Template, data: &Data<'_>) -> Result<String, String
                 Some(newline) => report_at - newline - 1,
                 None => report_at + PREFIX.len(),
             };
-            let name = data.name;
+            let name = inputs.name;
             let node = template.text.get(start..end).unwrap_or_default();
             let node = if is_call { format!("{{{{template {node}}}}}") } else { node.to_owned() };
             let within = defined_template.as_deref().unwrap_or(name);
@@ -95,7 +95,7 @@ pub(crate) fn run(template: &Template, data: &Data<'_>) -> Result<String, String
     }
 }
 
-impl Run<'_> {
+impl Expansion<'_> {
     /// Counts one step of work for the text in `start..end`, and fails if there are too many.
     fn count_step(&mut self, start: usize, end: usize) -> Result<(), Failure> {
         self.steps += 1;
@@ -201,7 +201,7 @@ impl Run<'_> {
     ) -> Result<Flow, Failure> {
         let end = pipe.commands.last().map_or(pipe.start, |command| command.end);
         let fail = |reason| Err(Failure::new(pipe.start, end, reason));
-        let pairs: Vec<(Value, Value)> = match self.commands(pipe, dot)? {
+        let pairs: Vec<(Value, Value)> = match self.run_commands(pipe, dot)? {
             Value::List(items) => (0..).map(Value::Int).zip(items).collect(),
             Value::Map(labels) => {
                 let text = |text: &str| Value::Text(text.to_owned());
@@ -251,7 +251,7 @@ impl Run<'_> {
 
     /// Evaluates a pipeline, and assigns its value to the pipeline's variables.
     fn pipe(&mut self, pipe: &Pipe, dot: &Value) -> Result<Value, Failure> {
-        let value = self.commands(pipe, dot)?;
+        let value = self.run_commands(pipe, dot)?;
         for name in &pipe.variables {
             self.set_variable(name, value.clone(), pipe.declares);
         }
@@ -259,7 +259,7 @@ impl Run<'_> {
     }
 
     /// Evaluates a pipeline without assigning to its variables.
-    fn commands(&mut self, pipe: &Pipe, dot: &Value) -> Result<Value, Failure> {
+    fn run_commands(&mut self, pipe: &Pipe, dot: &Value) -> Result<Value, Failure> {
         let mut piped = None;
         for command in &pipe.commands {
             piped = Some(self.command(command, piped, dot)?);
@@ -309,7 +309,7 @@ impl Run<'_> {
                 "wrong number of args for {name}: want {at_least}{min_args} got {got}"
             ));
         }
-        let value = functions::call(&function.name, &args, self.data);
+        let value = functions::call(&function.name, &args, self.inputs);
         let value = value.and_then(|value| {
             first.fields.iter().try_fold(value, |value, name| self.field(&value, name))
         });
@@ -364,12 +364,12 @@ impl Run<'_> {
     }
 
     fn field(&self, value: &Value, name: &str) -> Result<Value, String> {
-        let data = self.data;
+        let inputs = self.inputs;
         Ok(match (value, name) {
-            (Value::Root, "Labels") => Value::Map(data.labels.clone()),
-            (Value::Root, "ExternalLabels") => Value::Map(data.external_labels.clone()),
-            (Value::Root, "ExternalURL") => Value::Text(data.external_url.to_owned()),
-            (Value::Root, "Value") => Value::from(data.value),
+            (Value::Root, "Labels") => Value::Map(inputs.labels.clone()),
+            (Value::Root, "ExternalLabels") => Value::Map(inputs.external_labels.clone()),
+            (Value::Root, "ExternalURL") => Value::Text(inputs.external_url.to_owned()),
+            (Value::Root, "Value") => Value::from(inputs.value),
             (Value::Sample(labels, _), "Labels") => Value::Map(labels.clone()),
             (Value::Sample(_, value), "Value") => Value::from(value),
             (Value::Histogram(histogram), "Count") => Value::Float(histogram.count()),

@@ -188,12 +188,12 @@ fn unary_method(ns: i64, name: &str, arg: &Value) -> Result<Value, String> {
     match (name, arg) {
         ("Format", Value::Text(layout)) => Ok(Value::Text(format(ns, layout))),
         ("Format", other) => Err(format!("expected string; found {}", other.to_text())),
-        ("Add", Value::Span(span, _) | Value::Int(span)) => match ns.checked_add(*span) {
+        ("Add", Value::Duration(span, _) | Value::Int(span)) => match ns.checked_add(*span) {
             Some(sum) => Ok(Value::Time(sum)),
             None => Err("error calling Add: the result is not between 1677 and 2262".to_owned()),
         },
         ("Add", other) => Err(wrong_type("time.Duration", other)),
-        ("Sub", Value::Time(other)) => Ok(Value::Span(ns.saturating_sub(*other), false)),
+        ("Sub", Value::Time(other)) => Ok(Value::Duration(ns.saturating_sub(*other), false)),
         ("After", Value::Time(other)) => Ok(Value::Bool(ns > *other)),
         ("Before", Value::Time(other)) => Ok(Value::Bool(ns < *other)),
         ("Equal", Value::Time(other)) => Ok(Value::Bool(ns == *other)),
@@ -210,10 +210,10 @@ fn nullary_method(value: &Value, name: &str) -> Option<Value> {
             let weekday = time.weekday().to_sunday_zero_offset();
             match name {
                 "Year" => Value::Int(time.year().into()),
-                "Month" => Value::Named(month.into(), format_field(time, "January")),
+                "Month" => Value::MonthOrWeekday(month.into(), format_field(time, "January")),
                 "Day" => Value::Int(time.day().into()),
                 "YearDay" => Value::Int(time.day_of_year().into()),
-                "Weekday" => Value::Named(weekday.into(), format_field(time, "Monday")),
+                "Weekday" => Value::MonthOrWeekday(weekday.into(), format_field(time, "Monday")),
                 "Hour" => Value::Int(time.hour().into()),
                 "Minute" => Value::Int(time.minute().into()),
                 "Second" => Value::Int(time.second().into()),
@@ -227,14 +227,14 @@ fn nullary_method(value: &Value, name: &str) -> Option<Value> {
                 _ => return None,
             }
         }
-        Value::Span(ns, _) => match name {
+        Value::Duration(ns, _) => match name {
             "Hours" => Value::Float(*ns as f64 / 3.6e12),
             "Minutes" => Value::Float(*ns as f64 / 6e10),
             "Seconds" => Value::Float(*ns as f64 / 1e9),
             "Milliseconds" => Value::Int(ns / 1_000_000),
             "Microseconds" => Value::Int(ns / 1_000),
             "Nanoseconds" => Value::Int(*ns),
-            "Abs" => Value::Span(ns.saturating_abs(), false),
+            "Abs" => Value::Duration(ns.saturating_abs(), false),
             "String" => Value::Text(format_duration(*ns)),
             _ => return None,
         },

@@ -28,9 +28,9 @@ pub(crate) enum Value {
     Time(i64),
     /// A duration in nanoseconds. The flag is `true` for a result of `toDuration`, which in Go is a
     /// pointer to a duration and so behaves differently in comparisons and conditions.
-    Span(i64, bool),
+    Duration(i64, bool),
     /// A month or a weekday: its number and its name, such as 1 and `January`.
-    Named(i64, String),
+    MonthOrWeekday(i64, String),
     /// The initial `.`, with `.Labels`, `.Value` and so on.
     Root,
 }
@@ -59,9 +59,9 @@ impl Value {
             Value::Histogram(_) => "*histogram.FloatHistogram",
             Value::Sample(..) => "*template.sample",
             Value::Time(_) => "*time.Time",
-            Value::Span(_, true) => "*time.Duration",
-            Value::Span(..) => "time.Duration",
-            Value::Named(..) => "int",
+            Value::Duration(_, true) => "*time.Duration",
+            Value::Duration(..) => "time.Duration",
+            Value::MonthOrWeekday(..) => "int",
             Value::Root => "struct",
         }
     }
@@ -71,13 +71,13 @@ impl Value {
         match self {
             Value::Nil => false,
             Value::Bool(value) => *value,
-            Value::Int(value) | Value::Named(value, _) | Value::Span(value, false) => *value != 0,
+            Value::Int(value) | Value::MonthOrWeekday(value, _) | Value::Duration(value, false) => *value != 0,
             Value::Float(value) => *value != 0.0,
             Value::Text(value) => !value.is_empty(),
             Value::Map(labels) => !labels.is_empty(),
             Value::Args(args) => !args.is_empty(),
             Value::List(items) => !items.is_empty(),
-            Value::Histogram(_) | Value::Sample(..) | Value::Time(_) | Value::Span(_, true) => true,
+            Value::Histogram(_) | Value::Sample(..) | Value::Time(_) | Value::Duration(_, true) => true,
             Value::Root => true,
         }
     }
@@ -100,8 +100,8 @@ impl Value {
                 format!("&{{{} {}}}", format_map(labels.iter()), Value::from(value).to_text())
             }
             Value::Time(ns) => time::format_default(*ns),
-            Value::Span(ns, _) => time::format_duration(*ns),
-            Value::Named(_, name) => name.clone(),
+            Value::Duration(ns, _) => time::format_duration(*ns),
+            Value::MonthOrWeekday(_, name) => name.clone(),
             Value::Root => "{}".to_owned(),
         }
     }
