@@ -97,7 +97,7 @@ struct Entry {
     recovery: String,
     active: Option<Active>,
     /// A problem that [`Condition::raise_after`] has scheduled: its start time and description.
-    pending: Option<(Duration, String)>,
+    scheduled: Option<(Duration, String)>,
     /// When the problem last ended.
     ended_at: Option<Duration>,
     /// How long the problem must be absent before it ends. Zero unless the problem is flapping.
@@ -204,7 +204,7 @@ impl Conditions {
                 part,
                 recovery,
                 active: None,
-                pending: None,
+                scheduled: None,
                 ended_at: None,
                 required_absence: Duration::ZERO,
                 persists: false,
@@ -224,7 +224,7 @@ impl Conditions {
         let mut problems: Vec<_> = self.with_state(|state, lines| {
             let active = state.entries.values_mut().filter_map(|entry| {
                 entry.expire(now, lines);
-                if let Some((_, what)) = entry.pending.take_if(|(start, _)| *start <= now)
+                if let Some((_, what)) = entry.scheduled.take_if(|(start, _)| *start <= now)
                     && entry.raise(what.clone(), moment, None)
                 {
                     lines.push((Level::Warn, what));
@@ -267,8 +267,8 @@ impl Condition {
 
     /// Like [`raise`](Condition::raise), but the problem starts only after `delay`.
     pub fn raise_after(&self, delay: Duration, what: impl Display) {
-        let pending = (self.conditions.clock.elapsed().saturating_add(delay), what.to_string());
-        self.with_entry(|entry, _| entry.pending = Some(pending));
+        let scheduled = (self.conditions.clock.elapsed().saturating_add(delay), what.to_string());
+        self.with_entry(|entry, _| entry.scheduled = Some(scheduled));
     }
 
     /// Reports an event, such as a dropped row. The problem ends once no event has occurred for
@@ -278,7 +278,7 @@ impl Condition {
     }
 
     /// Like [`raise`](Condition::raise), for a problem whose start is logged elsewhere.
-    pub(crate) fn raise_logged(&self, what: String) {
+    pub(crate) fn raise_without_logging(&self, what: String) {
         self.report(None, what, None);
     }
 
@@ -286,7 +286,7 @@ impl Condition {
     /// [delayed](Condition::raise_after) one. Does nothing if there is no problem.
     pub fn clear(&self) {
         self.with_entry(|entry, lines| {
-            entry.pending = None;
+            entry.scheduled = None;
             if let Some(active) = &mut entry.active {
                 let now = self.conditions.clock.elapsed();
                 active.ends_at.get_or_insert(now.saturating_add(entry.required_absence));
@@ -328,7 +328,7 @@ impl Drop for Condition {
             let Some(entry) = state.entries.remove(&self.id) else { return };
             let replaces =
                 |other: &Entry| other.part == entry.part && other.recovery == entry.recovery;
-            let has_problem = entry.active.is_some() || entry.pending.is_some();
+            let has_problem = entry.active.is_some() || entry.scheduled.is_some();
             if entry.persists && has_problem && !state.entries.values().any(replaces) {
                 state.entries.insert(self.id, Entry { is_orphan: true, ..entry });
             }

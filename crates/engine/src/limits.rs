@@ -17,7 +17,7 @@ pub const DEFAULT_FAMILY_LIMIT: usize = 1_000;
 pub const MAX_FAMILY_LIMIT: usize = 1 << 17;
 /// The largest N for sampling one event in N.
 pub const MAX_SAMPLE_EVERY: u32 = 1 << 20;
-/// The maximum number of refused static handles that are kept for inspection, with their errors.
+/// The maximum number of rejected static handles that are kept for inspection, with their errors.
 pub const MAX_REJECTED: usize = 64;
 /// How many of a metric's slowest operations a snapshot keeps.
 pub const SLOWEST_OPERATIONS: usize = 8;

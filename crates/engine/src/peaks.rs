@@ -11,7 +11,7 @@ pub use gauge::PeakGauge;
 pub(crate) use histograms::HistogramPeaks;
 
 use crate::Error;
-use crate::registry::settings::{check_pattern, in_setting};
+use crate::registry::settings::{check_pattern, error_in_setting};
 use std::time::Duration;
 use tachometer_support::sync::Mutex;
 
@@ -87,7 +87,7 @@ pub fn check_peaks(peaks: &Peaks) -> Result<(), Error> {
         return Err(Error::InvalidSetting { setting: "window", reason });
     }
     for pattern in &peaks.histograms {
-        check_pattern(pattern).map_err(in_setting("histograms"))?;
+        check_pattern(pattern).map_err(error_in_setting("histograms"))?;
     }
     Ok(())
 }
@@ -102,7 +102,7 @@ pub fn configure_peaks(window: Option<Duration>, histograms: Vec<String>) {
 }
 
 /// Returns `peaks` with the settings of [`configure_peaks`].
-pub(crate) fn with_configured(peaks: Peaks) -> Peaks {
+pub(crate) fn with_configured_peaks(peaks: Peaks) -> Peaks {
     let (window, histograms) = CONFIGURED.lock().clone();
     Peaks { window: window.unwrap_or(peaks.window), ..peaks }.histograms(histograms)
 }

@@ -2,7 +2,7 @@
 //! remainder.
 
 use crate::declaration::{Bundle, Combine, Series};
-use crate::registry::settings::{check_pattern, in_setting, matches_pattern};
+use crate::registry::settings::{check_pattern, error_in_setting, matches_pattern};
 use crate::{Definition, Error, Kind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,9 +14,9 @@ pub const DEFAULT_WORST_HOLD: Duration = Duration::from_secs(5 * 60);
 /// The default for [`Worst::handover`].
 pub const DEFAULT_WORST_HANDOVER: Duration = Duration::from_secs(30);
 /// The value that the remainder has for the label that [`Worst`] names.
-pub(crate) const OTHER: &str = "(other)";
+pub(crate) const OTHER_GROUPS: &str = "(other)";
 /// The label that only the series of the remainder have.
-pub(crate) const REMAINDER: &str = "remainder";
+pub(crate) const REMAINDER_LABEL: &str = "remainder";
 
 /// Exports only the worst values of a label, such as the ten slowest of 10,000 Raft groups, and
 /// combines the others into a remainder.
@@ -149,7 +149,7 @@ impl Worst {
         if let Some((name, lowest)) = &self.by {
             return Some((name, *lowest));
         }
-        let mut declared = declared(bundles).filter(|series| series.is_ranking());
+        let mut declared = declared_series(bundles).filter(|series| series.is_ranking());
         let series = declared
             .find(|series| self.covers(series.full_name()) && exists(series.full_name()))?;
         Some((series.full_name(), series.is_low_worse()))
@@ -168,7 +168,7 @@ impl Worst {
         let configured = configured
             .max_by_key(|(pattern, _)| (pattern == name, pattern.len()))
             .map(|(_, how)| *how);
-        let series = declared(bundles).find(|series| series.full_name() == name);
+        let series = declared_series(bundles).find(|series| series.full_name() == name);
         let is_summed = |stem| self.combination(stem, None, bundles) == Combine::Sum;
         match configured.or(series.and_then(Series::combination)) {
             // The export formats allow only the values 0 and 1 for these kinds, so they cannot be
@@ -186,7 +186,7 @@ impl Worst {
 }
 
 /// Returns the declarations of all metrics in `bundles`.
-fn declared(bundles: &[Arc<Bundle>]) -> impl Iterator<Item = &Series> {
+fn declared_series(bundles: &[Arc<Bundle>]) -> impl Iterator<Item = &Series> {
     bundles.iter().flat_map(|bundle| bundle.series())
 }
 
@@ -214,19 +214,19 @@ pub trait ActiveAlerts: Send + Sync {
 /// Returns an error that names the invalid setting.
 pub fn check_worst(worst: &Worst) -> Result<(), Error> {
     // The label may be on a histogram, so apply the stricter rules for those, which reject `le`.
-    check_label_name(&worst.label, Kind::Histogram).map_err(in_setting("label"))?;
-    if worst.label == REMAINDER {
-        let reason = format!("{REMAINDER:?} marks the combined series; choose another label");
+    check_label_name(&worst.label, Kind::Histogram).map_err(error_in_setting("label"))?;
+    if worst.label == REMAINDER_LABEL {
+        let reason = format!("{REMAINDER_LABEL:?} marks the combined series; choose another label");
         return Err(Error::InvalidSetting { setting: "label", reason });
     }
     for pattern in &worst.metrics {
-        check_pattern(pattern).map_err(in_setting("metrics"))?;
+        check_pattern(pattern).map_err(error_in_setting("metrics"))?;
     }
     if let Some((name, _)) = &worst.by {
-        check_metric_name(name).map_err(in_setting("by"))?;
+        check_metric_name(name).map_err(error_in_setting("by"))?;
     }
     for (pattern, _) in &worst.combined {
-        check_pattern(pattern).map_err(in_setting("combine"))?;
+        check_pattern(pattern).map_err(error_in_setting("combine"))?;
     }
     Ok(())
 }

@@ -14,7 +14,7 @@ use crate::budget::processor::{Work, Working};
 use crate::degraded::{Condition, Conditions, Part};
 use crate::limits::{CALLBACK_TIMEOUT, MAX_BLOCKED_CALLBACKS};
 use crate::logging::Level;
-use crate::registry::Hook;
+use crate::registry::CollectorHook;
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -59,7 +59,7 @@ pub(super) enum Callback {
 
 impl std::fmt::Debug for Callback {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("Callback").field(&self.metric_name()).finish()
+        f.debug_tuple("Callback").field(&self.name()).finish()
     }
 }
 
@@ -86,7 +86,7 @@ impl Callback {
     }
 
     /// Returns the name of the gauge, or the name that was given to the collector.
-    fn metric_name(&self) -> Option<&str> {
+    fn name(&self) -> Option<&str> {
         match self {
             Callback::Gauge(definition, _) => Some(&definition.name),
             Callback::Collector(name, _) => name.as_deref(),
@@ -141,7 +141,7 @@ impl Callbacks {
     }
 
     /// Calls the collectors at the start of a snapshot, and returns how many panicked.
-    pub(super) fn run_collectors(&mut self, collectors: Vec<Hook>) -> u64 {
+    pub(super) fn run_collectors(&mut self, collectors: Vec<CollectorHook>) -> u64 {
         self.late_results.clear();
         // Move the blocked calls that have returned to `late_results`.
         self.blocked.retain(|(callback, helper)| {
@@ -221,7 +221,7 @@ impl Callbacks {
     fn should_skip(&self, callback: &Callback) -> bool {
         let blocked = || self.blocked.iter().map(|(blocked, _)| blocked);
         let has_same_metric = |other: &&Callback| {
-            other.metric_name().is_some_and(|_| other.metric_name() == callback.metric_name())
+            other.name().is_some_and(|_| other.name() == callback.name())
         };
         self.blocked.len() >= MAX_BLOCKED_CALLBACKS
             || blocked().any(|other| other.address() == callback.address())
@@ -233,7 +233,7 @@ impl Callbacks {
         if self.blocked.is_empty() {
             return self.condition.clear();
         }
-        let names = self.blocked.iter().map(|(callback, _)| callback.metric_name());
+        let names = self.blocked.iter().map(|(callback, _)| callback.name());
         let names: BTreeSet<_> =
             names.map(|name| name.unwrap_or("a `before_snapshots` callback")).collect();
         let limit_note = if self.blocked.len() >= MAX_BLOCKED_CALLBACKS {

@@ -124,8 +124,8 @@ impl Core {
         clock: Option<ManualClock>,
     ) -> Result<Core, Error> {
         locks::watch_forks();
-        // `base` is the last complete snapshot of the registry's previous engine, if there was one.
-        let base = registry.inner.claim_engine(locks::forks())?;
+        // Continue from the last complete snapshot of the registry's previous engine, if any.
+        let last_complete = registry.inner.claim_engine(locks::forks())?;
         // From here on, dropping the core releases the registry.
         let has_thread = HAS_THREADS && clock.is_none();
         let clock = Arc::new(EngineClock::new(clock));
@@ -141,7 +141,7 @@ impl Core {
             started: clock.now(),
             layout: None,
             sources: Default::default(),
-            base,
+            last_complete,
             spare: None,
             is_spare_current: false,
             tracks_gains: false,
@@ -192,7 +192,7 @@ impl Core {
                 heartbeat.beat();
             }
             processor::update_plan();
-            clock::refine();
+            clock::refine_rate();
             let Some(tick) = due else { continue };
             let (next, missed) = next_tick(tick, self.interval, Instant::now());
             due = next;
@@ -226,9 +226,9 @@ impl Core {
         state.builder.spare = None;
         state.builder.callbacks.stop();
         state.builder.peaks.stop();
-        let base = state.builder.base.take();
+        let last_complete = state.builder.last_complete.take();
         drop(state);
-        self.registry.inner.release_engine(self.fork_generation, base);
+        self.registry.inner.release_engine(self.fork_generation, last_complete);
     }
 
     pub(super) fn is_stopped(&self) -> bool {
@@ -251,7 +251,7 @@ impl Core {
         state.builder.tracks_gains = true;
         let latest = self.publisher.latest();
         let previous = (latest.generation() > 0).then_some(&*latest);
-        on_subscribe(previous, state.builder.base.is_none());
+        on_subscribe(previous, state.builder.last_complete.is_none());
         self.subscribers.add(subscriber);
     }
 

@@ -6,7 +6,7 @@ use super::own::OwnMetrics;
 use super::sleeper::WakeState;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_INTERVAL, MIN_INTERVAL};
 use crate::logging::{flush_queue, wait_for_logger};
-use crate::peaks::{HistogramPeaks, Peaks, check_peaks, with_configured};
+use crate::peaks::{HistogramPeaks, Peaks, check_peaks, with_configured_peaks};
 use crate::registry::{Registry, checked_labels};
 use crate::time::engine_clock::ManualClock;
 use crate::worst::{Worst, check_worst, configured_worst};
@@ -245,7 +245,7 @@ impl EngineBuilder {
         if let Some(worst) = &worst {
             check_worst(worst)?;
         }
-        let peaks = with_configured(self.peaks);
+        let peaks = with_configured_peaks(self.peaks);
         check_peaks(&peaks)?;
         let is_manual = self.clock.is_some();
         let mut core =
@@ -256,7 +256,7 @@ impl EngineBuilder {
             core.own_metrics = Some(OwnMetrics::register(&core.registry)?);
         }
         // Run the callbacks that were waiting for the registry to have an engine.
-        core.registry.inner.run_deferred();
+        core.registry.inner.run_start_callbacks();
         let core = Arc::new(core);
         let thread_core = core.clone();
         let thread = if is_manual || !HAS_THREADS {

@@ -9,14 +9,14 @@ use tachometer_model::snapshot::histogram::HistogramExt as _;
 
 /// Returns the sum and the number of values in one histogram's `cells`. The first cell is the sum,
 /// and the others are buckets. Missing trailing cells count as zero.
-fn totals(cells: &[u64]) -> (f64, u64) {
+fn sum_and_count(cells: &[u64]) -> (f64, u64) {
     let (sum, buckets) = cells.split_first().unwrap_or((&0, &[]));
     (f64::from_bits(*sum), buckets.iter().fold(0, |total, count| total.wrapping_add(*count)))
 }
 
 /// Returns whether a histogram's `cells` differ from its `last` snapshot.
 pub(super) fn has_changed(cells: &[u64], last: &HistogramSnapshot) -> bool {
-    let (sum, count) = totals(cells);
+    let (sum, count) = sum_and_count(cells);
     sum.to_bits() != last.sum_exported().to_bits() || count != last.count()
 }
 
@@ -28,7 +28,7 @@ pub(super) fn histogram(
     detail: Option<&SharedCounts>,
     spare_rows: &mut SpareRows,
 ) -> HistogramSnapshot {
-    let (sum, count) = totals(cells);
+    let (sum, count) = sum_and_count(cells);
     let mut running_count = 0_u64;
     let cumulative = spare_rows.explicit_counts((0..definition.bounds().len()).map(|bucket| {
         running_count = running_count.wrapping_add(cells.get(1 + bucket).copied().unwrap_or(0));

@@ -7,7 +7,7 @@
 //! The columns start as a copy of the last complete snapshot. Most histograms have not changed
 //! since then, so their rows are reused without reading their buckets.
 
-use super::sources::{Column, Source, Sources};
+use super::sources::{ValueIndex, Source, Sources};
 use super::{explicit, paired};
 use crate::{HistogramSnapshot, Precision, Unit};
 use std::collections::HashMap;
@@ -28,7 +28,7 @@ const UNREAD: u64 = u64::MAX;
 
 /// Rearranges the histograms of the last complete snapshot for the layout of `sources`. New series
 /// get empty rows.
-pub(super) fn carry_over(sources: &Sources, columns: &mut Columns) {
+pub(super) fn adapt_to_layout(sources: &Sources, columns: &mut Columns) {
     let layout = &sources.layout;
     let mut empty_rows = EmptyRows::new(sources);
     if let Some(reassigned) = &sources.reassigned {
@@ -36,8 +36,8 @@ pub(super) fn carry_over(sources: &Sources, columns: &mut Columns) {
         for index in columns.histograms.len()..layout.histograms {
             columns.push(empty_rows.row(index));
         }
-        for &column in reassigned {
-            if let Column::Histogram(index) = column {
+        for &value_index in reassigned {
+            if let ValueIndex::Histogram(index) = value_index {
                 columns.set(index as usize, empty_rows.row(index as usize));
             }
         }

@@ -95,13 +95,13 @@ impl Losses {
         }
         match snapshot.rejected_records() {
             [] => self.rejected_registrations.clear(),
-            rejected => self.rejected_registrations.raise_logged(format!(
+            rejected => self.rejected_registrations.raise_without_logging(format!(
                 "metrics could not be registered, and their updates are only counted in \
                  {REJECTED_RECORDS}: {}",
                 format_names(rejected.iter().map(|(name, _)| name.as_str()))
             )),
         }
-        if let Some(description) = processor::throttling() {
+        if let Some(description) = processor::describe_throttling() {
             self.throttling.occurred(Level::Warn, description);
         }
         if panics > 0 {

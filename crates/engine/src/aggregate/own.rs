@@ -36,15 +36,15 @@ crate::bundle! {
             label("clock", clock::name()),
             label("version", env!("CARGO_PKG_VERSION"));
         /// Updates that used shared storage because a shard was full or the thread had no shard.
-        overflow_records: Statistic<OVERFLOW_RECORDS> = "overflow_records_total";
+        overflow_records: StatisticCounter<OVERFLOW_RECORDS> = "overflow_records_total";
         /// Updates sent to an overflow series because the family was full or a label value was too
         /// long.
-        overflow_series: Statistic<OVERFLOW_SERIES> = "overflow_series_records_total";
+        overflow_series: StatisticCounter<OVERFLOW_SERIES> = "overflow_series_records_total";
         /// Exemplars dropped because a shard was full or the thread had no shard. Their values were
         /// still recorded.
-        dropped_exemplars: Statistic<DROPPED_EXEMPLARS> = "dropped_exemplars_total";
+        dropped_exemplars: StatisticCounter<DROPPED_EXEMPLARS> = "dropped_exemplars_total";
         /// Histogram observations lost because the system was out of memory.
-        lost_records: Statistic<LOST_RECORDS> = "lost_records_total";
+        lost_records: StatisticCounter<LOST_RECORDS> = "lost_records_total";
         /// Snapshots published.
         generations: Counter = "generations_total";
         /// Snapshots published after the wait for a thread to finish an update timed out.
@@ -108,8 +108,8 @@ impl BundleField for Info {
     }
 }
 
-/// The process-wide statistics. A type cannot be generic over an enum value, so [`Statistic`] takes
-/// an index.
+/// The process-wide statistics. A type cannot be generic over an enum value, so
+/// [`StatisticCounter`] takes an index.
 const STATISTICS: [tachometer_kernel::Statistic; 4] = {
     use tachometer_kernel::Statistic::{
         DroppedExemplars, LostRecords, OverflowRecords, OverflowSeries,
@@ -123,15 +123,15 @@ const LOST_RECORDS: usize = 3;
 
 /// The bundle field of a counter that exports one of the [`STATISTICS`].
 #[derive(Clone, Debug)]
-pub(crate) struct Statistic<const INDEX: usize>;
+pub(crate) struct StatisticCounter<const INDEX: usize>;
 
-impl<const INDEX: usize> BundleField for Statistic<INDEX> {
+impl<const INDEX: usize> BundleField for StatisticCounter<INDEX> {
     const KIND: Kind = Kind::Counter;
     fn labels(_: &[String]) -> Vec<Label> {
         Vec::new()
     }
     fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
-        metric.statistic(STATISTICS[INDEX]).map(|()| Statistic)
+        metric.statistic(STATISTICS[INDEX]).map(|()| StatisticCounter)
     }
 }
 
@@ -187,18 +187,18 @@ impl OwnMetrics {
         }
     }
 
-    /// Records the wall clock's total number of `jumps` and its `offset` in seconds. `counted` is
+    /// Records the wall clock's total number of `jumps` and its `offset` in seconds. `recorded` is
     /// the number of jumps that were already recorded.
-    pub(crate) fn record_clock(&self, (jumps, offset): (u64, f64), counted: u64) {
-        self.clock_jumps.add(jumps - counted);
+    pub(crate) fn record_clock(&self, (jumps, offset): (u64, f64), recorded: u64) {
+        self.clock_jumps.add(jumps - recorded);
         self.clock_offset.set(offset);
     }
 
-    /// Records the CPU time and memory of all engines in the process. `counted` is the CPU time
+    /// Records the CPU time and memory of all engines in the process. `recorded` is the CPU time
     /// that has already been recorded for each kind of work, and is updated to the new totals.
-    pub(crate) fn record_usage(&self, counted: &mut [Duration; WORK_KINDS]) {
-        for (counted, (work, spent, _)) in counted.iter_mut().zip(Processor::now().work) {
-            let increase = spent.saturating_sub(std::mem::replace(counted, spent));
+    pub(crate) fn record_usage(&self, recorded: &mut [Duration; WORK_KINDS]) {
+        for (recorded, (work, spent, _)) in recorded.iter_mut().zip(Processor::now().work) {
+            let increase = spent.saturating_sub(std::mem::replace(recorded, spent));
             self.cpu_time.at(work).add(increase.as_nanos() as u64);
         }
         for (part, bytes, _) in Memory::now().parts {

@@ -76,7 +76,7 @@ impl Sleeper {
     /// A full journal makes its thread switch to dense buckets, which are faster for a few busy
     /// histograms. Polling would prevent that switch. It therefore begins only after a snapshot has
     /// discarded a thread's dense buckets because they were no faster than the journal.
-    fn check_journals(&mut self) -> bool {
+    fn check_journals_busy(&mut self) -> bool {
         let cutter = locks::cutter();
         let read_before = std::mem::replace(&mut self.journals_read, cutter.journals_read());
         let discarded_before =
@@ -90,7 +90,7 @@ impl Sleeper {
     pub(super) fn sleep_until(&mut self, due: Option<Instant>) -> bool {
         // Without a deadline, the loop sleeps for a day at a time.
         const ONE_DAY: Duration = Duration::from_secs(86_400);
-        let is_busy = self.check_journals();
+        let is_busy = self.check_journals_busy();
         loop {
             let remaining =
                 due.map_or(ONE_DAY, |due| due.saturating_duration_since(Instant::now()));

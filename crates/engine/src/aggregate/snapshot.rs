@@ -44,11 +44,11 @@ pub(super) struct SnapshotBuilder {
     pub(super) layout: Option<Arc<Layout>>,
     pub(super) sources: Sources,
     /// The last complete snapshot, which may be from the registry's previous engine.
-    pub(super) base: Option<Arc<Snapshot>>,
-    /// The complete snapshot before `base`. If no reader still holds it, its columns are reused for
-    /// the next snapshot.
+    pub(super) last_complete: Option<Arc<Snapshot>>,
+    /// The complete snapshot before `last_complete`. If no reader still holds it, its columns are
+    /// reused for the next snapshot.
     pub(super) spare: Option<Arc<Snapshot>>,
-    /// Whether the layout and histograms of `base` have already been copied into `spare`.
+    /// Whether the layout and histograms of `last_complete` have already been copied into `spare`.
     pub(super) is_spare_current: bool,
     /// Whether snapshots include the increase of each histogram. Set once there is a subscriber.
     pub(super) tracks_gains: bool,
@@ -70,17 +70,17 @@ impl SnapshotBuilder {
     /// Builds the snapshot that follows `last`.
     pub(super) fn build(&mut self, clock: &dyn Clock, last: &Snapshot) -> BuiltSnapshot {
         let collector_panics = self.callbacks.run_collectors(self.registry.inner.collectors());
-        // Start from a copy of `base`, reusing the memory of the spare snapshot if possible.
+        // Start from a copy of `last_complete`, reusing the spare snapshot's memory if possible.
         let spare = self.spare.take().and_then(Arc::into_inner);
         let is_spare_current = std::mem::take(&mut self.is_spare_current) && spare.is_some();
         let mut columns =
             spare.map_or_else(Columns::default, |mut spare| std::mem::take(spare.columns_mut()));
-        if let Some(base) = self.base.as_ref().filter(|_| !is_spare_current) {
-            columns.catch_up(base.columns());
+        if let Some(last_complete) = self.last_complete.as_ref().filter(|_| !is_spare_current) {
+            columns.catch_up(last_complete.columns());
         }
         let mut cutter = locks::cutter();
         let registry = self.registry.inner.clone();
-        let slowest_tables = registry.lock().slowest.all();
+        let slowest_tables = registry.lock().slowest.list_and_prune();
         let moment = clock.now();
         let slowest = DrainedOperations::from_tables(&slowest_tables);
         let ended_count = registry.ended_count();
@@ -97,10 +97,10 @@ impl SnapshotBuilder {
         // Series that are new in this snapshot started after `since`.
         let since = if last.generation() == 0 { self.started } else { last.moment() };
         let empty = Snapshot::none(moment);
-        let base = self.base.as_deref().unwrap_or(&empty);
+        let last_complete = self.last_complete.as_deref().unwrap_or(&empty);
         // If the clock stepped back, rebuild the layout so that no series starts in the future.
         let reusable_layout = self.layout.as_ref().filter(|_| since.unix <= moment.unix);
-        let previous_layout = self.layout.as_ref().unwrap_or(&base.columns().layout);
+        let previous_layout = self.layout.as_ref().unwrap_or(&last_complete.columns().layout);
         let since = since.unix.min(moment.unix);
         // A histogram's first duration changes its unit, so look for those before the layout is
         // built.
@@ -108,8 +108,8 @@ impl SnapshotBuilder {
         let layout =
             layout_of(&registry, reusable_layout, &self.constant_labels, previous_layout, since);
         self.sources.set_layout(&layout);
-        let (mut columns, callbacks) = self.read_totals(&mut cutter, &cut, moment, base, columns);
-        let (rejected, rejection_errors) = self.rejected(&cutter);
+        let (mut columns, callbacks) = self.read_totals(&mut cutter, &cut, moment, last_complete, columns);
+        let (rejected, rejection_errors) = self.describe_rejected(&cutter);
         registry.keep_final_values(ended_count, &columns);
         let removed = registry.remove_ended(ended_count);
         drop(cutter);
@@ -137,8 +137,8 @@ impl SnapshotBuilder {
         let snapshot = Arc::new(Snapshot::new(header, columns));
         self.layout = Some(layout);
         if cut.is_complete() {
-            // This snapshot becomes the base, and no index has been reassigned since.
-            self.spare = self.base.replace(snapshot.clone());
+            // This is now the last complete snapshot, and no index has been reassigned since.
+            self.spare = self.last_complete.replace(snapshot.clone());
             self.sources.reassigned = Some(Vec::new());
         }
         BuiltSnapshot { snapshot, cut, panics: panics + collector_panics }
@@ -147,30 +147,30 @@ impl SnapshotBuilder {
     /// Brings the histograms of the spare snapshot up to date, unless a reader still holds that
     /// snapshot. This frees the old bucket counts that it kept in memory.
     pub(super) fn release_old_counts(&mut self) {
-        if let (Some(spare), Some(base)) = (self.spare.as_mut().and_then(Arc::get_mut), &self.base)
+        if let (Some(spare), Some(last_complete)) = (self.spare.as_mut().and_then(Arc::get_mut), &self.last_complete)
         {
-            spare.columns_mut().catch_up(base.columns());
+            spare.columns_mut().catch_up(last_complete.columns());
             self.is_spare_current = true;
         }
     }
 
     /// Copies this registry's totals from the cutter into `columns`, and expires idle series.
-    /// `columns` must match `base`, the last complete snapshot. Also returns the gauge callbacks to
-    /// call, with their scalar indices.
+    /// `columns` must match `last_complete`. Also returns the gauge callbacks to call, with
+    /// their scalar indices.
     fn read_totals(
         &self,
         cutter: &mut Cutter,
         cut: &Cut,
         moment: Moment,
-        base: &Snapshot,
+        last_complete: &Snapshot,
         mut columns: Columns,
     ) -> (Columns, Vec<(usize, Callback)>) {
         let (sources, layout) = (&self.sources, &self.sources.layout);
         let (mut callbacks, mut pages) = (Vec::new(), PageReader::default());
-        histograms::carry_over(sources, &mut columns);
+        histograms::adapt_to_layout(sources, &mut columns);
         let mut gains = self.tracks_gains.then_some(std::mem::take(&mut columns.gains));
         if let Some(gains) = &mut gains {
-            gains.reset(layout.histograms, &base.columns().gains);
+            gains.reset(layout.histograms, &last_complete.columns().gains);
         }
         histograms::read(sources, cutter, &mut pages, moment.unix, &mut columns, gains.as_mut());
         sources.read_slots(cutter, columns.cut_number, &mut columns.scalars);
@@ -235,7 +235,7 @@ impl SnapshotBuilder {
 
     /// Describes the `static` handles that could not be registered. Returns the name and update
     /// count of each handle, and a parallel list of the errors.
-    fn rejected(&self, cutter: &Cutter) -> (Vec<(String, u64)>, Vec<Error>) {
+    fn describe_rejected(&self, cutter: &Cutter) -> (Vec<(String, u64)>, Vec<Error>) {
         let tables = self.registry.inner.lock();
         let describe =
             |r: &Rejected| ((r.name.clone(), rejected_updates(cutter, r)), r.error.clone());

@@ -25,7 +25,7 @@ pub(super) struct Source {
 
 /// An index in the scalars or in the histograms of a snapshot.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Column {
+pub(super) enum ValueIndex {
     Scalar(u32),
     Histogram(u32),
 }
@@ -46,7 +46,7 @@ pub(super) struct Sources {
     pub(super) histograms: Vec<Option<Source>>,
     /// The indices that have gained or lost a series since the last complete snapshot. `None` if
     /// any index may have.
-    pub(super) reassigned: Option<Vec<Column>>,
+    pub(super) reassigned: Option<Vec<ValueIndex>>,
 }
 
 impl Sources {
@@ -64,8 +64,8 @@ impl Sources {
             && reassigned.len() <= last.len()
             && let Some(changes) = changes
         {
-            reassigned.extend(changes.removed.iter().map(|position| column_of(&last, *position)));
-            reassigned.extend(changes.added.iter().map(|position| column_of(layout, *position)));
+            reassigned.extend(changes.removed.iter().map(|position| index_of(&last, *position)));
+            reassigned.extend(changes.added.iter().map(|position| index_of(layout, *position)));
             self.reassigned = Some(reassigned);
         }
         // An incremental update is possible only if both layouts have the same families.
@@ -97,9 +97,9 @@ impl Sources {
     fn update(&mut self, last: &Layout, changes: &Changes) {
         let mut removed_indices = Vec::new();
         for &position in &changes.removed {
-            match column_of(last, position) {
-                Column::Histogram(index) => self.histograms[index as usize] = None,
-                Column::Scalar(index) => match self.slot_by_scalar[index as usize] {
+            match index_of(last, position) {
+                ValueIndex::Histogram(index) => self.histograms[index as usize] = None,
+                ValueIndex::Scalar(index) => match self.slot_by_scalar[index as usize] {
                     NONE => removed_indices.push(index as usize),
                     slot => {
                         self.slot_by_scalar[index as usize] = NONE;
@@ -152,8 +152,8 @@ impl Sources {
             return;
         };
         grow(values, self.slot_by_scalar.len(), || 0);
-        for &column in reassigned {
-            if let Column::Scalar(index) = column {
+        for &value_index in reassigned {
+            if let ValueIndex::Scalar(index) = value_index {
                 values[index as usize] =
                     cutter.scalar(self.slot_by_scalar[index as usize] as usize);
             }
@@ -166,12 +166,12 @@ impl Sources {
     }
 }
 
-fn column_of(layout: &Layout, Position { family, at }: Position) -> Column {
+fn index_of(layout: &Layout, Position { family, at }: Position) -> ValueIndex {
     let family = &layout.families[family];
     let index = family.series[at].value_index as u32;
     if is_histogram(family.definition.kind) {
-        Column::Histogram(index)
+        ValueIndex::Histogram(index)
     } else {
-        Column::Scalar(index)
+        ValueIndex::Scalar(index)
     }
 }

@@ -1,5 +1,5 @@
 //! Accounts for the memory that components use. A long-lived consumer (a history or a queue) has a
-//! [`Claim`] with its own limit. Requests share the remainder, each through a reservation called a
+//! [`Claim`] with its own limit. Requests share the remainder, each through a
 //! [`Reservation`]. A [`Cache`] releases its memory when a request needs it.
 
 use super::lock_budget;
@@ -28,10 +28,10 @@ const STEP_BYTES: usize = 256 << 10;
 
 /// The share of the memory budget for one history or queue. Dropping it releases the share.
 #[derive(Debug)]
-pub struct Claim(Arc<Share>);
+pub struct Claim(Arc<ClaimState>);
 
 #[derive(Debug)]
-struct Share {
+struct ClaimState {
     part: MemoryPart,
     /// The configured maximum. Like the other sizes, it is in bytes.
     max: usize,
@@ -44,13 +44,13 @@ struct Share {
 pub(super) struct Ledger {
     /// The budget in bytes, or `None` if no budget is set.
     total: Option<usize>,
-    shares: Vec<Arc<Share>>,
+    claims: Vec<Arc<ClaimState>>,
     /// Each cache, with the [`process_tag`] of the process that registered it.
     caches: Vec<(u64, Weak<dyn Cache>)>,
 }
 
 pub(super) static LEDGER: ForkLock<Ledger> =
-    ForkLock::new(Ledger { total: None, shares: Vec::new(), caches: Vec::new() });
+    ForkLock::new(Ledger { total: None, claims: Vec::new(), caches: Vec::new() });
 
 /// The memory that requests have reserved. The low bits count steps of [`STEP_BYTES`], and the high
 /// bits hold the [`process_tag`] of the process that reserved them. All atomics in this file use
@@ -75,13 +75,13 @@ fn process_tag() -> u64 {
     locks::forks() << TAG_SHIFT
 }
 
-/// Returns the steps in `word` if it has the tag `process`, and zero otherwise.
-fn reserved_steps(word: u64, process: u64) -> u64 {
-    if word >> TAG_SHIFT == process >> TAG_SHIFT { word ^ process } else { 0 }
+/// Returns the steps in `word` if it has the tag `owner_tag`, and zero otherwise.
+fn reserved_steps(word: u64, owner_tag: u64) -> u64 {
+    if word >> TAG_SHIFT == owner_tag >> TAG_SHIFT { word ^ owner_tag } else { 0 }
 }
 
 /// Sets the memory budget, in bytes.
-pub(super) fn set(total: Option<usize>) {
+pub(super) fn set_budget(total: Option<usize>) {
     let mut ledger = ledger();
     ledger.total = total;
     ledger.distribute();
@@ -117,18 +117,18 @@ fn release_caches() {
 
 /// Adds `steps` to `account` unless the total would exceed `limit` bytes.
 fn try_reserve(account: &AtomicU64, steps: u64, limit: usize) -> bool {
-    let process = process_tag();
+    let owner_tag = process_tag();
     let add_steps = |word| {
-        let steps = reserved_steps(word, process) + steps;
-        (steps <= (limit / STEP_BYTES) as u64).then_some(process + steps)
+        let steps = reserved_steps(word, owner_tag) + steps;
+        (steps <= (limit / STEP_BYTES) as u64).then_some(owner_tag + steps)
     };
     account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add_steps).is_ok()
 }
 
-/// Releases the `steps` that the process with the tag `process` reserved in `account`. Does nothing
-/// if the account now has another tag.
-fn unreserve(account: &AtomicU64, steps: u64, process: u64) {
-    let subtract_steps = |word| (word >> TAG_SHIFT == process >> TAG_SHIFT).then(|| word - steps);
+/// Releases the `steps` that the process with the tag `owner_tag` reserved in `account`. Does
+/// nothing if the account now has another tag.
+fn unreserve(account: &AtomicU64, steps: u64, owner_tag: u64) {
+    let subtract_steps = |word| (word >> TAG_SHIFT == owner_tag >> TAG_SHIFT).then(|| word - steps);
     let _ = account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, subtract_steps);
 }
 
@@ -139,16 +139,16 @@ impl Ledger {
     fn distribute(&self) {
         let mut claimed = 0;
         for (part, divisor) in [(MemoryPart::History, 2), (MemoryPart::Queues, 4)] {
-            let shares = || self.shares.iter().filter(|share| share.part == part);
-            let requested: u128 = shares().map(|share| share.max as u128).sum();
+            let claims = || self.claims.iter().filter(|claim| claim.part == part);
+            let requested: u128 = claims().map(|claim| claim.max as u128).sum();
             let available = self.total.map_or(u128::MAX, |total| (total / divisor) as u128);
-            for share in shares() {
+            for claim in claims() {
                 let limit = if requested <= available {
-                    share.max
+                    claim.max
                 } else {
-                    (share.max as u128 * available / requested) as usize
+                    (claim.max as u128 * available / requested) as usize
                 };
-                share.limit.store(limit, Ordering::Relaxed);
+                claim.limit.store(limit, Ordering::Relaxed);
                 claimed = limit.saturating_add(claimed);
             }
         }
@@ -161,12 +161,12 @@ impl Ledger {
 impl Claim {
     /// Claims up to `max` bytes for `part`. The budget may allow less.
     pub fn new(part: MemoryPart, max: usize) -> Claim {
-        let share = Share { part, max, limit: AtomicUsize::new(max), used: AtomicUsize::new(0) };
-        let share = Arc::new(share);
+        let claim = ClaimState { part, max, limit: AtomicUsize::new(max), used: AtomicUsize::new(0) };
+        let claim = Arc::new(claim);
         let mut ledger = ledger();
-        ledger.shares.push(share.clone());
+        ledger.claims.push(claim.clone());
         ledger.distribute();
-        Claim(share)
+        Claim(claim)
     }
 
     /// Returns the number of bytes that the owner may currently use.
@@ -183,7 +183,7 @@ impl Claim {
 impl Drop for Claim {
     fn drop(&mut self) {
         let mut ledger = ledger();
-        ledger.shares.retain(|share| !Arc::ptr_eq(share, &self.0));
+        ledger.claims.retain(|claim| !Arc::ptr_eq(claim, &self.0));
         ledger.distribute();
     }
 }
@@ -197,7 +197,7 @@ pub struct Reservation {
     /// The part of `steps` that counts in [`QUERY_STEPS`].
     query_steps: u64,
     /// The [`process_tag`] of the process that made the reservation.
-    process: u64,
+    owner_tag: u64,
 }
 
 impl Reservation {
@@ -212,10 +212,10 @@ impl Reservation {
     /// The extra quarter lets rules run while scrape responses are still being sent. Queries other
     /// than rules never get the last quarter of the pool.
     pub fn grow_to(&mut self, bytes: usize, quarters: usize) -> Result<(), usize> {
-        let process = process_tag();
-        if self.process != process {
+        let owner_tag = process_tag();
+        if self.owner_tag != owner_tag {
             // The reservation is new, or was inherited through `fork`. Start from zero.
-            *self = Reservation { steps: 0, query_steps: 0, process };
+            *self = Reservation { steps: 0, query_steps: 0, owner_tag };
         }
         let extra_steps = (bytes.div_ceil(STEP_BYTES) as u64).saturating_sub(self.steps);
         if extra_steps == 0 {
@@ -231,7 +231,7 @@ impl Reservation {
         if !try_reserve(&REQUEST_STEPS, extra_steps, limit_with_scrapes) {
             release_caches();
             if !try_reserve(&REQUEST_STEPS, extra_steps, limit_with_scrapes) {
-                unreserve(&QUERY_STEPS, query_steps, process);
+                unreserve(&QUERY_STEPS, query_steps, owner_tag);
                 return Err(limit);
             }
         }
@@ -243,8 +243,8 @@ impl Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        unreserve(&REQUEST_STEPS, self.steps, self.process);
-        unreserve(&QUERY_STEPS, self.query_steps, self.process);
+        unreserve(&REQUEST_STEPS, self.steps, self.owner_tag);
+        unreserve(&QUERY_STEPS, self.query_steps, self.owner_tag);
     }
 }
 
@@ -262,11 +262,11 @@ impl Memory {
     pub fn now() -> Memory {
         let ledger = ledger();
         let usage = |part| {
-            let shares = || ledger.shares.iter().filter(|share| share.part == part);
-            let sum = |field: fn(&Share) -> &AtomicUsize| {
-                shares().map(|share| field(share).load(Ordering::Relaxed)).sum::<usize>()
+            let claims = || ledger.claims.iter().filter(|claim| claim.part == part);
+            let sum = |field: fn(&ClaimState) -> &AtomicUsize| {
+                claims().map(|claim| field(claim).load(Ordering::Relaxed)).sum::<usize>()
             };
-            (part, sum(|share| &share.used), sum(|share| &share.limit))
+            (part, sum(|claim| &claim.used), sum(|claim| &claim.limit))
         };
         let steps = reserved_steps(REQUEST_STEPS.load(Ordering::Relaxed), process_tag());
         let requests_limit = REQUESTS_LIMIT.load(Ordering::Relaxed);

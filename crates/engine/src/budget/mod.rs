@@ -81,8 +81,8 @@ impl Budget {
     /// Returns an error if a limit is below its minimum, or if the CPU fraction is not finite.
     pub fn apply(self) -> Result<(), Error> {
         self.check()?;
-        memory::set(self.memory);
-        processor::set(self.processor);
+        memory::set_budget(self.memory);
+        processor::set_budget(self.processor);
         Ok(())
     }
 

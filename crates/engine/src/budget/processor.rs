@@ -188,7 +188,7 @@ fn planner() -> Held<'static, Planner> {
 }
 
 /// Sets the CPU budget, as a fraction of one CPU, and fills the token bucket.
-pub(super) fn set(budget: Option<f64>) {
+pub(super) fn set_budget(budget: Option<f64>) {
     let mut planner = planner();
     planner.budget = budget;
     HAS_BUDGET.store(budget.is_some(), Ordering::Relaxed);
@@ -202,7 +202,7 @@ pub(crate) fn update_plan() {
 }
 
 /// Describes what is throttled to stay within the budget, if anything is.
-pub(crate) fn throttling() -> Option<String> {
+pub(crate) fn describe_throttling() -> Option<String> {
     if !HAS_BUDGET.load(Ordering::Relaxed) {
         return None;
     }

@@ -182,7 +182,7 @@ impl Apart {
 }
 
 /// The defaults of a series' panel.
-pub(super) struct Defaults {
+pub(super) struct PanelDefaults {
     pub(super) kind: PanelKind,
     pub(super) unit: PanelUnit,
     pub(super) targets: Vec<Target>,
@@ -193,7 +193,7 @@ const QUANTILES: [(&str, &str); 3] = [("0.5", "p50"), ("0.99", "p99"), ("0.999",
 
 /// Returns the default panel for a series' type: rates for counters, values for gauges, and a heat
 /// map with quantiles for histograms.
-pub(super) fn defaults(name: &str, metric_kind: Kind, recorded_unit: Unit) -> Defaults {
+pub(super) fn panel_defaults(name: &str, metric_kind: Kind, recorded_unit: Unit) -> PanelDefaults {
     let (kind, targets) = match metric_kind {
         Kind::Counter | Kind::FloatCounter => {
             (PanelKind::Lines, vec![Target::new(format!("rate({name}[{WINDOW}])"), "")])
@@ -225,5 +225,5 @@ pub(super) fn defaults(name: &str, metric_kind: Kind, recorded_unit: Unit) -> De
         (Unit::Ratio, _) => PanelUnit::Ratio,
         _ => PanelUnit::Number,
     };
-    Defaults { kind, unit, targets }
+    PanelDefaults { kind, unit, targets }
 }

@@ -30,12 +30,12 @@ impl<'a> Rename<'a> {
         let mut out = String::with_capacity(expression.len());
         let mut rest = expression;
         while let Some(first) = rest.chars().next() {
-            let end = match first {
+            let token_len = match first {
                 '"' | '\'' | '`' => quoted(rest),
                 c if is_of_name(c) => rest.find(|c| !is_of_name(c)).unwrap_or(rest.len()),
                 c => c.len_utf8(),
             };
-            let (token, after) = rest.split_at(end);
+            let (token, after) = rest.split_at(token_len);
             match is_of_name(first).then(|| self.renamed(token)).flatten() {
                 Some(name) => out += &name,
                 None => out += token,

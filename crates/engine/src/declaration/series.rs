@@ -1,7 +1,7 @@
 //! A declared series: its registration settings, question, panels and alerts.
 
 use super::alert::Alert;
-use super::panel::{Apart, Panel, PanelKind, PanelUnit, Target, Threshold, defaults};
+use super::panel::{Apart, Panel, PanelKind, PanelUnit, Target, Threshold, panel_defaults};
 use super::prefix::Rename;
 use crate::options::Options;
 use std::time::Duration;
@@ -391,7 +391,7 @@ impl Series {
     /// thresholds. On every panel, the alerts' expressions come first, in the same order as their
     /// thresholds.
     pub fn panels(&self) -> Vec<Panel> {
-        let by_type = defaults(self.full_name(), self.kind(), self.recorded_unit());
+        let by_type = panel_defaults(self.full_name(), self.kind(), self.recorded_unit());
         let mut panels = vec![Panel {
             title: match self.0.title {
                 "" => default_title(self.0.name),

@@ -120,9 +120,9 @@ impl Table {
     ///
     /// `fill` is called a second time in the update that first splits or converts a histogram.
     pub fn update(&mut self, fill: impl Fn(&mut Update<'_>)) -> Vec<Refusal> {
-        let mut refusals = self.apply(&fill);
+        let mut refusals = self.run_update(&fill);
         if refusals.iter().any(|refusal| matches!(refusal.cause, Cause::Bounds | Cause::Shape)) {
-            refusals = self.apply(&fill);
+            refusals = self.run_update(&fill);
         }
         self.interrupted = ByKey::default();
         self.split.retain(|_, update_number| *update_number == self.update_number);
@@ -140,7 +140,7 @@ impl Table {
                 self.interrupted.insert(key.clone(), last);
             }
         }
-        self.apply(&fill);
+        self.run_update(&fill);
     }
 
     /// Returns the number of series.
@@ -156,24 +156,24 @@ impl Table {
     /// Returns `true` if the last update has set this series, and the registry has accepted it.
     pub fn contains(&self, key: SeriesKey<'_>) -> bool {
         let mut bytes = Vec::new();
-        key.write(&mut bytes);
+        key.encode_into(&mut bytes);
         self.series.contains_key(&bytes[..])
     }
 
     /// Stores in the registry the observations from which the quantile series `key` is computed.
     /// Call this just before the series [ends](Table::end).
-    pub(crate) fn keep_quantile(&self, key: SeriesKey<'_>, values: FinalQuantile) {
+    pub(crate) fn keep_quantile_values(&self, key: SeriesKey<'_>, values: FinalQuantile) {
         let mut bytes = Vec::new();
-        key.write(&mut bytes);
+        key.encode_into(&mut bytes);
         let handle = self.series.get(&bytes[..]).and_then(|entry| entry.handle.as_ref());
         if let Some(handle) = handle
             && let Some(registry) = self.registry()
         {
-            registry.keep_quantile(handle, values);
+            registry.keep_quantile_values(handle, values);
         }
     }
 
-    fn apply(&mut self, fill: &dyn Fn(&mut Update<'_>)) -> Vec<Refusal> {
+    fn run_update(&mut self, fill: &dyn Fn(&mut Update<'_>)) -> Vec<Refusal> {
         let mut update = Update::begin(self);
         fill(&mut update);
         update.finish()

@@ -34,7 +34,7 @@ impl<'a> SeriesKey<'a> {
     }
 
     /// Replaces the contents of `bytes` with an encoding of this key, for use as a map key.
-    pub(super) fn write(&self, bytes: &mut Vec<u8>) {
+    pub(super) fn encode_into(&self, bytes: &mut Vec<u8>) {
         // Neither separator occurs in UTF-8.
         const TEXT_SEPARATOR: u8 = 0xff;
         const BOUND_SEPARATOR: u8 = 0xfe;
@@ -119,16 +119,16 @@ type Describe<'a> = &'a dyn Fn() -> (Definition, LabelPairs);
 pub struct Update<'a> {
     table: &'a mut Table,
     values: Values,
-    /// The [encoded](SeriesKey::write) key of the series that is being set.
+    /// The [encoded](SeriesKey::encode_into) key of the series that is being set.
     key: Vec<u8>,
-    added: Vec<(Pending, NewSeries)>,
+    added: Vec<(PendingSeries, NewSeries)>,
     removed: Vec<Entry>,
     refusals: Vec<Refusal>,
 }
 
 /// A new series that is waiting for the registry to accept or refuse it.
 #[derive(Debug)]
-struct Pending {
+struct PendingSeries {
     key: Box<[u8]>,
     /// The [metric name](SeriesKey::name), if the series is a histogram.
     histogram_name: Option<String>,
@@ -163,7 +163,7 @@ impl<'a> Update<'a> {
         {
             let counts = explicit.cumulative().iter().copied();
             let buckets = explicit.bounds().iter().copied().zip(counts);
-            return self.set_parts(key, buckets, explicit.sum(), explicit.count(), &describe);
+            return self.set_split_histogram(key, buckets, explicit.sum(), explicit.count(), &describe);
         }
         let is_counted_from_zero = self.table.origin == Origin::Collected;
         if let ExternalValue::Histogram(histogram) = value
@@ -186,7 +186,7 @@ impl<'a> Update<'a> {
         let Table { reshaped, series, update_number, .. } = &mut *self.table;
         let (target, last_set) = reshaped.get_mut(key.name)?;
         *last_set = *update_number;
-        key.write(&mut self.key);
+        key.encode_into(&mut self.key);
         let last = match series.get(&self.key[..]).map(|entry| entry.place) {
             Some(Place::Histogram(index)) => Some(&*self.values.histograms[index].histogram),
             _ => None,
@@ -201,7 +201,7 @@ impl<'a> Update<'a> {
 
     /// Sets a histogram as `_bucket`, `_sum` and `_count` series. The metric stays split for as
     /// long as it has series.
-    pub(super) fn set_parts(
+    pub(super) fn set_split_histogram(
         &mut self,
         histogram_key: SeriesKey<'_>,
         buckets: impl Iterator<Item = (f64, u64)>,
@@ -241,11 +241,11 @@ impl<'a> Update<'a> {
         describe: Describe<'_>,
         is_counted_from_zero: bool,
     ) {
-        key.write(&mut self.key);
+        key.encode_into(&mut self.key);
         let Table { series, interrupted, update_number, .. } = &mut *self.table;
         if let Some(entry) = series.get_mut(&self.key[..]) {
             if entry.update_number == *update_number {
-                return self.refusals.push(duplicate(describe().0));
+                return self.refusals.push(duplicate_refusal(describe().0));
             }
             if entry.try_continue(kind, value, &mut self.values) {
                 entry.update_number = *update_number;
@@ -279,7 +279,7 @@ impl<'a> Update<'a> {
             Some(Baseline::Histogram(last)) => Some(last.clone()),
             _ => None,
         };
-        let pending = Pending { key: self.key[..].into(), histogram_name, resumed };
+        let pending = PendingSeries { key: self.key[..].into(), histogram_name, resumed };
         self.added.push((pending, NewSeries { definition, labels, external }));
     }
 
@@ -338,7 +338,7 @@ impl<'a> Update<'a> {
         }
         let (pending, added): (Vec<_>, Vec<_>) = added.into_iter().unzip();
         let results = registry.replace_external(discarded, added, || table.page.set(values));
-        for (Pending { key, histogram_name, resumed }, result) in pending.into_iter().zip(results) {
+        for (PendingSeries { key, histogram_name, resumed }, result) in pending.into_iter().zip(results) {
             match result {
                 Ok(handle) => {
                     table.series.entry(key).and_modify(|entry| entry.handle = Some(handle));
@@ -429,7 +429,7 @@ fn continues(current: Option<f64>, previous: Option<f64>) -> bool {
     current.is_some() == previous.is_some() && !has_decreased
 }
 
-fn duplicate(definition: Definition) -> Refusal {
+fn duplicate_refusal(definition: Definition) -> Refusal {
     let existing = "a series with the same labels in the same input".to_owned();
     let error = Error::Conflict { existing, refused: definition.to_string() };
     Refusal { name: definition.name, cause: Cause::Duplicate, error }

@@ -6,7 +6,7 @@ use super::family::enums::{EnumFamily, EnumLabels, LabelEnum};
 use super::family::typed::TypedFamily;
 use super::family::typed_labels::TypedLabels;
 use super::handle::HandleSlot;
-use super::state_set::{StateSet, states};
+use super::state_set::{StateSet, state_labels};
 use crate::options::Options;
 use crate::registry::members::Members;
 use crate::registry::{HeldSlot, Registry};
@@ -259,8 +259,8 @@ impl MetricBuilder<'_> {
         let with_constant_labels =
             |state: Vec<(String, String)>| [&self.labels[..], &state[..]].concat();
         let states: Vec<_> =
-            states::<S>(&definition.name).into_iter().map(with_constant_labels).collect();
-        Ok(StateSet::from_bound(self.registry.bind(&definition, &states)?))
+            state_labels::<S>(&definition.name).into_iter().map(with_constant_labels).collect();
+        Ok(StateSet::from_held(self.registry.bind(&definition, &states)?))
     }
 
     /// Registers a histogram.
@@ -283,7 +283,7 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// See [`MetricBuilder::counter`].
     pub fn enum_family<M: Metric, L: EnumLabels>(self) -> Result<EnumFamily<M, L>, Error> {
-        Ok(EnumFamily::from_bound(self.bind_combinations(M::KIND, L::COUNT, L::pairs)?))
+        Ok(EnumFamily::from_held(self.bind_combinations(M::KIND, L::COUNT, L::pairs)?))
     }
 
     /// Registers the series of an enum family, which has `count` combinations of label values.
@@ -322,7 +322,7 @@ impl MetricBuilder<'_> {
     /// Returns the errors of [`MetricBuilder::counter`], or an error if the number of keys is not
     /// `N`.
     pub fn keyed_family<M: Metric, const N: usize>(self) -> Result<Family<M, N>, Error> {
-        Ok(Family::from_members(self.members(M::KIND, N)?))
+        Ok(Family::from_members(self.register_members(M::KIND, N)?))
     }
 
     /// Registers a family whose labels have the types `L`.
@@ -343,12 +343,12 @@ impl MetricBuilder<'_> {
         mut self,
     ) -> Result<TypedFamily<M, L>, Error> {
         self.options.encodings = L::ENCODINGS;
-        Ok(TypedFamily::from_members(self.members(M::KIND, L::ENCODINGS.len())?))
+        Ok(TypedFamily::from_members(self.register_members(M::KIND, L::ENCODINGS.len())?))
     }
 
     /// Registers a family that must have `width` dynamic labels, and returns the table of its
     /// series. This function is not generic, so it is compiled only once.
-    pub(crate) fn members(mut self, kind: Kind, width: usize) -> Result<Arc<Members>, Error> {
+    pub(crate) fn register_members(mut self, kind: Kind, width: usize) -> Result<Arc<Members>, Error> {
         if self.keys.len() != width {
             return Err(Error::InvalidSetting {
                 setting: "keys",

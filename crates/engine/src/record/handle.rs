@@ -21,7 +21,7 @@ use tachometer_kernel::sync::held::Busy;
 pub(crate) type Combinations = Vec<Vec<(String, String)>>;
 
 /// The labels of a handle that has one series.
-pub(crate) fn single() -> Combinations {
+pub(crate) fn single_series() -> Combinations {
     vec![vec![]]
 }
 
@@ -113,7 +113,7 @@ impl HandleSlot {
         Some(options.definition(Registry::global(), kind, name, help))
     }
 
-    /// Registers a `static` handle, and returns the reason if the registry refuses it.
+    /// Registers a `static` handle, and returns the reason if the registry rejects it.
     pub(crate) fn register(
         &self,
         kind: Kind,
@@ -196,7 +196,7 @@ impl HandleSlot {
 
     /// Returns a slot for another handle that records through `route`, which must lead to one of
     /// the slots that this handle keeps alive.
-    pub(crate) fn share(&self, route: Route) -> HandleSlot {
+    pub(crate) fn with_route(&self, route: Route) -> HandleSlot {
         Self::new(route, self.details.held().map_or(Details::declared("", ""), Details::holding))
     }
 
@@ -225,6 +225,7 @@ macro_rules! scalar_handle {
     ($(#[$doc:meta])* $name:ident, $(#[$ref_doc:meta])* $reference:ident, $kind:ident) => {
         $(#[$doc])*
         pub struct $name {
+            /// The slot that the handle records in.
             place: $crate::record::handle::HandleSlot,
         }
 
@@ -263,7 +264,7 @@ macro_rules! scalar_handle {
             /// definition.
             pub fn register(&self) -> Result<(), $crate::Error> {
                 let (kind, buckets) = ($crate::Kind::$kind, &$crate::Buckets::Auto);
-                self.place.register(kind, buckets, $crate::record::handle::single)
+                self.place.register(kind, buckets, $crate::record::handle::single_series)
             }
 
             /// Unregisters the series, and the rest of its enum family if it has one, as described
@@ -282,7 +283,7 @@ macro_rules! scalar_handle {
             /// Returns a borrowed reference to the series, and registers a `static` if necessary.
             #[inline(always)]
             pub(crate) fn as_ref(&self) -> $reference<'_> {
-                let slot = self.place.scalar($crate::Kind::$kind, $crate::record::handle::single);
+                let slot = self.place.scalar($crate::Kind::$kind, $crate::record::handle::single_series);
                 $reference { slot, handle: std::marker::PhantomData }
             }
         }

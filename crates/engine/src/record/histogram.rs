@@ -1,6 +1,6 @@
 //! `Histogram`: a distribution, in HDR buckets.
 
-use super::handle::{HandleSlot, histogram_setters, single};
+use super::handle::{HandleSlot, histogram_setters, single_series};
 use super::timer::{SampledTimer, Timer};
 use crate::{Buckets, Error, Kind};
 use std::marker::PhantomData;
@@ -30,6 +30,7 @@ use tachometer_model::durations::DurationScale;
 /// ```
 #[repr(C)]
 pub struct Histogram {
+    /// The slot that the handle records in.
     place: HandleSlot,
     buckets: Buckets,
 }
@@ -65,7 +66,7 @@ impl Histogram {
     /// Returns an error if the name is invalid or is already registered with a different
     /// definition.
     pub fn register(&self) -> Result<(), Error> {
-        self.place.register(Kind::Histogram, &self.buckets, single)
+        self.place.register(Kind::Histogram, &self.buckets, single_series)
     }
 
     /// Unregisters the series, and the rest of its enum family if it has one, as described for
@@ -89,7 +90,7 @@ impl Histogram {
     pub(crate) fn as_ref(&self) -> HistogramRef<'_> {
         match self.place.route() {
             route if route.is_ready() => HistogramRef::new(route, 0),
-            _ => HistogramRef::new(self.place.resolve(Kind::Histogram, &self.buckets, single), 0),
+            _ => HistogramRef::new(self.place.resolve(Kind::Histogram, &self.buckets, single_series), 0),
         }
     }
 
@@ -225,7 +226,7 @@ impl<'a> HistogramRef<'a> {
     /// Returns a reference to the slot that holds the series' durations, and the value to record
     /// there for `duration`.
     #[inline(always)]
-    pub(crate) fn convert(self, duration: Duration) -> (Self, u64) {
+    pub(crate) fn slot_and_value_for(self, duration: Duration) -> (Self, u64) {
         (HistogramRef { slot: self.scale.slot(self.slot), ..self }, self.scale.value(duration))
     }
 

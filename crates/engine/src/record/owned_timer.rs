@@ -1,6 +1,6 @@
 //! Timers that do not borrow a histogram's handle.
 
-use crate::registry::members::Reservation;
+use crate::registry::members::SeriesReservation;
 use crate::{Histogram, Lookup, Stamp};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -40,7 +40,7 @@ pub struct LookupTimer<'a, const N: usize> {
 struct ReservedSeries<'a, const N: usize> {
     lookup: Lookup<'a, Histogram, N>,
     /// Used to detect whether the series was removed after the timer started.
-    reservation: Reservation,
+    reservation: SeriesReservation,
 }
 
 impl<const N: usize> ReservedSeries<'_, N> {

@@ -30,7 +30,7 @@ impl Counter {
 impl CounterRef<'_> {
     /// Returns the current count; see [`Counter::value`].
     pub fn value(self) -> u64 {
-        latest(self.slot)
+        current_total(self.slot)
     }
 }
 
@@ -47,7 +47,7 @@ impl UpDownCounter {
 impl UpDownCounterRef<'_> {
     /// Returns the current count; see [`UpDownCounter::value`].
     pub fn value(self) -> i64 {
-        latest(self.slot) as i64
+        current_total(self.slot) as i64
     }
 }
 
@@ -55,7 +55,7 @@ impl UpDownCounterRef<'_> {
 ///
 /// Returns zero for the slot [`SINK`]. All handles that have no storage of their own write to that
 /// slot, so its contents are meaningless.
-pub(crate) fn latest(slot: u32) -> u64 {
+pub(crate) fn current_total(slot: u32) -> u64 {
     let slot = slot as usize;
     if slot == SINK { 0 } else { cut::latest(slot..slot + 1, Banks::All) }
 }

@@ -33,6 +33,7 @@ use tachometer_kernel::record::GaugeChange;
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 pub struct StateSet<S: LabelEnum> {
+    /// The slot that holds the index of the active state.
     place: HandleSlot,
     states: PhantomData<fn(S)>,
 }
@@ -52,7 +53,7 @@ impl<S: LabelEnum> StateSet<S> {
     /// Returns an error if the name is not valid as both a metric name and a label name, or is
     /// already registered with a different definition.
     pub fn register(&self) -> Result<(), Error> {
-        self.place.register(Kind::StateSet, &Buckets::Auto, || states::<S>(&self.place.name()))
+        self.place.register(Kind::StateSet, &Buckets::Auto, || state_labels::<S>(&self.place.name()))
     }
 
     /// Unregisters the series of all states, as described for
@@ -64,15 +65,15 @@ impl<S: LabelEnum> StateSet<S> {
         self.place.unregister();
     }
 
-    pub(crate) fn from_bound(bound: HeldSlot) -> Self {
-        StateSet { place: HandleSlot::bound(bound), states: PhantomData }
+    pub(crate) fn from_held(held: HeldSlot) -> Self {
+        StateSet { place: HandleSlot::bound(held), states: PhantomData }
     }
 
     /// Returns the slot (the storage index) of the gauge that holds the index of the active state.
     /// Registers a `static` if necessary.
     #[inline(always)]
     fn slot(&self) -> u32 {
-        self.place.scalar(Kind::StateSet, || states::<S>(&self.place.name()))
+        self.place.scalar(Kind::StateSet, || state_labels::<S>(&self.place.name()))
     }
 
     /// Sets the state.
@@ -93,7 +94,7 @@ impl<S: LabelEnum> StateSet<S> {
 }
 
 /// The labels of each state's series, for a metric called `name`.
-pub(crate) fn states<S: LabelEnum>(name: &str) -> Vec<Vec<(String, String)>> {
+pub(crate) fn state_labels<S: LabelEnum>(name: &str) -> Vec<Vec<(String, String)>> {
     S::VALUES.iter().map(|state| vec![(name.to_owned(), (*state).to_owned())]).collect()
 }
 

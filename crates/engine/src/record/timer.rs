@@ -94,7 +94,7 @@ impl<'a> Timer<'a> {
     /// ```
     pub fn stop_with_exemplar(self, trace_id: [u8; 16], span_id: [u8; 8]) -> Duration {
         let elapsed = self.elapsed();
-        let (target, value) = self.histogram.convert(elapsed);
+        let (target, value) = self.histogram.slot_and_value_for(elapsed);
         target.record_with_exemplar(value, trace_id, span_id);
         mem::forget(self);
         elapsed

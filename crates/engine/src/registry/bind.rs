@@ -6,7 +6,7 @@
 use super::allocation::{Allocation, class_of};
 use super::held::Flag;
 use super::labels::check_and_sort;
-use super::series_labels::{SeriesLabels, borrowed};
+use super::series_labels::{SeriesLabels, as_strs};
 use super::{HeldSlot, Registration, Registry, Rejected};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_REJECTED};
 use crate::logging::{Level, log_message};
@@ -38,7 +38,7 @@ impl Registry {
     ) -> Result<HeldSlot, Error> {
         definition.check()?;
         let own =
-            combinations.iter().map(|own| self.own_labels(own.iter().map(borrowed), definition));
+            combinations.iter().map(|own| self.own_labels(own.iter().map(as_strs), definition));
         let own = own.collect::<Result<Vec<_>, _>>()?;
         if own.is_empty() {
             let reason = "it has no series: its label enum has no values".to_owned();
@@ -47,14 +47,14 @@ impl Registry {
         check_distinct(definition, &own)?;
         let mut slots = locks::setup();
         let mut tables = self.inner.lock();
-        let labels: Vec<_> = own.iter().map(|own| tables.labels.intern_pairs(own)).collect();
+        let labels: Vec<_> = own.iter().map(|own| tables.interner.intern_pairs(own)).collect();
         // The application's metrics take precedence, so evict any conflicting series that were
         // imported from another library or process.
         tables.evict_conflicting(definition);
         for own in &labels {
             tables.evict(&definition.name, SeriesLabels::new(&self.scope, own));
         }
-        tables.check(definition)?;
+        tables.check_conflicts(definition)?;
         if let Some(existing) = tables.find(definition, &self.scope, &labels)? {
             return Ok(existing);
         }
@@ -94,15 +94,15 @@ impl Registry {
         source: ValueSource,
     ) -> Result<(), Error> {
         definition.check()?;
-        let own = self.own_labels(own.iter().map(borrowed), definition)?;
+        let own = self.own_labels(own.iter().map(as_strs), definition)?;
         let _setup = locks::setup();
         let mut tables = self.inner.lock();
-        let own = tables.labels.intern_pairs(&own);
+        let own = tables.interner.intern_pairs(&own);
         let labels = SeriesLabels::new(&self.scope, &own);
         tables.evict_conflicting(definition);
         tables.evict(&definition.name, labels);
-        let family = tables.family(definition)?;
-        if let Some(series) = family.live(labels) {
+        let family = tables.get_or_create_family(definition)?;
+        if let Some(series) = family.live_series(labels) {
             return match (&source, series.source()) {
                 (ValueSource::Callback(_), _) => Err(Error::Conflict {
                     existing: format!("{definition} with labels {:?}", labels.to_labels()),
@@ -124,7 +124,7 @@ impl Registry {
         Ok(())
     }
 
-    /// Binds a `static` handle, which cannot report an error. A refused handle still gets slots.
+    /// Binds a `static` handle, which cannot report an error. A rejected handle still gets slots.
     /// The number of updates to those slots is exported in [`REJECTED_RECORDS`], and
     /// [`Registry::rejected`] lists the reason.
     #[cold]
@@ -158,11 +158,11 @@ impl Registry {
         held.owners().all(|registration| !registration.is(Flag::Ended))
     }
 
-    /// Logs the refusal, and returns slots for the `len` series of a refused `static` handle.
+    /// Logs the rejection, and returns slots for the `len` series of a rejected `static` handle.
     #[cold]
     pub(crate) fn reject(&self, definition: &Definition, len: usize, error: Error) -> HeldSlot {
         let refused = format!("the metric {:?} is refused: {error}", definition.name);
-        let (held, is_new) = self.bind_refused(definition, len, error);
+        let (held, is_new) = self.bind_rejected(definition, len, error);
         if is_new {
             log_message(
                 Level::Error,
@@ -172,8 +172,8 @@ impl Registry {
         held
     }
 
-    /// Returns the slots of a refused handle, and whether this is its first refusal.
-    fn bind_refused(&self, definition: &Definition, len: usize, error: Error) -> (HeldSlot, bool) {
+    /// Returns the slots of a rejected handle, and whether this is its first rejection.
+    fn bind_rejected(&self, definition: &Definition, len: usize, error: Error) -> (HeldSlot, bool) {
         let mut slots = locks::setup();
         let mut tables = self.inner.lock();
         let class = class_of(definition);

@@ -40,10 +40,10 @@ impl Registry {
         let Ok(own) = self.own_labels(labels, definition) else { return false };
         let mut slots = locks::setup();
         let mut tables = self.inner.lock();
-        let labels = self.scope.union(&tables.labels.intern_pairs(&own));
+        let labels = self.scope.union(&tables.interner.intern_pairs(&own));
         if !tables.families.contains_key(&definition.name) {
-            let Ok(family) = tables.family(definition) else { return false };
-            family.is_external = true;
+            let Ok(family) = tables.get_or_create_family(definition) else { return false };
+            family.is_imported = true;
         }
         let family = &tables.families[&definition.name];
         // An integer counter can join a float counter, and is then exported as a float.
@@ -57,7 +57,7 @@ impl Registry {
             return false;
         }
         // If a series with these labels exists, it must be this same series, included once more.
-        if let Some(live) = family.live((&labels).into()) {
+        if let Some(live) = family.live_series((&labels).into()) {
             let Some(borrowed) = live.borrowed_at(slot) else { return false };
             borrowed.state().extra_inclusions += 1;
             return true;
@@ -67,7 +67,7 @@ impl Registry {
             borrowed.state().is_widened = true;
         }
         let registration = Registration::borrowing(family.definition.clone(), borrowed, labels);
-        tables.had_external = true;
+        tables.had_imported_series = true;
         tables.resumption.resume(&registration);
         tables.insert(&registration);
         true
@@ -78,9 +78,9 @@ impl Registry {
     /// `false` if they are not.
     pub(crate) fn widen_counter(&self, name: &str) -> bool {
         let can_widen = |family: &Family| {
-            family.is_external
+            family.is_imported
                 && family.definition.kind == Kind::Counter
-                && family.all().all(|series| series.registration.borrowed().is_some())
+                && family.all_series().all(|series| series.registration.borrowed().is_some())
         };
         // Check before calling `locks::cutter`, which has to wait for any snapshot in progress. The
         // check is repeated under that lock.
@@ -93,7 +93,7 @@ impl Registry {
         if let Some(family) = tables.families.get_mut(name).filter(|family| can_widen(family)) {
             let widened = Definition { kind: Kind::FloatCounter, ..(*family.definition).clone() };
             family.definition = Arc::new(widened);
-            for borrowed in family.all().filter_map(|series| series.registration.borrowed()) {
+            for borrowed in family.all_series().filter_map(|series| series.registration.borrowed()) {
                 borrowed.state().is_widened = true;
             }
             // Make the next snapshot rebuild its list of series, and check its counters for resets.
@@ -114,10 +114,10 @@ impl Registry {
         ending: Ending,
     ) {
         let Ok(own) = self.own_labels(labels, definition) else { return };
-        self.inner.unregister(|tables, _| {
-            let labels = self.scope.union(&tables.labels.intern_pairs(&own));
+        self.inner.unregister_with(|tables, _| {
+            let labels = self.scope.union(&tables.interner.intern_pairs(&own));
             let Some(family) = tables.families.get(&definition.name) else { return };
-            let Some(series) = family.live((&labels).into()) else { return };
+            let Some(series) = family.live_series((&labels).into()) else { return };
             let Some(borrowed) = series.borrowed_at(slot) else { return };
             if let Some(mut state) = borrowed.existing_state()
                 && state.extra_inclusions > 0

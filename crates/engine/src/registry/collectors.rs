@@ -1,6 +1,6 @@
 //! Collectors: functions of the application that are called before each snapshot.
 
-use super::hook::{Deferred, Hook};
+use super::hook::{StartCallback, CollectorHook};
 use super::{Inner, Registry};
 use std::any::Any;
 use std::sync::atomic::Ordering;
@@ -76,7 +76,7 @@ impl Registry {
     ) -> Collector {
         let _setup = locks::setup();
         let mut tables = self.inner.lock();
-        let id = tables.collectors.push(Hook { call, name, owner, scope: self.scope.clone() });
+        let id = tables.collectors.push(CollectorHook { call, name, owner, scope: self.scope.clone() });
         self.contents(&mut tables.scopes).collectors.push(id);
         self.inner.had_collectors.store(true, Ordering::Relaxed);
         Collector { registry: Arc::downgrade(&self.inner), id }
@@ -116,7 +116,7 @@ pub fn when_running(registry: &Registry, start: impl FnOnce() + Send + 'static) 
     let setup = locks::setup();
     let mut tables = registry.inner.lock();
     if !tables.has_engine() {
-        return tables.deferred.push(Deferred(Box::new(start)));
+        return tables.start_callbacks.push(StartCallback(Box::new(start)));
     }
     drop((tables, setup));
     start();
@@ -125,15 +125,15 @@ pub fn when_running(registry: &Registry, start: impl FnOnce() + Send + 'static) 
 impl Inner {
     /// Runs the callbacks that [`when_running`] has deferred. Called when an engine starts on the
     /// registry.
-    pub(crate) fn run_deferred(&self) {
-        for Deferred(start) in self.with_tables(|tables| std::mem::take(&mut tables.deferred)) {
+    pub(crate) fn run_start_callbacks(&self) {
+        for StartCallback(start) in self.with_tables(|tables| std::mem::take(&mut tables.start_callbacks)) {
             start();
         }
     }
 
     /// Returns the collectors to call before a snapshot, and removes those whose owner has been
     /// dropped. Takes [`locks::cutter`], unless the registry has never had a collector.
-    pub(crate) fn collectors(&self) -> Vec<Hook> {
+    pub(crate) fn collectors(&self) -> Vec<CollectorHook> {
         if !self.had_collectors.load(Ordering::Relaxed) {
             return Vec::new();
         }

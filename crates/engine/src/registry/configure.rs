@@ -1,7 +1,7 @@
 //! Applies [settings](super::settings) to a registry, and reads them.
 
 use super::Registry;
-use super::settings::{RegistrySettings, check_settings, narrowest};
+use super::settings::{RegistrySettings, check_settings, narrowest_match};
 use crate::{Buckets, Error, Kind, Precision};
 use tachometer_kernel::locks;
 
@@ -65,5 +65,5 @@ pub fn configured_family_limit(registry: &Registry) -> usize {
 
 /// Returns the bounds that are configured for the histogram `name`, if any.
 pub fn configured_buckets(registry: &Registry, name: &str) -> Option<Buckets> {
-    registry.inner.with_tables(|tables| narrowest(&tables.settings.configured.buckets, name))
+    registry.inner.with_tables(|tables| narrowest_match(&tables.settings.configured.buckets, name))
 }

@@ -18,7 +18,7 @@ pub(super) type Attached = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
 
 /// The current registrations of a scope.
 #[derive(Debug)]
-pub(super) struct Contents {
+pub(super) struct ScopeContents {
     pub(super) scope: Arc<Scope>,
     /// The registrations, except for the series in `families`. This list stays empty for the scope
     /// without labels, because that scope cannot be unregistered.
@@ -30,7 +30,7 @@ pub(super) struct Contents {
     pub(super) attached: Attached,
 }
 
-impl Contents {
+impl ScopeContents {
     pub(super) fn add(&mut self, registration: &Arc<Registration>) {
         if !self.scope.labels.is_empty() {
             self.registrations.insert(Arc::downgrade(registration));
@@ -53,7 +53,7 @@ impl Keyed for Weak<Registration> {
 pub(super) struct Scopes {
     /// Keyed by the hash of a scope's labels, and by the labels. The hash comes first, so that a
     /// search compares strings only at its last step.
-    pub(super) by_labels: BTreeMap<(u64, Labels), Contents>,
+    pub(super) by_labels: BTreeMap<(u64, Labels), ScopeContents>,
     /// An index with one entry for each label of each scope: the hash of that label, and all labels
     /// of the scope.
     label_index: BTreeSet<(u64, Labels)>,
@@ -74,11 +74,11 @@ impl Scopes {
         &mut self,
         labels: &Labels,
         create: impl FnOnce() -> Arc<Scope>,
-    ) -> &mut Contents {
+    ) -> &mut ScopeContents {
         self.by_labels.entry(key_of(labels)).or_insert_with(|| {
             self.label_index.extend(labels.iter().map(|label| (hash_of(label), labels.clone())));
             let (registrations, families, collectors, attached) = Default::default();
-            Contents { scope: create(), registrations, families, collectors, attached }
+            ScopeContents { scope: create(), registrations, families, collectors, attached }
         })
     }
 
@@ -96,11 +96,11 @@ impl Scopes {
     pub(super) fn remove_from(
         &mut self,
         labels: &Labels,
-        remove: impl FnOnce(&mut Contents),
-    ) -> Option<Contents> {
+        remove: impl FnOnce(&mut ScopeContents),
+    ) -> Option<ScopeContents> {
         let contents = self.by_labels.get_mut(&key_of(labels))?;
         remove(contents);
-        let Contents { registrations, families, collectors, .. } = contents;
+        let ScopeContents { registrations, families, collectors, .. } = contents;
         let is_empty = registrations.is_empty() && families.is_empty() && collectors.is_empty();
         if is_empty && !labels.is_empty() { self.remove(labels) } else { None }
     }
@@ -114,7 +114,7 @@ impl Scopes {
         }
     }
 
-    fn remove(&mut self, labels: &Labels) -> Option<Contents> {
+    fn remove(&mut self, labels: &Labels) -> Option<ScopeContents> {
         for label in labels.iter() {
             self.label_index.remove(&(hash_of(label), labels.clone()));
         }
@@ -122,7 +122,7 @@ impl Scopes {
     }
 
     /// Removes and returns the scopes that have all of `labels`. `labels` must not be empty.
-    pub(super) fn remove_within(&mut self, labels: &Labels) -> Vec<Contents> {
+    pub(super) fn remove_within(&mut self, labels: &Labels) -> Vec<ScopeContents> {
         let scopes_with = |label: &(String, String)| {
             let hash = hash_of(label);
             let from = self.label_index.range((hash, Labels::default())..);

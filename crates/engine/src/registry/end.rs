@@ -14,10 +14,10 @@
 
 use super::allocation::{NO_DETAIL, width_of};
 use super::borrowed_slots::BorrowedSlots;
-use super::contents::Contents;
+use super::contents::ScopeContents;
 use super::held::Flag;
 use super::scan::CHUNK;
-use super::{HeldSlot, Hook, Inner, Registration, Registry, Tables, checked_labels};
+use super::{HeldSlot, CollectorHook, Inner, Registration, Registry, Tables, checked_labels};
 use crate::Kind;
 use crate::logging::{Level, log_message};
 use std::sync::{Arc, Weak};
@@ -30,8 +30,8 @@ use tachometer_model::layout::ValueSource;
 #[derive(Debug, Default)]
 #[must_use]
 pub(super) struct Removed {
-    hooks: Vec<Hook>,
-    pub(super) scopes: Vec<Contents>,
+    hooks: Vec<CollectorHook>,
+    pub(super) scopes: Vec<ScopeContents>,
 }
 
 impl Registry {
@@ -73,7 +73,7 @@ impl Registry {
                            a bundle or a handle";
             return log_message(Level::Warn, message);
         }
-        self.inner.unregister(|tables, removed| {
+        self.inner.unregister_with(|tables, removed| {
             for contents in tables.scopes.remove_within(&self.scope) {
                 for members in &contents.families {
                     members.end(tables, removed);
@@ -113,9 +113,9 @@ impl Registry {
         let own = labels.iter().map(|&(name, value)| (name.to_owned(), value.to_owned()));
         let all = self.scope.iter().cloned().chain(own).collect();
         let Ok(labels) = checked_labels(all, Kind::Gauge) else { return false };
-        self.inner.unregister(|tables, removed| {
+        self.inner.unregister_with(|tables, removed| {
             let Some(family) = tables.families.get(name) else { return false };
-            let Some(series) = family.live((&labels).into()) else { return false };
+            let Some(series) = family.live_series((&labels).into()) else { return false };
             tables.end(&series.registration.clone(), removed)
         })
     }
@@ -126,7 +126,7 @@ impl HeldSlot {
     pub(crate) fn unregister(&self) {
         for registration in self.owners() {
             if let Some(registry) = registration.scope.as_ref().and_then(|scope| scope.registry()) {
-                registry.unregister(|tables, removed| tables.end(registration, removed));
+                registry.unregister_with(|tables, removed| tables.end(registration, removed));
             }
         }
     }
@@ -135,7 +135,7 @@ impl HeldSlot {
 impl Inner {
     /// Locks the registry and calls `end`, which ends some series. If no engine is running, removes
     /// the ended series immediately, because no snapshot would ever remove them.
-    pub(super) fn unregister<T>(&self, end: impl FnOnce(&mut Tables, &mut Removed) -> T) -> T {
+    pub(super) fn unregister_with<T>(&self, end: impl FnOnce(&mut Tables, &mut Removed) -> T) -> T {
         let mut removed = Removed::default();
         let setup = locks::setup();
         let mut tables = self.lock();
@@ -256,7 +256,7 @@ impl Tables {
             // The series was registered outside the family that now contains it. That family can
             // belong to any scope, so search all families of the metric.
             let family = self.families.get(name);
-            for entry in family.into_iter().flat_map(|family| family.dynamic.iter()) {
+            for entry in family.into_iter().flat_map(|family| family.dynamic_families.iter()) {
                 entry.members.remove_members_of(registration);
             }
         } else if registration.is(Flag::Member) && registration.can_end() {
@@ -280,7 +280,7 @@ impl Tables {
         }
         self.push_ended(registration);
         if let Some(scope) = &registration.scope {
-            let leave = |contents: &mut Contents| contents.remove(registration);
+            let leave = |contents: &mut ScopeContents| contents.remove(registration);
             removed.scopes.extend(self.scopes.remove_from(&scope.labels, leave));
         }
         true

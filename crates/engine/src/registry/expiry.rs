@@ -32,7 +32,7 @@ impl Inner {
         // Free unused label sets. `prune` checks one batch of sets, and returns `true` if it freed
         // more than an eighth of them. The work of this loop is therefore proportional to the
         // number of sets that are freed.
-        while self.lock().labels.prune() {}
+        while self.lock().interner.prune() {}
     }
 
     /// Calls `visit`, outside the lock, with the families of each scope that has requested a sweep.
@@ -44,7 +44,7 @@ impl Inner {
                 tables.scopes.by_labels.range::<(u64, Labels), _>((start, Unbounded)).take(CHUNK);
             let mut last = None;
             for (key, contents) in chunk {
-                if contents.scope.take_request() {
+                if contents.scope.take_sweep_request() {
                     due.extend_from_slice(&contents.families);
                 }
                 last = Some(key);

@@ -9,6 +9,9 @@
 //! registers the same series, or the same name with a different definition. The
 //! [`Table`](crate::external::Table) that owns the series detects the eviction with
 //! [`ExternalHandle::is_evicted`].
+//!
+//! A family is *imported* if it was registered only for external and
+//! [standalone](crate::standalone) series.
 
 use super::held::Flag;
 use super::series_labels::SeriesLabels;
@@ -98,7 +101,7 @@ impl Registry {
         set_values: impl FnOnce(),
     ) -> Vec<Result<ExternalHandle, Refusal>> {
         let check = |NewSeries { definition, labels, external }| {
-            let all = super::inherited(&self.scope, &labels).chain(&labels).cloned().collect();
+            let all = super::inherited_labels(&self.scope, &labels).chain(&labels).cloned().collect();
             match definition.check().and_then(|()| checked_labels(all, definition.kind)) {
                 Ok(labels) => Ok((definition, labels, external)),
                 Err(error) => Err(Refusal { name: definition.name, cause: Cause::Invalid, error }),
@@ -126,7 +129,7 @@ impl Registry {
 
     /// Stores the `values` that the quantile series `handle` was computed from. They are freed when
     /// the series is removed, so the caller must [end](Registry::end_external) the series.
-    pub(crate) fn keep_quantile(&self, handle: &ExternalHandle, values: FinalQuantile) {
+    pub(crate) fn keep_quantile_values(&self, handle: &ExternalHandle, values: FinalQuantile) {
         self.inner
             .with_tables(|tables| tables.final_quantiles.insert(handle.registration.id(), values));
     }
@@ -134,7 +137,7 @@ impl Registry {
     /// [Ends](super::end) the given series. Their page must hold their final values, and must not
     /// be updated again.
     pub(crate) fn end_external(&self, handles: &[ExternalHandle]) {
-        self.inner.unregister(|tables, _| {
+        self.inner.unregister_with(|tables, _| {
             for handle in handles {
                 tables.push_ended(&handle.registration);
             }
@@ -170,7 +173,7 @@ impl Family {
             (
                 Kind::FloatCounter | Kind::Gauge | Kind::Summary,
                 Kind::Counter | Kind::FloatCounter | Kind::Gauge | Kind::Summary,
-            ) if self.is_external => true,
+            ) if self.is_imported => true,
             (Kind::Gauge, Kind::Gauge | Kind::Summary) => current.unit == definition.unit,
             (Kind::Histogram, Kind::Histogram) => has_same_shape,
             (Kind::FloatHistogram, Kind::FloatHistogram) => {
@@ -181,7 +184,7 @@ impl Family {
     }
 
     fn has_live_series(&self) -> bool {
-        self.all().any(|series| !series.registration.is(Flag::Ended))
+        self.all_series().any(|series| !series.registration.is(Flag::Ended))
     }
 }
 
@@ -209,7 +212,7 @@ impl Tables {
                 Error::Conflict { existing, refused: format!("{definition}, from a source") };
             Refusal { name: definition.name.clone(), cause, error }
         };
-        self.had_external = true;
+        self.had_imported_series = true;
         while let Some(conflicting) = self.conflicting_family(&definition) {
             let current = conflicting.definition.clone();
             let is_float_histogram = |metric: &Definition| metric.kind == Kind::FloatHistogram;
@@ -217,17 +220,17 @@ impl Tables {
                 is_float_histogram(histogram)
                     && part.name.strip_suffix("_bucket") == Some(&histogram.name)
             };
-            // Evict an external family whose series have all ended. Also evict the external float
+            // Evict an imported family whose series have all ended. Also evict the external float
             // histogram `NAME` if the new series is named `NAME_bucket`. The table that owns the
             // histogram then *splits* it into plain `_bucket`, `_sum` and `_count` series.
-            if conflicting.is_external
+            if conflicting.is_imported
                 && (!conflicting.has_live_series() || is_buckets_of(&definition, &current))
             {
                 self.evict_family(&current.name);
                 continue;
             }
             // Whether splitting the new histogram in the same way would resolve the conflict.
-            let can_split = conflicting.is_external
+            let can_split = conflicting.is_imported
                 && (is_float_histogram(&current) && is_float_histogram(&definition)
                     || is_buckets_of(&current, &definition));
             let cause = if can_split {
@@ -239,23 +242,23 @@ impl Tables {
             };
             return Err(refuse(cause, current.to_string()));
         }
-        let labels = self.labels.intern(&labels);
+        let labels = self.interner.intern(&labels);
         let family = match self.families.get_mut(&definition.name) {
             Some(family) => family,
             None => {
                 let family = self.family_unchecked(&definition);
-                family.is_external = true;
+                family.is_imported = true;
                 family
             }
         };
         let current = &family.definition;
-        if family.live((&labels).into()).is_some() {
+        if family.live_series((&labels).into()).is_some() {
             return Err(refuse(Cause::Conflict, format!("{current} with the same labels")));
         }
         // Add the new series' bounds to the bounds that the metric exports. This is possible
         // because the count at any bound can be computed from the histogram's HDR buckets.
         let mut has_new_bounds = false;
-        if family.is_external
+        if family.is_imported
             && current.kind == Kind::Histogram
             && let Some(buckets) =
                 bounds::extended(current.buckets, definition.buckets, current.unit)
@@ -290,7 +293,7 @@ impl Tables {
         self.remove_family_if_unused(&handle.registration.definition.name);
     }
 
-    /// Removes a family that has only external series.
+    /// Removes an imported family, with all of its series.
     fn evict_family(&mut self, name: &str) {
         if let Some(family) = self.families.get_mut(name) {
             family.series = Default::default();
@@ -301,14 +304,14 @@ impl Tables {
         self.remove_family_if_unused(name);
     }
 
-    /// Evicts the external metrics that conflict with the application's metric `definition`. A
+    /// Evicts the imported metrics that conflict with the application's metric `definition`. A
     /// metric conflicts if it has a different definition, and uses the same metric name or the same
     /// sample name, such as `NAME_bucket`.
     pub(crate) fn evict_conflicting(&mut self, definition: &Definition) {
-        // If the application has already registered this metric, no external metric can have any of
+        // If the application has already registered this metric, no imported metric can have any of
         // its names.
-        if !self.had_external
-            || self.families.get(&definition.name).is_some_and(|family| !family.is_external)
+        if !self.had_imported_series
+            || self.families.get(&definition.name).is_some_and(|family| !family.is_imported)
         {
             return;
         }
@@ -316,7 +319,7 @@ impl Tables {
         let names: Vec<String> = claimed.chain([definition.name.clone()]).collect();
         for name in names {
             let conflicts =
-                |family: &Family| family.is_external && *family.definition != *definition;
+                |family: &Family| family.is_imported && *family.definition != *definition;
             if self.families.get(&name).is_some_and(conflicts) {
                 self.evict_family(&name);
             }
@@ -327,7 +330,7 @@ impl Tables {
     pub(super) fn evict(&mut self, name: &str, labels: SeriesLabels<'_>) {
         // Loop, because a waiting series takes the place of the removed one and may be external
         // too.
-        while self.had_external
+        while self.had_imported_series
             && let Some(series) =
                 self.families.get(name).and_then(|family| family.series.get(labels))
             && (series.is_external() || series.registration.borrowed().is_some())

@@ -22,20 +22,20 @@ pub(crate) struct Family {
     /// If this metric has labels whose values are only known at run time, the tables that find its
     /// series by those values. There is one table for each set of constant labels that the metric
     /// was registered with.
-    pub(super) dynamic: SortedList<Dynamic>,
-    /// Whether the metric was registered only for [external](super::external) and
-    /// [standalone](crate::standalone) series.
-    pub(crate) is_external: bool,
+    pub(super) dynamic_families: SortedList<DynamicFamily>,
+    /// Whether the metric was registered only for *imported* series, which are
+    /// [external](super::external) or [standalone](crate::standalone).
+    pub(crate) is_imported: bool,
 }
 
 impl Family {
     pub(super) fn new(definition: Arc<Definition>) -> Family {
-        let (series, waiting, dynamic) = Default::default();
-        Family { definition, series, waiting, dynamic, is_external: false }
+        let (series, waiting, dynamic_families) = Default::default();
+        Family { definition, series, waiting, dynamic_families, is_imported: false }
     }
 
     /// All series, including the waiting series.
-    pub(super) fn all(&self) -> impl Iterator<Item = &Series> {
+    pub(super) fn all_series(&self) -> impl Iterator<Item = &Series> {
         self.series.iter().chain(self.waiting.values().flatten())
     }
 
@@ -48,7 +48,7 @@ impl Family {
     }
 
     /// The series that have `labels`, oldest first. Snapshots show only the oldest.
-    pub(super) fn queue<'a>(
+    pub(super) fn series_with<'a>(
         &'a self,
         labels: SeriesLabels<'_>,
     ) -> impl Iterator<Item = &'a Series> + use<'a> {
@@ -56,33 +56,33 @@ impl Family {
     }
 
     /// The series that has `labels` and has not ended.
-    pub(super) fn live(&self, labels: SeriesLabels<'_>) -> Option<&Series> {
+    pub(super) fn live_series(&self, labels: SeriesLabels<'_>) -> Option<&Series> {
         let newest = self.waiting_with(labels).last().or_else(|| self.series.get(labels));
         newest.filter(|series| !series.registration.is(Flag::Ended))
     }
 }
 
-/// An entry of [`Family::dynamic`].
+/// An entry of [`Family::dynamic_families`].
 #[derive(Debug)]
-pub(super) struct Dynamic {
+pub(super) struct DynamicFamily {
     /// The [key](SeriesLabels::key) of the constant labels of `members`.
     key: u32,
     pub(super) members: Arc<Members>,
 }
 
-impl Dynamic {
-    pub(super) fn new(members: Arc<Members>) -> Dynamic {
-        Dynamic { key: members.constant_labels().key(), members }
+impl DynamicFamily {
+    pub(super) fn new(members: Arc<Members>) -> DynamicFamily {
+        DynamicFamily { key: members.constant_labels().key(), members }
     }
 }
 
-impl Keyed for Dynamic {
+impl Keyed for DynamicFamily {
     fn key(&self) -> usize {
         self.key as usize
     }
 }
 
-impl Labelled for Dynamic {
+impl Labelled for DynamicFamily {
     fn labels(&self) -> SeriesLabels<'_> {
         self.members.constant_labels()
     }

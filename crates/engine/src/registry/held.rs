@@ -308,7 +308,7 @@ impl HeldSlot {
         HeldSlot { registration }
     }
 
-    /// Like [`HeldSlot::owning`], for slots that belong to no series, such as those of a refused
+    /// Like [`HeldSlot::owning`], for slots that belong to no series, such as those of a rejected
     /// handle.
     pub(super) fn unlabelled(definition: Arc<Definition>, range: Range) -> HeldSlot {
         assert_eq!(range.class, class_of(&definition));

@@ -4,9 +4,9 @@ use std::any::Any;
 use std::sync::{Arc, Weak};
 use tachometer_model::layout::Labels;
 
-/// A function that is called before the values for each snapshot are read.
+/// A *collector*: a function that is called before the values for each snapshot are read.
 #[derive(Clone)]
-pub(crate) struct Hook {
+pub(crate) struct CollectorHook {
     pub(crate) call: Arc<dyn Fn() + Send + Sync>,
     /// The name that is logged if the hook blocks.
     pub(crate) name: Option<Arc<str>>,
@@ -16,9 +16,9 @@ pub(crate) struct Hook {
     pub(super) scope: Labels,
 }
 
-crate::debug! { Hook {} }
+crate::debug! { CollectorHook {} }
 
 /// A callback that runs when an engine starts on the registry.
-pub(crate) struct Deferred(pub(crate) Box<dyn FnOnce() + Send>);
+pub(crate) struct StartCallback(pub(crate) Box<dyn FnOnce() + Send>);
 
-crate::debug! { Deferred {} }
+crate::debug! { StartCallback {} }

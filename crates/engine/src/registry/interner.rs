@@ -1,7 +1,7 @@
 //! Shares equal label sets between the series of a registry. This only saves memory: lookups
 //! compare the labels themselves.
 
-use super::series_labels::{borrowed, hash_labels};
+use super::series_labels::{as_strs, hash_labels};
 use foldhash::fast::RandomState;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -64,14 +64,14 @@ impl Bucket {
 impl Interner {
     /// Returns the shared copy of `labels`.
     pub(super) fn intern(&mut self, labels: &Labels) -> Labels {
-        let hash = hash_labels(labels.iter().map(borrowed));
+        let hash = hash_labels(labels.iter().map(as_strs));
         self.get_or_insert(hash, |set| set == labels, || labels.clone())
     }
 
     /// Returns the shared copy of `labels`, which must be sorted.
     pub(super) fn intern_pairs(&mut self, labels: &[(&str, &str)]) -> Labels {
         let pairs = || labels.iter().copied();
-        let is_match = |set: &Labels| set.iter().map(borrowed).eq(pairs());
+        let is_match = |set: &Labels| set.iter().map(as_strs).eq(pairs());
         let copy = || pairs().map(|(name, value)| (name.into(), value.into())).collect();
         self.get_or_insert(hash_labels(pairs()), is_match, copy)
     }

@@ -46,7 +46,7 @@ pub(super) fn check_and_sort<S: AsRef<str> + Ord>(
 }
 
 /// Returns the labels of `scope` that a series does not override with one of its `own` labels.
-pub(crate) fn inherited<'a>(
+pub(crate) fn inherited_labels<'a>(
     scope: &'a [(String, String)],
     own: &'a [(String, String)],
 ) -> impl Iterator<Item = &'a (String, String)> {

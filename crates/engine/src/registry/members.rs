@@ -22,7 +22,7 @@ mod removals;
 mod remove;
 mod sweep;
 
-pub(crate) use hold::Reservation;
+pub(crate) use hold::SeriesReservation;
 pub(crate) use join::Purpose;
 pub(super) use key::RecentKeys;
 pub(crate) use key::hash_of;
@@ -32,7 +32,7 @@ use super::idle::Idle;
 use super::scope::Scope;
 use super::series_labels::SeriesLabels;
 use crate::options::Encoding;
-use filter::Filter;
+use filter::BloomFilter;
 use key::{Field, Packed, has_value, is_key};
 use once_cell::race::OnceBox;
 use removals::Removals;
@@ -86,16 +86,16 @@ pub(crate) struct Members {
     has_warned: AtomicBool,
     entries: Mutex<MemberList>,
     /// Receives the updates of label values that cannot join, or all updates if the family was
-    /// refused.
+    /// rejected.
     overflow: HeldSlot,
     /// For up-down counters, the hashes of the label values that were counted in `overflow`.
-    overflowed_hashes: OnceBox<Filter>,
+    overflowed_hashes: OnceBox<BloomFilter>,
     /// The family was unregistered, and discards all updates. Set under the registry's lock.
     has_ended: AtomicBool,
     /// A `static` refers to the family, so the family cannot be unregistered.
     is_pinned: AtomicBool,
-    /// The registry refused the family, so all its updates are counted as rejected.
-    is_refused: bool,
+    /// The registry rejected the family, so all its updates go to `overflow`.
+    is_rejected: bool,
 }
 
 /// The label names and the limits of a family. If a metric is registered in several scopes, its
@@ -238,14 +238,14 @@ impl Members {
     /// Returns the slot in which `access` can update the series of `values`, and cancels a pending
     /// expiry of that series. Returns the slot of the overflow series if `values` cannot join, and
     /// `None` if the series must be created first.
-    pub(crate) fn claim(&self, access: &Access, hash: u64, values: &[Packed<'_>]) -> Option<u32> {
+    pub(crate) fn slot_for_update(&self, access: &Access, hash: u64, values: &[Packed<'_>]) -> Option<u32> {
         // Load this before the lookup, so that the lookup finds the member that made the family
         // full.
         let is_full = self.is_full.load(Ordering::Acquire);
         if let Some(member) = self.get(access, hash, values) {
             return member.lease.claim().inspect(|_| member.touch());
         }
-        let is_exported = self.is_refused || self.is_overflow_exported.load(Ordering::Acquire);
+        let is_exported = self.is_rejected || self.is_overflow_exported.load(Ordering::Acquire);
         let overflows = (is_full || is_exported && !self.may_join(values)) && !self.has_ended();
         overflows.then(|| {
             self.count_overflow(hash);
@@ -264,7 +264,7 @@ impl Members {
 
     /// Whether `values` are valid label values for a member. This does not check the limit.
     fn may_join(&self, values: &[Packed<'_>]) -> bool {
-        !self.is_refused
+        !self.is_rejected
             && values.len() == self.config.label_names.len()
             && values.iter().enumerate().all(|(nth, value)| self.encoding(nth).admits(*value))
     }

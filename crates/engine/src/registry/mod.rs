@@ -53,9 +53,9 @@ pub use settings::RegistrySettings;
 pub use collectors::Collector;
 pub use held::HeldSlot;
 pub(crate) use held::Registration;
-pub(crate) use hook::Hook;
+pub(crate) use hook::CollectorHook;
 pub use labels::checked_labels;
-pub(crate) use labels::inherited;
+pub(crate) use labels::inherited_labels;
 pub use rejected::Rejected;
 use series::Series;
 pub(crate) use state::{Inner, Tables};
@@ -63,7 +63,7 @@ pub(crate) use state::{Inner, Tables};
 use crate::declaration::Bundle;
 use crate::time::engine_clock::unix_now;
 use crate::{Definition, Error, Kind};
-use contents::{Contents, Scopes};
+use contents::{ScopeContents, Scopes};
 use family::Family;
 use once_cell::sync::Lazy;
 use scope::Scope;
@@ -165,7 +165,7 @@ impl Registry {
 
     /// Returns the entry of `scopes` that lists what was registered through this view's scope.
     /// Creates the entry if necessary.
-    fn contents<'a>(&self, scopes: &'a mut Scopes) -> &'a mut Contents {
+    fn contents<'a>(&self, scopes: &'a mut Scopes) -> &'a mut ScopeContents {
         scopes.get_or_insert(&self.scope, || self.new_scope())
     }
 
@@ -188,7 +188,7 @@ impl Registry {
 /// Returns a view of `registry` without the scope labels whose names also occur in `own`. Register
 /// a series in that view to let its `own` labels override the labels of the scope.
 pub fn overridden_scope(registry: &Registry, own: &[(String, String)]) -> Registry {
-    let kept: Vec<_> = inherited(&registry.scope, own).cloned().collect();
+    let kept: Vec<_> = inherited_labels(&registry.scope, own).cloned().collect();
     if kept.len() == registry.scope.len() {
         return registry.clone();
     }

@@ -1,4 +1,4 @@
-//! The record of a `static` handle that a registry has refused.
+//! The record of a `static` handle that a registry has rejected.
 
 use super::held::HeldSlot;
 use tachometer_model::{Error, Kind};
@@ -8,7 +8,7 @@ use tachometer_model::{Error, Kind};
 pub struct Rejected {
     /// The name of the metric.
     pub name: String,
-    /// Why it was refused.
+    /// Why it was rejected.
     pub error: Error,
     /// The storage slots that the handle is bound to, in which its updates are counted.
     pub(crate) slots: HeldSlot,

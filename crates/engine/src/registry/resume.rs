@@ -16,7 +16,7 @@
 use super::borrowed_slots::BorrowedSlots;
 use super::edits::Edit;
 use super::held::{Flag, next_registration_id};
-use super::resumption::{is_below, was_reset};
+use super::resumption::{is_below_baseline, was_reset};
 use super::scan::CHUNK;
 use super::{Inner, Registration, Tables};
 use crate::Kind;
@@ -62,7 +62,7 @@ impl Inner {
         last: &Columns,
     ) {
         let mut tables = self.lock();
-        if !tables.had_external {
+        if !tables.had_imported_series {
             return;
         }
         let count = DISCONTINUITIES.load(Ordering::Relaxed);
@@ -174,7 +174,7 @@ impl Tables {
         // `ended`. Resume it now.
         let family = self.families.get(&ended.definition.name);
         let waiting =
-            family.into_iter().flat_map(|family| family.queue(ended.labels_at(0)).skip(1));
+            family.into_iter().flat_map(|family| family.series_with(ended.labels_at(0)).skip(1));
         for series in waiting {
             self.resumption.resume(&series.registration);
         }
@@ -186,7 +186,7 @@ impl Tables {
         if let Some(borrowed) = registration.borrowed()
             && let Some(slot) = source.slot()
             && let Some(predecessor) = source.predecessor()
-            && is_below(borrowed, cutter.scalar(slot), predecessor)
+            && is_below_baseline(borrowed, cutter.scalar(slot), predecessor)
         {
             self.restart(registration);
         }
@@ -207,14 +207,14 @@ impl Tables {
         }
     }
 
-    /// Replaces `ended` with the next queued registration for the same labels, if that registration
+    /// Replaces `ended` with the next newer registration for the same labels, if that registration
     /// continues the series of `ended`.
     fn supersede(&mut self, ended: &Arc<Registration>, cutter: &Cutter) {
         let Some(old) = ended.borrowed() else { return };
         let Some(family) = self.families.get(&ended.definition.name) else { return };
         let labels = ended.labels_at(0);
         let next = family
-            .queue(labels)
+            .series_with(labels)
             .skip_while(|series| !Arc::ptr_eq(&series.registration, ended))
             .nth(1);
         let Some(new) = next.and_then(|series| series.registration.borrowed()) else { return };

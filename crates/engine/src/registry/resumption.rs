@@ -34,7 +34,7 @@ fn unregistered_key(registration: &Registration, borrowed: &BorrowedSlots) -> Un
 }
 
 /// Whether a counter whose slot holds `bits` is below the baseline of `predecessor`.
-pub(super) fn is_below(counter: &BorrowedSlots, bits: u64, predecessor: &Predecessor) -> bool {
+pub(super) fn is_below_baseline(counter: &BorrowedSlots, bits: u64, predecessor: &Predecessor) -> bool {
     match predecessor.baseline {
         Some(Baseline::Integer(count)) => bits < count,
         Some(Baseline::Count(count)) if counter.series().is_float_counter() => {
@@ -61,7 +61,7 @@ impl Resumption {
         };
         if let Some((_, predecessor)) =
             self.unregistered.remove(&unregistered_key(registration, borrowed))
-            && !is_below(borrowed, borrowed.series().bits(), &predecessor)
+            && !is_below_baseline(borrowed, borrowed.series().bits(), &predecessor)
         {
             borrowed.state().predecessor = Some(predecessor);
             self.resumed.push(Arc::downgrade(registration));

@@ -58,7 +58,7 @@ impl Scope {
     }
 
     /// Returns whether a sweep was requested, and clears the request.
-    pub(super) fn take_request(&self) -> bool {
+    pub(super) fn take_sweep_request(&self) -> bool {
         self.is_sweep_requested.load(Ordering::Relaxed)
             && self.is_sweep_requested.swap(false, Ordering::Acquire)
     }

@@ -11,7 +11,7 @@ use std::hash::BuildHasher;
 use tachometer_model::layout::Labels;
 
 /// Returns a label's name and value as string slices.
-pub(super) fn borrowed((name, value): &(String, String)) -> (&str, &str) {
+pub(super) fn as_strs((name, value): &(String, String)) -> (&str, &str) {
     (name, value)
 }
 
@@ -42,7 +42,7 @@ impl<'a> SeriesLabels<'a> {
     }
 
     fn iter(self) -> impl Iterator<Item = (&'a str, &'a str)> {
-        self.scope.into_iter().flatten().chain(self.own).map(borrowed)
+        self.scope.into_iter().flatten().chain(self.own).map(as_strs)
     }
 
     pub(super) fn len(self) -> usize {

@@ -92,13 +92,13 @@ impl RegistrySettings {
     /// Returns the precision of the histogram `name`. A matching pattern overrides the histogram's
     /// `explicit` setting, which overrides the default.
     pub(super) fn precision_for(&self, name: &str, explicit: Option<Precision>) -> Precision {
-        narrowest(&self.precisions, name).or(explicit).unwrap_or(self.precision)
+        narrowest_match(&self.precisions, name).or(explicit).unwrap_or(self.precision)
     }
 }
 
 /// The value of the narrowest pattern that matches `name`: the full name, or else the longest
 /// prefix.
-pub(super) fn narrowest<T: Copy>(by_pattern: &[(String, T)], name: &str) -> Option<T> {
+pub(super) fn narrowest_match<T: Copy>(by_pattern: &[(String, T)], name: &str) -> Option<T> {
     let rank = |(pattern, value): &(String, T)| match pattern.strip_suffix('*') {
         Some(prefix) if name.starts_with(prefix) => Some((prefix.len(), *value)),
         None if pattern == name => Some((usize::MAX, *value)),
@@ -117,7 +117,7 @@ pub fn check_settings(settings: &RegistrySettings) -> Result<(), Error> {
         check_pattern(pattern)?;
     }
     for (pattern, buckets) in buckets {
-        check_pattern(pattern).map_err(in_setting("buckets_of"))?;
+        check_pattern(pattern).map_err(error_in_setting("buckets_of"))?;
         check_buckets(*buckets, pattern)?;
     }
     if !(1..=MAX_FAMILY_LIMIT).contains(family_limit) {
@@ -149,7 +149,7 @@ pub(crate) fn matches_pattern(pattern: &str, name: &str) -> bool {
 
 /// Returns a function that converts the error for an invalid name or pattern into an
 /// `Error::InvalidSetting` for `setting`.
-pub(crate) fn in_setting(setting: &'static str) -> impl Fn(Error) -> Error {
+pub(crate) fn error_in_setting(setting: &'static str) -> impl Fn(Error) -> Error {
     move |error| match error {
         Error::InvalidSetting { reason, .. } => Error::InvalidSetting { setting, reason },
         other => Error::InvalidSetting { setting, reason: other.to_string() },
@@ -166,7 +166,7 @@ pub(crate) struct Settings {
 
 impl Settings {
     /// Returns the default series limit for the family `name`, and makes the settings final.
-    pub(crate) fn family_limit(&mut self, name: &str) -> usize {
+    pub(crate) fn finalize_family_limit(&mut self, name: &str) -> usize {
         self.finalize(name);
         self.configured.family_limit
     }

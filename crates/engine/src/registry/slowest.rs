@@ -86,7 +86,7 @@ impl SlowestTables {
 
     /// Returns all tables, and removes from the list those that no handle refers to any more. The
     /// result includes the removed tables, so that their last operations are still reported.
-    pub(crate) fn all(&mut self) -> Vec<Arc<Slowest>> {
+    pub(crate) fn list_and_prune(&mut self) -> Vec<Arc<Slowest>> {
         let mut all: Vec<_> =
             self.0.extract_if(.., |table| Arc::get_mut(table).is_some()).collect();
         all.extend(self.0.iter().cloned());

@@ -4,7 +4,7 @@ use super::contents::Scopes;
 use super::edits::{Edit, EditLog};
 use super::family::Family;
 use super::held::{HeldSlot, Registration};
-use super::hook::{Deferred, Hook};
+use super::hook::{StartCallback, CollectorHook};
 use super::idle::Sweep;
 use super::interner::Interner;
 use super::list::List;
@@ -76,12 +76,12 @@ pub(crate) struct Tables {
     /// The series that were added and removed since the latest [layout](super::layout).
     pub(super) edits: EditLog,
     /// The label sets that series share.
-    pub(super) labels: Interner,
+    pub(super) interner: Interner,
     /// The lookup keys that members of different families share.
     pub(super) member_keys: RecentKeys,
     /// Whether the registry has ever had an [external](super::external) or a
     /// [standalone](crate::standalone) series.
-    pub(super) had_external: bool,
+    pub(super) had_imported_series: bool,
     /// What standalone series need in order to continue earlier registrations.
     pub(super) resumption: Resumption,
     /// The values from which the quantiles of ended summaries were computed, by the ID of each
@@ -95,11 +95,11 @@ pub(crate) struct Tables {
     pub(crate) rejected: Vec<Rejected>,
     pub(crate) settings: Settings,
     /// The hooks that are called before each snapshot.
-    pub(super) collectors: List<Hook>,
+    pub(super) collectors: List<CollectorHook>,
     /// The slowest operations of each metric that has stages.
     pub(crate) slowest: SlowestTables,
     /// The callbacks to run when an engine starts.
-    pub(super) deferred: Vec<Deferred>,
+    pub(super) start_callbacks: Vec<StartCallback>,
     /// The callbacks that run during each snapshot, for example to expire idle series of adapters.
     pub(super) sweepers: List<Weak<dyn Sweep>>,
     /// `Some` while an engine runs on this registry. The value is [`locks::forks`] in the process
@@ -197,7 +197,7 @@ impl Tables {
     }
 
     /// Checks that `definition` does not conflict with a registered family.
-    pub(crate) fn check(&self, definition: &Definition) -> Result<(), Error> {
+    pub(crate) fn check_conflicts(&self, definition: &Definition) -> Result<(), Error> {
         let other = match self.families.get(&definition.name) {
             Some(family) => (*family.definition != *definition).then_some(family),
             None => {
@@ -212,13 +212,13 @@ impl Tables {
     }
 
     /// Returns the family of `definition`, creating it if its name is free.
-    pub(crate) fn family(&mut self, definition: &Definition) -> Result<&mut Family, Error> {
-        self.check(definition)?;
+    pub(crate) fn get_or_create_family(&mut self, definition: &Definition) -> Result<&mut Family, Error> {
+        self.check_conflicts(definition)?;
         Ok(self.family_unchecked(definition))
     }
 
-    /// Returns the family of a `definition` that has passed [`Tables::check`]. Creates the family
-    /// if necessary, and clears its `is_external` flag.
+    /// Returns the family of a `definition` that has passed [`Tables::check_conflicts`]. Creates
+    /// the family if necessary, and clears its `is_imported` flag.
     pub(super) fn family_unchecked(&mut self, definition: &Definition) -> &mut Family {
         let family = self.families.entry(definition.name.clone()).or_insert_with(|| {
             for claim in definition.claims() {
@@ -229,14 +229,14 @@ impl Tables {
             }
             Family::new(Arc::new(definition.clone()))
         });
-        family.is_external = false;
+        family.is_imported = false;
         family
     }
 
     /// Frees the name of a family without series, so that short-lived names do not accumulate. The
     /// name is kept if a dynamic family may still add series.
     pub(super) fn remove_family_if_unused(&mut self, name: &str) {
-        let is_unused = |family: &Family| family.series.is_empty() && family.dynamic.is_empty();
+        let is_unused = |family: &Family| family.series.is_empty() && family.dynamic_families.is_empty();
         if !self.families.get(name).is_some_and(is_unused) {
             return;
         }
@@ -259,7 +259,7 @@ impl Tables {
     ) -> Result<Option<HeldSlot>, Error> {
         let Some(family) = self.families.get(&definition.name) else { return Ok(None) };
         let found: Vec<_> =
-            labels.iter().filter_map(|own| family.live(SeriesLabels::new(scope, own))).collect();
+            labels.iter().filter_map(|own| family.live_series(SeriesLabels::new(scope, own))).collect();
         if found.is_empty() {
             return Ok(None);
         }
@@ -291,7 +291,7 @@ impl Tables {
     /// Adds the series of `registration` to their family. No live series may have the same labels.
     pub(super) fn insert(&mut self, registration: &Arc<Registration>) {
         let definition = &registration.definition;
-        let family = self.families.get_mut(&definition.name).expect("made by `family`");
+        let family = self.families.get_mut(&definition.name).expect("made by `get_or_create_family`");
         let paired = DurationScale::of(definition).is_paired().then_some(&self.paired);
         let paired_definition = paired.and_then(|paired| paired.get(&definition.name)?.as_ref());
         for (index, labels) in registration.labels().enumerate() {

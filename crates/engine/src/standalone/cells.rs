@@ -121,10 +121,10 @@ impl Series {
     /// values behind a mutex.
     pub(super) fn new(common: &Arc<Common>, values: &[Packed<'_>]) -> Series {
         let value_type = &common.value_type;
-        let words = common.value_type.words();
+        let slot_count = common.value_type.slot_count();
         let mut slots = locks::setup();
-        let fits = words <= usize::from(u16::MAX);
-        let range = fits.then(|| slots.allot_sums(words, value_type.has_float_cell())).flatten();
+        let fits = slot_count <= usize::from(u16::MAX);
+        let range = fits.then(|| slots.allot_sums(slot_count, value_type.has_float_cell())).flatten();
         // A gauge is one word that all threads share, so it never needs to be sparse.
         let dense = range.filter(|range| range.slot < DENSE_SLOTS || value_type.is_gauge());
         if let Some(range) = range {
@@ -150,7 +150,7 @@ impl Series {
             hash: hash_of(values),
             key: key_of(values),
             common: common.clone(),
-            locked_values: range.is_none().then(|| Box::new(Mutex::new(vec![0; words]))),
+            locked_values: range.is_none().then(|| Box::new(Mutex::new(vec![0; slot_count]))),
             is_removed: AtomicBool::new(false),
         }
     }
@@ -188,12 +188,12 @@ impl Series {
 
     /// Returns the series' slots. The range is empty if its values are behind a mutex.
     pub(super) fn slots(&self) -> Range<usize> {
-        let len = if self.locked_values.is_some() { 0 } else { self.common.value_type.words() };
+        let len = if self.locked_values.is_some() { 0 } else { self.common.value_type.slot_count() };
         self.slot as usize..self.slot as usize + len
     }
 
     /// Locks and returns the values of a series without slots. Returns `None` if it has slots.
-    pub(super) fn locked(&self) -> Option<Held<'_, Vec<u64>>> {
+    pub(super) fn lock_values(&self) -> Option<Held<'_, Vec<u64>>> {
         self.locked_values.as_deref().map(lock)
     }
 
@@ -225,7 +225,7 @@ impl Series {
     /// update that happens before the call.
     #[inline]
     pub fn bits(&self) -> u64 {
-        match self.locked() {
+        match self.lock_values() {
             Some(words) => words[0],
             None if self.common.value_type.is_gauge() => gauge::bits(self.slot),
             None => self.latest(self.slot as usize..self.slot as usize + 1),
@@ -235,7 +235,7 @@ impl Series {
     /// Returns the number of values of a histogram, including every update that happens before the
     /// call.
     pub fn count(&self) -> u64 {
-        match self.locked() {
+        match self.lock_values() {
             Some(words) => words[1..].iter().fold(0, |count, n| count.wrapping_add(*n)),
             None => self.latest(self.slots().start + 1..self.slots().end),
         }
@@ -249,13 +249,13 @@ impl Series {
     /// Returns the contents of a histogram. This makes a cut if the histogram was updated since the
     /// last cut.
     pub fn histogram(&self) -> HistogramValue {
-        if let Some(words) = self.locked() {
+        if let Some(words) = self.lock_values() {
             return HistogramValue::new(words.iter().copied());
         }
         let mut cutter = locks::cutter();
         // If the cut is incomplete, add the pending updates of each slot, although the slots may
         // then be inconsistent with each other.
-        if self.drain(&mut cutter) {
+        if self.cut_if_pending(&mut cutter) {
             HistogramValue::new(self.slots().map(|slot| cutter.scalar(slot)))
         } else {
             HistogramValue::new(self.slots().map(|slot| cutter.latest(slot)))
@@ -264,7 +264,7 @@ impl Series {
 
     /// Makes a cut if updates are pending. Returns whether the totals now include all finished
     /// updates.
-    fn drain(&self, cutter: &mut Cutter) -> bool {
+    fn cut_if_pending(&self, cutter: &mut Cutter) -> bool {
         !self.slots().any(|slot| cutter.is_pending(slot))
             || locks::cut(cutter, DEFAULT_CUT_TIMEOUT).is_complete()
     }
@@ -272,16 +272,16 @@ impl Series {
     /// Resets a counter to zero. If the next snapshot finds a lower value than the previous
     /// snapshot, the counter is exported as a new series.
     pub fn reset(&self) {
-        if let Some(mut words) = self.locked() {
+        if let Some(mut words) = self.lock_values() {
             return words.fill(0);
         }
         if self.bits() == 0 {
             return;
         }
         let mut cutter = locks::cutter();
-        // Clearing a float while updates are pending could leave a rounding error, so drain first.
+        // Clearing a float while updates are pending could leave a rounding error, so cut first.
         if self.common.value_type.has_float_cell() {
-            self.drain(&mut cutter);
+            self.cut_if_pending(&mut cutter);
         }
         cutter.clear(self.slot as usize);
         count_discontinuity(&cutter);

@@ -30,7 +30,7 @@ impl LocalDetail {
     /// Buffers a value that was observed for `series`.
     #[inline]
     pub fn observe(&mut self, series: &Series, value: f64) {
-        if let Some(value) = series.bucket_cells(series.slot).in_detail(value) {
+        if let Some(value) = series.bucket_cells(series.slot).to_detail_value(value) {
             self.add(value);
         }
     }

@@ -133,7 +133,7 @@ impl Handle {
     /// slot of each update is [`NO_SLOT`] plus the index of the value.
     #[cold]
     fn apply_locked(&self, updates: impl Iterator<Item = Update>) {
-        let Some(mut words) = self.series.locked() else { return };
+        let Some(mut words) = self.series.lock_values() else { return };
         for update in updates {
             match update {
                 Update::Add { slot, n } => {
@@ -177,7 +177,7 @@ impl Handle {
     #[cold]
     #[inline(never)]
     fn change_gauge_slowly(&self, change: GaugeChange) {
-        match self.series.locked() {
+        match self.series.lock_values() {
             Some(mut words) => words[0] = change.apply(words[0]),
             None => gauge::change(self.series.slot, change),
         }
@@ -258,7 +258,7 @@ impl HistogramHandle {
     ) {
         let cells = self.cells(self.handle.first_slot());
         // The first slot holds the sum, and the buckets follow it.
-        let slots = cells.slot + 1..cells.slot + self.common().value_type.words() as u32;
+        let slots = cells.slot + 1..cells.slot + self.common().value_type.slot_count() as u32;
         let used = slots.zip(counts).filter(|(_, n)| *n != 0);
         let sum = Update::AddFloat { slot: cells.slot, value: sum };
         let buckets = used.map(|(slot, n)| Update::Add { slot, n });

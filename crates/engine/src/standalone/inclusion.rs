@@ -42,9 +42,9 @@ pub struct Description {
 #[derive(Debug)]
 pub struct Inclusion {
     metric: Metric,
-    view: Arc<View>,
+    state: Arc<InclusionState>,
     /// Publishes the refused series before each snapshot.
-    fallback: Collector,
+    refused_series_collector: Collector,
 }
 
 impl Inclusion {
@@ -61,7 +61,7 @@ impl Inclusion {
             },
             _ => Definition::new(name, help, Kind::Gauge, Unit::None),
         };
-        let view = Arc::new(View {
+        let state = Arc::new(InclusionState {
             registry: registry.downgrade(),
             only_series: match &metric {
                 Metric::One(series) => Some(Arc::downgrade(series)),
@@ -73,39 +73,39 @@ impl Inclusion {
             refused: Arc::default(),
         });
         let publisher = Publisher::new(registry);
-        let collector_view = view.clone();
-        let fallback = add_named_collector(registry, &view.definition.name, move || {
-            if !collector_view.refused.is_empty() {
-                publisher.publish(&[collector_view.read_refused()]);
+        let collector_state = state.clone();
+        let refused_series_collector = add_named_collector(registry, &state.definition.name, move || {
+            if !collector_state.refused.is_empty() {
+                publisher.publish(&[collector_state.read_refused()]);
             }
         });
         metric.common().is_included.store(true, Ordering::Relaxed);
-        let mut views = metric.common().views();
+        let mut inclusions = metric.common().lock_inclusions();
         for series in metric.series() {
-            view.add(&series);
+            state.add(&series);
         }
-        views.list.push(view.clone());
-        drop(views);
-        Inclusion { metric, view, fallback }
+        inclusions.list.push(state.clone());
+        drop(inclusions);
+        Inclusion { metric, state, refused_series_collector }
     }
 }
 
 impl Drop for Inclusion {
     fn drop(&mut self) {
-        let mut views = self.metric.common().views();
-        views.list.retain(|view| !Arc::ptr_eq(view, &self.view));
+        let mut inclusions = self.metric.common().lock_inclusions();
+        inclusions.list.retain(|state| !Arc::ptr_eq(state, &self.state));
         for series in self.metric.series() {
-            self.view.end(&series, Ending::Excluded);
+            self.state.end(&series, Ending::Excluded);
         }
-        drop(views);
-        self.fallback.unregister();
+        drop(inclusions);
+        self.refused_series_collector.unregister();
     }
 }
 
 /// The state of one [`Inclusion`]. The metric keeps a list of these, so that it can add and end its
 /// series in each registry.
 #[derive(Debug)]
-pub(super) struct View {
+pub(super) struct InclusionState {
     pub(super) registry: WeakRegistry,
     /// The included series, if the inclusion is of a single series and not of a whole map.
     only_series: Option<Weak<Series>>,
@@ -116,21 +116,21 @@ pub(super) struct View {
     refused: Arc<RefusedSeries>,
 }
 
-impl View {
+impl InclusionState {
     fn labels<'a>(&'a self, series: &'a Series) -> impl Iterator<Item = (&'a str, &'a str)> {
         let Description { constant, keys, .. } = &self.description;
         let own = keys.iter().map(String::as_str).zip(series.label_values());
         own.chain(constant.iter().map(|(name, value)| (name.as_str(), value.as_str())))
     }
 
-    /// The registry, if it still exists and this view includes `series`.
+    /// The registry, if it still exists and this inclusion covers `series`.
     fn registry_of(&self, series: &Arc<Series>) -> Option<Registry> {
         let is_included =
             self.only_series.as_ref().is_none_or(|only| only.as_ptr() == Arc::as_ptr(series));
         self.registry.upgrade().filter(|_| is_included)
     }
 
-    /// Registers `series` if this view includes it. On failure, adds it to the refused series.
+    /// Registers `series` if this inclusion covers it. On failure, adds it to the refused series.
     pub(super) fn add(&self, series: &Arc<Series>) {
         let Some(registry) = self.registry_of(series) else { return };
         let lend_slots = |slots: &mut Slots| {

@@ -1,7 +1,7 @@
 //! A standalone metric, with one series or with a map of them.
 
 use super::cells::Series;
-use super::inclusion::View;
+use super::inclusion::InclusionState;
 use crate::LabelSet;
 use crate::record::float::bounds::Bounds;
 use crate::record::label_values::with_packed;
@@ -56,7 +56,7 @@ impl Type {
     }
 
     /// The number of storage slots of one series. Each slot holds one 64-bit word.
-    pub(super) fn words(&self) -> usize {
+    pub(super) fn slot_count(&self) -> usize {
         match self {
             // One slot for each bound, one for the `+Inf` bucket, and one for the sum.
             Type::Histogram(bounds) => bounds.len() + 2,
@@ -76,9 +76,9 @@ pub(super) struct Common {
     pub(super) is_included: AtomicBool,
     /// A value that the creator of the metric supplied; see [`Series::attachment`].
     pub(super) attachment: Box<dyn Any + Send + Sync>,
-    /// One view for each registry that includes the metric. The lock also orders all changes to the
-    /// metric's set of series.
-    views: Mutex<Vec<Arc<View>>>,
+    /// One entry for each registry that includes the metric. The lock also orders all changes to
+    /// the metric's set of series.
+    inclusions: Mutex<Vec<Arc<InclusionState>>>,
 }
 
 crate::debug! { Common { value_type } }
@@ -87,25 +87,25 @@ impl Common {
     fn new(value_type: Type, attachment: Box<dyn Any + Send + Sync>) -> Arc<Common> {
         let bounds = if let Type::Histogram(bounds) = &value_type { &bounds[..] } else { &[] };
         let (scale, bounds) = (detail_unit("", bounds).divisor() as f64, Bounds::new(bounds));
-        let (is_included, views) = Default::default();
-        Arc::new(Common { value_type, bounds, scale, is_included, attachment, views })
+        let (is_included, inclusions) = Default::default();
+        Arc::new(Common { value_type, bounds, scale, is_included, attachment, inclusions })
     }
 
-    /// Locks the list of views.
-    pub(super) fn views(&self) -> Views<'_> {
-        let list = lock(&self.views);
-        Views {
-            _registries: list.iter().filter_map(|view| view.registry.upgrade()).collect(),
+    /// Locks the list of inclusions.
+    pub(super) fn lock_inclusions(&self) -> LockedInclusions<'_> {
+        let list = lock(&self.inclusions);
+        LockedInclusions {
+            _registries: list.iter().filter_map(|inclusion| inclusion.registry.upgrade()).collect(),
             list,
         }
     }
 }
 
-/// The locked views of a metric.
-pub(super) struct Views<'a> {
-    pub(super) list: Held<'a, Vec<Arc<View>>>,
-    /// Keeps the views' registries alive until the lock is released, because the destructor of a
-    /// registry takes that lock.
+/// The locked inclusions of a metric.
+pub(super) struct LockedInclusions<'a> {
+    pub(super) list: Held<'a, Vec<Arc<InclusionState>>>,
+    /// Keeps the inclusions' registries alive until the lock is released, because the destructor of
+    /// a registry takes that lock.
     _registries: Vec<crate::Registry>,
 }
 
@@ -203,7 +203,7 @@ impl SeriesMap {
         )
     }
 
-    /// Returns the series of `values`. The caller holds the lock of the metric's views.
+    /// Returns the series of `values`. The caller holds the lock of the metric's inclusions.
     fn find_locked(&self, values: &[&str]) -> Option<Arc<Series>> {
         with_packed(values, |values| {
             self.table.find(hash_of(values), |series| is_key(&series.key, values))
@@ -213,13 +213,13 @@ impl SeriesMap {
     /// Returns the series of `values`, and creates it if necessary.
     pub fn get_or_create(&self, values: &[&str]) -> Arc<Series> {
         locks::reclaim_if_due();
-        let views = self.common.views();
+        let inclusions = self.common.lock_inclusions();
         self.find_locked(values).unwrap_or_else(|| {
             let series = Arc::new(with_packed(values, |values| Series::new(&self.common, values)));
             // Register the series first, so that no snapshot contains an update of an unregistered
             // series.
-            for view in views.list.iter() {
-                view.add(&series);
+            for inclusion in inclusions.list.iter() {
+                inclusion.add(&series);
             }
             self.table.insert(series.clone());
             series
@@ -239,16 +239,16 @@ impl SeriesMap {
     /// Removes the series that `find` returns, ends them in each registry, and returns how many
     /// there were.
     fn remove_found(&self, ending: Ending, find: impl FnOnce() -> Vec<Arc<Series>>) -> usize {
-        let views = self.common.views();
+        let inclusions = self.common.lock_inclusions();
         let removed = find();
         for series in &removed {
             self.table.remove(series);
             series.is_removed.store(true, Ordering::Relaxed);
-            for view in views.list.iter() {
-                view.end(series, ending);
+            for inclusion in inclusions.list.iter() {
+                inclusion.end(series, ending);
             }
         }
-        drop(views);
+        drop(inclusions);
         locks::reclaim_if_due();
         removed.len()
     }

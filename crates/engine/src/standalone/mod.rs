@@ -8,7 +8,7 @@
 //! ordinary series there. It is then part of each snapshot's *cut*, which reads a consistent state
 //! from all threads. Without an engine, [`Totals`] makes its own cut to read the series.
 //!
-//! Locks are taken in this order: a metric's list of inclusions (`views`), `locks::cutter`,
+//! Locks are taken in this order: a metric's list of inclusions, `locks::cutter`,
 //! `locks::setup`, and a registry's lock. No application code runs under any of these locks, or
 //! during a lookup.
 

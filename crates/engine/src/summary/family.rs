@@ -9,7 +9,7 @@ use crate::registry::attached::attached;
 use crate::registry::collectors::add_weak_collector;
 use crate::registry::expiry::add_sweeper;
 use crate::registry::idle::{Generation, Sweep};
-use crate::registry::{checked_labels, inherited};
+use crate::registry::{checked_labels, inherited_labels};
 use crate::sketch::{FinalQuantile, Sketch, Window};
 use crate::{Definition, Error, Kind, Precision, Registry, Unit};
 use std::collections::BTreeMap;
@@ -193,7 +193,7 @@ impl Summaries {
         }
         // Validate the labels as they will be exported, with a `quantile` label of any value.
         let quantile = ("quantile".to_owned(), "1".to_owned());
-        let all = inherited(&self.scope, &labels).chain(&labels).cloned().chain([quantile]);
+        let all = inherited_labels(&self.scope, &labels).chain(&labels).cloned().chain([quantile]);
         checked_labels(all.collect(), Kind::Summary)?;
         let recorded = Arc::new(SharedState {
             sketch: Sketch::new(self.precision),
@@ -289,13 +289,13 @@ impl Summaries {
     /// Publishes all series. Returns the first error if a series was refused. Publishing is then
     /// retried before the next snapshot.
     fn publish(&self, state: &mut State) -> Option<Error> {
-        let error = state.collected.update(&[self.read(&state.series)]).into_iter().next();
+        let error = state.collected.update(&[self.to_collected(&state.series)]).into_iter().next();
         let error = error.map(|refusal| refusal.error);
         state.is_stale = error.is_some();
         error
     }
 
-    fn read(&self, all: &BTreeMap<LabelPairs, Series>) -> CollectedFamily {
+    fn to_collected(&self, all: &BTreeMap<LabelPairs, Series>) -> CollectedFamily {
         let to_exported = |(labels, series): (&LabelPairs, &Series)| {
             series.value.clone().map(|value| (labels.clone(), value))
         };
@@ -329,7 +329,7 @@ impl Drop for Summaries {
         for series in series.values_mut() {
             _ = self.update(series, self.time.get());
         }
-        collected.update(&[self.read(series)]);
+        collected.update(&[self.to_collected(series)]);
         // Give the registry the values behind each quantile. If the scope is used and unregistered
         // again before the next snapshot, the registry computes the quantiles over both uses.
         for (labels, series) in series {
@@ -338,7 +338,7 @@ impl Drop for Summaries {
                 let key = SeriesKey { bound: Some(quantile), ..SeriesKey::new(&self.name, labels) };
                 let window = window.clone();
                 let bucket_bits = series.recorded.sketch.bucket_bits;
-                collected.table.keep_quantile(key, FinalQuantile { window, bucket_bits, quantile });
+                collected.table.keep_quantile_values(key, FinalQuantile { window, bucket_bits, quantile });
             }
         }
         collected.table.end();

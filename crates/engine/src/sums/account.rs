@@ -39,9 +39,9 @@ pub(super) struct Reading {
 #[derive(Debug)]
 pub(super) struct Share {
     /// The exported value: what the group has recorded while it was selected.
-    pub(super) counted: Amount,
+    pub(super) exported: Amount,
     /// When the group was selected.
-    pub(super) entered: Moment,
+    pub(super) selected_at: Moment,
     /// The reading at the last export, if the group was selected and the series existed.
     pub(super) last: Option<Reading>,
     /// The monotonic time of the first export without a reading, which is when the share's value
@@ -54,8 +54,8 @@ pub(super) struct Share {
 pub(super) struct Departed {
     pub(super) amount: Amount,
     /// The Unix time of the last change.
-    pub(super) changed: Duration,
-    /// The number in the label `remainder="until <stamp>"`. It is `changed` in seconds, or the
+    pub(super) changed_at: Duration,
+    /// The number in the label `remainder="until <stamp>"`. It is `changed_at` in seconds, or the
     /// previous stamp plus one if that is larger, so that each change gets a new label.
     pub(super) stamp: u64,
 }
@@ -85,7 +85,7 @@ impl Account {
             remainder: zero.clone(),
             shares: BTreeMap::new(),
             removed: BTreeMap::new(),
-            departed: Departed { amount: zero, changed: created, stamp: 0 },
+            departed: Departed { amount: zero, changed_at: created, stamp: 0 },
         }
     }
 
@@ -97,8 +97,8 @@ impl Account {
         if !is_widened && !can_add(&old, definition) {
             return None;
         }
-        let shares = self.shares.values_mut().flat_map(|Share { counted, last, .. }| {
-            last.iter_mut().map(|last| &mut last.amount).chain([counted])
+        let shares = self.shares.values_mut().flat_map(|Share { exported, last, .. }| {
+            last.iter_mut().map(|last| &mut last.amount).chain([exported])
         });
         for amount in
             shares.chain([&mut self.total, &mut self.remainder, &mut self.departed.amount])
@@ -131,17 +131,17 @@ impl Account {
             let reading = readings.remove(labels);
             if let (Some(reading), Some(last)) = (&reading, &share.last)
                 && reading.sources == last.sources
-                && is_handover_over(share.entered.elapsed)
+                && is_handover_over(share.selected_at.elapsed)
             {
                 let increase = reading.amount.since(&last.amount);
                 // A value that has fallen was reset, so all of it counts as an increase.
                 let increase = increase.as_ref().unwrap_or(&reading.amount);
-                share.counted.add(increase, definition);
+                share.exported.add(increase, definition);
                 unassigned = unassigned.take().and_then(|rest| rest.since(increase));
             }
             let departs = reading.is_none() && share.left_at.is_some_and(is_handover_over);
-            if departs && !share.counted.is_zero() {
-                departed.amount.add(&share.counted, definition);
+            if departs && !share.exported.is_zero() {
+                departed.amount.add(&share.exported, definition);
                 removed.insert(labels.clone(), now.elapsed);
                 has_departures = true;
             }
@@ -150,15 +150,15 @@ impl Account {
             !departs
         });
         if has_departures {
-            departed.changed = now.unix;
+            departed.changed_at = now.unix;
             departed.stamp = now.unix.as_secs().max(departed.stamp + 1);
         }
         // The readings that are left have no share yet. Start one for each, unless a share with the
         // same labels was removed too recently.
         readings.retain(|labels, _| !removed.contains_key(labels));
         for (labels, reading) in readings {
-            let counted = Amount::zero(definition);
-            let share = Share { counted, entered: now, last: Some(reading), left_at: None };
+            let exported = Amount::zero(definition);
+            let share = Share { exported, selected_at: now, last: Some(reading), left_at: None };
             shares.insert(labels, share);
         }
         if let Some(mut increase) = unassigned {

@@ -6,7 +6,7 @@
 
 use super::amount::{Amount, merge};
 use super::rules::Rules;
-use super::tracker::{Ended, SumState};
+use super::tracker::{EndedMetric, SumState};
 use crate::{Exemplar, HistogramSnapshot};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,7 +40,7 @@ impl Plan {
         // exported.
         let only_ended = state.ended.iter().filter(|(name, _)| source.family(name).is_none());
         let only_ended: Vec<_> = only_ended
-            .map(|(_, Ended { definition, bounds, .. })| FamilyLayout {
+            .map(|(_, EndedMetric { definition, bounds, .. })| FamilyLayout {
                 definition: definition.clone(),
                 bounds: bounds.clone(),
                 series: SeriesList::default(),
@@ -50,7 +50,7 @@ impl Plan {
         families.sort_by_key(|family| &family.definition.name);
         for family in families {
             let definition = &family.definition;
-            let rule = rules.of_family(source, family);
+            let rule = rules.for_family(source, family);
             let mut series = Vec::new();
             let mut add_sum = |mut sum: SeriesLayout, parts: &[usize]| {
                 if is_histogram(definition.kind) {

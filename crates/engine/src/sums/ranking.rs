@@ -57,7 +57,7 @@ impl Rank {
 }
 
 /// Compares two values, and treats them as equal if they are unordered.
-fn order<T: PartialOrd>(left: T, right: T) -> Ordering {
+fn compare<T: PartialOrd>(left: T, right: T) -> Ordering {
     left.partial_cmp(&right).unwrap_or(Ordering::Equal)
 }
 
@@ -72,7 +72,7 @@ pub(super) struct Ranking {
     selected: BTreeMap<String, RecentMax<Rank>>,
     scores: Scores,
     /// Raised while the configured ranking metric has no series with the label.
-    unranked: Condition,
+    missing_metric: Condition,
     /// Whether the warning about an incomplete or misspelt setting has been logged.
     has_warned: bool,
 }
@@ -85,7 +85,7 @@ impl Ranking {
             selected: BTreeMap::new(),
             scores: Scores::default(),
             has_warned: false,
-            unranked: engine
+            missing_metric: engine
                 .condition(Part::Engine, "the worst groups are ranked by a metric again"),
         }
     }
@@ -146,7 +146,7 @@ impl Ranking {
         }
         match metric.and_then(|(name, is_low_worse)| Some((labelled_family(name)?, is_low_worse))) {
             Some((family, is_low_worse)) => {
-                self.unranked.clear();
+                self.missing_metric.clear();
                 let sign = if is_low_worse { -1.0 } else { 1.0 };
                 self.scores.update(family, label, sign, snapshot);
             }
@@ -157,10 +157,10 @@ impl Ranking {
                         "the worst values of {label:?} cannot be ranked by {name}, which has no \
                          series with that label; correct the setting `by`"
                     );
-                    self.unranked.raise(Level::Warn, description);
+                    self.missing_metric.raise(Level::Warn, description);
                 }
             }
-            None => self.unranked.clear(),
+            None => self.missing_metric.clear(),
         }
     }
 
@@ -176,7 +176,7 @@ impl Ranking {
         }
         let candidates = self.groups.iter().filter(|group| !self.selected.contains_key(*group));
         let mut candidates: Vec<_> = candidates.map(|group| (rank(group), group)).collect();
-        candidates.sort_unstable_by(|a, b| order(b.0, a.0).then_with(|| a.1.cmp(b.1)));
+        candidates.sort_unstable_by(|a, b| compare(b.0, a.0).then_with(|| a.1.cmp(b.1)));
         for (rank, group) in candidates {
             if self.selected.len() >= worst.count {
                 let is_firing = rank.alert >= Some(Urgency::Firing);
@@ -187,7 +187,7 @@ impl Ranking {
                     Some((Rank { alert, ..recent_rank }, name))
                 });
                 let healthiest =
-                    selected_ranks.min_by(|a, b| order(a.0, b.0).then_with(|| b.1.cmp(a.1)));
+                    selected_ranks.min_by(|a, b| compare(a.0, b.0).then_with(|| b.1.cmp(a.1)));
                 let outranked = healthiest.filter(|(other, _)| rank.is_clearly_worse_than(*other));
                 let Some(replaced) = outranked.map(|(_, name)| name.clone()) else { break };
                 self.selected.remove(&replaced);
@@ -200,7 +200,7 @@ impl Ranking {
 fn groups_of(layout: &Layout, rules: &Rules) -> HashSet<String> {
     let mut groups = HashSet::new();
     for family in &layout.families {
-        let rule = rules.of_family(layout, family);
+        let rule = rules.for_family(layout, family);
         groups.extend(family.series.iter().filter_map(|series| rule.group(&series.labels)));
     }
     groups.into_iter().map(str::to_owned).collect()
@@ -211,8 +211,8 @@ fn groups_of(layout: &Layout, rules: &Rules) -> HashSet<String> {
 struct Scores {
     current: HashMap<String, f64>,
     /// For a counter or histogram, the start of the window that is being measured.
-    start: Option<Duration>,
-    /// Each group's cumulative value at `start`.
+    window_start: Option<Duration>,
+    /// Each group's cumulative value at `window_start`.
     totals: HashMap<String, Amount>,
 }
 
@@ -236,8 +236,8 @@ impl Scores {
             return;
         }
 
-        let window = snapshot.elapsed().saturating_sub(self.start.unwrap_or_default());
-        if self.start.is_some() && window < SHORTEST_WINDOW {
+        let window = snapshot.elapsed().saturating_sub(self.window_start.unwrap_or_default());
+        if self.window_start.is_some() && window < SHORTEST_WINDOW {
             return;
         }
         let mut totals: HashMap<String, Amount> = HashMap::new();
@@ -265,7 +265,7 @@ impl Scores {
             (!value.is_nan()).then(|| (group.clone(), sign * value))
         };
         self.current = totals.iter().filter_map(score).collect();
-        self.start = Some(snapshot.elapsed());
+        self.window_start = Some(snapshot.elapsed());
         self.totals = totals;
     }
 }

@@ -1,11 +1,11 @@
 //! Decides which series are combined, and which labels their sum has.
 //!
 //! A *group* is one value of the label that [`Worst`] names. The *remainder* is the series that
-//! stands for all groups that are not exported separately. Two labels *mark* it, for example
+//! stands for all groups that are not exported separately. Two labels identify it, for example
 //! `queue="(other)"` and `remainder="true"`.
 
 use crate::registry::settings::matches_pattern;
-use crate::worst::{OTHER, REMAINDER, Worst};
+use crate::worst::{OTHER_GROUPS, REMAINDER_LABEL, Worst};
 use crate::{Definition, Kind};
 use std::sync::Arc;
 use tachometer_model::definition::{is_counter, is_cumulative};
@@ -48,9 +48,9 @@ impl Rules {
     /// Returns `None` if no series would be combined.
     pub(super) fn new(sum_over: &SumOver, worst: Option<Arc<Worst>>) -> Option<Rules> {
         let worst = worst.map(|worst| {
-            let marks = [(worst.label.as_str(), OTHER), (REMAINDER, "true")];
-            let marks = marks.map(|(name, value)| (name.to_owned(), value.to_owned()));
-            (worst, marks)
+            let remainder_labels = [(worst.label.as_str(), OTHER_GROUPS), (REMAINDER_LABEL, "true")];
+            let remainder_labels = remainder_labels.map(|(name, value)| (name.to_owned(), value.to_owned()));
+            (worst, remainder_labels)
         });
         (!sum_over.0.is_empty() || worst.is_some())
             .then(|| Rules { sum_over: sum_over.clone(), worst })
@@ -61,7 +61,7 @@ impl Rules {
     }
 
     /// Returns the rule for a metric that is not part of a summary.
-    pub(super) fn of(&self, Definition { name, kind, .. }: &Definition) -> Rule<'_> {
+    pub(super) fn for_definition(&self, Definition { name, kind, .. }: &Definition) -> Rule<'_> {
         let sum_over = self.sum_over.0.iter();
         let sum_over =
             sum_over.filter(|(_, pattern)| is_cumulative(*kind) && matches_pattern(pattern, name));
@@ -69,17 +69,17 @@ impl Rules {
         let worst = self.worst.as_ref();
         let worst =
             worst.filter(|(worst, _)| worst.covers(name) && !summed.contains(&&*worst.label));
-        Rule { marks: worst.map(|(_, marks)| marks), summed }
+        Rule { remainder_labels: worst.map(|(_, labels)| labels), summed }
     }
 
     /// Returns the rule for `family` of `layout`.
-    pub(super) fn of_family(&self, layout: &Layout, family: &FamilyLayout) -> Rule<'_> {
+    pub(super) fn for_family(&self, layout: &Layout, family: &FamilyLayout) -> Rule<'_> {
         let is_summary = family.definition.kind == Kind::Summary
             || family.series.iter().next().is_some_and(SeriesLayout::is_summary_sum);
         if is_summary || is_part_of_distribution(layout, family) {
             Rule::default()
         } else {
-            self.of(&family.definition)
+            self.for_definition(&family.definition)
         }
     }
 }
@@ -91,24 +91,25 @@ pub(super) struct Rule<'a> {
     summed: Vec<&'a str>,
     /// The labels that mark the remainder, if [`Worst`] applies to the metric. The first has the
     /// name of the group label.
-    marks: Option<&'a [Pair; 2]>,
+    remainder_labels: Option<&'a [Pair; 2]>,
 }
 
 impl<'a> Rule<'a> {
     /// Returns the group of a series, which is its value for the label that [`Worst`] names.
     pub(super) fn group<'l>(&self, labels: &'l Labels) -> Option<&'l str> {
-        labels.get(&self.marks?[0].0)
+        labels.get(&self.remainder_labels?[0].0)
     }
 
     /// Whether `labels`, from [`Rule::sum_labels`], are those of a sum over groups.
     pub(super) fn is_remainder(&self, labels: &Labels) -> bool {
-        self.marks.is_some_and(|marks| marks.iter().all(|mark| labels.contains(mark)))
+        self.remainder_labels
+            .is_some_and(|required| required.iter().all(|label| labels.contains(label)))
     }
 
     /// Whether the rule changes any series of `family`.
     pub(super) fn affects(&self, family: &FamilyLayout) -> bool {
         has_any_label(family, &self.summed)
-            || self.marks.is_some_and(|[(label, _), _]| has_any_label(family, &[label.as_str()]))
+            || self.remainder_labels.is_some_and(|[(label, _), _]| has_any_label(family, &[label.as_str()]))
     }
 
     /// Whether a series with `labels` is part of a sum, which keeps its final value after it ends.
@@ -124,9 +125,9 @@ impl<'a> Rule<'a> {
     /// Returns the labels of the sum that a series is part of.
     pub(super) fn sum_labels(&self, labels: &'a Labels) -> Vec<&'a Pair> {
         let mut remaining = self.own_labels(labels);
-        if let Some(marks) = self.marks.filter(|_| self.group(labels).is_some()) {
-            remaining.retain(|(name, _)| marks.iter().all(|mark| mark.0 != *name));
-            remaining.extend(marks);
+        if let Some(remainder_labels) = self.remainder_labels.filter(|_| self.group(labels).is_some()) {
+            remaining.retain(|(name, _)| remainder_labels.iter().all(|label| label.0 != *name));
+            remaining.extend(remainder_labels);
             remaining.sort_unstable();
         }
         remaining

@@ -10,7 +10,7 @@ use super::ranking::Ranking;
 use super::rules::{Rule, Rules};
 use crate::aggregate::handle::EngineHandle;
 use crate::declaration::{Bundle, Combine};
-use crate::worst::{REMAINDER, Worst};
+use crate::worst::{REMAINDER_LABEL, Worst};
 use crate::{Definition, Exemplar, Kind, Snapshot};
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -93,7 +93,7 @@ impl Split {
         for sums in &summed.families {
             let FamilyLayout { definition, bounds, series } = sums;
             let recorded = recorded_layout.family(&definition.name);
-            let rule = rules.of_family(recorded_layout, recorded.unwrap_or(sums));
+            let rule = rules.for_family(recorded_layout, recorded.unwrap_or(sums));
             if !series.iter().any(|entry| rule.is_remainder(&entry.labels)) {
                 families.push(sums.clone());
                 continue;
@@ -191,9 +191,9 @@ impl Split {
             let exemplars = exemplars_of(definition, columns, sum);
             series.push(append(columns, entry, &account.remainder, exemplars));
             for (labels, share) in &account.shares {
-                let entry = derived_series(definition, labels.clone(), share.entered.unix);
+                let entry = derived_series(definition, labels.clone(), share.selected_at.unix);
                 let exemplars = share.last.as_ref().and_then(|last| last.exemplars.clone());
-                series.push(append(columns, entry, &share.counted, exemplars));
+                series.push(append(columns, entry, &share.exported, exemplars));
             }
             if !account.departed.amount.is_zero() {
                 let entry = departed_series(definition, &sum.labels, &account);
@@ -272,10 +272,10 @@ fn departed_series(
     Account { departed, .. }: &Account,
 ) -> SeriesLayout {
     let mut labels = sum.to_vec();
-    for (_, value) in labels.iter_mut().filter(|label| label.0 == REMAINDER) {
+    for (_, value) in labels.iter_mut().filter(|label| label.0 == REMAINDER_LABEL) {
         *value = format!("until {}", departed.stamp);
     }
-    let series = derived_series(definition, labels.into(), departed.changed);
+    let series = derived_series(definition, labels.into(), departed.changed_at);
     let mut predecessor = series.to_predecessor();
     predecessor.baseline = Some(departed.amount.to_baseline());
     let source = ValueSource::Resumed(Arc::new((ValueSource::One, predecessor)));

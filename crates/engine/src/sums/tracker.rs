@@ -20,7 +20,7 @@ use tachometer_support::sync::Mutex;
 
 /// The final values of the ended series of one metric.
 #[derive(Clone, Debug)]
-pub(super) struct Ended {
+pub(super) struct EndedMetric {
     pub(super) definition: Arc<Definition>,
     pub(super) bounds: Box<[u64]>,
     pub(super) sums: BTreeMap<Labels, EndedSum>,
@@ -35,7 +35,7 @@ pub(super) struct EndedSum {
     pub(super) total: Amount,
 }
 
-impl Ended {
+impl EndedMetric {
     fn add(&mut self, series: &SeriesLayout, rule: &Rule<'_>, columns: &Columns) {
         let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
         let empty = || EndedSum { series: series.clone(), total: Amount::zero(&self.definition) };
@@ -69,13 +69,13 @@ impl Ended {
 #[derive(Clone, Debug)]
 pub struct SumState {
     pub(super) latest: Arc<Snapshot>,
-    pub(super) ended: Arc<BTreeMap<String, Ended>>,
+    pub(super) ended: Arc<BTreeMap<String, EndedMetric>>,
     /// When `ended` has more sums than this limit, the sums without a live series are dropped.
     limit: usize,
 }
 
 impl SumState {
-    pub(super) fn ended_of(&self, definition: &Definition) -> Option<&Ended> {
+    pub(super) fn ended_of(&self, definition: &Definition) -> Option<&EndedMetric> {
         self.ended.get(&definition.name).filter(|ended| can_add(&ended.definition, definition))
     }
 }
@@ -84,7 +84,7 @@ impl SumState {
 fn widen_ended(state: &mut SumState) {
     let families = &state.latest.columns().layout.families;
     for FamilyLayout { definition, .. } in families {
-        let was_integer = |ended: &Ended| ended.definition.kind == Kind::Counter;
+        let was_integer = |ended: &EndedMetric| ended.definition.kind == Kind::Counter;
         if definition.kind == Kind::FloatCounter
             && state.ended.get(&definition.name).is_some_and(was_integer)
             && let Some(ended) = Arc::make_mut(&mut state.ended).get_mut(&definition.name)
@@ -134,7 +134,7 @@ impl SumTracker {
     /// Whether `series` is exported through a sum, so that its final value needs no export of its
     /// own.
     pub fn combines(&self, layout: &Layout, family: &FamilyLayout, series: &SeriesLayout) -> bool {
-        self.rules.of_family(layout, family).keeps_final_value(&series.labels)
+        self.rules.for_family(layout, family).keeps_final_value(&series.labels)
     }
 
     /// Advances to `now`, unless that or a later snapshot has already been processed.
@@ -159,12 +159,12 @@ impl SumTracker {
             previous.layout.families.iter().filter(|family| is_cumulative(family.definition.kind))
         {
             let definition = &old.definition;
-            let rule = self.rules.of_family(&previous.layout, old);
+            let rule = self.rules.for_family(&previous.layout, old);
             if !state.ended.contains_key(&definition.name) && !rule.affects(old) {
                 continue;
             }
             let live = state.latest.columns().layout.family(&definition.name);
-            let mut removed = missing(&old.series, live.into_iter().flat_map(|live| &live.series));
+            let mut removed = series_not_in(&old.series, live.into_iter().flat_map(|live| &live.series));
             removed.retain(|series| rule.keeps_final_value(&series.labels));
             if removed.is_empty() {
                 continue;
@@ -175,7 +175,7 @@ impl SumTracker {
                 .filter(|existing| can_add(&existing.definition, definition));
             let sums = existing.map(|existing| existing.sums).unwrap_or_default();
             let mut ended =
-                Ended { definition: definition.clone(), bounds: old.bounds.clone(), sums };
+                EndedMetric { definition: definition.clone(), bounds: old.bounds.clone(), sums };
             for series in removed {
                 ended.add(series, &rule, previous);
             }
@@ -192,10 +192,10 @@ impl SumTracker {
                 continue;
             }
             let old = previous.layout.family(&definition.name).into_iter();
-            let started = missing(&new.series, old.flat_map(|old| &old.series));
+            let started = series_not_in(&new.series, old.flat_map(|old| &old.series));
             for series in started.into_iter().filter(|series| series.baseline().is_some()) {
                 if let Some(ended) = Arc::make_mut(&mut state.ended).get_mut(&definition.name) {
-                    ended.subtract_baseline(series, &self.rules.of(definition));
+                    ended.subtract_baseline(series, &self.rules.for_definition(definition));
                 }
             }
         }
@@ -205,13 +205,13 @@ impl SumTracker {
     /// the labels that remain in a sum keep getting new values.
     fn limit_ended(&self, state: &mut SumState) {
         let count =
-            |all: &BTreeMap<_, Ended>| all.values().map(|ended| ended.sums.len()).sum::<usize>();
+            |all: &BTreeMap<_, EndedMetric>| all.values().map(|ended| ended.sums.len()).sum::<usize>();
         let count_before = count(&state.ended);
         if count_before <= state.limit {
             return;
         }
         Arc::make_mut(&mut state.ended).retain(|name, ended| {
-            let rule = self.rules.of(&ended.definition);
+            let rule = self.rules.for_definition(&ended.definition);
             let live = state.latest.columns().layout.family(name).into_iter();
             let live = live.flat_map(|family| &family.series);
             let live: HashSet<_> = live.map(|series| rule.sum_labels(&series.labels)).collect();
@@ -231,7 +231,7 @@ impl SumTracker {
 }
 
 /// Returns the series of `list` that are not in `others`. Both are sorted by their labels.
-fn missing<'a, 'n>(
+fn series_not_in<'a, 'n>(
     list: &'a SeriesList,
     others: impl Iterator<Item = &'n SeriesLayout>,
 ) -> Vec<&'a SeriesLayout> {

@@ -83,7 +83,7 @@ pub(crate) fn ticks() -> u64 {
     match RATE.load(Ordering::Relaxed) {
         0 => calibrate_and_read(),
         SYSTEM_CLOCK_RATE => system_ns(),
-        _ => counter(),
+        _ => read_counter(),
     }
 }
 
@@ -132,19 +132,19 @@ pub(crate) fn calibrate() {
         return;
     }
     // No lock is needed: threads may race here, and any of their results is good enough.
-    let first = reading();
+    let first = read_both_clocks();
     while first.instant.elapsed() < INITIAL_MEASUREMENT {
         std::hint::spin_loop();
     }
     // If the counter did not advance, use a placeholder that the next measurement corrects.
-    let rate = rate(first, reading()).unwrap_or(SYSTEM_CLOCK_RATE + 1);
+    let rate = rate(first, read_both_clocks()).unwrap_or(SYSTEM_CLOCK_RATE + 1);
     // Relaxed: the rate publishes no other data.
     let _ = RATE.compare_exchange(0, rate, Ordering::Relaxed, Ordering::Relaxed);
 }
 
 /// Refines the rate over the whole time since the first measurement. An engine's thread calls this
 /// after each periodic snapshot.
-pub(crate) fn refine() {
+pub(crate) fn refine_rate() {
     static CALIBRATION: Mutex<Option<Calibration>> = Mutex::new(None);
     static CALLS: AtomicU64 = AtomicU64::new(1);
     if !counter_is_usable() {
@@ -159,7 +159,7 @@ pub(crate) fn refine() {
     // Skip this round if another engine's thread holds the lock, or held it when this process was
     // forked.
     let Ok(mut calibration) = CALIBRATION.try_lock() else { return };
-    let now = reading();
+    let now = read_both_clocks();
     // Relaxed, here and below: the rate publishes no other data.
     let current_rate = RATE.load(Ordering::Relaxed);
     let rate = calibration.get_or_insert(Calibration::from(now)).update(now, current_rate);
@@ -172,7 +172,7 @@ pub(crate) fn refine() {
 /// Switches to the system clock for the rest of the process's life.
 pub(super) fn use_system_clock() {
     // Relaxed: neither value publishes other data.
-    IS_USABLE.store(UNUSABLE, Ordering::Relaxed);
+    COUNTER_STATUS.store(UNUSABLE, Ordering::Relaxed);
     RATE.store(SYSTEM_CLOCK_RATE, Ordering::Relaxed);
 }
 
@@ -235,11 +235,11 @@ fn rate(from: Reading, to: Reading) -> Option<u64> {
 
 /// Reads both clocks several times and returns the reading that took the least time, to filter out
 /// preemption.
-fn reading() -> Reading {
+fn read_both_clocks() -> Reading {
     let sample = |_| {
-        let before = counter();
+        let before = read_counter();
         let instant = Instant::now();
-        let ticks_taken = counter().wrapping_sub(before);
+        let ticks_taken = read_counter().wrapping_sub(before);
         (ticks_taken, Reading { tick: before.wrapping_add(ticks_taken / 2), instant })
     };
     (0..8).map(sample).min_by_key(|(ticks_taken, _)| *ticks_taken).expect("eight readings").1
@@ -254,7 +254,7 @@ fn system_ns() -> u64 {
 
 #[cfg(all(target_arch = "x86_64", not(tachometer_portable)))]
 #[inline(always)]
-fn counter() -> u64 {
+fn read_counter() -> u64 {
     // SAFETY: every x86-64 CPU has the instruction, and `counter_is_usable` has checked that this
     // process may use it.
     unsafe { core::arch::x86_64::_rdtsc() }
@@ -262,7 +262,7 @@ fn counter() -> u64 {
 
 #[cfg(all(target_arch = "aarch64", not(tachometer_portable)))]
 #[inline(always)]
-fn counter() -> u64 {
+fn read_counter() -> u64 {
     let ticks;
     // SAFETY: this only reads a register, and `counter_is_usable` has checked that this process may
     // do so.
@@ -273,12 +273,12 @@ fn counter() -> u64 {
 }
 
 #[cfg(any(tachometer_portable, not(any(target_arch = "x86_64", target_arch = "aarch64"))))]
-fn counter() -> u64 {
+fn read_counter() -> u64 {
     system_ns()
 }
 
 /// The cached result of [`counter_is_usable`].
-static IS_USABLE: AtomicU64 = AtomicU64::new(UNKNOWN);
+static COUNTER_STATUS: AtomicU64 = AtomicU64::new(UNKNOWN);
 const UNKNOWN: u64 = 0;
 const UNUSABLE: u64 = 1;
 const USABLE: u64 = 2;
@@ -287,12 +287,12 @@ const USABLE: u64 = 2;
 fn counter_is_usable() -> bool {
     // The result is cached, because CPUID is slow under a hypervisor. Relaxed: the cache publishes
     // no other data.
-    match IS_USABLE.load(Ordering::Relaxed) {
+    match COUNTER_STATUS.load(Ordering::Relaxed) {
         UNKNOWN => {
             // madsim simulates only the system clock, and calibration against it would never end.
             let is_allowed = !cfg!(any(madsim, miri, tachometer_portable));
             let is_usable = is_allowed && counter_is_invariant() && os_trusts_counter();
-            IS_USABLE.store(if is_usable { USABLE } else { UNUSABLE }, Ordering::Relaxed);
+            COUNTER_STATUS.store(if is_usable { USABLE } else { UNUSABLE }, Ordering::Relaxed);
             is_usable
         }
         cached => cached == USABLE,
@@ -350,7 +350,7 @@ mod tests {
     fn a_span_agrees_with_the_system_clock() {
         let (outer, start, inner) = (Instant::now(), ticks(), Instant::now());
         std::thread::sleep(Duration::from_millis(20));
-        refine();
+        refine_rate();
         // The inner and outer spans bracket the measured one, however long this thread is
         // preempted.
         let (least, measured, most) = (inner.elapsed(), elapsed_ns(start), outer.elapsed());

@@ -24,7 +24,7 @@ pub trait Clock: Send + Sync + fmt::Debug {
 }
 
 /// Returns the process-wide clock that all engines on system time share.
-fn steady() -> &'static SteadyClock {
+fn process_clock() -> &'static SteadyClock {
     // `OnceBox` never blocks, so a forked child cannot hang on it.
     static TIME: OnceBox<SteadyClock> = OnceBox::new();
     TIME.get_or_init(|| Box::new(SteadyClock::new(read_system())))
@@ -47,7 +47,7 @@ fn read_system() -> Reading {
 pub fn unix_now() -> Duration {
     // Under madsim, each simulation has its own clocks. Bypass the process-wide `SteadyClock`,
     // which would compare readings from different simulations.
-    Duration::from_nanos(if cfg!(madsim) { read_system().wall } else { steady().time(read_system) })
+    Duration::from_nanos(if cfg!(madsim) { read_system().wall } else { process_clock().time(read_system) })
 }
 
 /// The system's wall clock and monotonic clock.
@@ -150,7 +150,7 @@ impl EngineClock {
     /// engine's time.
     pub(crate) fn jumps(&self) -> (u64, f64) {
         let (jumps, offset_ns) = match self {
-            EngineClock::System(_) => steady().jumps(),
+            EngineClock::System(_) => process_clock().jumps(),
             EngineClock::Manual(_, steady_clock) => steady_clock.jumps(),
         };
         (jumps, offset_ns as f64 / 1e9)

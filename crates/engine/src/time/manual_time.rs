@@ -15,7 +15,7 @@ use tachometer_kernel::record::{Access, sampling_word};
 
 /// Whether any thread has ever replaced its clock. Until then `CLOCKS` is not touched, because its
 /// first use may allocate.
-static IS_USED: AtomicBool = AtomicBool::new(false);
+static WAS_EVER_INSTALLED: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
     /// This thread's installed clocks. The last one is in use.
@@ -77,7 +77,7 @@ impl TimerClock {
         clock::use_system_clock();
         reset_sampled_timers();
         // Relaxed: only this thread depends on seeing it.
-        IS_USED.store(true, Ordering::Relaxed);
+        WAS_EVER_INSTALLED.store(true, Ordering::Relaxed);
         let clock = Rc::new(InstalledClock { now: Box::new(now), samplers: Cell::new(0) });
         CLOCKS.with_borrow_mut(|clocks| clocks.push(clock.clone()));
         TimerClock(clock)
@@ -142,7 +142,7 @@ fn reset_sampled_timers() {
 #[inline]
 fn with_installed<T>(f: impl FnOnce(&InstalledClock) -> T) -> Option<T> {
     // Relaxed: see `with_wall_time`.
-    if !IS_USED.load(Ordering::Relaxed) {
+    if !WAS_EVER_INSTALLED.load(Ordering::Relaxed) {
         return None;
     }
     // `CLOCKS` is already borrowed if the clock's function or the allocator starts a timer. That

@@ -23,7 +23,7 @@ const SLEW_NS: u64 = CLOCK_SLEW.as_nanos() as u64;
 const SLEW_DIVISOR: u64 = 1_000;
 /// September 2001, in nanoseconds since the Unix epoch. A clock that shows an earlier time is
 /// assumed never to have been set.
-const MIN_PLAUSIBLE_TIME: u64 = 1_000_000_000_000_000_000;
+const MIN_PLAUSIBLE_TIME_NS: u64 = 1_000_000_000_000_000_000;
 
 /// A simultaneous reading of both clocks, in nanoseconds.
 #[derive(Clone, Copy, Debug)]
@@ -104,7 +104,7 @@ impl State {
         let is_persistent = now.uptime - self.stable_since >= PATIENCE_NS;
         if wall_offset.unsigned_abs() <= TOLERANCE_NS
             || is_persistent
-            || self.time < MIN_PLAUSIBLE_TIME && MIN_PLAUSIBLE_TIME <= now.wall
+            || self.time < MIN_PLAUSIBLE_TIME_NS && MIN_PLAUSIBLE_TIME_NS <= now.wall
         {
             self.time = match wall_offset.unsigned_abs() {
                 // The wall clock is slightly behind, so run slow instead of stepping back.

@@ -118,7 +118,8 @@ proptest! {
             let mut rolled_back = Vec::new();
             for (index, (definition, series)) in columns.layout.series().enumerate() {
                 let (added, total) = if is_histogram(definition.kind) {
-                    prop_assert_ne!(diff.histogram(series.value_index, &mut increase), Change::Reset);
+                    let change = diff.histogram(series.value_index, &mut increase);
+                    prop_assert_ne!(change, Change::Reset);
                     let in_cells: u64 = increase.octaves().flat_map(|range| range.1).sum();
                     prop_assert_eq!(in_cells, increase.count());
                     (increase.sum() as u64, columns.histograms[series.value_index].sum() as u64)

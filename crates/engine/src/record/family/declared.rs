@@ -80,7 +80,7 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         false
     }
 
-    /// Registers a `static` family now, and returns the reason if the registry refuses it.
+    /// Registers a `static` family now, and returns the reason if the registry rejects it.
     pub(super) fn register(&self) -> Result<(), Error> {
         // A family that came from a registry or from `clone` is already registered, and its `name`
         // field is empty.
@@ -156,7 +156,7 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
                 held.map_or_else(|| HandleSlot::discarding(M::KIND), HandleSlot::bound)
             }
             (None, Some(members)) if !members.has_ended() => {
-                HandleSlot::bound(members.overflow().clone())
+                HandleSlot::bound(members.overflow_with_pending_export().clone())
             }
             (None, _) => HandleSlot::discarding(M::KIND),
         })

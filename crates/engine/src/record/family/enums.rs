@@ -224,8 +224,8 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         &self.place
     }
 
-    pub(crate) fn from_bound(bound: HeldSlot) -> Self {
-        Self::from_slot(HandleSlot::bound(bound))
+    pub(crate) fn from_held(held: HeldSlot) -> Self {
+        Self::from_slot(HandleSlot::bound(held))
     }
 
     /// Registers the family if necessary, and returns the route to the series of the first
@@ -276,7 +276,7 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     /// Returns an owned handle to the series for `labels`, which can be stored or sent to another
     /// thread.
     pub fn handle(&self, labels: L) -> M {
-        M::handle(self.place.share(self.route_to(labels.index())))
+        M::handle(self.place.with_route(self.route_to(labels.index())))
     }
 }
 

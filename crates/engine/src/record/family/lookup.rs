@@ -3,7 +3,7 @@
 use super::Metric;
 use super::label_set::LabelSet;
 use crate::registry::members::key::Packed;
-use crate::registry::members::{Members, Purpose, Reservation};
+use crate::registry::members::{Members, Purpose, SeriesReservation};
 use crate::{Counter, Gauge, Histogram, Kind, UpDownCounter};
 use std::fmt;
 use std::marker::PhantomData;
@@ -42,14 +42,14 @@ impl<'a, M: Metric, const N: usize> Lookup<'a, M, N> {
     #[inline(always)]
     fn apply(self, update: impl Fn(u32) -> Update) {
         if let Some(members) = self.members {
-            self.apply_to(members, Reservation::NONE, update);
+            self.apply_to(members, SeriesReservation::NONE, update);
         }
     }
 
     /// Like [`Self::apply`], but does not create the series again if it was removed after it was
     /// `reserved`.
     #[inline(always)]
-    fn apply_to(self, members: &Members, reserved: Reservation, update: impl Fn(u32) -> Update) {
+    fn apply_to(self, members: &Members, reserved: SeriesReservation, update: impl Fn(u32) -> Update) {
         let LabelSet { hash, values } = self.labels;
         if let Some(entry) = Entry::try_enter()
             && let Some(member) = members.get(&entry, hash, &values)
@@ -76,7 +76,7 @@ fn apply_slowly(
     members: &Members,
     hash: u64,
     values: &[Packed<'_>],
-    reserved: Reservation,
+    reserved: SeriesReservation,
     update: &dyn Fn(u32) -> Update,
 ) {
     let access = Access::enter();
@@ -87,7 +87,7 @@ fn apply_slowly(
     {
         return;
     }
-    if let Some(slot) = members.claim(&access, hash, values) {
+    if let Some(slot) = members.slot_for_update(&access, hash, values) {
         return access.apply(update(slot));
     }
     if members.has_ended() {
@@ -96,7 +96,7 @@ fn apply_slowly(
     let Some(_busy) = Busy::begin() else {
         // The thread is already inside the engine, so creating the series could deadlock. Use the
         // overflow series, which is shared by all label values that have no series of their own.
-        return access.apply(update(members.overflow().slot() as u32));
+        return access.apply(update(members.overflow_with_pending_export().slot() as u32));
     };
     drop(access);
     let Some(held) = members.join_or_overflow(values, Purpose::Update) else { return };
@@ -160,20 +160,20 @@ impl<const N: usize> Lookup<'_, Histogram, N> {
     /// Records a duration; see [`Histogram::record_duration`].
     #[inline(always)]
     pub fn record_duration(self, duration: Duration) {
-        self.record_reserved(duration, Reservation::NONE);
+        self.record_reserved(duration, SeriesReservation::NONE);
     }
 
     /// Creates the series now, for a duration that is recorded later. Pass the result to
     /// [`Self::record_reserved`].
     #[inline]
-    pub(crate) fn reserve(&self) -> Reservation {
+    pub(crate) fn reserve(&self) -> SeriesReservation {
         let LabelSet { hash, values } = &self.labels;
-        self.members.map_or(Reservation::NONE, |members| members.reserve(*hash, values))
+        self.members.map_or(SeriesReservation::NONE, |members| members.reserve(*hash, values))
     }
 
     /// Records a duration, unless the series was removed after it was `reserved`.
     #[inline(always)]
-    pub(crate) fn record_reserved(self, duration: Duration, reserved: Reservation) {
+    pub(crate) fn record_reserved(self, duration: Duration, reserved: SeriesReservation) {
         let Some(members) = self.members else { return };
         // Some histograms store durations in a second slot, `offset` slots after the series' first.
         let offset = members.scale.slot(0);
@@ -194,7 +194,7 @@ pub fn record_duration_with_exemplar<const N: usize>(
 ) {
     let Some(members) = series.members else { return };
     let traced = Traced::new(members.scale.value(duration), trace, span);
-    series.apply_to(members, Reservation::NONE, |slot| Update::Traced {
+    series.apply_to(members, SeriesReservation::NONE, |slot| Update::Traced {
         slot: members.scale.slot(slot),
         traced,
     });

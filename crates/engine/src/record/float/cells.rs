@@ -30,7 +30,7 @@ impl BucketCells {
         // The cast is lossless, because a histogram with too many buckets for a `u16` is never
         // given slots. The first cell is the sum, so the buckets start at offset 1.
         let offset = (bounds.bucket(value) + 1) as u16;
-        match self.in_detail(value) {
+        match self.to_detail_value(value) {
             Some(rounded) => try_observe_in_detail(self.slot, offset, value, self.detail, rounded),
             None => try_observe(self.slot, offset, value),
         }
@@ -47,7 +47,7 @@ impl BucketCells {
         let sum = Update::AddFloat { slot: self.slot, value: value * n as f64 };
         let bucket = Update::Add { slot: self.slot + bounds.bucket(value) as u32 + 1, n };
         let detail =
-            self.in_detail(value).map(|value| Update::Record { slot: self.detail, value, n });
+            self.to_detail_value(value).map(|value| Update::Record { slot: self.detail, value, n });
         [sum, bucket].into_iter().chain(detail)
     }
 
@@ -57,7 +57,7 @@ impl BucketCells {
     /// The detail stores whole numbers, and a value is rejected if rounding would change it by more
     /// than 0.2 %. HDR buckets are 0.8 % wide, so the total error of a quantile is at most 1 %.
     #[inline(always)]
-    pub(crate) fn in_detail(self, value: f64) -> Option<u64> {
+    pub(crate) fn to_detail_value(self, value: f64) -> Option<u64> {
         if self.detail == NO_DETAIL {
             return None;
         }
@@ -89,11 +89,11 @@ mod tests {
     #[test]
     fn the_detail_takes_only_values_that_it_can_represent() {
         let cells = BucketCells { slot: 0, detail: 2, scale: 1e9 };
-        let kept = [0.0, -0.0, 37e-9, 0.49, 9e9].map(|value| cells.in_detail(value).unwrap());
+        let kept = [0.0, -0.0, 37e-9, 0.49, 9e9].map(|value| cells.to_detail_value(value).unwrap());
         assert_eq!(kept, [0, 0, 37, 490_000_000, 9_000_000_000_000_000_000]);
         // These values are negative, too small to round accurately, too large, or not finite.
         for value in [-1e-12, -3.0, 1e-12, 1.5e-9, 1e10, f64::INFINITY, f64::NAN] {
-            assert_eq!(cells.in_detail(value), None, "{value}");
+            assert_eq!(cells.to_detail_value(value), None, "{value}");
         }
     }
 }

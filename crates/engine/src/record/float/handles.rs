@@ -3,7 +3,7 @@
 use super::bounds::Bounds;
 use super::cells::{BucketCells, accumulate};
 use crate::logging::warn_once;
-use crate::record::read::{latest, with_cut};
+use crate::record::read::{current_total, with_cut};
 use crate::registry::HeldSlot;
 use crate::{Kind, Stamp};
 use std::sync::atomic::AtomicBool;
@@ -52,7 +52,7 @@ impl FloatCounter {
 
     /// Returns the current total; see [`Counter::value`](crate::Counter::value).
     pub fn value(&self) -> f64 {
-        f64::from_bits(latest(self.slot))
+        f64::from_bits(current_total(self.slot))
     }
 
     /// Unregisters the series, as described for
@@ -148,7 +148,7 @@ impl FloatHistogram {
 
     /// Returns the sum of all values; see [`Counter::value`](crate::Counter::value) for the cost.
     pub fn sum(&self) -> f64 {
-        f64::from_bits(latest(self.cells.slot))
+        f64::from_bits(current_total(self.cells.slot))
     }
 
     /// Returns each bound with its cumulative count. The last bound is infinity.

@@ -17,7 +17,7 @@ impl MetricBuilder<'_> {
     /// Returns the errors of [`MetricBuilder::counter`]. Float metrics take values in the exported
     /// unit, so it is also an error to set a scaled unit such as [`Unit::Nanoseconds`].
     pub fn float_counter(self) -> Result<FloatCounter, Error> {
-        register_slot(self.check_settings(&[])?, Kind::FloatCounter).map(FloatCounter::new)
+        register_slot(self.check_float_settings(&[])?, Kind::FloatCounter).map(FloatCounter::new)
     }
 
     /// Registers a histogram of `f64` values with the given inclusive upper bounds. `+Inf` is
@@ -37,7 +37,7 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// See [`MetricBuilder::float_counter`].
     pub fn float_counter_family(self, keys: &[&str]) -> Result<FloatFamily<FloatCounter>, Error> {
-        self.check_settings(&[])?.float_family(keys)
+        self.check_float_settings(&[])?.float_family(keys)
     }
 
     /// Registers a family of float histograms with the label names `keys`.
@@ -54,7 +54,7 @@ impl MetricBuilder<'_> {
 
     fn float_family<M: FloatMetric>(mut self, keys: &[&str]) -> Result<FloatFamily<M>, Error> {
         self.keys = keys.iter().map(|&key| key.to_owned()).collect();
-        self.members(M::SERIES_KIND, keys.len()).map(FloatFamily::new)
+        self.register_members(M::SERIES_KIND, keys.len()).map(FloatFamily::new)
     }
 
     /// Registers a float histogram that is a field of a bundle, with the bounds from its `buckets`
@@ -66,14 +66,14 @@ impl MetricBuilder<'_> {
 
     /// Checks the settings of a float histogram, and sets its bounds.
     fn with_bounds(self, bounds: &[f64]) -> Result<Self, Error> {
-        let metric = self.check_settings(bounds)?;
+        let metric = self.check_float_settings(bounds)?;
         // Calibrate the clock now, so that the first call to `FloatHistogram::time` is not delayed.
         clock::calibrate();
         Ok(metric.buckets(Buckets::computed(bounds)))
     }
 
     /// Checks the name, settings and `bounds` of a float metric. `bounds` is empty for a counter.
-    fn check_settings(self, bounds: &[f64]) -> Result<Self, Error> {
+    fn check_float_settings(self, bounds: &[f64]) -> Result<Self, Error> {
         let options = &self.options;
         // Each rule is the name of a setting, whether the setting is valid, and the error text.
         let rules = [
@@ -91,8 +91,8 @@ impl MetricBuilder<'_> {
     }
 
     /// Returns the bounds of a float histogram in a bundle. A bundle declares the bounds with the
-    /// `buckets` setting. This method resets that setting, because `check_settings` accepts only
-    /// `Buckets::Auto`.
+    /// `buckets` setting. This method resets that setting, because `check_float_settings` accepts
+    /// only `Buckets::Auto`.
     fn take_bounds(&mut self) -> &'static [f64] {
         match (std::mem::replace(&mut self.options.buckets, Buckets::Auto), self.options.unit) {
             (Buckets::Auto, Unit::Seconds) => Buckets::LATENCY,
@@ -113,7 +113,7 @@ impl<M: FloatMetric> BundleField for FloatFamily<M> {
         let keys = std::mem::take(&mut metric.keys);
         let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
         if Self::KIND == Kind::FloatCounter {
-            return metric.check_settings(&[])?.float_family(&keys);
+            return metric.check_float_settings(&[])?.float_family(&keys);
         }
         let bounds = metric.take_bounds();
         metric.with_bounds(bounds)?.float_family(&keys)

@@ -145,7 +145,7 @@ impl<'a> Reader<'a> {
         {
             let mut series = with_all_labels(series, &mut constants);
             if let Some(previous) = previous.family(&definition.name) {
-                carry_over(&mut series, &previous.series);
+                carry_over_creation_times(&mut series, &previous.series);
             }
             for entry in series.iter_mut() {
                 entry.value_index = layout.take_index(definition.kind);
@@ -212,7 +212,7 @@ fn push_sort_key(labels: &Labels, key: &mut Vec<u8>) {
 
 /// Carries over the creation time of each series that is also in `previous`, and shares its labels
 /// if they have not changed. Both lists are sorted by labels.
-fn carry_over(series: &mut [SeriesLayout], previous: &SeriesList) {
+fn carry_over_creation_times(series: &mut [SeriesLayout], previous: &SeriesList) {
     let mut previous = previous.iter().peekable();
     let mut unmatched = HashMap::new();
     for entry in series.iter_mut() {

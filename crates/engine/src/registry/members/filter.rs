@@ -5,15 +5,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// A Bloom filter that sets one bit for each inserted hash. It can have false positives, but no
 /// false negatives.
 #[derive(Debug)]
-pub(super) struct Filter([AtomicU64; Filter::WORDS]);
+pub(super) struct BloomFilter([AtomicU64; BloomFilter::WORDS]);
 
 // Relaxed is enough: an update inserts its hash first, so a snapshot that includes the update also
 // sees the insertion.
-impl Filter {
+impl BloomFilter {
     const WORDS: usize = 128;
 
-    pub(super) fn new() -> Filter {
-        Filter([const { AtomicU64::new(0) }; Filter::WORDS])
+    pub(super) fn new() -> BloomFilter {
+        BloomFilter([const { AtomicU64::new(0) }; BloomFilter::WORDS])
     }
 
     /// Returns the word that holds the bit for `hash`, and the mask of that bit.

@@ -56,13 +56,13 @@ impl Members {
         if let Some(held) = self.hold_existing(&access, hash, values) {
             return held;
         }
-        if self.claim(&access, hash, values) == Some(self.overflow.slot() as u32) {
+        if self.slot_for_update(&access, hash, values) == Some(self.overflow.slot() as u32) {
             return self.overflow.clone();
         }
         drop(access);
         // Use the overflow series if this thread is already inside the engine, for example because
         // a global allocator records metrics. Adding a member would then deadlock.
-        let Some(_busy) = Busy::begin() else { return self.overflow().clone() };
+        let Some(_busy) = Busy::begin() else { return self.overflow_with_pending_export().clone() };
         let held = self.join_or_overflow(values, Purpose::Handle);
         self.export_pending_overflow();
         // `held` is `None` if the family has ended. Its overflow series is then no longer exported,
@@ -72,12 +72,12 @@ impl Members {
 
     /// Creates the series of `values` for an update that follows later, such as that of a timer.
     #[inline]
-    pub(crate) fn reserve(&self, hash: u64, values: &[Packed<'_>]) -> Reservation {
+    pub(crate) fn reserve(&self, hash: u64, values: &[Packed<'_>]) -> SeriesReservation {
         let removals = self.removals.count();
         let exists = Entry::try_enter()
             .is_some_and(|entry| self.keep_existing(&entry, hash, values).is_some())
             || self.reserve_slowly(hash, values);
-        Reservation(exists.then_some(removals))
+        SeriesReservation(exists.then_some(removals))
     }
 
     /// Finds or creates the series of `values`. Returns `false` if it could not be created.
@@ -95,7 +95,7 @@ impl Members {
 
     /// Whether the update that made the reservation may create the series with `hash`. Returns
     /// `false` if the application may have removed that series since the reservation.
-    pub(crate) fn may_create(&self, Reservation(removals): Reservation, hash: u64) -> bool {
+    pub(crate) fn may_create(&self, SeriesReservation(removals): SeriesReservation, hash: u64) -> bool {
         removals.is_none_or(|since| !self.removals.may_include(hash, since))
     }
 }
@@ -103,11 +103,11 @@ impl Members {
 /// A family's removal count at the time when one of its series was [reserved](Members::reserve).
 /// `None` if the series could not be created, for example because the family was full.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Reservation(Option<u32>);
+pub(crate) struct SeriesReservation(Option<u32>);
 
-impl Reservation {
+impl SeriesReservation {
     /// For an update that has not reserved its series.
-    pub(crate) const NONE: Reservation = Reservation(None);
+    pub(crate) const NONE: SeriesReservation = SeriesReservation(None);
 
     /// Whether the reservation found or created the series.
     pub(crate) fn is_reserved(self) -> bool {

@@ -96,10 +96,10 @@ impl Members {
             return Some(entry.held.clone());
         }
         let texts = values.iter().enumerate().map(|(nth, value)| self.encoding(nth).format(*value));
-        let own_labels = tables.labels.intern_pairs(&self.own_labels(&Vec::from_iter(texts)));
+        let own_labels = tables.interner.intern_pairs(&self.own_labels(&Vec::from_iter(texts)));
         let labels = SeriesLabels::new(&self.constant_labels, &own_labels);
         tables.evict(&self.definition.name, labels);
-        let registered = tables.families[&self.definition.name].live(labels);
+        let registered = tables.families[&self.definition.name].live_series(labels);
         let is_adopted = registered.is_some();
         let held = match registered {
             _ if entries.all.len() >= self.config.limit => None,
@@ -135,7 +135,7 @@ impl Members {
         }
         let member = Arc::new(Member {
             hash,
-            key: tables.member_keys.share(hash, values),
+            key: tables.member_keys.get_or_insert(hash, values),
             lease: Lease::new(held.slot() as u32),
             registration: Arc::downgrade(held.registration()),
             position: Position::default(),

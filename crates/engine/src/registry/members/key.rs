@@ -200,7 +200,7 @@ pub(in crate::registry) struct RecentKeys(HashMap<u64, Arc<[Field]>, RandomState
 
 impl RecentKeys {
     /// The key of `values`, whose hash is `hash`.
-    pub(super) fn share(&mut self, hash: u64, values: &[Packed<'_>]) -> Arc<[Field]> {
+    pub(super) fn get_or_insert(&mut self, hash: u64, values: &[Packed<'_>]) -> Arc<[Field]> {
         if let Some(cached) = self.0.get(&hash).filter(|cached| is_key(cached, values)) {
             return cached.clone();
         }
@@ -284,10 +284,10 @@ mod tests {
     #[test]
     fn recent_keys_are_shared_only_if_they_are_equal() {
         let (mut recent, [a, b]) = (RecentKeys::default(), ["a", "b"].map(Packed::text));
-        assert!(Arc::ptr_eq(&recent.share(7, &[a]), &recent.share(7, &[a])));
-        assert!(is_key(&recent.share(7, &[b]), &[b]));
+        assert!(Arc::ptr_eq(&recent.get_or_insert(7, &[a]), &recent.get_or_insert(7, &[a])));
+        assert!(is_key(&recent.get_or_insert(7, &[b]), &[b]));
         for hash in 0..3 * MAX_RECENT_KEYS as u64 {
-            recent.share(hash, &[a]);
+            recent.get_or_insert(hash, &[a]);
             assert!(recent.0.len() <= MAX_RECENT_KEYS);
         }
     }

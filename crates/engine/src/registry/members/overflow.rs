@@ -6,7 +6,7 @@
 //! step that reads all updates for a snapshot.
 
 use super::Members;
-use super::filter::Filter;
+use super::filter::BloomFilter;
 use crate::Kind;
 use crate::registry::{HeldSlot, Inner, Tables};
 use std::sync::atomic::Ordering;
@@ -15,13 +15,13 @@ use tachometer_kernel::cut::Cutter;
 impl Members {
     /// Returns the overflow series without exporting it, for an update that must not wait for a
     /// lock. A later call of [`Members::export_pending_overflow`] exports the series.
-    pub(crate) fn overflow(&self) -> &HeldSlot {
+    pub(crate) fn overflow_with_pending_export(&self) -> &HeldSlot {
         // Relaxed: the same thread later calls `export_pending_overflow`.
         self.is_export_pending.store(true, Ordering::Relaxed);
         &self.overflow
     }
 
-    /// Exports the overflow series if [`Members::overflow`] has handed it out.
+    /// Exports the overflow series if [`Members::overflow_with_pending_export`] has handed it out.
     pub(crate) fn export_pending_overflow(&self) {
         // Relaxed: the flag is read by the thread that set it.
         if self.is_export_pending.load(Ordering::Relaxed)
@@ -33,7 +33,7 @@ impl Members {
 
     /// Exports the overflow series, unless it is already exported.
     pub(super) fn export_overflow(&self) {
-        if self.is_refused || self.is_overflow_exported.load(Ordering::Acquire) {
+        if self.is_rejected || self.is_overflow_exported.load(Ordering::Acquire) {
             return;
         }
         let Some(registry) = self.home_scope.registry() else { return };
@@ -49,12 +49,12 @@ impl Members {
         let family = &tables.families[&self.definition.name];
         if self.definition.kind == Kind::UpDownCounter {
             // Prepare for `balance`: track which label values overflow, and list the family.
-            self.overflowed_hashes.get_or_init(|| Box::new(Filter::new()));
-            let entry = family.dynamic.get(self.constant_labels()).expect("it has not ended");
+            self.overflowed_hashes.get_or_init(|| Box::new(BloomFilter::new()));
+            let entry = family.dynamic_families.get(self.constant_labels()).expect("it has not ended");
             tables.overflowed.push(std::sync::Arc::downgrade(&entry.members));
         }
         // The overflow series replaces any series that was registered with these labels.
-        if let Some(other) = family.live(labels).map(|series| series.registration.clone()) {
+        if let Some(other) = family.live_series(labels).map(|series| series.registration.clone()) {
             tables.remove(&other, labels);
         }
         tables.insert(registration);

@@ -8,7 +8,7 @@ use crate::options::{Encoding, Options};
 use crate::registry::allocation::Allocation;
 use crate::registry::bind::retry_after_reclaim;
 use crate::registry::configure::configured_buckets;
-use crate::registry::family::Dynamic;
+use crate::registry::family::DynamicFamily;
 use crate::registry::held::Flag;
 use crate::registry::scope::Scope;
 use crate::registry::{HeldSlot, Registry, Tables};
@@ -90,9 +90,9 @@ impl Members {
         let mut slots = locks::setup();
         let mut tables = registry.inner.lock();
         tables.evict_conflicting(definition);
-        tables.check(definition)?;
+        tables.check_conflicts(definition)?;
         let family = tables.families.get(&definition.name);
-        let found = family.and_then(|family| family.dynamic.get((&registry.scope).into()));
+        let found = family.and_then(|family| family.dynamic_families.get((&registry.scope).into()));
         if let Some(found) = found.map(|entry| &entry.members) {
             let has_same_encoding =
                 |nth| found.encoding(nth) == Encoding::nth(options.encodings, nth);
@@ -107,21 +107,21 @@ impl Members {
             return Err(Error::Conflict { existing, refused });
         }
         let allocation = Allocation::new(&mut slots, definition, 1)?;
-        options.limit.get_or_insert_with(|| tables.settings.family_limit(&definition.name));
-        let overflow_labels = tables.labels.intern_pairs(&[("overflow", "true")]);
+        options.limit.get_or_insert_with(|| tables.settings.finalize_family_limit(&definition.name));
+        let overflow_labels = tables.interner.intern_pairs(&[("overflow", "true")]);
         let registered = tables.family_unchecked(definition).definition.clone();
-        let Tables { families, scopes, labels, .. } = &mut *tables;
+        let Tables { families, scopes, interner, .. } = &mut *tables;
         let family = families.get_mut(&definition.name).expect("made above");
         let contents = home_scope.contents(scopes);
         let home_scope = contents.scope.clone();
         let constant_labels = if registry.scope.len() == home_scope.labels.len() {
             home_scope.labels.clone()
         } else {
-            labels.intern(&registry.scope)
+            interner.intern(&registry.scope)
         };
         let config = Config::new(label_names, options);
         // Share the configuration with the same metric in another scope, if the two are equal.
-        let sibling = family.dynamic.iter().next().map(|entry| &entry.members.config);
+        let sibling = family.dynamic_families.iter().next().map(|entry| &entry.members.config);
         let config =
             sibling.filter(|other| ***other == config).cloned().unwrap_or_else(|| Arc::new(config));
         let overflow =
@@ -131,7 +131,7 @@ impl Members {
         overflow.registration().set(Flag::Pinned);
         home_scope.request_sweep();
         let members = Arc::new(Members::new(home_scope, constant_labels, config, overflow));
-        family.dynamic.insert(Dynamic::new(members.clone()));
+        family.dynamic_families.insert(DynamicFamily::new(members.clone()));
         contents.families.push(members.clone());
         Ok(members)
     }
@@ -173,7 +173,7 @@ impl Members {
         let held = registry.reject(definition, 1, error);
         let config = Arc::new(Config::new(label_names, options));
         let mut members = Members::new(registry.new_scope(), registry.scope.clone(), config, held);
-        members.is_refused = true;
+        members.is_rejected = true;
         Arc::new(members)
     }
 
@@ -204,7 +204,7 @@ impl Members {
             overflowed_hashes: OnceBox::new(),
             has_ended: AtomicBool::new(false),
             is_pinned: AtomicBool::new(false),
-            is_refused: false,
+            is_rejected: false,
         }
     }
 }

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering, fence};
 /// treats an expired series as removed.
 const RING_LEN: u32 = 1 << 10;
 /// The hash that stands for a removal of all members.
-pub(super) const ALL: u64 = 0;
+pub(super) const ALL_MEMBERS: u64 = 0;
 
 /// The explicit removals of one family, excluding expiry. Writers hold the family's mutex, and
 /// readers take no lock.
@@ -35,7 +35,7 @@ impl Removals {
     pub(super) fn push(&self, hash: u64, keeps_hash: bool) {
         let count = self.count();
         if keeps_hash {
-            let ring = || Box::new((0..RING_LEN).map(|_| AtomicU64::new(ALL)).collect());
+            let ring = || Box::new((0..RING_LEN).map(|_| AtomicU64::new(ALL_MEMBERS)).collect());
             // Release: a reader that sees an overwritten entry also sees a count that shows the
             // ring has wrapped.
             self.hashes.get_or_init(ring)[(count % RING_LEN) as usize]
@@ -54,7 +54,7 @@ impl Removals {
             let index = (since.wrapping_add(offset) % RING_LEN) as usize;
             self.hashes
                 .get()
-                .is_none_or(|ring| [hash, ALL].contains(&ring[index].load(Ordering::Acquire)))
+                .is_none_or(|ring| [hash, ALL_MEMBERS].contains(&ring[index].load(Ordering::Acquire)))
         };
         // Read the count again after the scan, because the ring may have wrapped in the meantime.
         (0..removals_since().min(RING_LEN)).any(matches) || removals_since() >= RING_LEN
@@ -77,7 +77,7 @@ mod tests {
         }
         let since = removals.count();
         assert!(!removals.may_include(3, since));
-        removals.push(ALL, true);
+        removals.push(ALL_MEMBERS, true);
         assert!(removals.may_include(2, since));
     }
 }

@@ -5,10 +5,10 @@
 //! the series' final value includes that update.
 
 use super::key::{Packed, is_key};
-use super::removals::ALL;
+use super::removals::ALL_MEMBERS;
 use super::{MemberState, Members, hash_of};
 use crate::Kind;
-use crate::registry::contents::Contents;
+use crate::registry::contents::ScopeContents;
 use crate::registry::end::Removed;
 use crate::registry::held::Flag;
 use crate::registry::{Registration, Tables};
@@ -19,7 +19,7 @@ impl Members {
     /// Removes the member of `values`. Returns `false` if there is none.
     pub(crate) fn remove(&self, values: &[Packed<'_>]) -> bool {
         let Some(registry) = self.home_scope.registry() else { return false };
-        registry.unregister(|tables, removed| {
+        registry.unregister_with(|tables, removed| {
             let Some(entry) = self.take_member(values) else { return false };
             entry.end(tables, removed);
             true
@@ -29,7 +29,7 @@ impl Members {
     /// Removes all members.
     pub(crate) fn clear(&self) {
         let Some(registry) = self.home_scope.registry() else { return };
-        registry.unregister(|tables, removed| {
+        registry.unregister_with(|tables, removed| {
             for entry in self.take_all_members().iter() {
                 entry.end(tables, removed);
             }
@@ -49,10 +49,10 @@ impl Members {
     /// Unregisters the family. A family that a `static` refers to is only cleared.
     pub(crate) fn unregister(&self) {
         let Some(registry) = self.home_scope.registry() else { return };
-        registry.unregister(|tables, removed| {
+        registry.unregister_with(|tables, removed| {
             self.end(tables, removed);
             let remove_ended =
-                |contents: &mut Contents| contents.families.retain(|family| !family.has_ended());
+                |contents: &mut ScopeContents| contents.families.retain(|family| !family.has_ended());
             removed.scopes.extend(tables.scopes.remove_from(&self.home_scope.labels, remove_ended));
         });
     }
@@ -60,7 +60,7 @@ impl Members {
     /// Ends the family and the series that it created. A [pinned](Members::pin) family only loses
     /// its members.
     pub(in crate::registry) fn end(&self, tables: &mut Tables, removed: &mut Removed) {
-        if self.is_refused || self.has_ended() {
+        if self.is_rejected || self.has_ended() {
             return;
         }
         let is_pinned = self.is_pinned.load(Ordering::Relaxed);
@@ -76,7 +76,7 @@ impl Members {
             tables.push_ended(self.overflow.registration());
         }
         if let Some(family) = tables.families.get_mut(&self.definition.name) {
-            family.dynamic.take(self.constant_labels());
+            family.dynamic_families.take(self.constant_labels());
         }
         tables.remove_family_if_unused(&self.definition.name);
     }
@@ -119,7 +119,7 @@ impl Members {
     fn take_all_members(&self) -> Vec<MemberState> {
         let mut entries = self.lock();
         self.is_full.store(false, Ordering::Relaxed);
-        self.count_removal(ALL);
+        self.count_removal(ALL_MEMBERS);
         for entry in &entries.all {
             self.table.remove(&entry.member);
         }
