@@ -18,13 +18,13 @@ use tachometer_engine::columns::Gain;
 use tachometer_engine::columns::HistogramExt as _;
 
 /// The overhead of an allocation, in bytes.
-pub(crate) const ALLOCATION: usize = 16;
+pub(crate) const ALLOCATION_OVERHEAD: usize = 16;
 /// The overhead of a reference-counted allocation, including its two counts, in bytes.
-pub(crate) const SHARED: usize = ALLOCATION + 16;
+pub(crate) const ARC_OVERHEAD: usize = ALLOCATION_OVERHEAD + 16;
 
 /// The memory of an allocation of `bytes` bytes. An empty collection allocates nothing.
 pub(crate) fn allocated(bytes: usize) -> usize {
-    if bytes > 0 { bytes + ALLOCATION } else { 0 }
+    if bytes > 0 { bytes + ALLOCATION_OVERHEAD } else { 0 }
 }
 
 /// How the first value of a [`Run`] relates to the series' value in the preceding row.
@@ -76,7 +76,7 @@ impl Runs {
     const NONE: Runs = Runs { first: Run { start: 0, len: 0, origin: Origin::New }, extra: None };
 
     /// A single run that covers a block of `rows` rows and continues from the previous block.
-    pub(crate) fn whole(rows: usize) -> Runs {
+    pub(crate) fn whole_block(rows: usize) -> Runs {
         let first = Run { start: 0, len: rows as u16, origin: Origin::Continues };
         Runs { first, extra: None }
     }
@@ -123,18 +123,18 @@ impl Runs {
     }
 
     /// The number of rows in all runs.
-    pub(crate) fn len(&self) -> usize {
+    pub(crate) fn row_count(&self) -> usize {
         self.iter().map(|run| usize::from(run.len)).sum()
     }
 
     /// The heap memory that the runs use, in bytes.
-    pub(crate) fn heap(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let Some(ExtraRuns { runs, bases }) = self.extra.as_deref() else { return 0 };
         let list_bytes =
             runs.capacity() * size_of::<Run>() + bases.capacity() * size_of::<(u16, Base)>();
-        let base_bytes: usize = bases.iter().map(|(_, base)| base.heap()).sum();
+        let base_bytes: usize = bases.iter().map(|(_, base)| base.heap_bytes()).sum();
         // The three allocations are the box and its two lists.
-        size_of::<ExtraRuns>() + 3 * ALLOCATION + list_bytes + base_bytes
+        size_of::<ExtraRuns>() + 3 * ALLOCATION_OVERHEAD + list_bytes + base_bytes
     }
 
     /// Frees spare capacity. Call it after the last run has been added.
@@ -146,8 +146,8 @@ impl Runs {
     }
 
     /// Whether the series continues from the previous block and is present in all `rows` rows.
-    pub(crate) fn is_whole(&self, rows: usize) -> bool {
-        self.extra.is_none() && self.first == Runs::whole(rows).first
+    pub(crate) fn is_whole_block(&self, rows: usize) -> bool {
+        self.extra.is_none() && self.first == Runs::whole_block(rows).first
     }
 }
 
@@ -196,11 +196,11 @@ impl Base {
     }
 
     /// The heap memory that the value uses, in bytes.
-    pub(crate) fn heap(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         match self {
             Base::None => 0,
             Base::Live(histogram) => histogram_bytes(histogram),
-            Base::Packed(bytes) => bytes.len() + SHARED,
+            Base::Packed(bytes) => bytes.len() + ARC_OVERHEAD,
         }
     }
 }
@@ -208,10 +208,10 @@ impl Base {
 /// The size of a histogram in bytes, counted as if the history were its only owner.
 pub(crate) fn histogram_bytes(histogram: &HistogramSnapshot) -> usize {
     let explicit =
-        histogram.explicit().map_or(0, |buckets| size_of_val(buckets.cumulative()) + SHARED);
+        histogram.explicit().map_or(0, |buckets| size_of_val(buckets.cumulative()) + ARC_OVERHEAD);
     explicit
         + histogram.counts().heap_bytes()
         + size_of::<HistogramSnapshot>()
-        + SHARED
-        + 3 * ALLOCATION
+        + ARC_OVERHEAD
+        + 3 * ALLOCATION_OVERHEAD
 }

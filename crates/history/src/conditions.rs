@@ -2,7 +2,7 @@
 
 use crate::log;
 use crate::store::axis::millis;
-use crate::store::{SHORTEST_RETENTION, Store};
+use crate::store::{MIN_RETENTION_MS, Store};
 use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_support::limits::{
@@ -86,8 +86,8 @@ impl Status {
         let default_tiers = DEFAULT_HISTORY_TIERS.map(|(step, span)| (millis(step), millis(span)));
         Status {
             is_default: store.max_bytes == DEFAULT_HISTORY_BYTES && tiers.eq(default_tiers),
-            retention: store.kept().map_or(0, |(oldest, newest)| newest - oldest),
-            refused: store.refused(),
+            retention: store.retained_times().map_or(0, |(oldest, newest)| newest - oldest),
+            refused: store.refused_count(),
             refuses_rule_inputs: store.admission.refuses_rule_inputs,
             displaced: store.counts.displaced,
             max_bytes: store.max_bytes,
@@ -134,7 +134,7 @@ impl Conditions {
         let is_memory_full = last.memory.record(status.displaced, now, quiet_period);
         // With the default settings, reaching the limit is normal as long as the retention is not
         // too short. It is then logged once, and raises no condition.
-        let is_expected = status.is_default && status.retention >= SHORTEST_RETENTION;
+        let is_expected = status.is_default && status.retention >= MIN_RETENTION_MS;
         if is_memory_full && is_expected && !std::mem::replace(&mut last.has_logged_limit, true) {
             let seconds = status.retention / 1_000;
             let message = format!(

@@ -127,7 +127,7 @@ impl Subscriber for SharedStore {
         store.max_bytes = self.claim.limit();
         let counts_before = store.counts;
         let steps_back_before = store.axis.steps_back;
-        let origin = store.first_origin;
+        let origin = store.new_series_origin;
         store.append(snapshot, origin);
         let log_counts = self.log.get().map(|log| {
             // The row reaches the disk either through the open log or, during loading, through the
@@ -255,7 +255,7 @@ impl History {
         let found: Vec<_> = same_name().filter(has_wanted_labels).filter_map(read).collect();
         // An upgrade may have changed the metric's definition. Use the most recent one.
         let recency =
-            |(series, _): &&(&Series, _)| (series.live, series.in_layout, series.last_seen);
+            |(series, _): &&(&Series, _)| (series.is_live, series.in_layout, series.last_seen);
         if let Some((latest, _)) = found.iter().max_by_key(recency) {
             let definition = latest.key.definition.clone();
             let series = found.into_iter().map(|(_, data)| data).collect();
@@ -281,10 +281,10 @@ impl History {
     pub fn kept(&self) -> Option<(Duration, Duration)> {
         let store = self.store();
         let reader_time = |time| duration_from_millis(store.axis.to_reader_time(time));
-        let (from, to) = store.kept()?;
+        let (from, to) = store.retained_times()?;
         // If some series have lost their oldest rows, start at the time from which all are
         // complete.
-        Some((reader_time(from.max(store.trimmed.unwrap_or(from))), reader_time(to)))
+        Some((reader_time(from.max(store.trimmed_before_ms.unwrap_or(from))), reader_time(to)))
     }
 
     /// Waits until all snapshots taken so far are written and synced to disk, so that they survive

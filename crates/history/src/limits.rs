@@ -27,7 +27,7 @@ pub(crate) const HISTORY_HELD_GENERATIONS: (usize, usize) = (8, 16);
 /// `HistogramSnapshot` alive.
 pub(crate) const HISTORY_COMPACTION_ROWS: usize = 48;
 /// The number of snapshots over which the columns of an expired block are freed.
-pub(crate) const HISTORY_AGING_GENERATIONS: usize = 32;
+pub(crate) const HISTORY_EXPIRY_GENERATIONS: usize = 32;
 /// The minimum number of bytes compressed per snapshot, so that a small history finishes quickly.
 pub(crate) const HISTORY_PACKING_WORK: usize = 4 << 10;
 /// The maximum number of label sets that are remembered while a log is loaded, so that series can

@@ -113,7 +113,7 @@ impl OwnMetrics {
     /// Adds the increase of the store's counts to the counters.
     pub(super) fn record_counts(&self, now: Counts, before: Counts) {
         let Some(metrics) = &self.in_memory else { return };
-        metrics.dropped.at(Deleted::Age).add(now.expired - before.expired);
+        metrics.dropped.at(Deleted::Age).add(now.expired_chunks - before.expired_chunks);
         metrics.dropped.at(Deleted::Bytes).add(now.displaced_chunks - before.displaced_chunks);
         metrics.refused.add(now.refused - before.refused);
         metrics.early.add(now.early_rows - before.early_rows);

@@ -151,7 +151,7 @@ impl StoreOwner {
         };
         #[cfg(feature = "promql")]
         (loaded.admission.interests = self.lock().admission.interests.for_another_store());
-        loaded.begin(&start);
+        loaded.attach_to_engine(&start);
         loaded.enforce_memory_limit();
         loop {
             let mut store = self.lock();
@@ -164,7 +164,7 @@ impl StoreOwner {
             for item in items {
                 match item {
                     BacklogItem::Snapshot(snapshot) => {
-                        loaded.append(&snapshot, loaded.first_origin)
+                        loaded.append(&snapshot, loaded.new_series_origin)
                     }
                     #[cfg(feature = "promql")]
                     BacklogItem::Recorded(samples) => loaded.record_all(&samples),
@@ -193,32 +193,32 @@ impl StoreOwner {
 
 impl Store {
     /// Attaches the store to an engine, whose snapshots are appended next.
-    pub(crate) fn begin(&mut self, start: &StartState) {
+    pub(crate) fn attach_to_engine(&mut self, start: &StartState) {
         let StartState { now, latest, is_first_engine, start_time, is_same_registry } = start;
-        if let Some(last) = self.replayed {
+        if let Some(last) = self.last_replayed_ms {
             self.axis.resume(*now, last);
             for pair in self.tiers.windows(2) {
                 // A coarser tier (`pair[1]`) has no row for its last step yet. A long pause between
                 // its newest row and the next row of the finer tier may therefore have been missed
                 // while each tier was loaded on its own, so record that gap here.
-                if let Some(from) = pair[1].newest()
-                    && let Some(to) = pair[0].row_from(from + 1)
+                if let Some(from) = pair[1].newest_time()
+                    && let Some(to) = pair[0].first_time_from(from + 1)
                 {
                     self.axis.record_gap(from, to);
                 }
             }
         }
-        let follows_other_process = self.replayed.is_some() && !is_same_registry;
+        let follows_other_process = self.last_replayed_ms.is_some() && !is_same_registry;
         // The series of an earlier process end before those of this process start.
         self.resumed_origin = if *is_same_registry { Origin::Unknown } else { Origin::New };
         let origin = if follows_other_process { Origin::New } else { Origin::Unknown };
         self.start_time = Some(*start_time)
-            .filter(|_| *is_first_engine && latest.is_none() && self.replayed.is_none());
+            .filter(|_| *is_first_engine && latest.is_none() && self.last_replayed_ms.is_none());
         match latest {
             Some(latest) => self.append(latest, origin),
             // Unless `is_first_engine` is set, the first snapshot includes updates made under an
             // earlier engine, at unknown times, so its series cannot simply be treated as new.
-            None => self.first_origin = if *is_first_engine { Origin::New } else { origin },
+            None => self.new_series_origin = if *is_first_engine { Origin::New } else { origin },
         }
     }
 }

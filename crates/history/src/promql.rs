@@ -52,7 +52,7 @@ const UNMEASURED_HISTOGRAM_BYTES: usize = 8 << 20;
 /// A series of a history, as a query reads it. It holds the columns for the queried time range.
 struct QuerySeries {
     labels: Labels,
-    reading: SeriesData,
+    data: SeriesData,
     /// The times of the synthetic [zero samples](mod@zeros) that precede each start of the series.
     zeros: Vec<i64>,
     /// The times of the samples, if they differ from the times of the rows.
@@ -67,14 +67,14 @@ impl QuerySeries {
     fn new(
         series: &StoredSeries,
         labels: Labels,
-        reading: SeriesData,
+        data: SeriesData,
         scrapes: Option<Scrapes>,
         windows: &(Arc<WindowCache>, usize),
     ) -> QuerySeries {
-        let has_zeros = scrapes.is_none() && series.has_zeros() && counts_from_zero();
-        let zeros = if has_zeros { reading.zeros() } else { vec![] };
+        let has_zero_samples = scrapes.is_none() && series.has_zero_samples() && counts_from_zero();
+        let zeros = if has_zero_samples { data.zeros() } else { vec![] };
         let windows = windows.clone();
-        QuerySeries { labels, reading, zeros, scrapes, counts: OnceLock::new(), windows }
+        QuerySeries { labels, data, zeros, scrapes, counts: OnceLock::new(), windows }
     }
 
     fn zeros(&self, from_ms: i64, to_ms: i64) -> impl Iterator<Item = i64> {
@@ -101,7 +101,7 @@ impl Source for History {
             }
             if may_be_scraped
                 && let Some(reader) = &mut scrape_reader
-                && let Some((reading, scrapes)) = reader.read(series)?
+                && let Some((data, scrapes)) = reader.read(series)?
             {
                 if scrapes.within(i64::MIN, to_ms).is_empty() {
                     return Ok(None);
@@ -109,14 +109,14 @@ impl Source for History {
                 return Ok(Some(QuerySeries::new(
                     series,
                     labels,
-                    reading,
+                    data,
                     Some(scrapes),
                     &windows,
                 )));
             }
-            let Some(reading) = store.read(series, &rows) else { return Ok(None) };
-            charge(reading.heap())?;
-            Ok(Some(QuerySeries::new(series, labels, reading, None, &windows)))
+            let Some(data) = store.read(series, &rows) else { return Ok(None) };
+            charge(data.heap_bytes())?;
+            Ok(Some(QuerySeries::new(series, labels, data, None, &windows)))
         };
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
         let selected = self.shared.owner.series_cache().select(&store, matchers)?;
@@ -124,7 +124,7 @@ impl Source for History {
             found.extend(read(series, labels)?.map(|series| Arc::new(series) as _));
         }
         // A name such as `x_bucket` can also select series that are derived from the histogram `x`.
-        if let Some((part_selector, successor)) = self.parts(&store, matchers, found.is_empty())? {
+        if let Some((part_selector, successor)) = self.classic_selector(&store, matchers, found.is_empty())? {
             let selected =
                 self.shared.owner.series_cache().select(&store, &part_selector.matchers)?;
             for (series, labels) in selected {
@@ -153,10 +153,10 @@ impl Source for History {
         let (entries, labels) = Entry::all(selected);
         let mut found = Vec::with_capacity(entries.len());
         let push = |index: u32, ends: &Ends| found.push((labels[index as usize].clone(), *ends));
-        if store.each_ends(&entries, (from_ms, to_ms), push).is_none() {
+        if store.for_each_ends(&entries, (from_ms, to_ms), push).is_none() {
             return Ok(None);
         }
-        Ok(self.parts(&store, matchers, found.is_empty())?.is_none().then_some(found))
+        Ok(self.classic_selector(&store, matchers, found.is_empty())?.is_none().then_some(found))
     }
 
     /// Supports only float series. The values of the latest snapshot are stored contiguously, so no
@@ -175,10 +175,10 @@ impl Source for History {
             let (labels, value) = (labels[index as usize].clone(), Sample::Float(value));
             samples.push(InstantSample { labels, time_ms, value });
         };
-        if store.each_latest(&entries, (from_ms, to_ms), push).is_none() {
+        if store.for_each_latest(&entries, (from_ms, to_ms), push).is_none() {
             return Ok(None);
         }
-        Ok(self.parts(&store, matchers, samples.is_empty())?.is_none().then_some(samples))
+        Ok(self.classic_selector(&store, matchers, samples.is_empty())?.is_none().then_some(samples))
     }
 
     /// To list all metric names, this reads each metric's series only until one of them has data.
@@ -225,7 +225,7 @@ impl Source for History {
             if metric.is_none_or(|metric| metric == name) {
                 // If an upgrade changed a metric, use its latest definition.
                 let newest = by_name.entry(name).or_insert(series);
-                if !newest.live && (series.live || series.last_seen > newest.last_seen) {
+                if !newest.is_live && (series.is_live || series.last_seen > newest.last_seen) {
                     *newest = series;
                 }
             }
@@ -257,7 +257,7 @@ impl Source for History {
 
 /// A selector for the series derived from a histogram (such as `x_bucket`), and the definition of
 /// the latest float histogram named `x`.
-type Parts = (classic::PartSelector, Option<Arc<Definition>>);
+type ClassicSelector = (classic::PartSelector, Option<Arc<Definition>>);
 
 impl History {
     /// If `matchers` select a *part* of a histogram `x` (`x_bucket`, `x_sum` or `x_count`), returns
@@ -267,12 +267,12 @@ impl History {
     /// `x`, because both may hold the same values with different bounds. If `x` is a float
     /// histogram, both are selected, because version 1 of the log format may have stored the older
     /// samples of `x` in a series named `x_bucket`.
-    fn parts(
+    fn classic_selector(
         &self,
         store: &Store,
         matchers: &[Matcher],
         is_otherwise_empty: bool,
-    ) -> Result<Option<Parts>, QueryError> {
+    ) -> Result<Option<ClassicSelector>, QueryError> {
         let Some(part_selector) = classic::PartSelector::of(matchers) else { return Ok(None) };
         let named = self.shared.owner.series_cache().select(store, part_selector.name())?;
         let named = named.into_iter().map(|(series, _)| series);
@@ -298,22 +298,22 @@ impl History {
 impl QuerySeries {
     /// Calls `each` with the time and the cumulative value of each sample of a histogram. `add`
     /// must add a gain (the increase in one row) to a cumulative value.
-    fn each_cumulative<T: Default>(
+    fn for_each_cumulative<T: Default>(
         &self,
         (from_ms, to_ms): (i64, i64),
         add: impl Fn(&mut T, &Gain),
         mut each: impl FnMut(i64, &T),
     ) {
-        if !self.reading.key.is_histogram() {
+        if !self.data.key.is_histogram() {
             return;
         }
-        let parts = &self.reading.rows.parts;
+        let parts = &self.data.rows.parts;
         if let Some(scrapes) = &self.scrapes {
             let points = scrapes.within(from_ms, to_ms);
             let Some(first) = points.first() else { return };
-            let first_part = parts.partition_point(|part| part.times[part.hi - 1] < first.row);
+            let first_part = parts.partition_point(|part| part.times[part.hi - 1] < first.row_ms);
             let mut time_of = times_of(points);
-            return self.reading.cumulative(first_part, add, |row, total| {
+            return self.data.for_each_cumulative(first_part, add, |row, total| {
                 if let Some(time) = time_of(row) {
                     each(time, total);
                 }
@@ -321,7 +321,7 @@ impl QuerySeries {
         }
         let first_part = parts.partition_point(|part| part.times[part.hi - 1] < from_ms);
         let mut zeros = self.zeros(from_ms, to_ms).peekable();
-        self.reading.cumulative(first_part, add, |time, total| {
+        self.data.for_each_cumulative(first_part, add, |time, total| {
             if (from_ms..=to_ms).contains(&time) {
                 if let Some(zero) = zeros.next_if(|zero| *zero < time) {
                     each(zero, &T::default());
@@ -334,21 +334,21 @@ impl QuerySeries {
     /// Returns the first and last times in `from_ms..=to_ms` at which the series is present, and
     /// the number of rows in that range that contain the series.
     fn presence(&self, from_ms: i64, to_ms: i64) -> Option<(i64, i64, u64)> {
-        let found = self.reading.stretches(from_ms.saturating_sub(1), to_ms);
+        let found = self.data.stretches(from_ms.saturating_sub(1), to_ms);
         let rows = found.iter().map(|stretch| stretch.rows as u64).sum();
         Some((found.first()?.first.time, found.last()?.last.time, rows))
     }
 
     /// [`Series::floats`] of a scraped series.
     fn scraped_floats(&self, scrapes: &Scrapes, range: (i64, i64), out: &mut Vec<(i64, f64)>) {
-        let (key, start) = (&self.reading.key, out.len());
+        let (key, start) = (&self.data.key, out.len());
         if !key.is_histogram() {
             let mut time_of = times_of(scrapes.within(range.0, range.1));
-            self.reading.scalars(|row, value| {
+            self.data.for_each_scalar(|row, value| {
                 out.extend(time_of(row).zip(value.map(|bits| key.exported(bits))));
             });
         }
-        out.extend(scrapes.ends(range.0, range.1).map(|time| (time, STALE)));
+        out.extend(scrapes.stale_times(range.0, range.1).map(|time| (time, STALE)));
         out[start..].sort_by_key(|(time, _)| *time);
     }
 
@@ -356,7 +356,7 @@ impl QuerySeries {
     fn scraped_increase(&self, scrapes: &Scrapes, from_ms: i64, to_ms: i64) -> Option<Increase> {
         let points = scrapes.within(from_ms, to_ms);
         let [first, .., last] = points else { return None };
-        if self.reading.stretches(first.row - 1, last.row).len() > 1 {
+        if self.data.stretches(first.row_ms - 1, last.row_ms).len() > 1 {
             // The series was interrupted, for example by a failed scrape. Only the values show
             // whether the target restarted meanwhile, so compare all samples.
             let mut all = Vec::new();
@@ -365,7 +365,7 @@ impl QuerySeries {
         }
         let (windows, bytes) = &self.windows;
         let span = to_ms.saturating_sub(from_ms);
-        let delta = windows.gained(&self.reading, span, (first.row, last.row), *bytes);
+        let delta = windows.gained(&self.data, span, (first.row_ms, last.row_ms), *bytes);
         let samples = points.len() as u64;
         Some(Increase { first_ms: first.time, last_ms: last.time, samples, delta })
     }
@@ -377,7 +377,7 @@ impl Series for QuerySeries {
     }
 
     fn content(&self) -> Content {
-        if self.reading.key.is_histogram() { Content::Histograms } else { Content::Floats }
+        if self.data.key.is_histogram() { Content::Histograms } else { Content::Floats }
     }
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
@@ -385,9 +385,9 @@ impl Series for QuerySeries {
             return self.scraped_floats(scrapes, (from_ms, to_ms), out);
         }
         let is_in_range = |time: i64| (from_ms..=to_ms).contains(&time);
-        let (key, mut was_present) = (&self.reading.key, false);
+        let (key, mut was_present) = (&self.data.key, false);
         let mut zeros = self.zeros(from_ms, to_ms).filter(|_| !key.is_histogram()).peekable();
-        self.reading.scalars(|time, value| {
+        self.data.for_each_scalar(|time, value| {
             if let Some(zero) = zeros.next_if(|zero| *zero < time && is_in_range(time)) {
                 // The zero replaces a staleness marker at the same time.
                 out.pop_if(|last| last.0 == zero);
@@ -406,9 +406,9 @@ impl Series for QuerySeries {
         // Stop building histograms once the request exceeds its memory limit. No error is returned
         // here, because the evaluator reports the error when it charges for the result.
         let (mut has_capacity, mut bytes, mut first_dropped_ms) = (true, 0, None);
-        let definition = &self.reading.key.definition;
+        let definition = &self.data.key.definition;
         let convert = |total: &Total| distribution(total.populated(), total.sum, definition);
-        self.each_cumulative((from_ms, to_ms), Total::add, |time, total| {
+        self.for_each_cumulative((from_ms, to_ms), Total::add, |time, total| {
             if has_capacity {
                 let histogram = convert(total);
                 has_capacity = charge(histogram.bytes()).is_ok();
@@ -421,7 +421,7 @@ impl Series for QuerySeries {
             }
         });
         if let Some(first_dropped_ms) = first_dropped_ms.filter(|_| has_capacity) {
-            self.each_cumulative((first_dropped_ms, to_ms), Total::add, |time, total| {
+            self.for_each_cumulative((first_dropped_ms, to_ms), Total::add, |time, total| {
                 out.push((time, Arc::new(convert(total))));
             });
         }
@@ -429,10 +429,10 @@ impl Series for QuerySeries {
 
     fn latest_histogram(&self, from_ms: i64, to_ms: i64) -> Option<(i64, Arc<Distribution>)> {
         let (time_ms, row_ms) = match &self.scrapes {
-            Some(scrapes) => scrapes.within(from_ms, to_ms).last().map(|at| (at.time, at.row))?,
+            Some(scrapes) => scrapes.within(from_ms, to_ms).last().map(|at| (at.time, at.row_ms))?,
             None => self.presence(from_ms, to_ms).map(|(_, last, _)| (last, last))?,
         };
-        if let Some(latest) = self.reading.latest_at(row_ms) {
+        if let Some(latest) = self.data.latest_at(row_ms) {
             return Some((time_ms, Arc::new(Distribution::of_snapshot(latest))));
         }
         let mut all = Vec::with_capacity(1);
@@ -441,23 +441,23 @@ impl Series for QuerySeries {
     }
 
     fn increase(&self, from_ms: i64, to_ms: i64) -> Option<Increase> {
-        if let Some(scrapes) = self.scrapes.as_ref().filter(|_| self.reading.key.is_histogram()) {
+        if let Some(scrapes) = self.scrapes.as_ref().filter(|_| self.data.key.is_histogram()) {
             return self.scraped_increase(scrapes, from_ms, to_ms);
         }
         let (first_ms, last_ms, samples) = self.presence(from_ms, to_ms)?;
         let first_ms = self.zeros(from_ms, first_ms).next().unwrap_or(first_ms);
         let samples = samples + self.zeros(from_ms, last_ms).count() as u64;
-        if samples < 2 || !self.reading.key.is_histogram() {
+        if samples < 2 || !self.data.key.is_histogram() {
             return None;
         }
         let (windows, bytes) = &self.windows;
         let span = to_ms.saturating_sub(from_ms);
-        let delta = windows.gained(&self.reading, span, (first_ms, to_ms), *bytes);
+        let delta = windows.gained(&self.data, span, (first_ms, to_ms), *bytes);
         Some(Increase { first_ms, last_ms, samples, delta })
     }
 
     fn counts(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        let counts = self.counts.get_or_init(|| self.reading.counts()).iter();
+        let counts = self.counts.get_or_init(|| self.data.counts()).iter();
         if let Some(scrapes) = &self.scrapes {
             let mut time_of = times_of(scrapes.within(from_ms, to_ms));
             out.extend(counts.filter_map(|(row, count)| Some((time_of(*row)?, *count as f64))));
@@ -472,6 +472,6 @@ impl Series for QuerySeries {
             return 0.0;
         }
         let point = self.scrapes.as_ref().and_then(|all| all.within(time_ms, time_ms).first());
-        self.reading.count_at(point.map_or(time_ms, |point| point.row), enough.ceil() as u64) as f64
+        self.data.count_at(point.map_or(time_ms, |point| point.row_ms), enough.ceil() as u64) as f64
     }
 }

@@ -50,14 +50,14 @@ impl Store {
     pub(crate) fn rows(&self, after: i64, to: i64) -> Rows {
         // Leave out the time for which some series have lost their rows.
         let after =
-            self.trimmed.map_or(after, |trimmed| after.max(self.axis.to_reader_time(trimmed)));
+            self.trimmed_before_ms.map_or(after, |trimmed_before_ms| after.max(self.axis.to_reader_time(trimmed_before_ms)));
         let parts = self.parts(self.axis.to_axis_time(after), self.axis.to_axis_time(to));
         self.reader_rows(parts, after)
     }
 
     /// Builds [`Rows`] from `parts`, converting stored times to the times that readers see.
     fn reader_rows(&self, mut parts: Vec<Part>, after: i64) -> Rows {
-        if self.axis.ahead > 0 {
+        if self.axis.ahead_ms > 0 {
             for part in &mut parts {
                 part.times =
                     part.times.iter().map(|&time| self.axis.to_reader_time(time)).collect();
@@ -75,7 +75,7 @@ impl Store {
     #[cfg(feature = "promql")]
     pub(crate) fn single_tier_rows(&self, reader_after: i64, to: i64) -> Rows {
         let (after, to) = (self.axis.to_axis_time(reader_after), self.axis.to_axis_time(to));
-        let oldest = |tier: &usize| self.tiers[*tier].oldest();
+        let oldest = |tier: &usize| self.tiers[*tier].oldest_time();
         let tiers = || 0..self.tiers.len();
         // If only a slice of the query's steps is evaluated, choose the tier for the whole query.
         let start = self.axis.to_axis_time(reader_after.saturating_sub(skipped_ms()));
@@ -110,15 +110,15 @@ impl Store {
     fn latest(&self, series: &Series, rows: &Rows) -> Option<Arc<HistogramSnapshot>> {
         let part = rows.parts.last().filter(|part| part.hi == part.times.len())?;
         let tier = &self.tiers[part.tier];
-        let newest = tier.newest().map(|time| self.axis.to_reader_time(time));
+        let newest = tier.newest_time().map(|time| self.axis.to_reader_time(time));
         if newest == part.times.last().copied() { series.latest(tier) } else { None }
     }
 }
 
 impl SeriesData {
     /// Returns the memory use in bytes, counting shared data in full.
-    pub(crate) fn heap(&self) -> usize {
-        let columns: usize = self.columns.iter().flatten().map(Chunk::heap).sum();
+    pub(crate) fn heap_bytes(&self) -> usize {
+        let columns: usize = self.columns.iter().flatten().map(Chunk::heap_bytes).sum();
         size_of::<SeriesData>() + self.columns.len() * size_of::<Option<Chunk>>() + columns
     }
 
@@ -138,7 +138,7 @@ impl SeriesData {
 
     /// Returns the rows just before and after each interruption that ends later than `after`. An
     /// interruption is a time during which the history did not observe the series.
-    fn gaps(&self, after: i64) -> impl Iterator<Item = (Cell<&Chunk>, Cell<&Chunk>)> {
+    fn interruptions(&self, after: i64) -> impl Iterator<Item = (Cell<&Chunk>, Cell<&Chunk>)> {
         let stretches = if self.has_resumed { self.stretches(after, i64::MAX) } else { Vec::new() };
         let resumed = stretches.into_iter().filter(|stretch| stretch.origin == Origin::Unknown);
         resumed.filter_map(|stretch| Some((stretch.before?, stretch.first)))

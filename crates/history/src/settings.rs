@@ -147,7 +147,7 @@ impl HistoryBuilder {
                 is_same_registry,
             };
             let mut store = shared.owner.lock();
-            store.begin(&start);
+            store.attach_to_engine(&start);
             let (engine, items) = (handle.clone(), Vec::new());
             // Snapshots that arrive while the directory loads are kept for the loaded store.
             store.backlog = open_directory.map(|_| Backlog { engine, start, items });

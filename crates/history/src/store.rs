@@ -34,7 +34,7 @@ use crate::store::index::Index;
 use crate::store::labels::OwnedLabels;
 use crate::store::layouts::Ids;
 use crate::store::memory::Packing;
-use crate::store::rows::MIN_HOLD_INTERVAL;
+use crate::store::rows::MIN_SNAPSHOTS_TO_HOLD;
 use crate::store::series::Series;
 use crate::store::tier::{Part, Tier};
 use crate::store::track::Class;
@@ -46,11 +46,11 @@ use tachometer_engine::columns::{Gain, Gains, Layout, prefetch};
 use tachometer_engine::{HistogramSnapshot, Snapshot};
 
 /// The number of series whose memory is loaded together, so that their cache misses overlap.
-pub(crate) const BATCH: usize = 16;
+pub(crate) const PREFETCH_BATCH: usize = 16;
 
 /// The minimum retention while there are rules, in milliseconds. The history evicts series rather
 /// than keep rows for less time.
-pub(crate) const SHORTEST_RETENTION: i64 = 60_000;
+pub(crate) const MIN_RETENTION_MS: i64 = 60_000;
 
 /// Used in place of an ID for a series that is not stored, usually because of the memory limit.
 pub(crate) const REFUSED: u32 = u32::MAX;
@@ -64,7 +64,7 @@ pub(crate) struct Counts {
     /// limit.
     pub(crate) early_rows: u64,
     /// Chunks (the columns of closed blocks) dropped because they expired.
-    pub(crate) expired: u64,
+    pub(crate) expired_chunks: u64,
     /// Chunks dropped because of the memory limit. A growing column counts as one chunk, and so do
     /// the rows of a constant series in one tier.
     pub(crate) displaced_chunks: u64,
@@ -90,7 +90,7 @@ pub(crate) struct Store {
     /// The series, by ID.
     pub(crate) series: Vec<Option<Series>>,
     /// The IDs that can be reused.
-    pub(crate) free: Vec<u32>,
+    pub(crate) free_ids: Vec<u32>,
     pub(crate) by_key: Index,
     /// The *layout* of the last snapshot: the engine's list of series. Its ID is 0 before the first
     /// snapshot.
@@ -104,7 +104,7 @@ pub(crate) struct Store {
     pub(crate) start_time: Option<StartTime>,
     /// Set if the memory limit made some series lose their older rows in the finest tier. From this
     /// time on, that tier is complete for every series.
-    pub(crate) trimmed: Option<i64>,
+    pub(crate) trimmed_before_ms: Option<i64>,
     /// The current value of each series, by ID. For a histogram, it is the address of
     /// [`Series::histogram`].
     pub(crate) values: Vec<u64>,
@@ -122,7 +122,7 @@ pub(crate) struct Store {
     pub(crate) axis: Axis,
     /// Whether series that first appear in the next snapshot started from zero (`Origin::New`) or
     /// have unknown earlier values. It is `Origin::New` for all snapshots but the first.
-    pub(crate) first_origin: Origin,
+    pub(crate) new_series_origin: Origin,
     /// The origin of loaded series that reappear in the next snapshot: new if another process wrote
     /// the log, and unknown otherwise.
     pub(crate) resumed_origin: Origin,
@@ -130,7 +130,7 @@ pub(crate) struct Store {
     /// that snapshot as a baseline.
     is_baseline: bool,
     /// The time of the last row loaded from a log.
-    pub(crate) replayed: Option<i64>,
+    pub(crate) last_replayed_ms: Option<i64>,
     /// The snapshots and rule results that arrive while the history is loading from disk.
     pub(crate) backlog: Option<Backlog>,
     /// The on-disk log to which rows are also written.
@@ -191,15 +191,15 @@ impl Store {
             {
                 self.counts.early_rows += u64::from(!step_ended && has_reset);
                 skips_packing |= !self.push_row(tier, previous_ms, &Gains::default())
-                    && self.tiers[tier].pace >= MIN_HOLD_INTERVAL;
+                    && self.tiers[tier].snapshots_per_row >= MIN_SNAPSHOTS_TO_HOLD;
             }
         }
         self.counts.generations += 1;
-        self.first_origin = Origin::New;
+        self.new_series_origin = Origin::New;
         if let Some(relayout) = relayout {
             // Adopting the layout can assign an ID to an added series, or reset its value.
             changed.extend(relayout.added_scalars());
-            self.adopt(&columns.layout, relayout, origin);
+            self.adopt_layout(&columns.layout, relayout, origin);
         }
         self.resumed_origin = Origin::New;
         self.last_unix = snapshot.unix_time();
@@ -211,7 +211,7 @@ impl Store {
         // snapshot's share of them.
         for tier in 1..self.tiers.len() {
             let (min_snapshots, max_snapshots) = HISTORY_HELD_GENERATIONS;
-            let spread_over = (self.tiers[tier].pace.saturating_sub(1) as usize)
+            let spread_over = (self.tiers[tier].snapshots_per_row.saturating_sub(1) as usize)
                 .clamp(min_snapshots, max_snapshots);
             self.flush_held(tier, self.ids.histograms.len().div_ceil(spread_over));
         }
@@ -220,10 +220,10 @@ impl Store {
         if !skips_packing {
             self.pack();
         }
-        self.limit_ended();
+        self.evict_excess_ended();
         self.expire(time);
         self.enforce_memory_limit();
-        self.axis.forget(self.kept().map_or(time, |kept| kept.0));
+        self.axis.forget_gaps_before(self.retained_times().map_or(time, |kept| kept.0));
     }
 
     /// Returns the indices in `snapshot` of the scalars that differ from their current values in
@@ -275,7 +275,7 @@ impl Store {
         };
         let all = self.ids.histograms.iter().copied().take(histograms.len()).enumerate();
         // Updating a reference count waits for its cache miss, so prefetch the counts in batches.
-        for batch in Vec::from_iter(all.filter(differs)).chunks(BATCH) {
+        for batch in Vec::from_iter(all.filter(differs)).chunks(PREFETCH_BATCH) {
             for &(index, id) in batch {
                 prefetch::reference_counts(&histograms[index]);
                 prefetch::value(&self.series[id as usize]);
@@ -303,7 +303,7 @@ impl Store {
         let stored_generation = self.stored_generation();
         let mut ending = std::mem::take(&mut self.ending);
         ending.retain(|&id| {
-            let Some(series) = self.get(id).filter(|series| !series.live) else { return false };
+            let Some(series) = self.get(id).filter(|series| !series.is_live) else { return false };
             if series.last_seen > stored_generation {
                 return true;
             }
@@ -328,20 +328,20 @@ impl Store {
     pub(crate) fn parts(&self, after: i64, to: i64) -> Vec<Part> {
         let (mut newest_first, mut to) = (Vec::new(), to);
         for (index, tier) in self.tiers.iter().enumerate() {
-            let Some(oldest) = tier.oldest() else { continue };
+            let Some(oldest) = tier.oldest_time() else { continue };
             let coarser = self.tiers.get(index + 1);
             // This is the last tier to read if it reaches back to `after`, or if the next coarser
             // tier reaches back no further. `true` includes the preceding row.
             if oldest <= after
                 || coarser
-                    .is_none_or(|coarser| coarser.oldest().is_none_or(|first| first >= oldest))
+                    .is_none_or(|coarser| coarser.oldest_time().is_none_or(|first| first >= oldest))
             {
                 tier.parts(index, after, to, true, &mut newest_first);
                 break;
             }
             // Switch to the coarser tier at a row that both tiers have, so that nothing is counted
             // twice. That row must be searched for, because a damaged log can leave rows missing.
-            let boundary = coarser.and_then(|coarser| tier.first_in_common(coarser, oldest));
+            let boundary = coarser.and_then(|coarser| tier.first_common_time(coarser, oldest));
             if boundary.is_none_or(|boundary| boundary < to) {
                 let from = boundary.unwrap_or(oldest - 1).max(after);
                 tier.parts(index, from, to, false, &mut newest_first);
@@ -353,16 +353,16 @@ impl Store {
     }
 
     /// The times of the oldest and newest retained rows, on the store's [time axis](mod@axis).
-    pub(crate) fn kept(&self) -> Option<(i64, i64)> {
-        let oldest = self.tiers.iter().filter_map(Tier::oldest).min()?;
-        let newest = self.tiers.iter().filter_map(Tier::newest).max()?;
+    pub(crate) fn retained_times(&self) -> Option<(i64, i64)> {
+        let oldest = self.tiers.iter().filter_map(Tier::oldest_time).min()?;
+        let newest = self.tiers.iter().filter_map(Tier::newest_time).max()?;
         Some((oldest, newest))
     }
 
     /// The value of a scalar series in the last snapshot, or `None` if it was absent or is a
     /// histogram.
     pub(crate) fn current_value(&self, series: &Series) -> Option<u64> {
-        let has_value = series.live && series.class != Class::Histogram;
+        let has_value = series.is_live && series.class != Class::Histogram;
         has_value.then(|| self.values[series.id as usize])
     }
 }

@@ -81,14 +81,14 @@ fn fill_store(max_bytes: usize, snapshot_count: u64, gauge_count: usize) -> Stor
         previous_chunks = store.chunks();
     }
     // If chunks disappeared, the store must have counted the cause: their age or the memory limit.
-    assert!(chunk_drops == 0 || store.counts.expired + store.counts.displaced > 0);
+    assert!(chunk_drops == 0 || store.counts.expired_chunks + store.counts.displaced > 0);
     store
 }
 
 #[test]
 fn byte_accounting_matches_a_recount() {
     let aging = fill_store(64 << 20, 6_700, 0);
-    assert!(aging.counts.expired > 0);
+    assert!(aging.counts.expired_chunks > 0);
     assert_eq!((aging.counts.displaced, aging.counts.refused), (0, 0));
     assert_eq!(aging.packing.len(), 0, "all columns are compressed");
     let full = fill_store(40 << 10, 3_000, 0);
@@ -103,8 +103,8 @@ fn byte_accounting_matches_a_recount_while_rows_are_staged() {
     let displaced = [88, 104].map(|kib| fill_store(kib << 10, 1_500, 40).counts.displaced);
     assert!(displaced[0] > 0);
     let store = fill_store(64 << 20, 1_500, 40);
-    assert!(store.tiers.iter().any(|tier| tier.staged.slots() > 0), "some rows are staged");
-    assert!(store.counts.expired > 0);
+    assert!(store.tiers.iter().any(|tier| tier.staged.slot_count() > 0), "some rows are staged");
+    assert!(store.counts.expired_chunks > 0);
 }
 
 #[test]
@@ -164,7 +164,7 @@ fn staged_scalars_are_read_like_flushed_ones() {
             let tier = &store.tiers[0];
             tier.tracks.columns(series.id).is_some() && tier.tracks.end(series.id) < tier.rows
         });
-        staged_snapshots += u64::from(is_behind && store.tiers[0].staged.slots() > 0);
+        staged_snapshots += u64::from(is_behind && store.tiers[0].staged.slot_count() > 0);
         let open = store.tiers[0].open_block();
         let mut heads = all_columns().map(|columns| &columns.head);
         unclosed_snapshots += u64::from(heads.any(|head| !head.is_empty() && head.block < open));
@@ -180,7 +180,7 @@ fn staged_scalars_are_read_like_flushed_ones() {
             let Some(index) = series.key.label("at") else { continue };
             let index: usize = index.parse().unwrap();
             let mut found = Vec::new();
-            store.read(series, &rows).expect("the series is stored").scalars(|time, value| {
+            store.read(series, &rows).expect("the series is stored").for_each_scalar(|time, value| {
                 found.push((time, series.key.number(value.expect("in each row"))));
             });
             found.retain(|(time, _)| *time >= recent[0].0);
@@ -227,7 +227,7 @@ fn held_histograms_are_read_like_flushed_ones() {
         store.tiers[1].parts(1, 0, i64::MAX, true, &mut parts);
         parts.reverse();
         let rows = Rows { parts: parts.into(), after: 0, start: None };
-        let Some(newest) = store.tiers[1].newest() else { continue };
+        let Some(newest) = store.tiers[1].newest_time() else { continue };
         let (_, published) =
             snapshots.iter().find(|(time, _)| *time == newest).expect("the row matches a snapshot");
         for series in store.series.iter().flatten().filter(|series| series.key.is_histogram()) {
@@ -316,7 +316,7 @@ fn scalars_are_correct_after_the_block_of_their_staged_rows_is_dropped() {
     // Lower the limit right after the block has closed.
     store.max_bytes = store.bytes() - 1;
     store.enforce_memory_limit();
-    assert_eq!(store.kept(), None);
+    assert_eq!(store.retained_times(), None);
     store.max_bytes = 64 << 20;
     for _ in 0..70 {
         fixture.append(&mut store);
@@ -326,7 +326,7 @@ fn scalars_are_correct_after_the_block_of_their_staged_rows_is_dropped() {
         store.series.iter().flatten().filter(|series| series.key.definition.name == "level")
     {
         let mut found = Vec::new();
-        store.read(series, &rows).unwrap().scalars(|_, value| found.push(value));
+        store.read(series, &rows).unwrap().for_each_scalar(|_, value| found.push(value));
         // The gauges keep their last value in all 70 new rows.
         assert_eq!(found, [Some(239f64.to_bits()); 70]);
     }
@@ -416,5 +416,5 @@ fn loading_closes_a_block_filled_by_the_final_pending_changes() {
     std::fs::remove_dir_all(&path).unwrap();
     let coarse = &opened.store().tiers[1];
     assert!(coarse.rows >= 60);
-    assert_eq!(coarse.oldest_block_end(), coarse.newest());
+    assert_eq!(coarse.oldest_block_end(), coarse.newest_time());
 }

@@ -248,9 +248,9 @@ impl Window {
         let Some(finer) = self.series.iter().find(is_finer) else { return 0.0 };
         let factor = finer.key.definition.unit.divisor();
         let mut whole_values = Vec::new();
-        whole.scalars(|_, value| whole_values.push(value));
+        whole.for_each_scalar(|_, value| whole_values.push(value));
         let (mut row, mut gained) = (0usize, 0u64);
-        finer.scalars(|time, value| {
+        finer.for_each_scalar(|time, value| {
             // Find the last whole value. It is usually in the previous row, but a coarser tier can
             // have both series in one row.
             let before =
@@ -342,8 +342,8 @@ impl<'a> WindowSeries<'a> {
         self.check_kind("histogram", is_histogram)?;
         let gained = self.0.gained(self.0.rows.after, i64::MAX);
         let mut histogram = gained.converted(self.definition(), definition);
-        for gained_in_gap in self.0.gained_in_gaps(self.0.rows.after, definition) {
-            histogram.merge(&gained_in_gap)?;
+        for gained_in_interruption in self.0.gained_in_interruptions(self.0.rows.after, definition) {
+            histogram.merge(&gained_in_interruption)?;
         }
         histogram.set_time_unit(&definition.name);
         Ok(histogram)
@@ -396,7 +396,7 @@ impl<'a> WindowSeries<'a> {
             return points;
         }
         let mut was_present = false;
-        self.0.scalars(|time, value| {
+        self.0.for_each_scalar(|time, value| {
             if time > self.0.rows.after && (value.is_some() || was_present) {
                 let number = value.map(|bits| self.0.key.number(bits));
                 points.push((duration_from_millis(time), number));

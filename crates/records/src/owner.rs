@@ -85,7 +85,7 @@ pub struct WriteStatus {
 }
 
 /// Every `WriteStatus` in the process, for [`write_errors`].
-static TRACKERS: Mutex<Vec<Weak<WriteStatus>>> = Mutex::new(Vec::new());
+static STATUSES: Mutex<Vec<Weak<WriteStatus>>> = Mutex::new(Vec::new());
 
 impl WriteStatus {
     /// Tracks the file at `path`. `what` describes the file's contents. Failures are reported to
@@ -99,11 +99,11 @@ impl WriteStatus {
         let recovery_message = format!("{what} ({}) can be written again", path.display());
         let path = path.to_owned();
         let condition = engine.condition(part, recovery_message);
-        let tracker = Arc::new(WriteStatus { what, path, last_error: Mutex::default(), condition });
-        let mut trackers = TRACKERS.lock();
-        trackers.retain(|tracker| tracker.strong_count() > 0);
-        trackers.push(Arc::downgrade(&tracker));
-        tracker
+        let status = Arc::new(WriteStatus { what, path, last_error: Mutex::default(), condition });
+        let mut statuses = STATUSES.lock();
+        statuses.retain(|status| status.strong_count() > 0);
+        statuses.push(Arc::downgrade(&status));
+        status
     }
 
     /// Records the outcome of the last write: the reason for its failure, or `None`.
@@ -129,7 +129,7 @@ impl WriteStatus {
 
 /// Returns a description of each file that this process currently cannot write, with the reason.
 pub fn write_errors() -> Vec<(&'static str, String)> {
-    let trackers = TRACKERS.lock();
-    let alive = trackers.iter().filter_map(Weak::upgrade);
-    alive.filter_map(|tracker| Some((tracker.what, tracker.last_error()?))).collect()
+    let statuses = STATUSES.lock();
+    let alive = statuses.iter().filter_map(Weak::upgrade);
+    alive.filter_map(|status| Some((status.what, status.last_error()?))).collect()
 }

@@ -1,6 +1,6 @@
 //! Compares a histogram with the exact quantiles of a known workload.
 
-use super::histogram::bucket_of;
+use super::histogram::bucket_range_of;
 use super::load::Values;
 use super::random::Random;
 use std::fmt;
@@ -80,7 +80,7 @@ impl Workload {
             let (Some(exact), Some(actual)) = (self.quantile(q), measured.quantile(q)) else {
                 continue;
             };
-            let (low, high) = bucket_of(measured, exact);
+            let (low, high) = bucket_range_of(measured, exact);
             let error = (actual as f64 - exact as f64).abs() / (exact as f64).max(1.0);
             if accuracy.worst.is_none_or(|worst| worst.error < error) {
                 accuracy.worst = Some(QuantileError { q, exact, measured: actual, error });

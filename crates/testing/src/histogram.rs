@@ -143,7 +143,7 @@ impl RecordedHistogram {
     #[track_caller]
     fn assert_same_bucket(self, statistic: &str, actual: Option<u64>, expected: u64) -> Self {
         self.require_hdr_buckets();
-        let (low, high) = bucket_of(&self.histogram, expected);
+        let (low, high) = bucket_range_of(&self.histogram, expected);
         if !actual.is_some_and(|actual| (low..=high).contains(&actual)) {
             let mismatch_message = self.mismatch_message(statistic, &actual, &expected);
             panic!("{mismatch_message} (whose bucket is {low} to {high})");
@@ -176,7 +176,7 @@ impl RecordedHistogram {
 }
 
 /// Returns the smallest and the largest value of the histogram's bucket that contains `value`.
-pub(super) fn bucket_of(histogram: &HistogramSnapshot, value: u64) -> (u64, u64) {
+pub(super) fn bucket_range_of(histogram: &HistogramSnapshot, value: u64) -> (u64, u64) {
     let shape = shape_of(histogram.precision());
     // Buckets are grouped in octaves, and each bucket of an octave is `1 << octave` wide. So
     // `value >> octave` is the value's position in bucket widths, counted from zero. Subtracting

@@ -5,7 +5,7 @@
 //! *gain* per row: the increase of its buckets and sum since the previous row. See the
 //! [crate documentation](crate) for the other terms.
 
-use crate::column::{ALLOCATION, Base, Origin, Run, Runs, SHARED, allocated};
+use crate::column::{ALLOCATION_OVERHEAD, Base, Origin, Run, Runs, ARC_OVERHEAD, allocated};
 use crate::packing::dense::{self, Dense};
 use crate::packing::pieces::{self, Pieces};
 use crate::packing::{numbers, plain};
@@ -80,8 +80,8 @@ impl DensePacking {
     }
 
     /// The memory held until the conversion finishes, in bytes.
-    pub(crate) fn heap(&self) -> usize {
-        self.packer.heap() + ALLOCATION
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.packer.heap_bytes() + ALLOCATION_OVERHEAD
     }
 }
 
@@ -89,9 +89,9 @@ impl DensePacking {
 #[derive(Clone, Debug)]
 pub(crate) struct Chunk {
     /// The number of the first block.
-    pub(crate) first: u32,
+    pub(crate) first_block: u32,
     /// The number of the last block, inclusive.
-    pub(crate) last: u32,
+    pub(crate) last_block: u32,
     /// The runs in the first block. In later blocks the series is present in every row.
     runs: Runs,
     body: Body,
@@ -100,7 +100,7 @@ pub(crate) struct Chunk {
 impl Chunk {
     /// Creates the chunk of a single block.
     pub(crate) fn new(block: u32, runs: Runs, body: Body) -> Chunk {
-        Chunk { first: block, last: block, runs, body }
+        Chunk { first_block: block, last_block: block, runs, body }
     }
 
     /// Returns a histogram's rows, unless they are densely encoded.
@@ -124,7 +124,7 @@ impl Chunk {
 
     /// Extends this chunk to cover the block of `next`, if the series is present and unchanged in
     /// all `rows` rows of that block. Returns `true` if so, and `next` is then redundant.
-    pub(crate) fn extend(&mut self, next: &Chunk, rows: usize) -> bool {
+    pub(crate) fn try_extend(&mut self, next: &Chunk, rows: usize) -> bool {
         let is_unchanged = match (&self.body, &next.body) {
             (Body::Same(current), Body::Same(next)) => current == next,
             // Require a single run: if the histogram restarted in the first block, the stored
@@ -132,23 +132,23 @@ impl Chunk {
             _ => {
                 let has_no_gains =
                     |chunk: &Chunk| chunk.plain_gains().is_some_and(|gains| gains.rows.is_empty());
-                usize::from(self.runs.first.len) == self.runs.len()
+                usize::from(self.runs.first.len) == self.runs.row_count()
                     && has_no_gains(self)
                     && has_no_gains(next)
             }
         };
-        // `is_whole` also implies that the series continues from the last row of the previous
+        // `is_whole_block` also implies that the series continues from the last row of the previous
         // block.
-        let can_extend = is_unchanged && self.last + 1 == next.first && next.runs.is_whole(rows);
-        self.last += u32::from(can_extend);
+        let can_extend = is_unchanged && self.last_block + 1 == next.first_block && next.runs.is_whole_block(rows);
+        self.last_block += u32::from(can_extend);
         can_extend
     }
 
     /// Drops the blocks before `block`, which has `rows` rows.
-    pub(crate) fn advance(&mut self, block: u32, rows: usize) {
-        if self.first < block {
-            self.first = block;
-            self.runs = Runs::whole(rows);
+    pub(crate) fn drop_blocks_before(&mut self, block: u32, rows: usize) {
+        if self.first_block < block {
+            self.first_block = block;
+            self.runs = Runs::whole_block(rows);
         }
     }
 
@@ -159,15 +159,15 @@ impl Chunk {
 
     /// Compresses the chunk, and returns the work done. See [`GAINS_WORK`] for the unit.
     ///
-    /// `floats` is whether the scalars are the bits of floats. To select the smallest encoding, set
-    /// `dense` to the precision of the series. If `dense` is `None`, the rows keep their encoding
-    /// and only spare capacity is freed.
+    /// `is_float` is whether the scalars are the bits of floats. To select the smallest encoding,
+    /// set `dense` to the precision of the series. If `dense` is `None`, the rows keep their
+    /// encoding and only spare capacity is freed.
     ///
     /// The dense encoding of a histogram pauses after about `max_work` and saves its state in
     /// `progress`, from which the next call resumes.
     pub(crate) fn pack(
         &mut self,
-        floats: bool,
+        is_float: bool,
         dense: Option<Precision>,
         progress: &mut Option<DensePacking>,
         max_work: usize,
@@ -177,7 +177,7 @@ impl Chunk {
             Body::Raw(values) => {
                 work = scalars_work(values.len(), dense.is_some());
                 match dense {
-                    Some(_) => Body::Packed(numbers::pack(&values.values(), floats).into()),
+                    Some(_) => Body::Packed(numbers::pack(&values.values(), is_float).into()),
                     None => Body::Pieces(values.packed[..].into()),
                 }
             }
@@ -193,7 +193,7 @@ impl Chunk {
                     }
                     Body::DenseGains(packing.packer.finish().into())
                 } else {
-                    work = gains_work(gains.rows.len(), self.runs.len(), dense.is_some());
+                    work = gains_work(gains.rows.len(), self.runs.row_count(), dense.is_some());
                     let rows = gains.rows.clone();
                     Body::CompactGains(Arc::new(Gains { base: gains.base.packed(), rows }))
                 }
@@ -205,32 +205,32 @@ impl Chunk {
     }
 
     /// The heap memory that the chunk uses, in bytes.
-    pub(crate) fn heap(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let body = match &self.body {
             Body::Same(_) => 0,
-            Body::Raw(values) => values.heap() + size_of::<Pieces>() + SHARED,
+            Body::Raw(values) => values.heap_bytes() + size_of::<Pieces>() + ARC_OVERHEAD,
             Body::Gains(gains) | Body::CompactGains(gains) => {
                 let rows = allocated(gains.rows.capacity());
-                gains.base.heap() + rows + size_of::<Gains>() + SHARED
+                gains.base.heap_bytes() + rows + size_of::<Gains>() + ARC_OVERHEAD
             }
-            Body::Packed(bytes) => bytes.len() + ALLOCATION,
-            Body::Pieces(bytes) | Body::DenseGains(bytes) => bytes.len() + SHARED,
+            Body::Packed(bytes) => bytes.len() + ALLOCATION_OVERHEAD,
+            Body::Pieces(bytes) | Body::DenseGains(bytes) => bytes.len() + ARC_OVERHEAD,
         };
-        body + self.runs.heap()
+        body + self.runs.heap_bytes()
     }
 
     /// The runs of the series in `block`, which has `rows` rows.
     pub(crate) fn runs(&self, block: u32, rows: usize) -> impl Iterator<Item = Run> + '_ {
-        let whole = Runs::whole(rows).first;
-        let stored = (block == self.first).then(|| self.runs.iter());
-        let later = (block != self.first).then_some(whole);
+        let whole = Runs::whole_block(rows).first;
+        let stored = (block == self.first_block).then(|| self.runs.iter());
+        let later = (block != self.first_block).then_some(whole);
         stored.into_iter().flatten().chain(later)
     }
 
     /// Whether the first row of `block` continues the series from the previous block.
     pub(crate) fn continues(&self, block: u32) -> bool {
         let first = self.runs.first;
-        block != self.first
+        block != self.first_block
             || (first.len > 0 && first.start == 0 && first.origin == Origin::Continues)
     }
 
@@ -239,8 +239,8 @@ impl Chunk {
     pub(crate) fn values(&self) -> Vec<u64> {
         match &self.body {
             Body::Raw(values) => values.values(),
-            Body::Pieces(bytes) => pieces::values(bytes, self.runs.len()),
-            Body::Packed(bytes) => numbers::unpack(bytes, self.runs.len()),
+            Body::Pieces(bytes) => pieces::values(bytes, self.runs.row_count()),
+            Body::Packed(bytes) => numbers::unpack(bytes, self.runs.row_count()),
             Body::Same(value) => vec![*value; HISTORY_BLOCK_ROWS],
             _ => vec![0; HISTORY_BLOCK_ROWS],
         }
@@ -292,7 +292,7 @@ impl Chunk {
 
     /// Adds up the `sum` fields of a histogram's gains in the given `rows` of `block`.
     pub(crate) fn gained_sum(&self, block: u32, precision: Precision, rows: Range<usize>) -> u128 {
-        if let Some(gains) = self.plain_gains().filter(|_| block == self.first) {
+        if let Some(gains) = self.plain_gains().filter(|_| block == self.first_block) {
             return plain::sum(&gains.rows, rows.start as u32..rows.end as u32);
         }
         let mut sum = 0_u128;
@@ -315,7 +315,7 @@ impl Chunk {
         let rows = rows.start as u32..rows.end as u32;
         match &self.body {
             // A chunk covers later blocks only if the histogram has no gains in them.
-            _ if block != self.first => {}
+            _ if block != self.first_block => {}
             Body::Gains(gains) | Body::CompactGains(gains) => {
                 plain::rows_from(&gains.rows, cursor, rows, each)
             }

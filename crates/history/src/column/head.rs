@@ -62,17 +62,17 @@ impl Head {
         }
     }
 
-    /// Adds a row with a scalar value. Here and in the other methods, `floats` is whether the
+    /// Adds a row with a scalar value. Here and in the other methods, `is_float` is whether the
     /// column's scalars are the bits of floats.
     pub(crate) fn push_scalar(
         &mut self,
         row: RowPosition,
         value: u64,
         origin: Origin,
-        floats: bool,
+        is_float: bool,
     ) {
-        if let Some(pieces) = self.prepare_pieces(&[value], floats) {
-            pieces.extend(&[value], floats);
+        if let Some(pieces) = self.prepare_pieces(&[value], is_float) {
+            pieces.extend(&[value], is_float);
         }
         self.block = row.block;
         self.runs.push(row.index, origin);
@@ -85,12 +85,12 @@ impl Head {
         &mut self,
         (block, row): (u32, u16),
         values: &[u64],
-        floats: bool,
+        is_float: bool,
         is_read_only: bool,
     ) {
-        match self.prepare_pieces(values, floats) {
+        match self.prepare_pieces(values, is_float) {
             Some(pieces) if is_read_only => pieces.append(values),
-            Some(pieces) => pieces.extend(values, floats),
+            Some(pieces) => pieces.extend(values, is_float),
             None => {}
         }
         self.block = block;
@@ -104,10 +104,10 @@ impl Head {
         (block, row): (u32, u16),
         rows: u16,
         value: u64,
-        floats: bool,
+        is_float: bool,
     ) {
-        if let Some(pieces) = self.prepare_pieces(&[value], floats) {
-            pieces.repeat(value, rows.into(), floats);
+        if let Some(pieces) = self.prepare_pieces(&[value], is_float) {
+            pieces.repeat(value, rows.into(), is_float);
         }
         self.block = block;
         self.runs.extend(row, rows);
@@ -128,7 +128,7 @@ impl Head {
     /// Prepares the column for `values`, and returns the [`Pieces`] to which the caller must add
     /// them. A constant column is converted to `Pieces` if any of the values differs. Returns
     /// `None` if the column stays constant.
-    fn prepare_pieces(&mut self, values: &[u64], floats: bool) -> Option<&mut Pieces> {
+    fn prepare_pieces(&mut self, values: &[u64], is_float: bool) -> Option<&mut Pieces> {
         if self.is_empty() {
             self.body = OpenBody::Same(values[0]);
         }
@@ -136,7 +136,7 @@ impl Head {
             && values.iter().any(|value| *value != same)
         {
             let mut pieces = Pieces::default();
-            pieces.repeat(same, self.runs.len(), floats);
+            pieces.repeat(same, self.runs.row_count(), is_float);
             self.body = OpenBody::Values(pieces);
         }
         match &mut self.body {
@@ -223,13 +223,13 @@ impl Head {
     }
 
     /// The heap memory that the column uses, in bytes.
-    pub(crate) fn heap(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let body = match &self.body {
             OpenBody::Same(_) => 0,
-            OpenBody::Values(values) => values.heap(),
-            OpenBody::Gains { base, rows } => base.heap() + allocated(rows.capacity()),
+            OpenBody::Values(values) => values.heap_bytes(),
+            OpenBody::Gains { base, rows } => base.heap_bytes() + allocated(rows.capacity()),
         };
-        body + self.runs.heap()
+        body + self.runs.heap_bytes()
     }
 
     /// Compresses the histogram's cumulative value at the start of the block.
@@ -254,7 +254,7 @@ impl Head {
     /// `dense` selects the smallest encoding.
     pub(crate) fn work(&self, dense: bool) -> usize {
         match &self.body {
-            OpenBody::Gains { rows, .. } => gains_work(rows.len(), self.runs.len(), dense),
+            OpenBody::Gains { rows, .. } => gains_work(rows.len(), self.runs.row_count(), dense),
             OpenBody::Values(values) => scalars_work(values.len(), dense),
             OpenBody::Same(_) => 0,
         }

@@ -7,7 +7,7 @@ use tachometer_engine::columns::Gain;
 use tachometer_engine::naming::Labels;
 
 /// Writes a varint: seven bits per byte, lowest first.
-pub(super) fn put(out: &mut Vec<u8>, mut value: u64) {
+pub(super) fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
         value >>= 7;
@@ -17,16 +17,16 @@ pub(super) fn put(out: &mut Vec<u8>, mut value: u64) {
 
 /// Writes a zigzag varint, so that small values of either sign take few bytes.
 pub(super) fn put_signed(out: &mut Vec<u8>, value: i64) {
-    put(out, zigzag(value));
+    put_varint(out, zigzag(value));
 }
 
 pub(super) fn put_text(out: &mut Vec<u8>, text: &str) {
-    put(out, text.len() as u64);
+    put_varint(out, text.len() as u64);
     out.extend_from_slice(text.as_bytes());
 }
 
 pub(super) fn put_labels(out: &mut Vec<u8>, labels: &Labels) {
-    put(out, labels.len() as u64);
+    put_varint(out, labels.len() as u64);
     for (name, value) in labels {
         put_text(out, name);
         put_text(out, value);
@@ -50,11 +50,11 @@ pub(super) fn put_float(out: &mut Vec<u8>, bits: u64, previous: u64) {
 /// A bucket is written as its *gap*, followed by its count. The gap is the number of *ordinals*
 /// (bucket indices) skipped since the previous bucket.
 pub(super) fn put_gain(out: &mut Vec<u8>, gain: &Gain) {
-    put(out, gain.buckets.len() as u64);
+    put_varint(out, gain.buckets.len() as u64);
     let mut next_ordinal = 0;
     for &(ordinal, count) in &gain.buckets {
-        put(out, u64::from(ordinal - next_ordinal));
-        put(out, count);
+        put_varint(out, u64::from(ordinal - next_ordinal));
+        put_varint(out, count);
         next_ordinal = ordinal + 1;
     }
     varint(out, gain.sum);
@@ -118,7 +118,7 @@ impl<'a> Input<'a> {
         None
     }
 
-    /// Reads what [`put`] wrote.
+    /// Reads what [`put_varint`] wrote.
     #[inline(always)]
     pub(super) fn number(&mut self) -> Result<u64, &'static str> {
         self.short_varint().map_or_else(|| self.long_varint(64).map(|value| value as u64), Ok)

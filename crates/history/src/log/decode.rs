@@ -74,7 +74,7 @@ pub(super) enum Content {
 
 /// A series that was added or reset.
 #[derive(Debug)]
-pub(super) struct Added {
+pub(super) struct AddedSeries {
     /// The series number. A segment numbers its series in order of first appearance.
     pub(super) number: usize,
     pub(super) origin: Origin,
@@ -87,7 +87,7 @@ pub(super) struct Added {
 
 /// A series that appears in the segment for the first time, and is assigned the next series number.
 #[derive(Debug)]
-pub(super) struct Named {
+pub(super) struct NamedSeries {
     /// An index into [`Row::definitions`].
     pub(super) definition: usize,
     /// The position of the series' labels in the payload. [`Names::shared_labels`] validates them.
@@ -101,9 +101,9 @@ pub(super) struct Row {
     pub(super) time: i64,
     /// The definitions of this row and of the segment's earlier rows.
     pub(super) definitions: Vec<Arc<Definition>>,
-    pub(super) named: Vec<Named>,
+    pub(super) named: Vec<NamedSeries>,
     pub(super) removed: Vec<usize>,
-    pub(super) added: Vec<Added>,
+    pub(super) added: Vec<AddedSeries>,
     /// The scalars that changed, with their new values.
     pub(super) scalars: Vec<(usize, u64)>,
     /// The histograms that changed, with the positions of their gains in the payload.
@@ -259,7 +259,7 @@ impl Decoder {
         previous: &mut i64,
         names: &mut Names,
         row: &mut Row,
-    ) -> Result<Added, &'static str> {
+    ) -> Result<AddedSeries, &'static str> {
         let flag_bits = input.byte()?;
         let origin = match flag_bits & (flags::NEW | flags::UNKNOWN) {
             0 => Origin::Continues,
@@ -281,7 +281,7 @@ impl Decoder {
             let end = payload.len() - input.0.len();
             let is_summary_sum = flag_bits & flags::SUMMARY_SUM != 0;
             let labels = end - labels_len..end;
-            row.named.push(Named { definition: index, labels, is_summary_sum });
+            row.named.push(NamedSeries { definition: index, labels, is_summary_sum });
             self.series.len() - 1
         } else {
             self.read_number(input, previous)?
@@ -300,7 +300,7 @@ impl Decoder {
         };
         let is_start_unknown = flag_bits & flags::START_UNKNOWN != 0;
         let start_time = self.time.saturating_sub(age);
-        Ok(Added { number, origin, start_time, is_start_unknown, content })
+        Ok(AddedSeries { number, origin, start_time, is_start_unknown, content })
     }
 }
 

@@ -21,7 +21,7 @@
 //!
 //! Series numbers are delta-encoded.
 
-use super::codec::{put, put_float, put_gain, put_labels, put_signed, put_text};
+use super::codec::{put_varint, put_float, put_gain, put_labels, put_signed, put_text};
 use crate::column::Origin;
 use crate::explicit;
 use crate::store::series::Key;
@@ -273,7 +273,7 @@ impl Encoder {
                 self.added.push(state.number);
             }
             let out = &mut self.added.bytes;
-            put(out, self.time.saturating_sub(state.start_time) as u64);
+            put_varint(out, self.time.saturating_sub(state.start_time) as u64);
             match value {
                 Value::Scalar(value, _) => out.extend_from_slice(&value.to_le_bytes()),
                 Value::Histogram(now, _) => put_gain(out, &explicit::cumulative_gain(now)),
@@ -289,7 +289,7 @@ impl Encoder {
         let row_start = out.len();
         put_signed(out, self.time.wrapping_sub(self.last_time));
         for list in [&self.removed, &self.added, &self.changed] {
-            put(out, list.count);
+            put_varint(out, list.count);
             out.extend_from_slice(&list.bytes);
         }
         super::slowest::encode(out, self.time, slowest);
@@ -340,7 +340,7 @@ impl Encoder {
     }
 
     /// The heap memory that the encoder uses, in bytes. A map entry is estimated at 32 bytes.
-    pub(super) fn heap(&self) -> usize {
+    pub(super) fn heap_bytes(&self) -> usize {
         let capacities =
             [&self.removed, &self.added, &self.changed].map(|list| list.bytes.capacity());
         self.series.capacity() * size_of::<SeriesInLog>()
@@ -360,7 +360,7 @@ fn encode_key(
     let address = Arc::as_ptr(&key.definition).addr();
     let (number, definition) =
         &*definitions.entry(address).or_insert_with(|| (next_number, key.definition.clone()));
-    put(out, u64::from(*number));
+    put_varint(out, u64::from(*number));
     if *number == next_number {
         put_text(out, &definition.name);
         put_text(out, &definition.help);
@@ -369,7 +369,7 @@ fn encode_key(
         out.push(definition.precision.figures());
         if definition.kind == Kind::FloatHistogram {
             let bounds = definition.buckets.bounds(definition.unit);
-            put(out, bounds.len() as u64);
+            put_varint(out, bounds.len() as u64);
             out.extend(bounds.iter().flat_map(|bound| bound.to_le_bytes()));
         }
     }

@@ -136,7 +136,7 @@ impl Log {
     }
 
     /// The memory used in bytes, excluding queued rows.
-    pub(super) fn heap(&self) -> usize {
-        self.encoders.iter().map(Encoder::heap).sum()
+    pub(super) fn heap_bytes(&self) -> usize {
+        self.encoders.iter().map(Encoder::heap_bytes).sum()
     }
 }

@@ -71,7 +71,7 @@ pub(crate) fn load_read_only(
             }
         }
     }
-    if let Some(last) = store.replayed {
+    if let Some(last) = store.last_replayed_ms {
         // No snapshots will follow, so make the time of the last row the store's current time.
         let now = Moment { unix: duration_from_millis(last), elapsed: Duration::ZERO };
         store.axis.resume(now, last);

@@ -19,7 +19,7 @@
 //! within the gap is treated as reset.
 
 use super::codec::Input;
-use super::decode::{Added, Content, Row};
+use super::decode::{AddedSeries, Content, Row};
 use super::encode::Encoder;
 use super::gains::{Transcoder, decode, difference};
 use super::pending::Pending;
@@ -116,7 +116,7 @@ impl<'a> Replay<'a> {
             self.tier = tier;
         }
         let begins_segment = ids.is_empty();
-        self.store.expect_series(row.named.len());
+        self.store.reserve_index(row.named.len());
         for named in &row.named {
             let definition = &row.definitions[named.definition];
             ids.push(self.resolver.resolve(self.store, named, definition, payload)?);
@@ -161,12 +161,12 @@ impl<'a> Replay<'a> {
         if std::mem::take(&mut state.is_present) {
             state.end_row = self.store.tiers[self.tier].staged.end;
             self.flush(id);
-            self.store.stop(self.tier, id);
+            self.store.stop_following(self.tier, id);
         }
     }
 
     /// Adds a series whose full value is in the row.
-    fn add_series(&mut self, row: RowPosition, id: u32, added: &Added, payload: &[u8]) {
+    fn add_series(&mut self, row: RowPosition, id: u32, added: &AddedSeries, payload: &[u8]) {
         let tier = self.tier;
         let Some(state) = self.states[tier].get_mut(id as usize) else { return };
         // A series that was removed in this row was still present in the previous one.
@@ -295,7 +295,7 @@ impl<'a> Replay<'a> {
     /// [`Replay::gain`]. `previous_counts` is a histogram's cumulative value in the previous row.
     fn push_to_column(&mut self, row: RowPosition, id: u32, origin: Origin, previous_counts: Base) {
         let Replay { store, gain, .. } = self;
-        store.stop(self.tier, id);
+        store.stop_following(self.tier, id);
         let tier = &mut store.tiers[self.tier];
         let class = store.classes[id as usize];
         let state = &mut self.states[self.tier][id as usize];
@@ -334,7 +334,7 @@ impl<'a> Replay<'a> {
         if let Some(last) = self.last_times[tier].replace(time) {
             store.axis.record_gap(last, time);
         }
-        store.replayed = store.replayed.max(Some(time));
+        store.last_replayed_ms = store.last_replayed_ms.max(Some(time));
         if tier == 0 {
             let tiers = self.stored_generation.iter_mut().zip(&self.last_times);
             for (stored_generation, last) in tiers {
@@ -348,7 +348,7 @@ impl<'a> Replay<'a> {
         {
             self.flush_all();
             if self.store.tiers[tier].is_full(max_bytes) {
-                self.store.close(tier);
+                self.store.close_block(tier);
             }
             self.enforce_limit(time, ids);
         }
@@ -389,7 +389,7 @@ impl<'a> Replay<'a> {
         if let Some(time) = self.last_times[self.tier] {
             // Close a full block first, because only closed blocks can be dropped one at a time.
             if self.store.tiers[self.tier].is_full(self.store.max_bytes) {
-                self.store.close(self.tier);
+                self.store.close_block(self.tier);
             }
             self.enforce_limit(time, &mut []);
         }
@@ -406,7 +406,7 @@ impl<'a> Replay<'a> {
         }
         for series in store.series.iter_mut().flatten() {
             let state = self.states[0].get(series.id as usize);
-            series.live = false;
+            series.is_live = false;
             series.last_seen = state.map_or(0, |state| state.end_row);
         }
         store.remove_expired_series();

@@ -5,7 +5,7 @@
 //! resolver therefore predicts which series comes next, and compares the encoded names. If they
 //! match, the name does not need to be decoded or hashed.
 
-use super::decode::{Named, Names};
+use super::decode::{NamedSeries, Names};
 use crate::column::Origin;
 use crate::store::Store;
 use crate::store::series::Key;
@@ -41,7 +41,7 @@ impl Resolver {
     pub(super) fn resolve(
         &mut self,
         store: &mut Store,
-        named: &Named,
+        named: &NamedSeries,
         definition: &Arc<Definition>,
         payload: &[u8],
     ) -> Result<u32, &'static str> {
@@ -96,7 +96,7 @@ impl Resolver {
             && let Some(Some(series)) = store.series.get_mut(id as usize)
         {
             // Marking the series as live keeps it in the store until all rows are read.
-            series.live = true;
+            series.is_live = true;
             if self.definitions.insert(Arc::as_ptr(definition)) {
                 store.definition_bytes += series.key.definition_bytes();
             }

@@ -10,7 +10,7 @@
 //! An operation's start is stored as the nanoseconds before the time of the row. Each of its stages
 //! is stored as a duration in nanoseconds.
 
-use super::codec::{Input, put, put_labels, put_signed, put_text};
+use super::codec::{Input, put_varint, put_labels, put_signed, put_text};
 use super::decode::Names;
 use crate::limits::MAX_ROW_OPERATIONS;
 use std::time::Duration;
@@ -31,22 +31,22 @@ pub(super) fn encode(out: &mut Vec<u8>, time: i64, operations: &[SlowOperation])
     }
     let parts: Vec<_> = operations.iter().map(SlowOperationParts::of).collect();
     let metrics: Vec<_> = parts.chunk_by(|a, b| a.metric == b.metric).collect();
-    put(out, metrics.len() as u64);
+    put_varint(out, metrics.len() as u64);
     for operations in metrics {
         let StagedMetric { name, stages } = &*operations[0].metric;
         put_text(out, name);
-        put(out, stages.len() as u64);
+        put_varint(out, stages.len() as u64);
         for stage in stages.iter() {
             put_text(out, stage);
         }
-        put(out, operations.len() as u64);
+        put_varint(out, operations.len() as u64);
         for operation in operations {
             put_labels(out, &operation.labels);
-            put(out, operation.id);
+            put_varint(out, operation.id);
             let age = millis_to_nanos(time).wrapping_sub(operation.start.as_nanos() as u64);
             put_signed(out, age as i64);
             for nanos in &operation.nanos[..stages.len()] {
-                put(out, *nanos);
+                put_varint(out, *nanos);
             }
         }
     }

@@ -1,5 +1,5 @@
-//! The log's thread: opens the directory as soon as the disk allows, loads it, and then writes
-//! rows.
+//! The log's thread: opens the directory, loads it, and then writes rows. If the directory cannot
+//! be opened, for example because the disk is full, the thread retries until it succeeds.
 
 use super::directory::Directory;
 use super::queue::Queue;
@@ -41,9 +41,9 @@ impl LogThread {
             settings.queue.lock().last_error = Some(reason.clone());
         }
         let queue = settings.queue.clone();
-        let run = move |_: &Mailbox| run(owner, settings, directory);
+        let body = move |_: &Mailbox| load_and_write(owner, settings, directory);
         let attempt = "start the history thread";
-        let thread = Worker::spawn("tachometer-history", attempt, Mailbox::default(), run)
+        let thread = Worker::spawn("tachometer-history", attempt, Mailbox::default(), body)
             .map_err(spawn_error)?;
         Ok(LogThread { queue, thread })
     }
@@ -61,7 +61,11 @@ impl Drop for LogThread {
 }
 
 /// The body of the log's thread.
-fn run(owner: Arc<StoreOwner>, settings: LogSettings, mut directory: Result<Directory, String>) {
+fn load_and_write(
+    owner: Arc<StoreOwner>,
+    settings: LogSettings,
+    mut directory: Result<Directory, String>,
+) {
     let queue = settings.queue.clone();
     let directory = loop {
         match directory {
@@ -69,7 +73,12 @@ fn run(owner: Arc<StoreOwner>, settings: LogSettings, mut directory: Result<Dire
             Err(reason) if !queue.wait_to_retry(&reason) => return,
             Err(_) => {}
         }
-        directory = Directory::open(&settings.path).unwrap_or_else(|error| Err(error.to_string()));
+        // `open` returns a permanent failure as its outer error, and a temporary failure as its
+        // inner error. The history is already running, so both kinds are retried.
+        directory = match Directory::open(&settings.path) {
+            Ok(opened_or_temporary_error) => opened_or_temporary_error,
+            Err(permanent_error) => Err(permanent_error.to_string()),
+        };
     };
     let mut loaded = {
         let store = owner.lock();

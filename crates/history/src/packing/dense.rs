@@ -35,7 +35,7 @@ use tachometer_engine::columns::{Gain, bucket_count_of, bucket_range};
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The number of buckets in a stretch.
-pub(crate) const STRETCH: usize = 16;
+pub(crate) const STRETCH_BUCKETS: usize = 16;
 /// An entry `(n, segments)` gives the number of segments in a block that has at least 2ⁿ values.
 /// The first matching entry applies. A block with more values gets more segments, because its rows
 /// take longer to decode and the overhead of a segment matters less.
@@ -51,14 +51,14 @@ pub(crate) struct Stretches(Vec<u32>);
 
 impl Stretches {
     /// The heap memory used, in bytes.
-    fn heap(&self) -> usize {
+    fn heap_bytes(&self) -> usize {
         4 * self.0.capacity()
     }
 
     /// Codes the range of the stretches, and then one flag for each stretch in it. A flag is
     /// predicted from the previous flag, and from whether the histogram's base has the stretch.
     fn code(&mut self, coder: &mut impl Coder, precision: Precision, base: &Stretches) {
-        let limit = ordinal_limit(precision).div_ceil(STRETCH) as u64;
+        let limit = ordinal_limit(precision).div_ceil(STRETCH_BUCKETS) as u64;
         let first = self.0.first().copied().map_or(0, u64::from);
         let end = self.0.last().map_or(0, |last| u64::from(last + 1));
         let mut numbers = Numbers::NEW;
@@ -84,7 +84,7 @@ impl Stretches {
     fn add(&mut self, buckets: &[(u32, u64)]) {
         let mut last = None;
         for &(ordinal, _) in buckets {
-            let stretch = ordinal / STRETCH as u32;
+            let stretch = ordinal / STRETCH_BUCKETS as u32;
             if last.replace(stretch) == Some(stretch) {
                 continue;
             }
@@ -94,8 +94,8 @@ impl Stretches {
         }
     }
 
-    /// Expands the `(ordinal, count)` pairs in `buckets` to [`STRETCH`] counts per stretch, with
-    /// zeros for empty buckets. Pairs outside the stretches are ignored.
+    /// Expands the `(ordinal, count)` pairs in `buckets` to [`STRETCH_BUCKETS`] counts per stretch,
+    /// with zeros for empty buckets. Pairs outside the stretches are ignored.
     fn spread(&self, buckets: &[(u32, u64)]) -> Vec<u64> {
         let mut cells = Cells::new(self);
         cells.add(self, buckets);
@@ -185,12 +185,12 @@ fn code_base(coder: &mut impl Coder, precision: Precision, gain: &mut Gain) {
     let mut cells = stretches.spread(&gain.buckets);
     gain.buckets.clear();
     let (mut recent_counts, mut previous_stretch, mut total) = ([0u64; 3], None, 0u64);
-    for (&stretch, cells) in stretches.0.iter().zip(cells.chunks_exact_mut(STRETCH)) {
+    for (&stretch, cells) in stretches.0.iter().zip(cells.chunks_exact_mut(STRETCH_BUCKETS)) {
         if previous_stretch.is_some_and(|previous_stretch: u32| previous_stretch + 1 < stretch) {
             recent_counts = [0; 3];
         }
         previous_stretch = Some(stretch);
-        for (cell, ordinal) in cells.iter_mut().zip(stretch * STRETCH as u32..) {
+        for (cell, ordinal) in cells.iter_mut().zip(stretch * STRETCH_BUCKETS as u32..) {
             let [a, b, c] = recent_counts;
             // The weighted mean (3a + 2b + c) / 6, plus 1/8, in units of 2⁻¹⁶.
             let predicted = ((3 * a + 2 * b + c) << 15) / 3 + (1 << 13);

@@ -29,9 +29,9 @@ const AS_BITS: u64 = SCALES.len() as u64;
 ///
 /// Frames are tried with every order. The size of a Rice code takes several times longer to
 /// compute, so it is tried only with the order that is best for frames, which also suits it best.
-pub(crate) fn pack(values: &[u64], floats: bool) -> Vec<u8> {
+pub(crate) fn pack(values: &[u64], is_float: bool) -> Vec<u8> {
     let mut numbers = vec![0; values.len()];
-    let mode = to_integers(values, floats, &mut numbers);
+    let mode = to_integers(values, is_float, &mut numbers);
     let differences = |numbers: &[i64]| -> Vec<i64> {
         numbers.windows(2).map(|pair| pair[1].wrapping_sub(pair[0])).collect()
     };
@@ -58,7 +58,7 @@ pub(crate) fn pack(values: &[u64], floats: bool) -> Vec<u8> {
     let mut out = BitWriter::appending(Vec::with_capacity(24 + bits.div_ceil(8)));
     out.put(mode, 3);
     out.put(order as u64, 2);
-    out.put(encoding.number(), 2);
+    out.put(encoding.code(), 2);
     for numbers in &orders[..order] {
         out.varint(zigzag(numbers[0]));
     }
@@ -80,12 +80,12 @@ pub(crate) fn unpack(bytes: &[u8], count: usize) -> Vec<u64> {
 /// receives the frame's length in bytes.
 pub(crate) fn pack_frame<const N: usize>(
     values: &[u64],
-    floats: bool,
+    is_float: bool,
     scratch: &mut [i64],
     out: &mut Vec<u8>,
     header: impl FnOnce(usize) -> [u8; N],
 ) {
-    let mode = to_integers(values, floats, scratch);
+    let mode = to_integers(values, is_float, scratch);
     let (mut order, mut heads) = (0, [0; 2]);
     let mut range = range_of(scratch);
     while order < 2 && order + 1 < scratch.len() {
@@ -113,7 +113,7 @@ pub(crate) fn pack_frame<const N: usize>(
     out.reserve_exact(N + bytes);
     out.extend_from_slice(&header(bytes));
     let mut writer = BitWriter::appending(std::mem::take(out));
-    writer.put(mode | (order as u64) << 3 | Encoding::Frame(frame).number() << 5, 7);
+    writer.put(mode | (order as u64) << 3 | Encoding::Frame(frame).code() << 5, 7);
     for head in heads {
         writer.varint(*head);
     }
@@ -163,7 +163,7 @@ pub(crate) fn unpack_into(bytes: &[u8], values: &mut [u64]) {
             *value = median.wrapping_add(distance) as u64;
         }
     } else {
-        let is_short = encoding == Encoding::ShortFrames.number();
+        let is_short = encoding == Encoding::ShortFrames.code();
         for frame in values[order..].chunks_mut(if is_short { SHORT_FRAME } else { usize::MAX }) {
             let (lowest, divisor) = (unzigzag(reader.varint()), reader.varint());
             let width = reader.take(7).min(64) as u32;
@@ -211,8 +211,8 @@ impl Header {
 
 /// Converts `values` to `numbers`, and returns the mode: the number of decimal digits, or
 /// [`AS_BITS`].
-fn to_integers(values: &[u64], floats: bool, numbers: &mut [i64]) -> u64 {
-    if floats && let Some(digits) = scale_to_integers(values, numbers) {
+fn to_integers(values: &[u64], is_float: bool, numbers: &mut [i64]) -> u64 {
+    if is_float && let Some(digits) = scale_to_integers(values, numbers) {
         return digits as u64;
     }
     for (number, value) in numbers.iter_mut().zip(values) {
@@ -264,7 +264,7 @@ enum Encoding {
 
 impl Encoding {
     /// The two-bit code of the encoding in the output.
-    fn number(self) -> u64 {
+    fn code(self) -> u64 {
         match self {
             Encoding::Frame(_) => 0,
             Encoding::ShortFrames => 1,

@@ -42,16 +42,16 @@ impl Pieces {
     }
 
     /// Appends `times` copies of `value`. `times` must not exceed the number of rows in a block.
-    pub(crate) fn repeat(&mut self, value: u64, times: usize, floats: bool) {
-        self.extend(&[value; HISTORY_BLOCK_ROWS][..times], floats);
+    pub(crate) fn repeat(&mut self, value: u64, times: usize, is_float: bool) {
+        self.extend(&[value; HISTORY_BLOCK_ROWS][..times], is_float);
     }
 
-    /// Adds and packs `values`. `floats` is whether they are the bits of floats.
+    /// Adds and packs `values`. `is_float` is whether they are the bits of floats.
     ///
     /// If there are only a few values and the last piece is short, they are merged into that piece.
     /// Keeping them unpacked until a piece is full would take more memory than all pieces of a
     /// slowly changing series.
-    pub(crate) fn extend(&mut self, values: &[u64], floats: bool) {
+    pub(crate) fn extend(&mut self, values: &[u64], is_float: bool) {
         debug_assert!(self.tail().is_empty(), "a reader's copy must only grow through `append`");
         let offset = usize::from(self.last_offset);
         let last_count = usize::from(self.last_count);
@@ -59,7 +59,7 @@ impl Pieces {
             return;
         }
         if last_count == 0 || last_count.max(values.len()) >= FULL_PIECE {
-            return self.pack(values, floats);
+            return self.pack(values, is_float);
         }
         let mut buffer = [0; 2 * FULL_PIECE];
         let joined = &mut buffer[..last_count + values.len()];
@@ -67,7 +67,7 @@ impl Pieces {
         joined[last_count..].copy_from_slice(values);
         self.packed.truncate(offset);
         self.count -= self.last_count;
-        self.pack(joined, floats);
+        self.pack(joined, is_float);
     }
 
     /// Appends values without compressing them, for a column that is about to be read.
@@ -76,7 +76,7 @@ impl Pieces {
     }
 
     /// Compresses `values` into a new piece.
-    fn pack(&mut self, values: &[u64], floats: bool) {
+    fn pack(&mut self, values: &[u64], is_float: bool) {
         let (mut stack_buffer, mut heap_buffer) = ([0; 2 * FULL_PIECE], Vec::new());
         let scratch = stack_buffer.get_mut(..values.len()).unwrap_or_else(|| {
             heap_buffer.resize(values.len(), 0);
@@ -85,7 +85,7 @@ impl Pieces {
         self.last_offset = self.packed.len() as u16;
         self.last_count = values.len() as u16;
         let header = |bytes| (values.len() as u32 | (bytes as u32) << 16).to_le_bytes();
-        numbers::pack_frame::<HEADER_BYTES>(values, floats, scratch, &mut self.packed, header);
+        numbers::pack_frame::<HEADER_BYTES>(values, is_float, scratch, &mut self.packed, header);
         self.count += values.len() as u16;
     }
 
@@ -112,7 +112,7 @@ impl Pieces {
     }
 
     /// The heap memory used, in bytes.
-    pub(crate) fn heap(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let tail = |tail: &Tail| allocated(size_of::<Tail>()) + allocated(8 * tail.0.capacity());
         allocated(self.packed.capacity()) + self.tail.as_deref().map_or(0, tail)
     }
@@ -172,11 +172,11 @@ mod tests {
             values in proptest::collection::vec((any::<u64>(), 0u32..64), 0..HISTORY_BLOCK_ROWS),
             (same, times) in (any::<u64>(), 0usize..HISTORY_BLOCK_ROWS),
             batch_lens in proptest::collection::vec(1..=HISTORY_STAGED_ROWS, 1..8),
-            floats in any::<bool>(),
+            is_float in any::<bool>(),
             order in 0..3,
         ) {
             let mut pieces = Pieces::default();
-            pieces.repeat(same, times, floats);
+            pieces.repeat(same, times, is_float);
             let mut expected = vec![same; times];
             // With an `order` above 0, small random numbers are summed that many times, which gives
             // values that suit delta encoding of that order.
@@ -187,7 +187,7 @@ mod tests {
                     values[index] += values[index - 1];
                 }
             }
-            if floats && order > 0 {
+            if is_float && order > 0 {
                 for value in values.iter_mut() {
                     *value = (*value as f64 / 100.0).to_bits();
                 }
@@ -198,10 +198,10 @@ mod tests {
                     break;
                 }
                 let (batch, remainder) = rest.split_at(batch_len.min(rest.len()));
-                pieces.extend(batch, floats);
+                pieces.extend(batch, is_float);
                 expected.extend_from_slice(batch);
                 if batch_len % 4 == 0 {
-                    pieces.repeat(batch[0], times, floats);
+                    pieces.repeat(batch[0], times, is_float);
                     expected.resize(expected.len() + times, batch[0]);
                 }
                 prop_assert_eq!(pieces.len(), expected.len());
@@ -224,18 +224,18 @@ mod tests {
 
     #[test]
     fn a_noisy_column_compresses_to_at_most_half_its_size() {
-        for floats in [true, false] {
+        for is_float in [true, false] {
             let mut pieces = Pieces::default();
             for index in 0..HISTORY_BLOCK_ROWS as u64 {
                 // A multiplicative hash gives pseudo-random noise of about 11 bits.
                 let noise = index * index * 2_654_435_761 % 2_003;
                 let value =
-                    if floats { (noise as f64 / 100.0).to_bits() } else { index * 15_000 + noise };
-                pieces.extend(&[value], floats);
+                    if is_float { (noise as f64 / 100.0).to_bits() } else { index * 15_000 + noise };
+                pieces.extend(&[value], is_float);
                 // Two bytes per value, plus an allowance for the headers and the allocation.
-                assert!(pieces.heap() <= 2 * pieces.len() + 96);
+                assert!(pieces.heap_bytes() <= 2 * pieces.len() + 96);
             }
-            assert!(pieces.heap() <= 4 * HISTORY_BLOCK_ROWS, "{} bytes", pieces.heap());
+            assert!(pieces.heap_bytes() <= 4 * HISTORY_BLOCK_ROWS, "{} bytes", pieces.heap_bytes());
         }
     }
 }

@@ -48,7 +48,7 @@ pub(crate) fn push_short(out: &mut Vec<u8>, distance: u32, gain: &ShortGain<'_>)
         out.resize(used + 3 * gain.rest.len(), 0);
         let bytes = out.as_mut_slice();
         for &[gap, count] in gain.rest {
-            let (encoded, length) = two_bytes(
+            let (encoded, length) = two_byte_varint(
                 u32::from(gap) << ROW_COUNT_BITS | u32::from((count - 1).min(MAX_INLINE)),
             );
             bytes[used..used + 2].copy_from_slice(&encoded);
@@ -140,7 +140,7 @@ pub(crate) fn sum(mut bytes: &[u8], rows: Range<u32>) -> u128 {
 }
 
 /// Reads the next row into `gain`, and returns its distance from the previous row.
-pub(crate) fn take(bytes: &mut &[u8], gain: &mut Gain) -> u32 {
+pub(crate) fn take_next_row(bytes: &mut &[u8], gain: &mut Gain) -> u32 {
     let (distance, body) = take_row(bytes);
     take_gain(body, ROW_COUNT_BITS, gain);
     distance
@@ -165,8 +165,8 @@ pub(crate) fn decode_cumulative(bytes: &[u8]) -> Gain {
 /// Removes the next row from `bytes`. Returns its distance from the previous row, and its encoded
 /// sum and buckets.
 fn take_row<'a>(bytes: &mut &'a [u8]) -> (u32, &'a [u8]) {
-    let distance = take_short(bytes) as u32;
-    let length = take_short(bytes).min(bytes.len() as u64) as usize;
+    let distance = take_short_varint(bytes) as u32;
+    let length = take_short_varint(bytes).min(bytes.len() as u64) as usize;
     let (body, rest) = bytes.split_at(length);
     *bytes = rest;
     (distance, body)
@@ -188,7 +188,7 @@ fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
             if count_minus_one >= max_inline || gap >= 1 << (14 - BITS) {
                 break;
             }
-            let (bytes, length) = two_bytes(gap << BITS | count_minus_one as u32);
+            let (bytes, length) = two_byte_varint(gap << BITS | count_minus_one as u32);
             // The modulo never changes the index, but it eliminates the bounds check.
             buffer[used_bytes % BUFFER_BYTES..][..2].copy_from_slice(&bytes);
             used_bytes += length;
@@ -220,7 +220,7 @@ fn put_bucket<const BITS: u32>(out: &mut Vec<u8>, gap: u32, count: u64) {
 /// Returns the varint of a value below 2¹⁴, and its length. One code path handles both lengths,
 /// because a branch would be mispredicted half of the time.
 #[inline(always)]
-fn two_bytes(value: u32) -> ([u8; 2], usize) {
+fn two_byte_varint(value: u32) -> ([u8; 2], usize) {
     let is_long = u32::from(value >= 0x80);
     // Adding the bits above the lowest seven to themselves moves them into the second byte.
     (((value + (value & !0x7f) + (is_long << 7)) as u16).to_le_bytes(), 1 + is_long as usize)
@@ -236,11 +236,11 @@ fn take_gain(mut bytes: &[u8], bits: u32, gain: &mut Gain) {
     }
     let (mut next_ordinal, max_inline) = (0u32, (1 << bits) - 1);
     while !bytes.is_empty() {
-        let combined = take_short(&mut bytes);
+        let combined = take_short_varint(&mut bytes);
         let ordinal = next_ordinal.wrapping_add((combined >> bits) as u32);
         let mut count_minus_one = combined & max_inline;
         if count_minus_one == max_inline {
-            count_minus_one = count_minus_one.wrapping_add(take_short(&mut bytes));
+            count_minus_one = count_minus_one.wrapping_add(take_short_varint(&mut bytes));
         }
         gain.buckets.push((ordinal, count_minus_one.wrapping_add(1)));
         next_ordinal = ordinal.wrapping_add(1);
@@ -259,7 +259,7 @@ pub(crate) fn varint(out: &mut Vec<u8>, mut value: u128) {
 
 /// Reads a varint that usually has one or two bytes, without branching between those cases.
 #[inline]
-fn take_short(bytes: &mut &[u8]) -> u64 {
+fn take_short_varint(bytes: &mut &[u8]) -> u64 {
     match **bytes {
         [first, second, ..] if first & second < 0x80 => {
             let is_long = first >> 7;

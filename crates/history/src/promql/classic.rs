@@ -107,7 +107,7 @@ pub(super) fn with_bounds(
 ) -> Arc<Definition> {
     let definition = &series.key.definition;
     let lacks_bounds =
-        definition.kind == Kind::Histogram && definition.buckets == Buckets::Auto && !series.live;
+        definition.kind == Kind::Histogram && definition.buckets == Buckets::Auto && !series.is_live;
     match successor.filter(|_| lacks_bounds) {
         Some(successor) => {
             Arc::new(Definition { buckets: successor.buckets, ..(**definition).clone() })
@@ -147,7 +147,7 @@ struct Cumulative {
 impl Histogram {
     /// Adds `gain`, the histogram's increase in one row, to `cumulative`.
     fn add(&self, cumulative: &mut Cumulative, gain: &Gain) {
-        let definition = &self.histogram.reading.key.definition;
+        let definition = &self.histogram.data.key.definition;
         let explicit = explicit::explicit_bucket_count(definition);
         cumulative.counts.resize(self.bounds.len() + 1, 0);
         for &(ordinal, count) in &gain.buckets {
@@ -181,7 +181,7 @@ impl Histogram {
         }
         let (mut rows, mut is_within_limit) = (Vec::new(), true);
         let add = |cumulative: &mut Cumulative, gain: &Gain| self.add(cumulative, gain);
-        self.histogram.each_cumulative((from_ms, to_ms), add, |time, cumulative| {
+        self.histogram.for_each_cumulative((from_ms, to_ms), add, |time, cumulative| {
             // Stop collecting rows at the query's memory limit. The query fails later, when the
             // evaluator charges for the result.
             if is_within_limit {
@@ -218,7 +218,7 @@ impl Series for PartSeries {
     }
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        let definition = &self.parent.histogram.reading.key.definition;
+        let definition = &self.parent.histogram.data.key.definition;
         let divisor = definition.unit.divisor() as f64;
         let value_of = |cumulative: &Cumulative| match self.part {
             Part::Sum if definition.kind == Kind::FloatHistogram => explicit::float(cumulative.sum),

@@ -16,7 +16,7 @@ use tachometer_query::Ends;
 use tachometer_query::current::counts_from_zero;
 
 /// The number of series whose columns are prefetched together. Unchanged series are skipped.
-const BATCH: usize = 64;
+const PREFETCH_BATCH: usize = 64;
 
 impl Store {
     /// Returns the time of the latest snapshot, if that time is in `from_ms..=to_ms` and
@@ -32,7 +32,7 @@ impl Store {
     ///
     /// Returns whether any series had a value, or `None` if the caller must fall back to
     /// `Source::select`.
-    pub(super) fn each_latest(
+    pub(super) fn for_each_latest(
         &self,
         entries: &[Entry],
         (from_ms, to_ms): (i64, i64),
@@ -42,7 +42,7 @@ impl Store {
             // The current values do not apply, so read a window of just the last stored row.
             let rows = self.single_tier_rows(from_ms.saturating_sub(1), to_ms);
             let part = rows.parts.last().filter(|part| part.times[part.hi - 1] >= from_ms)?;
-            let window = Window::new(self, vec![(part, part.hi - 1..part.hi)], None);
+            let window = WindowReader::new(self, vec![(part, part.hi - 1..part.hi)], None);
             return window.each(entries, |index, ends| each(index, ends.last.0, ends.last.1));
         };
         let mut has_data = false;
@@ -63,15 +63,15 @@ impl Store {
         Some(has_data)
     }
 
-    /// Like [`Store::each_latest`], for the ends of each series that has samples in the window.
-    pub(super) fn each_ends(
+    /// Like [`Store::for_each_latest`], for the ends of each series that has samples in the window.
+    pub(super) fn for_each_ends(
         &self,
         entries: &[Entry],
         (from_ms, to_ms): (i64, i64),
         each: impl FnMut(u32, &Ends),
     ) -> Option<bool> {
         let rows = self.single_tier_rows(from_ms.saturating_sub(1), to_ms);
-        Window::of(self, &rows).each(entries, each)
+        WindowReader::of(self, &rows).each(entries, each)
     }
 
     #[inline]
@@ -91,7 +91,7 @@ impl Store {
 }
 
 /// The rows of a window, all from one tier.
-pub(super) struct Window<'a> {
+pub(super) struct WindowReader<'a> {
     store: &'a Store,
     /// The window's blocks, each with the indices of the rows that are in the window.
     parts: Vec<(&'a Part, Range<usize>)>,
@@ -100,7 +100,7 @@ pub(super) struct Window<'a> {
     pub(super) zeros: Option<&'a Rows>,
     /// Set if the window has rows, and they are in the finest tier.
     pub(super) extent: Option<Extent>,
-    /// The result of the last call of [`Window::find_stretches`].
+    /// The result of the last call of [`WindowReader::find_stretches`].
     pub(super) stretches: Vec<Stretch<View<'a>>>,
 }
 
@@ -120,7 +120,7 @@ impl Extent {
         let (first, start) = parts.iter().find(has_rows).map(|(part, rows)| (part, rows.start))?;
         let (last, end) = parts.iter().rfind(has_rows).map(|(part, rows)| (part, rows.end))?;
         let first_row =
-            |part: &Part| Some(store.tiers[0].span_in(part.block, 0..u64::MAX)?.rows.start);
+            |part: &Part| Some(store.tiers[0].rows_in_block(part.block, 0..u64::MAX)?.rows.start);
         let rows = first_row(first)? + start as u64..first_row(last)? + end as u64;
         let (first_ms, last_ms) = (first.times[start], last.times[end - 1]);
         Some(Extent { rows, first_block: first.block, first_ms, last_ms })
@@ -139,18 +139,18 @@ impl Extent {
     }
 }
 
-impl<'a> Window<'a> {
-    pub(super) fn of(store: &'a Store, rows: &'a Rows) -> Window<'a> {
+impl<'a> WindowReader<'a> {
+    pub(super) fn of(store: &'a Store, rows: &'a Rows) -> WindowReader<'a> {
         let parts = rows.parts.iter().map(|part| (part, part.within(rows.after, i64::MAX)));
-        Window::new(store, parts.collect(), counts_from_zero().then_some(rows))
+        WindowReader::new(store, parts.collect(), counts_from_zero().then_some(rows))
     }
 
     fn new(
         store: &'a Store,
         parts: Vec<(&'a Part, Range<usize>)>,
         zeros: Option<&'a Rows>,
-    ) -> Window<'a> {
-        Window { store, extent: Extent::of(store, &parts), parts, zeros, stretches: Vec::new() }
+    ) -> WindowReader<'a> {
+        WindowReader { store, extent: Extent::of(store, &parts), parts, zeros, stretches: Vec::new() }
     }
 
     /// Calls `each` with the index and the ends of each entry that has samples. Returns whether any
@@ -158,9 +158,9 @@ impl<'a> Window<'a> {
     fn each(mut self, entries: &[Entry], mut each: impl FnMut(u32, &Ends)) -> Option<bool> {
         let store = self.store;
         // A store at its memory limit drops the older rows of some series. Only a window that
-        // starts at or after `trimmed` is known to have all rows of every series.
-        let trimmed = store.trimmed.map_or(i64::MIN, |time| store.axis.to_reader_time(time));
-        let untrimmed_extent = self.extent.clone().filter(|extent| trimmed <= extent.first_ms);
+        // starts at or after `trimmed_before_ms` is known to have all rows of every series.
+        let trimmed_before_ms = store.trimmed_before_ms.map_or(i64::MIN, |time| store.axis.to_reader_time(time));
+        let untrimmed_extent = self.extent.clone().filter(|extent| trimmed_before_ms <= extent.first_ms);
         // Returns the extent if a series has had its current value since before the window. The
         // series of recording rules (which are not `in_layout`) never qualify, because their
         // current value is not in a row yet.
@@ -170,7 +170,7 @@ impl<'a> Window<'a> {
             staged.is_idle_before(entry.id, extent.rows.start).then_some(extent)
         };
         let (mut previous_index, mut changed) = (None, Vec::new());
-        for batch in entries.chunks(BATCH) {
+        for batch in entries.chunks(PREFETCH_BATCH) {
             if let Some(extent) = &self.extent {
                 changed.clear();
                 changed.extend(batch.iter().filter(|entry| constant_extent(entry).is_none()));
@@ -218,7 +218,7 @@ impl<'a> Window<'a> {
         let exported = |cell: Cell<_>| series.key.exported(cell.value());
         let zero_before = |stretch: &Stretch<View<'a>>| {
             let zero = zeros?.zero_before(stretch)?;
-            (series.has_zeros() && series.key.needs_zero(stretch.first.value())).then_some(zero)
+            (series.has_zero_samples() && series.key.needs_zero(stretch.first.value())).then_some(zero)
         };
         // The time and value of a stretch's first sample, which may be a synthetic zero.
         let first_sample = |stretch: &Stretch<View<'a>>| match zero_before(stretch) {

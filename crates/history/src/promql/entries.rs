@@ -23,7 +23,7 @@ pub(super) struct Entry {
     pub(super) index: u32,
     pub(super) kind: Kind,
     unit: Unit,
-    /// See [`Series::live`].
+    /// See [`Series::is_live`].
     pub(super) is_live: bool,
     /// See [`Series::in_layout`].
     pub(super) in_layout: bool,
@@ -36,7 +36,7 @@ impl Entry {
             index,
             kind: series.key.definition.kind,
             unit: series.key.definition.unit,
-            is_live: series.live,
+            is_live: series.is_live,
             in_layout: series.in_layout,
         }
     }

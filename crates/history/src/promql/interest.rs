@@ -1,7 +1,7 @@
 //! The series that rules read. The store admits them first and retains them longest.
 //!
-//! The *reach* of a series is the longest lookback, in milliseconds, among the selectors that match
-//! that series.
+//! A selector's *lookback* is how far into the past it reads. The lookback of a series is the
+//! longest one among the selectors that match that series.
 
 use crate::store::Store;
 use std::collections::HashMap;
@@ -25,7 +25,7 @@ pub struct Interest {
 struct Selector {
     matchers: Vec<Matcher>,
     /// The lookback in milliseconds, at least 1.
-    reach: u32,
+    lookback_ms: u32,
     /// Whether this selector for `x` was derived from one for `x_bucket`, `x_sum` or `x_count`. It
     /// then applies only if `x` is a histogram.
     is_part: bool,
@@ -34,8 +34,8 @@ struct Selector {
 impl Interest {
     /// Adds a selector that looks back `back_ms` milliseconds.
     pub fn add(&mut self, matchers: &[Matcher], back_ms: i64) {
-        let reach = u32::try_from(back_ms.max(1)).unwrap_or(u32::MAX);
-        let selector = |matchers, is_part| Selector { matchers, reach, is_part };
+        let lookback_ms = u32::try_from(back_ms.max(1)).unwrap_or(u32::MAX);
+        let selector = |matchers, is_part| Selector { matchers, lookback_ms, is_part };
         let Some(name) = matchers.iter().find_map(Matcher::metric) else {
             return self.unnamed.push(selector(matchers.to_vec(), false));
         };
@@ -54,13 +54,13 @@ impl Interest {
     }
 
     /// Returns the longest lookback, in milliseconds, of the selectors that match a series, or 0.
-    fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
+    fn lookback_ms(&self, definition: &Definition, labels: &Labels) -> u32 {
         let named = self.by_name.get(&definition.name).into_iter().flatten();
         let selecting = named.chain(&self.unnamed).filter(|selector| {
             (!selector.is_part || is_histogram(definition.kind))
                 && is_selected(definition, labels, &selector.matchers)
         });
-        selecting.map(|selector| selector.reach).max().unwrap_or(0)
+        selecting.map(|selector| selector.lookback_ms).max().unwrap_or(0)
     }
 }
 
@@ -81,8 +81,8 @@ pub(super) fn is_selected<'a>(
 pub(crate) struct Interests {
     /// Each interest, with a weak reference to the [`Priority`] that keeps it in effect.
     all: Vec<(Arc<Interest>, Weak<()>)>,
-    /// Whether the next [`Store::apply_rule_changes`] must recompute the reach of all series, even
-    /// if no interest was dropped.
+    /// Whether the next [`Store::apply_rule_changes`] must recompute the lookback of all series,
+    /// even if no interest was dropped.
     has_changed: bool,
 }
 
@@ -100,20 +100,20 @@ impl Interests {
     }
 
     /// Returns the longest lookback, in milliseconds, of the selectors that match a series, or 0.
-    pub(crate) fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
+    pub(crate) fn lookback_ms(&self, definition: &Definition, labels: &Labels) -> u32 {
         if definition.name == SCRAPE_TIME {
             // Any series that a rule reads may take its timestamps from the scrape times, so those
-            // get the longest reach of all.
-            return self.longest(i64::MAX).map_or(1, |longest| longest.max(1) as u32);
+            // get the longest lookback of all.
+            return self.longest_lookback_ms(i64::MAX).map_or(1, |longest| longest.max(1) as u32);
         }
-        self.all.iter().map(|(interest, _)| interest.reach(definition, labels)).max().unwrap_or(0)
+        self.all.iter().map(|(interest, _)| interest.lookback_ms(definition, labels)).max().unwrap_or(0)
     }
 
-    /// Returns the longest reach that is at most `max_ms`, or 0 if no reach is that short. Returns
+    /// Returns the longest lookback that is at most `max_ms`, or 0 if none is that short. Returns
     /// `None` if there are no rules.
-    pub(crate) fn longest(&self, max_ms: i64) -> Option<i64> {
+    pub(crate) fn longest_lookback_ms(&self, max_ms: i64) -> Option<i64> {
         let all = self.all.iter().flat_map(|(interest, _)| interest.selectors());
-        let within = all.map(|selector| i64::from(selector.reach)).filter(|reach| *reach <= max_ms);
+        let within = all.map(|selector| i64::from(selector.lookback_ms)).filter(|ms| *ms <= max_ms);
         (!self.is_empty()).then(|| within.max().unwrap_or(0))
     }
 
@@ -136,8 +136,8 @@ pub struct Priority {
 }
 
 impl Store {
-    /// Updates the reach of all series if rules were added or removed, and returns `true` in that
-    /// case.
+    /// Updates the lookback of all series if rules were added or removed, and returns `true` in
+    /// that case.
     pub(crate) fn apply_rule_changes(&mut self) -> bool {
         let interests = &mut self.admission.interests;
         let len_before = interests.all.len();
@@ -147,9 +147,9 @@ impl Store {
         }
         for id in 0..self.series.len() {
             let key = self.series[id].as_ref().map(|series| &series.key);
-            let reach = key.map_or(0, |key| self.reach(&key.definition, &key.labels));
+            let lookback_ms = key.map_or(0, |key| self.lookback_ms(&key.definition, &key.labels));
             if let Some(series) = &mut self.series[id] {
-                series.reach = reach;
+                series.lookback_ms = lookback_ms;
             }
         }
         true

@@ -26,7 +26,7 @@ pub(crate) struct RecordedSeries {
     /// The memory that the stored series use, excluding their rows.
     bytes: usize,
     /// Whether the next call of `Store::record_all` tries to admit refused series again.
-    pub(crate) retry: bool,
+    pub(crate) should_retry_refused: bool,
     /// The definition of each metric name.
     definitions: BTreeMap<String, Arc<Definition>>,
 }
@@ -57,7 +57,7 @@ impl RecordedSeries {
 
     /// Returns the memory used for the stored series. Refused series are excluded, because their
     /// number depends only on the rules.
-    pub(crate) fn heap(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         (self.entries.len() - self.refused) * LabelMap::<Entry>::ENTRY_BYTES
     }
 
@@ -88,7 +88,7 @@ pub type Record = (Labels, i64, Sample);
 impl Store {
     /// Stores the float samples in `samples`. A staleness marker ends its series.
     pub(crate) fn record_all(&mut self, samples: &[Record]) {
-        if std::mem::take(&mut self.recorded.retry) {
+        if std::mem::take(&mut self.recorded.should_retry_refused) {
             // Forget the refused series, so that they are treated as new when next recorded.
             let entries = &mut self.recorded.entries;
             for position in (0..entries.len()).rev() {
@@ -119,7 +119,7 @@ impl Store {
         } else {
             let admitted = self.admit_recorded(labels);
             let id = admitted.unwrap_or(REFUSED);
-            let cost = self.get(id).map_or(0, |series| self.max_cost(&series.key));
+            let cost = self.get(id).map_or(0, |series| self.max_series_bytes(&series.key));
             let bytes = admitted.map(|_| cost as u32);
             self.recorded.bytes += cost;
             self.recorded.refused += usize::from(admitted.is_none());
@@ -129,8 +129,8 @@ impl Store {
         let series = self.series.get_mut(id as usize).and_then(Option::as_mut);
         // If the application has a series with the same key, that series takes precedence.
         if let Some(series) = series.filter(|series| !series.in_layout) {
-            if !std::mem::replace(&mut series.live, true) {
-                self.log_change(id);
+            if !std::mem::replace(&mut series.is_live, true) {
+                self.notify_queries(id);
                 self.restart(id, Origin::New);
             }
             self.set_value(id, value.to_bits());
@@ -145,7 +145,7 @@ impl Store {
             Some(id) => Some(id),
             // Recorded series get a quarter of the memory limit, and alerts an extra reserve, so
             // that rules with unbounded labels cannot displace the application's series.
-            None if self.recorded.bytes > self.max_bytes / 4 + self.reserve(&key.definition) => {
+            None if self.recorded.bytes > self.max_bytes / 4 + self.alert_reserve_bytes(&key.definition) => {
                 self.counts.refused += 1;
                 None
             }
@@ -163,10 +163,10 @@ impl Store {
         if let Some(series) = series.filter(|series| !series.in_layout) {
             // The series stays in `ending` until every tier has stored its final value, so that
             // even a short-lived series reaches the coarser tiers.
-            series.live = false;
+            series.is_live = false;
             series.last_seen = entry.last_seen;
             self.ending.push(entry.id);
-            self.log_change(entry.id);
+            self.notify_queries(entry.id);
         }
     }
 

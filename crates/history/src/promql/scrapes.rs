@@ -62,7 +62,7 @@ impl Store {
                 // (`a:b` or `ALERTS`) is excluded by name, because it carries the labels of scraped
                 // series and could be mistaken for them.
                 Clock::UNKNOWN => {
-                    !series.live && !name.contains(':') && !name.starts_with("ALERTS")
+                    !series.is_live && !name.contains(':') && !name.starts_with("ALERTS")
                 }
                 _ => true,
             }
@@ -91,7 +91,7 @@ pub(super) struct Point {
     /// The timestamp that queries see.
     pub(super) time: i64,
     /// The time of the last row that holds the sample's value.
-    pub(super) row: i64,
+    pub(super) row_ms: i64,
     /// Whether the sample comes from a new scrape, as opposed to repeating an earlier value.
     is_scrape: bool,
 }
@@ -101,41 +101,41 @@ pub(super) struct Point {
 pub(super) struct Scrapes {
     points: Vec<Point>,
     /// The times of the staleness markers.
-    ends: Vec<i64>,
+    stale_times: Vec<i64>,
 }
 
 impl Scrapes {
-    /// Derives the samples from the rows of `reading`. `clock` holds the scrape time of each row.
-    fn new(reading: &SeriesData, clock: &[Option<i64>]) -> Scrapes {
+    /// Derives the samples from the rows of `data`. `clock` holds the scrape time of each row.
+    fn new(data: &SeriesData, clock: &[Option<i64>]) -> Scrapes {
         let (mut scrapes, mut clock) = (Scrapes::default(), clock.iter().copied());
         // The previous row: its time, its scrape time, and whether it had the series.
         let mut previous = (i64::MIN, None, false);
-        reading.scalars(|row, value| {
+        data.for_each_scalar(|row_ms, value| {
             let scrape = clock.next().flatten();
-            let now = (row, scrape, value.is_some());
-            let (previous_row, previous_scrape, was_present) =
+            let now = (row_ms, scrape, value.is_some());
+            let (previous_row_ms, previous_scrape, was_present) =
                 std::mem::replace(&mut previous, now);
             let new_scrape = scrape.filter(|_| scrape != previous_scrape);
             if value.is_none() {
                 if was_present {
-                    let time = scrapes.assign_time(new_scrape, row);
-                    scrapes.ends.push(time);
+                    let time = scrapes.assign_time(new_scrape, row_ms);
+                    scrapes.stale_times.push(time);
                 }
                 return;
             }
             // The number of whole `REPEAT_MS` intervals between the scrape and a row.
-            let repeats = |row: i64| scrape.map(|scrape| row.saturating_sub(scrape) / REPEAT_MS);
+            let repeats = |row_ms: i64| scrape.map(|scrape| row_ms.saturating_sub(scrape) / REPEAT_MS);
             // A row adds a sample if it has a new scrape, has no scrape time, starts the series, or
             // is due for a repeat. Any other row only holds the previous sample's value again.
             if new_scrape.is_some()
                 || scrape.is_none()
                 || !was_present
-                || repeats(row) > repeats(previous_row)
+                || repeats(row_ms) > repeats(previous_row_ms)
             {
-                let time = scrapes.assign_time(new_scrape, row);
-                scrapes.points.push(Point { time, row, is_scrape: new_scrape.is_some() });
+                let time = scrapes.assign_time(new_scrape, row_ms);
+                scrapes.points.push(Point { time, row_ms, is_scrape: new_scrape.is_some() });
             } else if let Some(last) = scrapes.points.last_mut() {
-                last.row = row;
+                last.row_ms = row_ms;
             }
         });
         scrapes
@@ -143,16 +143,16 @@ impl Scrapes {
 
     /// Returns the timestamp for a row's sample: `new_scrape`, or the row's time if the row has no
     /// new scrape or a change of the system time has put the scrape out of order.
-    fn assign_time(&mut self, new_scrape: Option<i64>, row: i64) -> i64 {
-        let Some(time) = new_scrape.filter(|time| *time <= row) else { return row };
+    fn assign_time(&mut self, new_scrape: Option<i64>, row_ms: i64) -> i64 {
+        let Some(time) = new_scrape.filter(|time| *time <= row_ms) else { return row_ms };
         let earlier = self.points.partition_point(|point| point.time < time);
         if self.points[earlier..].iter().any(|point| point.is_scrape) {
-            return row;
+            return row_ms;
         }
         // Rows that were stored while the scrape was in progress may have added repeated samples or
         // staleness markers after `time`. The scrape replaces them.
         self.points.truncate(earlier);
-        self.ends.truncate(self.ends.partition_point(|end| *end < time));
+        self.stale_times.truncate(self.stale_times.partition_point(|end| *end < time));
         time
     }
 
@@ -163,8 +163,8 @@ impl Scrapes {
     }
 
     /// The times of the staleness markers in `from_ms..=to_ms`.
-    pub(super) fn ends(&self, from_ms: i64, to_ms: i64) -> impl Iterator<Item = i64> {
-        self.ends.iter().copied().filter(move |end| (from_ms..=to_ms).contains(end))
+    pub(super) fn stale_times(&self, from_ms: i64, to_ms: i64) -> impl Iterator<Item = i64> {
+        self.stale_times.iter().copied().filter(move |end| (from_ms..=to_ms).contains(end))
     }
 }
 
@@ -172,7 +172,7 @@ impl Scrapes {
 /// function must be called in ascending order of time.
 pub(super) fn times_of(points: &[Point]) -> impl FnMut(i64) -> Option<i64> {
     let mut points = points.iter().peekable();
-    move |row| points.next_if(|point| point.row == row).map(|point| point.time)
+    move |row_ms| points.next_if(|point| point.row_ms == row_ms).map(|point| point.time)
 }
 
 /// Reads the scraped series of one selection.
@@ -205,23 +205,23 @@ impl<'a> Reader<'a> {
         &mut self,
         series: &Series,
     ) -> Result<Option<(SeriesData, Scrapes)>, QueryError> {
-        let Some(reading) = self.store.read(series, &self.rows) else { return Ok(None) };
+        let Some(data) = self.store.read(series, &self.rows) else { return Ok(None) };
         let times = match self.store.clock_of(series) {
             Some(clock) => self.times(clock),
-            None => self.infer_times(series, &reading),
+            None => self.infer_times(series, &data),
         };
         let Some(times) = times else { return Ok(None) };
-        let scrapes = Scrapes::new(&reading, &times);
-        charge(reading.heap() + size_of_val(&*scrapes.points))?;
-        Ok(Some((reading, scrapes)))
+        let scrapes = Scrapes::new(&data, &times);
+        charge(data.heap_bytes() + size_of_val(&*scrapes.points))?;
+        Ok(Some((data, scrapes)))
     }
 
     /// Returns the scrape time that `clock` has in each row. The result is cached.
     fn times(&mut self, clock: &Series) -> Option<Arc<[Option<i64>]>> {
         let read = || {
             let mut times = Vec::new();
-            let reading = self.store.read(clock, &self.rows)?;
-            reading.scalars(|_, bits| times.push(bits.map(scrape_ms)));
+            let data = self.store.read(clock, &self.rows)?;
+            data.for_each_scalar(|_, bits| times.push(bits.map(scrape_ms)));
             Some(times.into())
         };
         self.times.entry(clock.id).or_insert_with(read).clone()
@@ -230,7 +230,7 @@ impl<'a> Reader<'a> {
     /// Finds the scrape times of a series that was read from disk, because the log does not store
     /// which clock a series has. A source matches if the series has all of the source's labels and
     /// changes only when the source's scrape time does.
-    fn infer_times(&mut self, series: &Series, reading: &SeriesData) -> Option<Arc<[Option<i64>]>> {
+    fn infer_times(&mut self, series: &Series, data: &SeriesData) -> Option<Arc<[Option<i64>]>> {
         // The number of a source's labels, or 0 if the series lacks one of them. The source with
         // the most labels is tried first.
         let shared_label_count = |clock: &Series| {
@@ -248,9 +248,9 @@ impl<'a> Reader<'a> {
         // Collect the value in each row. A histogram is represented by its count.
         let (mut values, mut counts) = (Vec::new(), Vec::new().into_iter());
         if series.key.is_histogram() {
-            counts = reading.counts().into_iter();
+            counts = data.counts().into_iter();
         }
-        reading.scalars(|_, value| {
+        data.for_each_scalar(|_, value| {
             values.push(value.map(|bits| counts.next().map_or(bits, |(_, count)| count)));
         });
         // Each row that contains the series must have a scrape time. If the value differs from the

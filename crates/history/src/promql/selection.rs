@@ -3,13 +3,13 @@
 
 use super::QuerySeries;
 use super::changes::{Changes, Version};
-use super::ends::Window;
+use super::ends::WindowReader;
 use super::entries::Entry;
 use super::interest::is_selected;
 use super::sliding::SlidingWindow;
 use crate::History;
 use crate::store::series::Series;
-use crate::store::{BATCH, REFUSED, Store};
+use crate::store::{PREFETCH_BATCH, REFUSED, Store};
 use std::sync::Arc;
 use tachometer_query::bound::{Bind, Found, Gained, Selection, Shape, insert_all};
 use tachometer_query::{Ends, Labels, Matcher};
@@ -132,7 +132,7 @@ impl SelectedSeries {
         let store = history.store();
         self.update(history, &store)?;
         let rows = store.single_tier_rows(from_ms.saturating_sub(1), to_ms);
-        let mut window = Window::of(&store, &rows);
+        let mut window = WindowReader::of(&store, &rows);
         // Only a window in the finest tier has an extent. For a coarser tier, fall back to the
         // general evaluator, which reads the rows without holding the store's lock.
         let extent = window.extent.clone()?;
@@ -140,9 +140,9 @@ impl SelectedSeries {
         let cache = history.shared.owner.series_cache().windows(&store);
         self.windows.resize_with(self.entries.len(), SlidingWindow::default);
         for (position, entry) in self.entries.iter().enumerate() {
-            if position % BATCH == 0 {
+            if position % PREFETCH_BATCH == 0 {
                 let batch =
-                    self.entries[position..].iter().zip(&self.windows[position..]).take(BATCH);
+                    self.entries[position..].iter().zip(&self.windows[position..]).take(PREFETCH_BATCH);
                 let series = batch.map(|(entry, sliding)| (entry.id, sliding.offsets()));
                 store.prefetch_columns(extent.first_block, series);
             }
@@ -163,9 +163,9 @@ impl SelectedSeries {
                 sliding.read(series, |counts| each(entry.index, Gained::Counts(counts)));
             } else {
                 sliding.clear();
-                let Some(reading) = store.read(series, &rows) else { continue };
+                let Some(data) = store.read(series, &rows) else { continue };
                 let labels = self.shape[entry.index].clone();
-                let queried = QuerySeries::new(series, labels, reading, None, &cache);
+                let queried = QuerySeries::new(series, labels, data, None, &cache);
                 each(entry.index, Gained::Series(&queried));
             }
             // Fall back if the window contains a series under both its old and its new definition.
@@ -179,7 +179,7 @@ impl SelectedSeries {
     /// Builds the result of a read. Returns `None` if the selector also matches a histogram's
     /// classic series, such as `_bucket`.
     fn found(&self, history: &History, store: &Store, has_data: bool) -> Option<Found> {
-        let parts = history.parts(store, &self.matchers, !has_data).ok()?;
+        let parts = history.classic_selector(store, &self.matchers, !has_data).ok()?;
         parts.is_none().then(|| Found { shape: self.shape.clone(), has_data })
     }
 }
@@ -194,7 +194,7 @@ impl Selection for BoundSelection {
         let BoundSelection { history, series } = self;
         let store = history.store_for_latest((from_ms, to_ms));
         series.update(history, &store)?;
-        let has_data = store.each_latest(&series.entries, (from_ms, to_ms), each)?;
+        let has_data = store.for_each_latest(&series.entries, (from_ms, to_ms), each)?;
         series.found(history, &store, has_data)
     }
 
@@ -207,7 +207,7 @@ impl Selection for BoundSelection {
         let BoundSelection { history, series } = self;
         let store = history.store();
         series.update(history, &store)?;
-        let has_data = store.each_ends(&series.entries, (from_ms, to_ms), each)?;
+        let has_data = store.for_each_ends(&series.entries, (from_ms, to_ms), each)?;
         series.found(history, &store, has_data)
     }
 

@@ -8,7 +8,7 @@ use super::changes::{Changes, Version};
 use super::interest::is_selected;
 use super::narrow::{is_uniform, narrow};
 use super::windows::WindowCache;
-use crate::column::SHARED;
+use crate::column::ARC_OVERHEAD;
 use crate::store::Store;
 use crate::store::series::{Key, Series};
 use std::collections::HashMap;
@@ -21,9 +21,9 @@ use tachometer_query::{Labels, METRIC_NAME, Matcher, QueryError, SharedLabel};
 /// The approximate size of a cached name or string, apart from its text.
 const OVERHEAD_BYTES: usize = 96;
 
-/// A part of the cache that has its own size limit.
+/// A section of the cache that has its own size limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Part {
+enum Section {
     /// Metric names that rules select.
     Rules,
     /// Other metric names.
@@ -32,7 +32,7 @@ enum Part {
     Windows,
 }
 
-/// The size limit of each [`Part`], in the order of the variants and in 64ths of the history's
+/// The size limit of each [`Section`], in the order of the variants and in 64ths of the history's
 /// memory limit.
 const SHARES_WITH_RULES: [usize; 3] = [20, 4, 8];
 /// The same limits for a history that no rules read.
@@ -53,7 +53,7 @@ impl Entry {
 
 /// The size of an entry with this many labels, including the metric name.
 fn entry_bytes(labels: usize) -> usize {
-    size_of::<Entry>() + SHARED + labels * size_of::<SharedLabel>()
+    size_of::<Entry>() + ARC_OVERHEAD + labels * size_of::<SharedLabel>()
 }
 
 impl AsRef<Labels> for Entry {
@@ -69,7 +69,7 @@ struct CachedMetric {
     /// Whether all entries are known to have the same label names.
     is_uniform: bool,
     bytes: usize,
-    part: Part,
+    section: Section,
 }
 
 impl CachedMetric {
@@ -121,36 +121,36 @@ pub(crate) struct SeriesCache {
 impl SeriesCache {
     /// Returns the cache of histogram windows and its size limit.
     pub(crate) fn windows(&mut self, store: &Store) -> (Arc<WindowCache>, usize) {
-        let max_bytes = self.limit(store, 0, Part::Windows);
+        let max_bytes = self.limit(store, 0, Section::Windows);
         (self.windows.clone(), max_bytes)
     }
 
     /// Requests enough of the memory budget for the cache to grow by `extra_bytes`, and returns the
-    /// resulting size limit of `part`, in bytes.
-    fn limit(&mut self, store: &Store, extra_bytes: usize, part: Part) -> usize {
+    /// resulting size limit of `section`, in bytes.
+    fn limit(&mut self, store: &Store, extra_bytes: usize, section: Section) -> usize {
         let has_rules = !store.admission.interests.is_empty();
         let shares = if has_rules { SHARES_WITH_RULES } else { SHARES_WITHOUT_RULES };
-        let (share, total_shares) = (shares[part as usize], shares.iter().sum::<usize>());
-        let sizes = [Part::Rules, Part::Others, Part::Windows].map(|part| self.bytes(part));
+        let (share, total_shares) = (shares[section as usize], shares.iter().sum::<usize>());
+        let sizes = [Section::Rules, Section::Others, Section::Windows].map(|section| self.bytes(section));
         let used: usize = sizes.iter().sum();
         // The window cache is counted twice, so that it has space to grow after the store's lock is
         // released.
-        let wanted = used + extra_bytes + sizes[Part::Windows as usize];
+        let wanted = used + extra_bytes + sizes[Section::Windows as usize];
         let allowed = self.allowance.request(wanted, store.max_bytes / 64 * total_shares);
         // Report the current size to the memory budget.
         self.allowance.set_used(used);
         // The allowance covers only what is needed so far, so a proportional share of it can be too
-        // small. A part may therefore also use what the other parts leave unused, up to the part's
+        // small. A section may therefore also use what the other sections leave unused, up to its
         // share of the history's memory limit.
-        let left_by_others = allowed.saturating_sub(used - sizes[part as usize]);
+        let left_by_others = allowed.saturating_sub(used - sizes[section as usize]);
         (allowed / total_shares * share).max(left_by_others).min(store.max_bytes / 64 * share)
     }
 
-    fn bytes(&self, part: Part) -> usize {
-        if part == Part::Windows {
+    fn bytes(&self, section: Section) -> usize {
+        if section == Section::Windows {
             return self.windows.bytes();
         }
-        self.names.values().filter(|cached| cached.part == part).map(|cached| cached.bytes).sum()
+        self.names.values().filter(|cached| cached.section == section).map(|cached| cached.bytes).sum()
     }
 
     /// Pairs each series of `all` with its labels, and sorts the pairs by labels.
@@ -213,21 +213,21 @@ impl SeriesCache {
     /// Caches the series of the metric `name` if they fit.
     fn cache_metric(&mut self, store: &Store, name: &str) {
         let is_read_by_rules = store.admission.interests.selects_name(name);
-        let part = if is_read_by_rules { Part::Rules } else { Part::Others };
+        let section = if is_read_by_rules { Section::Rules } else { Section::Others };
         let all: Vec<&Series> = store.series_named(|other| other == name).collect();
         let estimate = |series: &&Series| entry_bytes(series.key.labels.len() + 1);
         let bytes = OVERHEAD_BYTES + name.len() + all.iter().map(estimate).sum::<usize>();
-        let max_bytes = self.limit(store, bytes, part);
+        let max_bytes = self.limit(store, bytes, section);
         if bytes > max_bytes {
             return;
         }
-        if self.bytes(part) + bytes > max_bytes {
-            if part == Part::Rules {
-                // Each round of rule evaluation reads every name in this part, so evicting one name
-                // for another would not help.
+        if self.bytes(section) + bytes > max_bytes {
+            if section == Section::Rules {
+                // Each round of rule evaluation reads every name in this section, so evicting one
+                // name for another would not help.
                 return;
             }
-            self.names.retain(|_, cached| cached.part == Part::Rules);
+            self.names.retain(|_, cached| cached.section == Section::Rules);
             self.interner.prune();
         }
         let mut entries: Vec<Entry> =
@@ -236,7 +236,7 @@ impl SeriesCache {
         // Measure the size again. The estimate includes labels with empty values, which the entries
         // leave out.
         let bytes = OVERHEAD_BYTES + name.len() + entries.iter().map(Entry::bytes).sum::<usize>();
-        let cached = CachedMetric { is_uniform: is_uniform(&entries), entries, bytes, part };
+        let cached = CachedMetric { is_uniform: is_uniform(&entries), entries, bytes, section };
         self.names.insert(name.into(), cached);
     }
 
@@ -250,9 +250,9 @@ impl SeriesCache {
             Some(changes) => self.apply(&changes),
             None => self.names.clear(),
         }
-        for part in [Part::Others, Part::Rules] {
-            if self.bytes(part) > self.limit(store, 0, part) {
-                self.names.retain(|_, cached| cached.part != part);
+        for section in [Section::Others, Section::Rules] {
+            if self.bytes(section) > self.limit(store, 0, section) {
+                self.names.retain(|_, cached| cached.section != section);
             }
         }
         if self.interner.bytes > 2 * self.interner.pruned_bytes {
@@ -345,13 +345,13 @@ mod tests {
     fn the_cache_of_metrics_that_rules_select_may_fill_its_whole_share() {
         let mut store = Store::new(&[(1_000, 300_000)], 64 << 20);
         let _priority = store.admission.interests.add(Interest::default());
-        // `Part::Rules` gets 20/64 of the store's 64 MiB.
+        // `Section::Rules` gets 20/64 of the store's 64 MiB.
         let (mut cache, share) = (SeriesCache::default(), 20 << 20);
         for bytes in (100_000..2 * share).step_by(100_000) {
             let cached =
-                CachedMetric { entries: Vec::new(), is_uniform: true, bytes, part: Part::Rules };
+                CachedMetric { entries: Vec::new(), is_uniform: true, bytes, section: Section::Rules };
             cache.names.insert("level".into(), cached);
-            assert_eq!(bytes <= cache.limit(&store, 0, Part::Rules), bytes <= share, "{bytes}");
+            assert_eq!(bytes <= cache.limit(&store, 0, Section::Rules), bytes <= share, "{bytes}");
         }
     }
 }

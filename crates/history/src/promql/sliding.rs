@@ -4,8 +4,8 @@
 //! and leave the window are read. A row holds a [`Gain`]: the increase since the previous row.
 
 use super::distribution::exported_bounds;
-use super::ends::Window;
-use crate::column::ALLOCATION;
+use super::ends::WindowReader;
+use crate::column::ALLOCATION_OVERHEAD;
 use crate::packing::plain::{self, Cursor};
 use crate::reading::Rows;
 use crate::store::Store;
@@ -48,14 +48,14 @@ pub(super) struct SlidingWindow {
 
 impl SlidingWindow {
     /// Advances to `window`. Returns `false` if the caller must read the series without a sliding
-    /// window. The caller must have called [`Window::find_stretches`], and the series must be
+    /// window. The caller must have called [`WindowReader::find_stretches`], and the series must be
     /// present in the window's last row.
     pub(super) fn advance(
         &mut self,
         store: &Store,
         series: &Series,
         rows: &Rows,
-        window: &Window<'_>,
+        window: &WindowReader<'_>,
     ) -> bool {
         // The series must have no gap or reset in the window, and the window must be in the finest
         // tier.
@@ -66,7 +66,7 @@ impl SlidingWindow {
         if row_numbers.start < self.overflow_end || series.key.definition.kind != Kind::Histogram {
             return false;
         }
-        let zeros = window.zeros.filter(|_| series.has_zeros());
+        let zeros = window.zeros.filter(|_| series.has_zero_samples());
         let zero = zeros.and_then(|rows| rows.zero_before(stretch));
         self.times = (stretch.first.time, stretch.last.time);
         let has_slid = self.slide(store, series, &row_numbers, zero).is_some();
@@ -98,10 +98,10 @@ impl SlidingWindow {
         let SlidingWindow { buckets, cursors: [leaving, entering], initial, .. } = self;
         let mut is_valid = true;
         let add = |gain: &Gain| is_valid &= buckets.add(gain).is_some();
-        each_gain(store, series, self.rows.end..rows.end, entering, add)?;
+        for_each_row_gain(store, series, self.rows.end..rows.end, entering, add)?;
         let total_before = buckets.total;
         let subtract = |gain: &Gain| is_valid &= buckets.subtract(gain).is_some();
-        each_gain(store, series, old_start..start, leaving, subtract)?;
+        for_each_row_gain(store, series, old_start..start, leaving, subtract)?;
         // The observations that left the window now belong to the count at the first sample.
         *initial = initial.wrapping_add(u64::from(total_before - buckets.total));
         buckets.shrink();
@@ -111,12 +111,12 @@ impl SlidingWindow {
     /// Computes the counts from all rows of the window. Returns `None` if the series has no data,
     /// or if the counts exceed the capacity of [`Buckets`].
     fn fill(&mut self, store: &Store, series: &Series, rows: &Rows) -> Option<()> {
-        let reading = store.read(series, rows)?;
-        let first_count = reading.count_at(self.times.0, u64::MAX);
+        let data = store.read(series, rows)?;
+        let first_count = data.count_at(self.times.0, u64::MAX);
         self.starts_at_zero = self.zero.is_some() && first_count > 0;
         self.initial = if self.starts_at_zero { 0 } else { first_count };
         (self.buckets, self.cursors) = Default::default();
-        let added = self.buckets.add(&reading.gained(self.first_ms(), self.times.1).to_gain());
+        let added = self.buckets.add(&data.gained(self.first_ms(), self.times.1).to_gain());
         if added.is_none() {
             self.overflow_end = self.rows.end;
         }
@@ -161,13 +161,13 @@ impl SlidingWindow {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        size_of::<SlidingWindow>() + self.buckets.counts.capacity() * size_of::<u32>() + ALLOCATION
+        size_of::<SlidingWindow>() + self.buckets.counts.capacity() * size_of::<u32>() + ALLOCATION_OVERHEAD
     }
 }
 
 /// Calls `each` with the histogram's increase in each of `rows` in the finest tier. Returns `None`
 /// if a row has been dropped.
-fn each_gain(
+fn for_each_row_gain(
     store: &Store,
     series: &Series,
     mut rows: Range<u64>,
@@ -176,24 +176,24 @@ fn each_gain(
 ) -> Option<()> {
     let tier = &store.tiers[0];
     while !rows.is_empty() {
-        let span = tier.first_span(rows.clone()).filter(|span| span.rows.start == rows.start)?;
-        if std::mem::replace(block, span.block) != span.block {
+        let block_rows = tier.first_block_rows(rows.clone()).filter(|block_rows| block_rows.rows.start == rows.start)?;
+        if std::mem::replace(block, block_rows.block) != block_rows.block {
             *cursor = Cursor::default();
         }
-        let (start, end) = (span.index, span.index + span.len());
+        let (start, end) = (block_rows.index, block_rows.index + block_rows.len());
         let each = |_: u32, gain: &Gain| each(gain);
-        match series.view(span.block, tier)? {
+        match series.view(block_rows.block, tier)? {
             View::Closed(chunk) => {
                 let (precision, rows) = (series.key.definition.precision, start.into()..end.into());
                 // `true` allows the gains of several rows to be merged into one call.
-                chunk.for_each_gain_from(cursor, span.block, precision, (rows, true), each);
+                chunk.for_each_gain_from(cursor, block_rows.block, precision, (rows, true), each);
             }
             View::Open(Some(head), _) => {
                 plain::rows_from(head.encoded(), cursor, start.into()..end.into(), each);
             }
             View::Open(None, _) | View::Constant { .. } => {}
         }
-        rows.start = span.rows.end;
+        rows.start = block_rows.rows.end;
     }
     Some(())
 }

@@ -7,7 +7,7 @@
 //! left or entered the window are read.
 
 use super::distribution::distribution;
-use crate::column::ALLOCATION;
+use crate::column::ALLOCATION_OVERHEAD;
 use crate::column::chunk::Chunk;
 use crate::explicit;
 use crate::packing::plain::Cursor;
@@ -27,7 +27,7 @@ pub(crate) struct WindowCache(Mutex<Cache>);
 #[derive(Debug, Default)]
 struct Cache {
     /// Keyed by the series' serial number and the window's length in milliseconds.
-    windows: HashMap<(u64, i64), Window, foldhash::fast::RandomState>,
+    windows: HashMap<(u64, i64), CachedWindow, foldhash::fast::RandomState>,
     bytes: usize,
     /// The end time of the last window that found the cache full and evicted the idle windows.
     /// Evicting again for the same end time would free nothing, so that is skipped.
@@ -38,7 +38,7 @@ struct Cache {
 
 /// The rows of a window, and their total gain.
 #[derive(Debug)]
-struct Window {
+struct CachedWindow {
     rows: Vec<RowRange>,
     /// The total gain. Unlike other gains, it may contain empty buckets.
     gained: Gain,
@@ -90,7 +90,7 @@ impl WindowCache {
         }
         let buckets = populated[..len].iter().copied();
         let distribution = distribution(buckets, gained.sum, &data.key.definition);
-        self.0.lock().insert(id, Window { rows, gained, to }, max_bytes);
+        self.0.lock().insert(id, CachedWindow { rows, gained, to }, max_bytes);
         distribution
     }
 
@@ -100,13 +100,13 @@ impl WindowCache {
 }
 
 impl Cache {
-    fn remove(&mut self, id: (u64, i64)) -> Option<Window> {
+    fn remove(&mut self, id: (u64, i64)) -> Option<CachedWindow> {
         let window = self.windows.remove(&id)?;
         self.bytes -= window.bytes();
         Some(window)
     }
 
-    fn insert(&mut self, id: (u64, i64), window: Window, max_bytes: usize) {
+    fn insert(&mut self, id: (u64, i64), window: CachedWindow, max_bytes: usize) {
         let window_bytes = window.bytes();
         if self.bytes + window_bytes > max_bytes && self.full_at != Some(window.to) {
             self.evict_idle(window.to);
@@ -124,17 +124,17 @@ impl Cache {
 
     fn evict_idle(&mut self, now: i64) {
         self.windows.retain(|_, cached| cached.to >= now - MAX_IDLE_MS);
-        self.bytes = self.windows.values().map(Window::bytes).sum();
+        self.bytes = self.windows.values().map(CachedWindow::bytes).sum();
         self.retained = self.windows.len();
         self.windows.shrink_to(2 * self.retained);
     }
 }
 
-impl Window {
+impl CachedWindow {
     fn bytes(&self) -> usize {
         let rows = self.rows.capacity() * size_of::<RowRange>();
         let gained = self.gained.buckets.capacity() * size_of::<(u32, u64)>();
-        size_of::<Window>() + rows + gained + 3 * ALLOCATION
+        size_of::<CachedWindow>() + rows + gained + 3 * ALLOCATION_OVERHEAD
     }
 }
 
@@ -144,7 +144,7 @@ impl SeriesData {
         let rows = |(index, (part, chunk)): (usize, (&Part, Option<&Chunk>))| {
             chunk?;
             let hi = part.hi.min(part.times.partition_point(|&time| time <= to));
-            let rows = self.first_counted(index, after)..hi;
+            let rows = self.first_counted_row(index, after)..hi;
             let (tier, block, cursors) = (part.tier, part.block, Default::default());
             (!rows.is_empty()).then_some(RowRange { tier, block, rows, cursors })
         };
@@ -155,7 +155,7 @@ impl SeriesData {
     /// rows in which they differ. Returns `None` if `current` lacks a block of `previous`, or if
     /// the window moved backwards. Also returns `None` if updating would save little, because the
     /// number of rows to read is more than half the number of rows in `current`.
-    fn advance(&self, previous: Window, current: &mut [RowRange]) -> Option<Gain> {
+    fn advance(&self, previous: CachedWindow, current: &mut [RowRange]) -> Option<Gain> {
         let is_same = |a: &RowRange, b: &RowRange| (a.tier, a.block) == (b.tier, b.block);
         let mut shared_rows = 0;
         for old in &previous.rows {
@@ -235,11 +235,11 @@ mod tests {
         // In each second, one series is read for the last time.
         let recent = MAX_IDLE_MS as usize / 1_000 + 1;
         for serial in 0..10_000 {
-            let window = Window { rows: Vec::new(), gained: Gain::default(), to: 1_000 * serial };
+            let window = CachedWindow { rows: Vec::new(), gained: Gain::default(), to: 1_000 * serial };
             cache.insert((serial as u64, 60_000), window, usize::MAX);
             assert!(cache.windows.len() <= 2 * recent, "{} windows", cache.windows.len());
         }
         assert!((9_940..10_000).all(|serial| cache.windows.contains_key(&(serial, 60_000))));
-        assert_eq!(cache.bytes, cache.windows.values().map(Window::bytes).sum::<usize>());
+        assert_eq!(cache.bytes, cache.windows.values().map(CachedWindow::bytes).sum::<usize>());
     }
 }

@@ -12,7 +12,7 @@ use tachometer_engine::columns::is_cumulative;
 
 impl Series {
     /// Whether the series gets a synthetic zero sample each time that it starts or restarts.
-    pub(crate) fn has_zeros(&self) -> bool {
+    pub(crate) fn has_zero_samples(&self) -> bool {
         self.starts_at_zero && (is_cumulative(self.key.definition.kind) || self.key.is_summary_sum)
     }
 }

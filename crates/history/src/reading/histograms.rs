@@ -21,7 +21,7 @@ impl SeriesData {
     /// Returns a histogram's increase during each interruption that ends later than `after`,
     /// converted to the definition `target`. An interruption is a time during which the history did
     /// not observe the series.
-    pub(crate) fn gained_in_gaps(&self, after: i64, target: &Definition) -> Vec<HistogramSnapshot> {
+    pub(crate) fn gained_in_interruptions(&self, after: i64, target: &Definition) -> Vec<HistogramSnapshot> {
         let definition = &self.key.definition;
         let cumulative_at = |cell: Cell<&Chunk>| {
             let (part, chunk, run, row) = self.locate(cell.time)?;
@@ -38,7 +38,7 @@ impl SeriesData {
             Some(total.converted(definition, target))
         };
         let mut gained = Vec::new();
-        for (last, first) in self.gaps(after) {
+        for (last, first) in self.interruptions(after) {
             if let (Some(last), Some(first)) = (cumulative_at(last), cumulative_at(first))
                 && let Ok(increase) = first.since(&last)
                 // After a reset, `since` returns all of `first`, so the counts do not add up. Such
@@ -107,7 +107,7 @@ impl SeriesData {
         let mut counts = Vec::new();
         let count = |gain: &Gain| explicit::count(gain, &self.key.definition);
         let add = |total: &mut u64, gain: &Gain| *total = total.wrapping_add(count(gain));
-        self.cumulative(0, add, |time, count| counts.push((time, *count)));
+        self.for_each_cumulative(0, add, |time, count| counts.push((time, *count)));
         counts
     }
 
@@ -123,7 +123,7 @@ impl SeriesData {
         for (index, (part, chunk)) in self.parts().enumerate() {
             let Some(chunk) = chunk else { continue };
             let rows = part.times.len();
-            let lo = self.first_counted(index, after);
+            let lo = self.first_counted_row(index, after);
             let hi = part.hi.min(part.times.partition_point(|&time| time <= to));
             let has_pending_base = pending_base == Some(index);
             let continues = hi == rows && self.continues_in_next_block(index);
@@ -166,7 +166,7 @@ impl SeriesData {
 
     /// Returns the first row of part `index` whose increase belongs to a window that starts after
     /// `after`.
-    pub(crate) fn first_counted(&self, index: usize, after: i64) -> usize {
+    pub(crate) fn first_counted_row(&self, index: usize, after: i64) -> usize {
         let (part, chunk) = (&self.rows.parts[index], &self.columns[index]);
         let lo = part.lo.max(part.times.partition_point(|&time| time <= after));
         if index > 0 || part.times[part.lo] <= after {
@@ -203,7 +203,7 @@ impl SeriesData {
     /// Calls `each` with the time and the cumulative value of every row that contains the
     /// histogram, starting at the part with index `first_part`. `add` must add a gain to a
     /// cumulative value.
-    pub(crate) fn cumulative<T: Default>(
+    pub(crate) fn for_each_cumulative<T: Default>(
         &self,
         first_part: usize,
         add: impl Fn(&mut T, &Gain),

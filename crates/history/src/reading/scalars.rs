@@ -7,7 +7,7 @@ use tachometer_engine::Kind;
 impl SeriesData {
     /// Calls `each` with the time of every row (stored snapshot) and the bits of the series' value,
     /// or `None` where the series is absent. The value of a histogram is 0.
-    pub(crate) fn scalars(&self, mut each: impl FnMut(i64, Option<u64>)) {
+    pub(crate) fn for_each_scalar(&self, mut each: impl FnMut(i64, Option<u64>)) {
         for (part, chunk) in self.parts() {
             let mut next_row = part.lo;
             if let Some(chunk) = chunk {
@@ -32,10 +32,10 @@ impl SeriesData {
     }
 
     /// Returns the increase of a counter over the rows later than `after`. This is the sum of its
-    /// increases in the gaps in which it was not observed, and in each [`Stretch`] of rows.
+    /// increases in each [`Stretch`] of rows, and in the interruptions when it was not observed.
     pub(crate) fn increase(&self, after: i64) -> u64 {
         let mut increase = 0_u64;
-        for (last, first) in self.gaps(after) {
+        for (last, first) in self.interruptions(after) {
             increase = increase.wrapping_add(first.value().saturating_sub(last.value()));
         }
         for stretch in self.stretches(after, i64::MAX) {
@@ -50,14 +50,14 @@ impl SeriesData {
     pub(crate) fn float_increase(&self, after: i64) -> f64 {
         let exported = |bits| self.key.exported(bits);
         let mut increase = self.cumulative_increase(after, i64::MAX, |cell| exported(cell.value()));
-        for (last, first) in self.gaps(after) {
+        for (last, first) in self.interruptions(after) {
             increase += (exported(first.value()) - exported(last.value())).max(0.0);
         }
         if self.key.definition.kind == Kind::Gauge {
             // Version 1 of the log format stored some counters as gauges. A gauge's decrease is not
             // marked as a reset, so `increase` lacks the value before each decrease. Add it here.
             let mut previous = None;
-            self.scalars(|time, value| {
+            self.for_each_scalar(|time, value| {
                 let value = value.map(exported);
                 let continues = |stretch: &Stretch<_>| stretch.origin == Origin::Continues;
                 if let (Some(baseline), Some(current)) = (previous, value)

@@ -50,14 +50,14 @@ pub(crate) struct Admission {
     /// The IDs of the series that were inserted or removed, or that started or ended.
     #[cfg(feature = "promql")]
     pub(crate) changes: tachometer_query::bound::ChangeLog,
-    /// An upper bound on the memory of the series that have ended since [`Store::limit_ended`] last
-    /// counted them.
+    /// An upper bound on the memory of the series that have ended since
+    /// [`Store::evict_excess_ended`] last counted them.
     newly_ended_bytes: usize,
     /// A reduced memory limit for series that no rule reads, set after some were evicted to make
     /// space for rows.
-    ceiling: Option<usize>,
+    reduced_series_limit: Option<usize>,
     /// The earliest generation (snapshot number) at which refused series are tried again.
-    retry_at: u64,
+    retry_generation: u64,
 }
 
 /// Which series an eviction may remove. Each variant also includes the series of the earlier ones.
@@ -66,7 +66,7 @@ pub(crate) enum Eviction {
     /// Series that ended so long ago that no rule reads them.
     Ended,
     /// Live series that no rule reads, and then ended series that rules still read.
-    Unread,
+    NotReadByRules,
     /// Any series.
     All,
 }
@@ -98,24 +98,24 @@ impl Store {
     /// Self-monitoring metrics and alerts get at least 1, and thus priority, because they explain
     /// missing data and incidents.
     #[cfg_attr(not(feature = "promql"), allow(unused_variables, clippy::let_and_return))]
-    pub(crate) fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
-        let reach = u32::from(definition.name.starts_with("tachometer_") || is_alert(definition));
+    pub(crate) fn lookback_ms(&self, definition: &Definition, labels: &Labels) -> u32 {
+        let lookback_ms = u32::from(definition.name.starts_with("tachometer_") || is_alert(definition));
         #[cfg(feature = "promql")]
-        let reach = reach.max(self.admission.interests.reach(definition, labels));
-        reach
+        let lookback_ms = lookback_ms.max(self.admission.interests.lookback_ms(definition, labels));
+        lookback_ms
     }
 
     /// The longest range in milliseconds that rules read from the finest tier, or `None` if there
     /// are no rules.
-    pub(crate) fn longest_reach(&self) -> Option<i64> {
+    pub(crate) fn longest_rule_lookback_ms(&self) -> Option<i64> {
         #[cfg(feature = "promql")]
-        return self.admission.interests.longest(self.tiers[0].span);
+        return self.admission.interests.longest_lookback_ms(self.tiers[0].span);
         #[cfg(not(feature = "promql"))]
         None
     }
 
     /// The memory of a series whose value has never changed, excluding its labels, in bytes.
-    pub(crate) fn constant_cost(&self) -> usize {
+    pub(crate) fn constant_series_bytes(&self) -> usize {
         // The `u32` is the series' state in the tier's `Staged`.
         let per_tier = size_of::<Track>() + size_of::<u32>();
         let value = size_of::<u64>() + size_of::<Class>();
@@ -125,14 +125,14 @@ impl Store {
     }
 
     /// The most that a series with this key can add to [`Store::fixed_bytes`].
-    pub(crate) fn max_cost(&self, key: &Key) -> usize {
-        self.constant_cost() + self.tiers.len() * Columns::BYTES + unshared_bytes(&key.labels)
+    pub(crate) fn max_series_bytes(&self, key: &Key) -> usize {
+        self.constant_series_bytes() + self.tiers.len() * Columns::BYTES + unshared_bytes(&key.labels)
     }
 
     /// The memory of all series without their rows, in bytes.
     pub(crate) fn fixed_bytes(&self) -> usize {
         let columns: usize = self.tiers.iter().map(|tier| tier.tracks.with_columns).sum();
-        self.by_key.len() * self.constant_cost()
+        self.by_key.len() * self.constant_series_bytes()
             + columns * Columns::BYTES
             + self.owned_labels.bytes()
     }
@@ -142,7 +142,7 @@ impl Store {
     /// The tables never shrink. If the memory limit was lowered after they grew, the result is
     /// capped at two thirds of the limit, so that the history can still store something.
     pub(crate) fn vacant_bytes(&self) -> usize {
-        (self.free.len() * self.constant_cost()).min(self.max_bytes / 3 * 2)
+        (self.free_ids.len() * self.constant_series_bytes()).min(self.max_bytes / 3 * 2)
     }
 
     /// The part of the memory limit that the current series and their rows can use.
@@ -158,21 +158,20 @@ impl Store {
         (self.fixed_bytes() > usable / 4 * 3).then_some(usable / 3 * 2)
     }
 
-    /// The limit of [`Store::fixed_bytes`] for admitting a series. `is_read` is set if rules read
-    /// the series.
-    pub(crate) fn series_limit(&self, is_read: bool) -> usize {
+    /// The limit of [`Store::fixed_bytes`] for admitting a series.
+    pub(crate) fn series_limit(&self, is_read_by_rules: bool) -> usize {
         let limit = self.max_bytes / 3 * 2;
-        self.admission.ceiling.filter(|_| !is_read).map_or(limit, |ceiling| ceiling.min(limit))
+        self.admission.reduced_series_limit.filter(|_| !is_read_by_rules).map_or(limit, |reduced| reduced.min(limit))
     }
 
     /// Returns the extra bytes that are allowed when a series of this metric is admitted. Only
     /// alerts get any, so that a full history still records them.
-    pub(crate) fn reserve(&self, definition: &Definition) -> usize {
+    pub(crate) fn alert_reserve_bytes(&self, definition: &Definition) -> usize {
         if is_alert(definition) { self.max_bytes / ALERT_RESERVE_DIVISOR } else { 0 }
     }
 
     /// The number of current series that are not stored.
-    pub(crate) fn refused(&self) -> usize {
+    pub(crate) fn refused_count(&self) -> usize {
         #[cfg(feature = "promql")]
         return self.admission.refused + self.recorded.refused;
         #[cfg(not(feature = "promql"))]
@@ -187,17 +186,17 @@ impl Store {
         let rules_changed = self.apply_rule_changes();
         #[cfg(not(feature = "promql"))]
         let rules_changed = false;
-        if self.refused() == 0 {
-            self.admission.ceiling = None;
+        if self.refused_count() == 0 {
+            self.admission.reduced_series_limit = None;
             return false;
         }
-        let is_due = self.counts.generations >= self.admission.retry_at;
+        let is_due = self.counts.generations >= self.admission.retry_generation;
         if is_due {
-            self.admission.retry_at = self.counts.generations + RETRY_GENERATIONS;
+            self.admission.retry_generation = self.counts.generations + RETRY_GENERATIONS;
             let (used, usable) = (self.bytes() - self.vacant_bytes(), self.usable_bytes());
             // If less than half of the memory is in use, allow series another eighth of the limit.
-            if self.admission.ceiling.is_some() && used < usable / 2 {
-                self.admission.ceiling = Some(self.fixed_bytes() + self.max_bytes / 8);
+            if self.admission.reduced_series_limit.is_some() && used < usable / 2 {
+                self.admission.reduced_series_limit = Some(self.fixed_bytes() + self.max_bytes / 8);
             }
         }
         // A retry is worthwhile only if more than 1/64 of the memory limit is free for series.
@@ -205,16 +204,16 @@ impl Store {
             is_due && self.fixed_bytes() + self.max_bytes / 64 < self.series_limit(false);
         #[cfg(feature = "promql")]
         if rules_changed || has_capacity {
-            self.recorded.retry = true;
+            self.recorded.should_retry_refused = true;
         }
         (rules_changed || has_capacity) && self.admission.refused > 0
     }
 
     /// Reserves capacity for `count` series in an empty store, because growing its index later
     /// would hash all labels again.
-    pub(crate) fn expect_series(&mut self, count: usize) {
+    pub(crate) fn reserve_index(&mut self, count: usize) {
         if self.by_key.len() == 0 {
-            let max_count = self.series_limit(false) / self.constant_cost();
+            let max_count = self.series_limit(false) / self.constant_series_bytes();
             self.by_key.reserve(count.min(max_count), &self.series);
         }
     }
@@ -222,8 +221,8 @@ impl Store {
     /// Adds a series that is not in the engine's layout, such as the output of a recording rule.
     /// Returns its ID, or [`REFUSED`] if it does not fit.
     pub(crate) fn admit(&mut self, key: Key, origin: Origin) -> u32 {
-        let cost = self.max_cost(&key);
-        let limit = self.series_limit(is_alert(&key.definition)) + self.reserve(&key.definition);
+        let cost = self.max_series_bytes(&key);
+        let limit = self.series_limit(is_alert(&key.definition)) + self.alert_reserve_bytes(&key.definition);
         if self.fixed_bytes() + self.definition_bytes + cost > limit {
             self.counts.refused += 1;
             return REFUSED;
@@ -235,7 +234,7 @@ impl Store {
 
     /// Adds a series and returns its ID.
     pub(crate) fn insert(&mut self, key: Key, identity: Identity, origin: Origin) -> u32 {
-        let id = self.free.pop().unwrap_or_else(|| {
+        let id = self.free_ids.pop().unwrap_or_else(|| {
             if self.series.len() == self.series.capacity() {
                 self.series.reserve_exact(1 + self.series.len() / GROWTH_DIVISOR);
                 self.grow_tables(self.series.capacity());
@@ -248,7 +247,7 @@ impl Store {
         let series = Series {
             id,
             serial: self.admission.inserted,
-            reach: self.reach(&key.definition, &key.labels),
+            lookback_ms: self.lookback_ms(&key.definition, &key.labels),
             class: Class::of(key.definition.kind),
             key,
             identity,
@@ -258,7 +257,7 @@ impl Store {
             #[cfg(feature = "promql")]
             clock: crate::promql::scrapes::Clock::UNKNOWN,
             in_layout: false,
-            live: false,
+            is_live: false,
             last_seen: 0,
             histogram: None,
             snapshot_index: 0,
@@ -270,12 +269,12 @@ impl Store {
         self.values[id as usize] = 0;
         self.classes[id as usize] = series.class;
         self.series[id as usize] = Some(series);
-        self.log_change(id);
+        self.notify_queries(id);
         id
     }
 
     /// Notifies queries that a series was inserted or removed, or that it started or ended.
-    pub(crate) fn log_change(&mut self, id: u32) {
+    pub(crate) fn notify_queries(&mut self, id: u32) {
         #[cfg(feature = "promql")]
         self.admission.changes.push(id, self.series.len());
         #[cfg(not(feature = "promql"))]
@@ -309,9 +308,9 @@ impl Store {
         }
     }
 
-    /// Counts the memory of a series that is no longer live, for [`Store::limit_ended`].
+    /// Counts the memory of a series that is no longer live, for [`Store::evict_excess_ended`].
     pub(crate) fn add_ended_bytes(&mut self, id: u32) {
-        let bytes = self.get(id).map_or(0, |series| self.max_cost(&series.key));
+        let bytes = self.get(id).map_or(0, |series| self.max_series_bytes(&series.key));
         self.admission.newly_ended_bytes = self.admission.newly_ended_bytes.saturating_add(bytes);
     }
 
@@ -328,8 +327,8 @@ impl Store {
             self.end_in_tier(index, id);
         }
         self.by_key.remove(&series);
-        self.free.push(id);
-        self.log_change(id);
+        self.free_ids.push(id);
+        self.notify_queries(id);
         if let Some(log) = &mut self.log {
             log.forget(id);
         }
@@ -337,7 +336,7 @@ impl Store {
     }
 
     /// Removes series, as far as `max_eviction` allows, until [`Store::fixed_bytes`] is at most
-    /// `target`. If live series were removed, [`Store::count_refused`] must be called afterwards.
+    /// `target`. If live series were removed, [`Store::recount_refused`] must be called afterwards.
     pub(crate) fn evict(&mut self, target: usize, max_eviction: Eviction) {
         self.evict_if(target, max_eviction, |_, _| true);
     }
@@ -357,14 +356,14 @@ impl Store {
         // the series, a group within that `Eviction`, and the order within the group.
         let rank = |series: &Series| {
             let is_still_read =
-                now.saturating_sub(series.last_seen) * step < u64::from(series.reach);
+                now.saturating_sub(series.last_seen) * step < u64::from(series.lookback_ms);
             // Among live series, histograms go first, because they have the largest rows. Then the
             // newest series go first, which keeps older metrics complete.
             let live_order = (!series.key.is_histogram(), u64::MAX - series.serial);
-            match (series.live, series.reach) {
+            match (series.is_live, series.lookback_ms) {
                 (false, _) if !is_still_read => (Eviction::Ended, 0, (false, series.last_seen)),
-                (true, 0) => (Eviction::Unread, 0, live_order),
-                (false, _) => (Eviction::Unread, 1, (false, series.last_seen)),
+                (true, 0) => (Eviction::NotReadByRules, 0, live_order),
+                (false, _) => (Eviction::NotReadByRules, 1, (false, series.last_seen)),
                 (true, _) => (Eviction::All, 0, live_order),
             }
         };
@@ -377,7 +376,7 @@ impl Store {
         while self.fixed_bytes() > target
             && let Some(Reverse(((eviction, ..), id))) = victims.pop()
         {
-            if self.get(id).is_some_and(|series| series.live) {
+            if self.get(id).is_some_and(|series| series.is_live) {
                 evicted_live += 1;
             } else if eviction != Eviction::Ended {
                 self.counts.displaced += 1;
@@ -403,7 +402,7 @@ impl Store {
     /// If there are ended series that no rule reads, only those are evicted. Otherwise this evicts
     /// other series as far as `max_eviction` allows, recounts the refused series and delays their
     /// readmission.
-    pub(crate) fn shed(&mut self, target: usize, max_eviction: Eviction) -> bool {
+    pub(crate) fn evict_toward(&mut self, target: usize, max_eviction: Eviction) -> bool {
         let bytes_before = self.fixed_bytes();
         self.evict(target, Eviction::Ended);
         // A live series without columns has never changed. Evicting it makes no room for rows,
@@ -411,12 +410,12 @@ impl Store {
         // a series must then go before the live series that rules read.
         let is_candidate = |store: &Store, series: &Series| {
             max_eviction == Eviction::All
-                || !series.live
+                || !series.is_live
                 || store.tiers.iter().any(|tier| tier.tracks.columns(series.id).is_some())
         };
         let is_removable = |series: &Series| match max_eviction {
             Eviction::Ended => false,
-            Eviction::Unread => series.reach == 0 && is_candidate(self, series),
+            Eviction::NotReadByRules => series.lookback_ms == 0 && is_candidate(self, series),
             Eviction::All => true,
         };
         if self.fixed_bytes() == bytes_before
@@ -424,32 +423,32 @@ impl Store {
             && self.series.iter().flatten().any(is_removable)
         {
             self.evict_if(target, max_eviction, is_candidate);
-            self.count_refused();
-            self.admission.ceiling = Some(self.fixed_bytes());
+            self.recount_refused();
+            self.admission.reduced_series_limit = Some(self.fixed_bytes());
             // Wait much longer than usual, so that series are not evicted and readmitted in turn.
-            self.admission.retry_at = self.counts.generations + 10 * RETRY_GENERATIONS;
+            self.admission.retry_generation = self.counts.generations + 10 * RETRY_GENERATIONS;
         }
         self.fixed_bytes() < bytes_before
     }
 
     /// If ended series use too much memory, removes those that ended earliest, so that churn does
     /// not displace all rows.
-    pub(crate) fn limit_ended(&mut self) {
+    pub(crate) fn evict_excess_ended(&mut self) {
         let limit = (self.max_bytes / 4).max(MIN_ENDED_BYTES);
         // Counting visits all series, so wait until enough of them have ended.
         if self.admission.newly_ended_bytes < limit / 16 || self.fixed_bytes() <= limit {
             return;
         }
         self.admission.newly_ended_bytes = 0;
-        let live_cost = |series: &Series| {
+        let live_series_bytes = |series: &Series| {
             let columns = self.tiers.iter().filter_map(|tier| tier.tracks.columns(series.id));
             // The labels of a live series count only if a recording rule produces the series. Such
             // labels are not shared.
             let labels = if series.owns_labels { unshared_bytes(&series.key.labels) } else { 0 };
-            self.constant_cost() + columns.count() * Columns::BYTES + labels
+            self.constant_series_bytes() + columns.count() * Columns::BYTES + labels
         };
-        let live = self.series.iter().flatten().filter(|series| series.live);
-        let live_bytes: usize = live.map(live_cost).sum();
+        let live = self.series.iter().flatten().filter(|series| series.is_live);
+        let live_bytes: usize = live.map(live_series_bytes).sum();
         // Up to `limit / 16` more can end before the next count, so evict at 15/16 of the limit.
         // Going down to 7/8 leaves some slack.
         if self.fixed_bytes() > live_bytes + limit / 16 * 15 {

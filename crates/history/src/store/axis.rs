@@ -30,7 +30,7 @@ pub(crate) struct Axis {
     pub(crate) steps_back: u64,
     /// How many milliseconds the last snapshot's axis time is ahead of the engine's time, or 0 if
     /// that is within [`TOLERANCE_MS`].
-    pub(crate) ahead: i64,
+    pub(crate) ahead_ms: i64,
     /// Sorted by time.
     gaps: Vec<Gap>,
     /// The step of the coarsest tier, in milliseconds.
@@ -58,10 +58,10 @@ impl Axis {
         let time = match self.last {
             Some((last, time)) if now <= time => {
                 let elapsed_ms = millis(moment.elapsed.saturating_sub(last.elapsed));
-                // Keep `ahead` exactly constant if that gives a plausible time. Otherwise the
+                // Keep `ahead_ms` exactly constant if that gives a plausible time. Otherwise the
                 // engine's time has jumped, so advance by the elapsed monotonic time.
                 let expected = time + 1..=time + elapsed_ms + TOLERANCE_MS;
-                let next = now + self.ahead;
+                let next = now + self.ahead_ms;
                 if expected.contains(&next) { next } else { time + elapsed_ms.max(1) }
             }
             _ => now,
@@ -69,10 +69,10 @@ impl Axis {
         if let Some((_, last)) = self.last {
             self.record_gap(last, time);
         }
-        let ahead = time - now;
-        let ahead = if ahead > TOLERANCE_MS { ahead } else { 0 };
-        self.steps_back += u64::from(self.ahead == 0 && ahead > 0);
-        self.ahead = ahead;
+        let ahead_ms = time - now;
+        let ahead_ms = if ahead_ms > TOLERANCE_MS { ahead_ms } else { 0 };
+        self.steps_back += u64::from(self.ahead_ms == 0 && ahead_ms > 0);
+        self.ahead_ms = ahead_ms;
         self.last = Some((moment, time));
         time
     }
@@ -105,7 +105,7 @@ impl Axis {
     }
 
     /// Forgets gaps before the oldest row that is kept.
-    pub(crate) fn forget(&mut self, oldest: i64) {
+    pub(crate) fn forget_gaps_before(&mut self, oldest: i64) {
         // Keep the newest of those gaps, because its `excluded` holds the total for all of them.
         let past = self.gaps.partition_point(|gap| gap.to <= oldest);
         self.gaps.drain(..past.saturating_sub(1));
@@ -132,13 +132,13 @@ impl Axis {
     }
 
     /// Returns how many milliseconds a reader's time is behind the corresponding axis time. The
-    /// shift starts as `self.ahead`, and each gap that ends after the axis time reduces it, newest
-    /// gap first.
+    /// shift starts as `self.ahead_ms`, and each gap that ends after the axis time reduces it,
+    /// newest gap first.
     ///
     /// When a reader's time is converted, the axis time itself depends on the shift. `axis_time`
     /// therefore computes the axis time from the shift so far.
     fn shift(&self, axis_time: impl Fn(i64) -> i64) -> i64 {
-        let mut shift_ms = self.ahead;
+        let mut shift_ms = self.ahead_ms;
         for gap in self.gaps.iter().rev() {
             if shift_ms == 0 || axis_time(shift_ms) >= gap.to {
                 break;
@@ -151,7 +151,7 @@ impl Axis {
 
     /// The time of the last snapshot, as readers see it.
     pub(crate) fn now(&self) -> Option<i64> {
-        self.last.map(|(_, time)| time - self.ahead)
+        self.last.map(|(_, time)| time - self.ahead_ms)
     }
 
     /// The axis time of the last snapshot.
@@ -159,7 +159,7 @@ impl Axis {
         self.last.map(|(_, time)| time)
     }
 
-    pub(crate) fn heap(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         self.gaps.capacity() * size_of::<Gap>()
     }
 }

@@ -4,12 +4,12 @@
 
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
-use crate::column::{ALLOCATION, Base, Origin, histogram_bytes};
+use crate::column::{ALLOCATION_OVERHEAD, Base, Origin, histogram_bytes};
 use crate::explicit;
 use crate::limits::{HISTORY_COMPACTION_ROWS, HISTORY_STAGED_ROWS};
 use crate::store::constant::Presence;
 use crate::store::staged::State;
-use crate::store::tier::{RowPosition, Span, Tier};
+use crate::store::tier::{RowPosition, BlockRows, Tier};
 use crate::store::track::Class;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
@@ -22,7 +22,7 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 pub(crate) struct Columns {
     /// The columns of closed blocks, by time.
     pub(crate) chunks: Vec<Chunk>,
-    /// The sum of [`Chunk::heap`] over `chunks`.
+    /// The sum of [`Chunk::heap_bytes`] over `chunks`.
     pub(super) chunk_bytes: usize,
     /// The newest column, which is still growing.
     pub(crate) head: Head,
@@ -36,7 +36,7 @@ pub(crate) struct Columns {
 
 impl Columns {
     /// The memory of boxed columns without rows.
-    pub(crate) const BYTES: usize = size_of::<Columns>() + ALLOCATION;
+    pub(crate) const BYTES: usize = size_of::<Columns>() + ALLOCATION_OVERHEAD;
 
     /// Creates the columns of a series that has had `value` in all rows of `presence`.
     pub(super) fn of_constant(tier: &Tier, class: Class, value: u64, presence: &Presence) -> Self {
@@ -50,10 +50,10 @@ impl Columns {
         };
         for run in presence.runs() {
             let mut start = run.start;
-            while let Some(span) = tier.first_span(start..run.end) {
-                start = span.rows.end;
-                columns.close_before(span.block, tier);
-                columns.head.push_constant(span.block, run.part(&span), class.scalar(value));
+            while let Some(block_rows) = tier.first_block_rows(start..run.end) {
+                start = block_rows.rows.end;
+                columns.close_before(block_rows.block, tier);
+                columns.head.push_constant(block_rows.block, run.to_block_run(&block_rows), class.scalar(value));
             }
         }
         columns
@@ -66,8 +66,8 @@ impl Columns {
         if !self.head.is_empty() && self.head.block <= block {
             return None;
         }
-        let chunk = self.chunks.get(self.chunks.partition_point(|chunk| chunk.last < block));
-        chunk.filter(|chunk| chunk.first <= block)
+        let chunk = self.chunks.get(self.chunks.partition_point(|chunk| chunk.last_block < block));
+        chunk.filter(|chunk| chunk.first_block <= block)
     }
 
     /// Returns the column of `block`, if it is still growing.
@@ -89,13 +89,13 @@ impl Columns {
     /// Writes the series' staged rows to the columns, up to but excluding row number `end`. `state`
     /// determines where the values of those rows are.
     pub(super) fn catch_up(&mut self, end: u64, tier: &Tier, class: Class, state: State) {
-        while let Some(span) = tier.first_span(self.end..end) {
-            self.close_before(span.block, tier);
+        while let Some(block_rows) = tier.first_block_rows(self.end..end) {
+            self.close_before(block_rows.block, tier);
             let mut head = std::mem::replace(&mut self.head, Head::EMPTY);
-            self.value = self.extend(&mut head, tier, &span, (class, state), false);
+            self.value = self.extend(&mut head, tier, &block_rows, (class, state), false);
             head.compact();
             self.head = head;
-            self.end = span.rows.end;
+            self.end = block_rows.rows.end;
         }
         if self.end < end {
             // The tier has already dropped the remaining rows, so skip them and keep only the last
@@ -109,28 +109,28 @@ impl Columns {
         }
     }
 
-    /// Adds the staged rows of `span` to `head`, and returns the last value. Set `is_read_only` if
-    /// the column will only be read afterwards.
+    /// Adds the staged rows of `block_rows` to `head`, and returns the last value. Set
+    /// `is_read_only` if the column will only be read afterwards.
     pub(super) fn extend(
         &self,
         head: &mut Head,
         tier: &Tier,
-        span: &Span,
+        block_rows: &BlockRows,
         (class, state): (Class, State),
         is_read_only: bool,
     ) -> u64 {
-        let (start, floats) = ((span.block, span.index), class.is_float());
+        let (start, is_float) = ((block_rows.block, block_rows.index), class.is_float());
         match (class, state) {
             (Class::Histogram, _) => {
-                head.repeat_histogram(start, span.len(), || Base::of(self.last_histogram.clone()));
+                head.repeat_histogram(start, block_rows.len(), || Base::of(self.last_histogram.clone()));
             }
             (_, State::Slot(slot)) => {
                 let buffer = &mut [0; HISTORY_STAGED_ROWS];
-                let values = tier.staged.values(slot, span.rows.clone(), buffer);
-                head.extend_scalars(start, values, floats, is_read_only);
+                let values = tier.staged.values(slot, block_rows.rows.clone(), buffer);
+                head.extend_scalars(start, values, is_float, is_read_only);
                 return values[values.len() - 1];
             }
-            _ => head.repeat_scalar(start, span.len(), self.value, floats),
+            _ => head.repeat_scalar(start, block_rows.len(), self.value, is_float),
         }
         self.value
     }
@@ -237,26 +237,26 @@ impl Columns {
     pub(super) fn bytes(&self, is_coarse: bool) -> usize {
         let histogram = self.last_histogram.as_deref().filter(|_| is_coarse);
         let chunks = self.chunks.capacity() * size_of::<Chunk>() + self.chunk_bytes;
-        chunks + self.head.heap() + histogram.map_or(0, histogram_bytes)
+        chunks + self.head.heap_bytes() + histogram.map_or(0, histogram_bytes)
     }
 
     /// Closes the growing column if it belongs to a block before `block`.
     #[inline]
     pub(super) fn close_before(&mut self, block: u32, tier: &Tier) {
         if !self.head.is_empty() && self.head.block < block {
-            self.close(tier.rows_of(self.head.block));
+            self.close(tier.block_len(self.head.block));
         }
     }
 
     /// Turns the growing column, whose block has `rows` rows, into a chunk.
     fn close(&mut self, rows: usize) {
         if let Some(chunk) = std::mem::replace(&mut self.head, Head::EMPTY).finish()
-            && !self.chunks.last_mut().is_some_and(|last| last.extend(&chunk, rows))
+            && !self.chunks.last_mut().is_some_and(|last| last.try_extend(&chunk, rows))
         {
             if self.chunks.len() == self.chunks.capacity() {
                 self.chunks.reserve_exact(1 + self.chunks.len() / 16);
             }
-            self.chunk_bytes += chunk.heap();
+            self.chunk_bytes += chunk.heap_bytes();
             self.chunks.push(chunk);
         }
     }
@@ -264,17 +264,17 @@ impl Columns {
     /// Calls `edit` with the chunk at `index`, and accounts for its new size.
     pub(super) fn edit_chunk<T>(&mut self, index: usize, edit: impl FnOnce(&mut Chunk) -> T) -> T {
         let chunk = &mut self.chunks[index];
-        self.chunk_bytes -= chunk.heap();
+        self.chunk_bytes -= chunk.heap_bytes();
         let result = edit(chunk);
-        self.chunk_bytes += chunk.heap();
+        self.chunk_bytes += chunk.heap_bytes();
         result
     }
 
     /// Drops the chunks that end before `block`, and returns their number.
     pub(super) fn drop_before(&mut self, block: u32) -> u64 {
-        let dropped = self.chunks.iter().take_while(|chunk| chunk.last < block).count();
+        let dropped = self.chunks.iter().take_while(|chunk| chunk.last_block < block).count();
         for chunk in self.chunks.drain(..dropped) {
-            self.chunk_bytes -= chunk.heap();
+            self.chunk_bytes -= chunk.heap_bytes();
         }
         if self.chunks.capacity() > 2 * self.chunks.len() + 4 {
             self.chunks.shrink_to(self.chunks.len() + 1);

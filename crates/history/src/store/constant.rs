@@ -5,8 +5,8 @@
 //! contain the series. A constant series thus takes no more memory as time passes. Series that
 //! appear and end together share one presence.
 
-use crate::column::{ALLOCATION, Origin, Run};
-use crate::store::tier::{Span, Tier};
+use crate::column::{ALLOCATION_OVERHEAD, Origin, Run};
+use crate::store::tier::{BlockRows, Tier};
 use foldhash::fast::RandomState;
 use hashbrown::HashTable;
 use std::hash::BuildHasher;
@@ -24,10 +24,10 @@ pub(super) struct TierRun {
 }
 
 impl TierRun {
-    /// Converts `span`, which must be within this run, to a [`Run`] of its block.
-    pub(super) fn part(self, span: &Span) -> Run {
-        let origin = if span.rows.start == self.start { self.origin } else { Origin::Continues };
-        Run { start: span.index, len: span.len(), origin }
+    /// Converts `block_rows`, which must be within this run, to a [`Run`] of its block.
+    pub(super) fn to_block_run(self, block_rows: &BlockRows) -> Run {
+        let origin = if block_rows.rows.start == self.start { self.origin } else { Origin::Continues };
+        Run { start: block_rows.index, len: block_rows.len(), origin }
     }
 }
 
@@ -62,7 +62,7 @@ impl Presence {
         self.runs().enumerate().filter_map(move |(index, run)| {
             let is_open = follows && index + 1 == self.runs.len();
             let end = if is_open { run.end.max(tier.staged.end) } else { run.end };
-            Some(run.part(&tier.span_in(block, run.start..end)?))
+            Some(run.to_block_run(&tier.rows_in_block(block, run.start..end)?))
         })
     }
 }
@@ -105,7 +105,7 @@ impl Presences {
         });
         all[id as usize] = Presence { runs: runs.to_vec(), users: 1 };
         index.insert_unique(hash, id, |&id| hasher.hash_one(&all[id as usize].runs[..]));
-        *run_bytes += size_of_val(runs) + ALLOCATION;
+        *run_bytes += size_of_val(runs) + ALLOCATION_OVERHEAD;
         id
     }
 
@@ -119,7 +119,7 @@ impl Presences {
             if let Ok(entry) = self.index.find_entry(hash, |&other| other == id) {
                 entry.remove();
             }
-            self.run_bytes -= size_of_val(runs) + ALLOCATION;
+            self.run_bytes -= size_of_val(runs) + ALLOCATION_OVERHEAD;
             self.free.push(id);
         }
     }
@@ -153,7 +153,7 @@ impl Presences {
         self.all.iter().map(|presence| presence.users as usize).sum()
     }
 
-    pub(super) fn heap(&self) -> usize {
+    pub(super) fn heap_bytes(&self) -> usize {
         self.all.capacity() * size_of::<Presence>()
             + self.free.capacity() * size_of::<u32>()
             + self.index.allocation_size()

@@ -3,7 +3,7 @@
 //! Several series can share a label set. A set can be composed of other sets, its *parts*, which
 //! can also be shared. Each set is counted once.
 
-use crate::column::ALLOCATION;
+use crate::column::ALLOCATION_OVERHEAD;
 use foldhash::fast::RandomState;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -32,7 +32,7 @@ struct Set {
 
 /// Returns the memory of one label set in bytes, excluding its parts.
 fn own_bytes(labels: &Labels) -> usize {
-    labels.own_bytes(ALLOCATION) + ENTRY_BYTES
+    labels.own_bytes(ALLOCATION_OVERHEAD) + ENTRY_BYTES
 }
 
 /// Returns the memory of `labels` in bytes, if no other series shares any part of them.

@@ -169,7 +169,7 @@ impl Store {
             found.and_then(|id| self.get(id)).is_some_and(|stored| {
                 let last_seen =
                     if stored.in_layout { self.counts.generations } else { stored.last_seen };
-                (!stored.live || stored.identity != series.identity())
+                (!stored.is_live || stored.identity != series.identity())
                     && last_seen > stored_generation
             })
         })
@@ -179,11 +179,11 @@ impl Store {
     ///
     /// Series are matched by their [`Identity`]. The previous layout is still alive at this point,
     /// so a new series cannot have reused the identity of one of its series.
-    pub(super) fn adopt(&mut self, layout: &Arc<Layout>, relayout: Relayout<'_>, origin: Origin) {
+    pub(super) fn adopt_layout(&mut self, layout: &Arc<Layout>, relayout: Relayout<'_>, origin: Origin) {
         let Relayout { ids, added, mut removed } = relayout;
         for &id in &removed {
             if let Some(series) = &mut self.series[id as usize] {
-                series.live = false;
+                series.is_live = false;
                 series.in_layout = false;
                 series.last_seen = self.counts.generations - 1;
             }
@@ -205,7 +205,7 @@ impl Store {
         //   that label explicitly.
         // The earlier values stay under the old key, so they must not count as an increase under
         // the new key. `had_values` shows whether a moved series had such values.
-        removed.retain(|&id| self.get(id).is_some_and(|series| !series.live));
+        removed.retain(|&id| self.get(id).is_some_and(|series| !series.is_live));
         let had_values = self.had_values(&removed);
         for (id, entry) in restarted {
             self.resume(id, entry, had_values.get(&entry.1.identity()) == Some(&true));
@@ -213,13 +213,13 @@ impl Store {
         // Remove the series that have returned from `ending`, the list of series whose final value
         // some tier has yet to store. All tiers already have their earlier values.
         let has_ended =
-            |id: &u32| self.series[*id as usize].as_ref().is_some_and(|series| !series.live);
+            |id: &u32| self.series[*id as usize].as_ref().is_some_and(|series| !series.is_live);
         self.ending.retain(has_ended);
         removed.retain(has_ended);
         for &id in &removed {
             self.set_owns_labels(id, true);
             self.add_ended_bytes(id);
-            self.log_change(id);
+            self.notify_queries(id);
         }
         self.ending.extend(removed);
 
@@ -241,7 +241,7 @@ impl Store {
         let refused = added.iter().filter(|(entry, _)| self.ids.get(*entry) == REFUSED);
         self.counts.refused += refused.filter(|(_, found)| found.is_none()).count() as u64;
         if had_refused || self.counts.refused > refused_before {
-            self.count_refused();
+            self.recount_refused();
         }
         #[cfg(feature = "promql")]
         if self.has_scrapes {
@@ -295,7 +295,7 @@ impl Store {
             self.values[id as usize] = 0;
         }
         if !continues {
-            self.log_change(id);
+            self.notify_queries(id);
         }
         self.mark_in_layout(id, layout_series);
     }
@@ -303,7 +303,7 @@ impl Store {
     /// Marks a series as part of the current layout.
     fn mark_in_layout(&mut self, id: u32, layout_series: &SeriesLayout) {
         if let Some(series) = &mut self.series[id as usize] {
-            series.live = true;
+            series.is_live = true;
             series.in_layout = true;
             series.starts_at_zero = layout_series.starts_at_zero();
             series.key.is_summary_sum = layout_series.is_summary_sum();
@@ -318,15 +318,15 @@ impl Store {
         added: &[(Entry<'_>, Option<u32>)],
         origin_of: impl Fn(&SeriesLayout, Option<u32>) -> Origin,
     ) {
-        let cost = self.constant_cost();
-        for is_read in [true, false] {
+        let cost = self.constant_series_bytes();
+        for is_read_by_rules in [true, false] {
             let is_candidate = |&&(entry @ (definition, layout_series), _): &&(Entry<'_>, _)| {
                 self.ids.get(entry) == REFUSED
-                    && (self.reach(definition, &layout_series.labels) > 0) == is_read
+                    && (self.lookback_ms(definition, &layout_series.labels) > 0) == is_read_by_rules
             };
-            let limit = self.series_limit(is_read);
+            let limit = self.series_limit(is_read_by_rules);
             let candidates: Vec<_> = added.iter().filter(is_candidate).take(limit / cost).collect();
-            let eviction = if is_read { Eviction::Unread } else { Eviction::Ended };
+            let eviction = if is_read_by_rules { Eviction::NotReadByRules } else { Eviction::Ended };
             if !candidates.is_empty() {
                 self.evict(limit.saturating_sub(candidates.len() * cost), eviction);
             }
@@ -339,7 +339,7 @@ impl Store {
                 let key = key(entry);
                 let id = if let Some(id) = self.find(&key) {
                     // A rule has recorded a series with the same key.
-                    self.log_change(id);
+                    self.notify_queries(id);
                     id
                 } else {
                     self.insert(key, layout_series.identity(), origin_of(layout_series, found))
@@ -351,11 +351,11 @@ impl Store {
     }
 
     /// Counts the series of the layout that are refused, and checks whether rules read one of them.
-    pub(super) fn count_refused(&mut self) {
+    pub(super) fn recount_refused(&mut self) {
         let refused = || entries(&self.layout).filter(|entry| self.ids.get(*entry) == REFUSED);
-        let refuses_rule_inputs = self.longest_reach().is_some()
+        let refuses_rule_inputs = self.longest_rule_lookback_ms().is_some()
             && refused().any(|(definition, layout_series)| {
-                self.reach(definition, &layout_series.labels) > 0
+                self.lookback_ms(definition, &layout_series.labels) > 0
             });
         self.admission.refused = refused().count();
         self.admission.refuses_rule_inputs = refuses_rule_inputs;

@@ -14,12 +14,12 @@
 //! 4. Evict series.
 
 use crate::column::chunk::{Chunk, DensePacking};
-use crate::limits::{HISTORY_AGING_GENERATIONS, HISTORY_PACKING_GENERATIONS, HISTORY_PACKING_WORK};
+use crate::limits::{HISTORY_EXPIRY_GENERATIONS, HISTORY_PACKING_GENERATIONS, HISTORY_PACKING_WORK};
 use crate::log::Log;
 use crate::store::admission::Eviction;
 use crate::store::series::Series;
 use crate::store::tier::Tier;
-use crate::store::{SHORTEST_RETENTION, Store};
+use crate::store::{MIN_RETENTION_MS, Store};
 use std::collections::HashSet;
 use std::sync::Arc;
 use tachometer_engine::columns::{Gain, Gains};
@@ -27,12 +27,12 @@ use tachometer_engine::columns::{Gain, Gains};
 impl Store {
     /// The memory that counts against the limit, in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        let tier_bytes: usize = self.tiers.iter().map(Tier::heap).sum();
-        let log = self.log.as_ref().map_or(0, Log::heap);
-        let packing: usize = self.packing.iter().map(Packing::heap).sum();
-        let other_bytes = self.gain.heap_bytes() + self.axis.heap();
+        let tier_bytes: usize = self.tiers.iter().map(Tier::heap_bytes).sum();
+        let log = self.log.as_ref().map_or(0, Log::heap_bytes);
+        let packing: usize = self.packing.iter().map(Packing::heap_bytes).sum();
+        let other_bytes = self.gain.heap_bytes() + self.axis.heap_bytes();
         #[cfg(feature = "promql")]
-        let other_bytes = other_bytes + self.recorded.heap();
+        let other_bytes = other_bytes + self.recorded.heap_bytes();
         let series_bytes = self.fixed_bytes() + self.vacant_bytes() + self.definition_bytes;
         series_bytes + tier_bytes + packing + log + other_bytes
     }
@@ -50,8 +50,8 @@ impl Store {
             while self.tiers[tier].oldest_block_end().is_some_and(is_expired) {
                 self.tiers[tier].drop_oldest(self.series.len());
             }
-            let limit = self.series.len().div_ceil(HISTORY_AGING_GENERATIONS);
-            self.counts.expired += self.drop_expired_chunks(tier, limit);
+            let limit = self.series.len().div_ceil(HISTORY_EXPIRY_GENERATIONS);
+            self.counts.expired_chunks += self.drop_expired_chunks(tier, limit);
         }
     }
 
@@ -60,7 +60,7 @@ impl Store {
     pub(crate) fn finish_expiry_and_packing(&mut self, now: i64) {
         self.expire(now);
         for tier in 0..self.tiers.len() {
-            self.counts.expired += self.drop_expired_chunks(tier, usize::MAX);
+            self.counts.expired_chunks += self.drop_expired_chunks(tier, usize::MAX);
         }
         for index in 0..self.packing.len() {
             while self.packing[index].next < self.series.len() {
@@ -73,20 +73,20 @@ impl Store {
     /// Drops rows and series until the store is within its memory limit. Call it after anything
     /// that takes memory.
     pub(crate) fn enforce_memory_limit(&mut self) {
-        let now = self.axis.last().max(self.replayed).unwrap_or_default();
+        let now = self.axis.last().max(self.last_replayed_ms).unwrap_or_default();
         if !self.make_space(now) || self.bytes() <= self.max_bytes {
             return;
         }
-        self.axis.forget(now);
+        self.axis.forget_gaps_before(now);
         self.release_buffers();
         // Step 4 in the module documentation. Evicting series cannot help if the rest of the store
         // (`overhead`) alone exceeds the limit.
         let overhead = |store: &Store| store.bytes() - store.fixed_bytes() - store.definition_bytes;
         while self.bytes() > self.max_bytes
             && overhead(self) < self.max_bytes
-            && self.shed(self.next_shed_target(), Eviction::All)
+            && self.evict_toward(self.next_eviction_target(), Eviction::All)
         {
-            self.count_definitions();
+            self.recount_definition_bytes();
         }
     }
 
@@ -98,7 +98,7 @@ impl Store {
         if self.try_fit_losslessly() {
             return false;
         }
-        while self.eviction_target().is_some_and(|target| self.shed(target, Eviction::All)) {}
+        while self.eviction_target().is_some_and(|target| self.evict_toward(target, Eviction::All)) {}
         self.drop_rows(now);
         true
     }
@@ -110,7 +110,7 @@ impl Store {
             return true;
         }
         for tier in 0..self.tiers.len() {
-            self.counts.expired += self.drop_expired_chunks(tier, usize::MAX);
+            self.counts.expired_chunks += self.drop_expired_chunks(tier, usize::MAX);
         }
         for index in 0..self.packing.len() {
             while self.packing[index].dense.is_some() {
@@ -122,7 +122,7 @@ impl Store {
     }
 
     /// The target for one step of eviction: an eighth less than the current [`Store::fixed_bytes`].
-    fn next_shed_target(&self) -> usize {
+    fn next_eviction_target(&self) -> usize {
         self.fixed_bytes() / 8 * 7
     }
 
@@ -137,32 +137,32 @@ impl Store {
     /// Performs steps 1 to 3 in the [module documentation](self).
     fn drop_rows(&mut self, now: i64) {
         // The earliest time that rules read, or `None` if there are no rules.
-        let read_from = self.longest_reach().map(|reach| now - reach.max(SHORTEST_RETENTION));
+        let read_from = self.longest_rule_lookback_ms().map(|lookback_ms| now - lookback_ms.max(MIN_RETENTION_MS));
         let has_rules = read_from.is_some();
         while self.bytes() > self.max_bytes {
             let is_droppable = |&index: &usize| {
                 let last = self.tiers[index].oldest_block_end();
                 last.is_some_and(|last| index > 0 || read_from.is_none_or(|from| last < from))
             };
-            let has_rows = |&index: &usize| has_rules && self.tiers[index].oldest().is_some();
+            let has_rows = |&index: &usize| has_rules && self.tiers[index].oldest_time().is_some();
             let coarsest_with_rows = (1..self.tiers.len()).rfind(has_rows);
             if let Some(tier) = (0..self.tiers.len()).rfind(is_droppable) {
                 self.drop_block(tier, now);
-            } else if has_rules && self.shed_ended(now) {
+            } else if has_rules && self.evict_some_ended(now) {
                 continue;
             } else if let Some(tier) = coarsest_with_rows {
-                self.log_pending(tier, now);
+                self.log_unstored_values(tier, now);
                 self.clear_tier(tier);
                 self.remove_expired_series();
             } else if has_rules
-                && (self.trim(now) || self.shed(self.next_shed_target(), Eviction::Unread))
+                && (self.drop_chunks_not_read_by_rules(now) || self.evict_toward(self.next_eviction_target(), Eviction::NotReadByRules))
             {
                 continue;
             } else if self.tiers[0].oldest_block_end().is_some() {
                 self.drop_block(0, now);
             } else {
                 for tier in 1..self.tiers.len() {
-                    self.log_pending(tier, now);
+                    self.log_unstored_values(tier, now);
                 }
                 for tier in 0..self.tiers.len() {
                     self.clear_tier(tier);
@@ -176,11 +176,11 @@ impl Store {
     }
 
     /// Evicts some of the ended series that no rule reads. Returns `true` if there were any.
-    fn shed_ended(&mut self, now: i64) -> bool {
+    fn evict_some_ended(&mut self, now: i64) -> bool {
         for tier in 1..self.tiers.len() {
-            self.log_pending(tier, now);
+            self.log_unstored_values(tier, now);
         }
-        self.shed(self.next_shed_target(), Eviction::Ended)
+        self.evict_toward(self.next_eviction_target(), Eviction::Ended)
     }
 
     /// Drops the oldest closed block of a tier.
@@ -200,7 +200,7 @@ impl Store {
 
     /// If there is a log, adds a row with the values that a tier has not stored yet. Otherwise the
     /// final values of ended series would never be logged, because no later row contains them.
-    fn log_pending(&mut self, tier: usize, now: i64) {
+    fn log_unstored_values(&mut self, tier: usize, now: i64) {
         if self.log.is_some() && self.tiers[tier].stored_generation < self.counts.generations {
             self.push_row(tier, now, &Gains::default());
         }
@@ -208,15 +208,15 @@ impl Store {
 
     /// For each series, drops the chunks of the finest tier that are older than anything that rules
     /// read from that series. Returns `true` if any chunk was dropped.
-    fn trim(&mut self, now: i64) -> bool {
+    fn drop_chunks_not_read_by_rules(&mut self, now: i64) -> bool {
         let tier = &mut self.tiers[0];
         let mut dropped = 0;
         for series in self.series.iter().flatten() {
-            let (block, _) = tier.block_from(now - SHORTEST_RETENTION.max(series.reach.into()));
+            let (block, _) = tier.block_from(now - MIN_RETENTION_MS.max(series.lookback_ms.into()));
             tier.edit_columns(series.id, |columns, _| dropped += columns.drop_before(block));
         }
         if dropped > 0 {
-            self.trimmed = tier.block_from(now - SHORTEST_RETENTION).1.or(Some(now));
+            self.trimmed_before_ms = tier.block_from(now - MIN_RETENTION_MS).1.or(Some(now));
             self.counts.displaced += 1;
             self.counts.displaced_chunks += dropped;
         }
@@ -243,7 +243,7 @@ impl Store {
                 columns.close_before(tier.open_block(), tier);
                 dropped += columns.drop_before(first);
                 if !columns.chunks.is_empty() {
-                    columns.edit_chunk(0, |chunk| chunk.advance(first, tier.rows_of(first)));
+                    columns.edit_chunk(0, |chunk| chunk.drop_blocks_before(first, tier.block_len(first)));
                 }
             });
             self.tiers[tier].drop_unneeded_columns(id, self.classes[id as usize]);
@@ -270,7 +270,7 @@ impl Store {
     /// work done. See [`Packing::quota`] for the unit.
     fn pack_next(&mut self, index: usize, max_work: usize) -> usize {
         let Packing { tier, block, next, .. } = self.packing[index];
-        let (id, floats) = (next as u32, self.classes[next].is_float());
+        let (id, is_float) = (next as u32, self.classes[next].is_float());
         let mut work = None;
         if self.tiers[tier].tracks.columns(id).is_some() {
             self.catch_up(tier, id);
@@ -279,9 +279,9 @@ impl Store {
                 columns.close_before(block + 1, tier);
                 columns.head.compact();
                 let Some(at) = columns.chunks.iter().position(Chunk::needs_packing) else { return };
-                let series = if tier.dense { self.series[next].as_ref() } else { None };
+                let series = if tier.is_dense { self.series[next].as_ref() } else { None };
                 let dense = series.map(|series| series.key.definition.precision);
-                let pack = |chunk: &mut Chunk| chunk.pack(floats, dense, progress, max_work);
+                let pack = |chunk: &mut Chunk| chunk.pack(is_float, dense, progress, max_work);
                 work = Some(columns.edit_chunk(at, pack));
             });
         }
@@ -295,7 +295,7 @@ impl Store {
 
     /// Drops all rows of a tier.
     fn clear_tier(&mut self, tier: usize) {
-        for series in self.series.iter().flatten().filter(|series| series.live) {
+        for series in self.series.iter().flatten().filter(|series| series.is_live) {
             self.tiers[tier].changed.insert(series.id);
         }
         self.counts.displaced += u64::from(self.by_key.len() > 0);
@@ -318,11 +318,11 @@ impl Store {
             }
         }
         self.ending.retain(|&id| self.series[id as usize].is_some());
-        self.count_definitions();
+        self.recount_definition_bytes();
     }
 
     /// Updates [`Store::definition_bytes`] after series have ended or were removed.
-    fn count_definitions(&mut self) {
+    fn recount_definition_bytes(&mut self) {
         let mut counted = HashSet::<_, foldhash::fast::RandomState>::default();
         self.definition_bytes = 0;
         for series in self.series.iter().flatten() {
@@ -381,8 +381,8 @@ impl Packing {
     }
 
     /// The memory used for the partly compressed column, in bytes.
-    fn heap(&self) -> usize {
-        self.dense.as_ref().map_or(0, DensePacking::heap)
+    fn heap_bytes(&self) -> usize {
+        self.dense.as_ref().map_or(0, DensePacking::heap_bytes)
     }
 
     /// Raises the quota. Called if the next block has already closed, because snapshots have become

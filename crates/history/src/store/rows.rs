@@ -18,17 +18,17 @@ use crate::store::series::Series;
 use crate::store::staged::State;
 use crate::store::tier::Tier;
 use crate::store::track::Class;
-use crate::store::{BATCH, Store};
+use crate::store::{PREFETCH_BATCH, Store};
 use tachometer_engine::columns::{Gains, HistogramExt as _, prefetch};
 
 /// If the rows of a coarser tier are at least this many snapshots apart, the tier
 /// [holds](super::staged) its histograms, which spreads the work of a row over later snapshots. If
 /// such a tier has to do all of the work at once, compression is skipped for that snapshot to
 /// compensate.
-pub(super) const MIN_HOLD_INTERVAL: u64 = 8;
+pub(super) const MIN_SNAPSHOTS_TO_HOLD: u64 = 8;
 
 // Held histograms must reach their columns before the next row.
-const _: () = assert!(MIN_HOLD_INTERVAL >= HISTORY_HELD_GENERATIONS.0 as u64);
+const _: () = assert!(MIN_SNAPSHOTS_TO_HOLD >= HISTORY_HELD_GENERATIONS.0 as u64);
 
 /// Staged rows take at most the memory limit divided by this number, but [`MIN_STAGED_ROWS`] rows
 /// are always allowed.
@@ -49,11 +49,11 @@ impl Store {
         }
         self.begin_row(tier, time);
         // The number of snapshots since the tier's previous row.
-        let pace = self.counts.generations.saturating_sub(stored_generation).max(1);
+        let snapshots_per_row = self.counts.generations.saturating_sub(stored_generation).max(1);
         // Logging a row and closing a block both need the row to be complete, so histograms cannot
         // be held in those cases.
         let closes_block = self.tiers[tier].is_full(self.max_bytes);
-        let holds_histograms = pace >= MIN_HOLD_INTERVAL && self.log.is_none() && !closes_block;
+        let holds_histograms = snapshots_per_row >= MIN_SNAPSHOTS_TO_HOLD && self.log.is_none() && !closes_block;
         let begins_segment = self.log.as_mut().is_some_and(|log| log.begin(tier, time));
 
         let mut changed = std::mem::take(&mut self.tiers[tier].changed);
@@ -72,7 +72,7 @@ impl Store {
         if holds_histograms {
             unstaged_ids.retain(|&id| !self.hold(tier, id));
         }
-        for ids in unstaged_ids.chunks(BATCH) {
+        for ids in unstaged_ids.chunks(PREFETCH_BATCH) {
             self.prefetch(tier, ids.iter().copied(), precomputed.is_empty());
             for &id in ids {
                 self.push_series(tier, id, precomputed);
@@ -87,10 +87,10 @@ impl Store {
         }
         self.keep_slowest(tier, time, slowest);
         self.end_row(tier);
-        self.tiers[tier].pace = pace;
+        self.tiers[tier].snapshots_per_row = snapshots_per_row;
         self.tiers[tier].stored_generation = self.counts.generations;
         if closes_block {
-            self.close(tier);
+            self.close_block(tier);
         }
         holds_histograms
     }
@@ -111,7 +111,7 @@ impl Store {
             State::Idle => {
                 self.tiers[tier].create_columns(id, self.classes[id as usize]);
                 self.catch_up(tier, id);
-                self.tiers[tier].staged.activate(id)
+                self.tiers[tier].staged.assign_slot(id)
             }
         };
         self.tiers[tier].staged.set(slot, value);
@@ -139,7 +139,7 @@ impl Store {
         let Store { series, tiers, gain, log, .. } = self;
         let Some(series) = &series[id as usize] else { return };
         let (tier, class) = (&mut tiers[tier_index], series.class);
-        let (mut origin, is_logged) = tier.tracks.take_origin(id, tier.rows - 1);
+        let (mut origin, should_log_origin) = tier.tracks.take_origin(id, tier.rows - 1);
         let value = if let Some(now) = &series.histogram {
             let is_empty = tier.tracks.columns(id).is_none() && explicit::is_zero(now);
             if is_empty && tier.push_constant(id, origin, 0) {
@@ -157,7 +157,7 @@ impl Store {
             Value::Scalar(self.values[id as usize], class.is_float())
         };
         if let Some(log) = log {
-            let logged_origin = is_logged.then_some(origin);
+            let logged_origin = should_log_origin.then_some(origin);
             log.encoders[tier_index].add_series(id, || Some(&series.key), value, logged_origin);
         }
         tier.staged.set_follows(id, true);
@@ -190,19 +190,19 @@ impl Store {
             (0, _) => budget / 4 * 3,
             (_, tiers) => budget / 4 / (tiers - 1),
         };
-        let rows = budget / (size_of::<u64>() * staged.slots()).max(1);
-        // Each slot is flushed once in `period` rows. Round that down to a power of two.
-        let period = 1 << rows.clamp(MIN_STAGED_ROWS, HISTORY_STAGED_ROWS).ilog2();
+        let rows = budget / (size_of::<u64>() * staged.slot_count()).max(1);
+        // Each slot is flushed once in `flush_period` rows. Round that down to a power of two.
+        let flush_period = 1 << rows.clamp(MIN_STAGED_ROWS, HISTORY_STAGED_ROWS).ilog2();
         let staged = &mut self.tiers[tier].staged;
-        staged.push();
+        staged.complete_row();
         if staged.is_sparse() {
             self.release_slots(tier);
-        } else if std::mem::replace(&mut staged.period, period) != period {
-            for slot in 0..staged.slots() {
+        } else if std::mem::replace(&mut staged.flush_period, flush_period) != flush_period {
+            for slot in 0..staged.slot_count() {
                 self.flush(tier, slot);
             }
         } else {
-            for slots in Vec::from_iter(staged.due()).chunks(BATCH) {
+            for slots in Vec::from_iter(staged.due_slots()).chunks(PREFETCH_BATCH) {
                 let staged = &self.tiers[tier].staged;
                 self.prefetch(tier, slots.iter().filter_map(|&slot| staged.owner(slot)), false);
                 for &slot in slots {
@@ -268,7 +268,7 @@ impl Store {
 
     /// Flushes and frees all slots of a tier. Series that keep changing get new ones.
     fn release_slots(&mut self, tier: usize) {
-        for slot in 0..self.tiers[tier].staged.slots() {
+        for slot in 0..self.tiers[tier].staged.slot_count() {
             if let Some(id) = self.tiers[tier].staged.owner(slot) {
                 self.catch_up(tier, id);
                 self.tiers[tier].staged.release(id);
@@ -280,7 +280,7 @@ impl Store {
     /// Adds up to `max_count` held histograms to their columns.
     pub(super) fn flush_held(&mut self, tier: usize, max_count: usize) {
         let held: Vec<u32> = self.tiers[tier].staged.held_ids().take(max_count).collect();
-        for ids in held.chunks(BATCH) {
+        for ids in held.chunks(PREFETCH_BATCH) {
             self.prefetch(tier, ids.iter().copied(), true);
             for &id in ids {
                 self.catch_up(tier, id);
@@ -310,7 +310,7 @@ impl Store {
     }
 
     /// Brings the columns of a series up to date, and stops it from following the tier.
-    pub(crate) fn stop(&mut self, tier: usize, id: u32) {
+    pub(crate) fn stop_following(&mut self, tier: usize, id: u32) {
         if self.tiers[tier].staged.state(id) != State::Stopped {
             self.catch_up(tier, id);
             self.tiers[tier].staged.release(id);
@@ -320,7 +320,7 @@ impl Store {
 
     /// Leaves a series out of the next rows of a tier.
     pub(super) fn end_in_tier(&mut self, tier: usize, id: u32) {
-        self.stop(tier, id);
+        self.stop_following(tier, id);
         self.tiers[tier].changed.remove(id);
         if let Some(log) = &mut self.log {
             log.encoders[tier].remove(id);
@@ -331,7 +331,7 @@ impl Store {
     /// from zero there.
     pub(crate) fn restart(&mut self, id: u32, origin: Origin) {
         for tier in 0..self.tiers.len() {
-            self.stop(tier, id);
+            self.stop_following(tier, id);
             self.tiers[tier].changed.insert(id);
             self.tiers[tier].tracks.restart(id, origin);
         }
@@ -356,15 +356,15 @@ impl Store {
 
     /// Closes the open block of a tier. Its columns are closed when they get their next row, or
     /// when they are packed.
-    pub(crate) fn close(&mut self, tier_index: usize) {
+    pub(crate) fn close_block(&mut self, tier_index: usize) {
         let tier = &mut self.tiers[tier_index];
         let block = tier.close();
-        let scalar_work = scalars_work(tier.rows_of(block), tier.dense);
+        let scalar_work = scalars_work(tier.block_len(block), tier.is_dense);
         // Estimate the work of compressing the block, so that it can be spread evenly.
         let mut work = Packing::VISIT * self.series.len();
         for (id, &class) in (0..).zip(&self.classes) {
             work += match tier.tracks.columns(id) {
-                Some(columns) if class == Class::Histogram => columns.head.work(tier.dense),
+                Some(columns) if class == Class::Histogram => columns.head.work(tier.is_dense),
                 Some(_) => scalar_work,
                 None => 0,
             };

@@ -1,6 +1,6 @@
 //! One series: its name and labels, and its state. Each tier stores its [rows](super::track).
 
-use crate::column::{ALLOCATION, SHARED};
+use crate::column::{ALLOCATION_OVERHEAD, ARC_OVERHEAD};
 use crate::explicit;
 use crate::store::staged::State;
 use crate::store::tier::Tier;
@@ -59,7 +59,7 @@ impl Key {
     /// Returns the size of the definition, in bytes. All series of a metric share it.
     pub(crate) fn definition_bytes(&self) -> usize {
         let Definition { name, help, .. } = &*self.definition;
-        size_of::<Definition>() + SHARED + 2 * ALLOCATION + name.len() + help.len()
+        size_of::<Definition>() + ARC_OVERHEAD + 2 * ALLOCATION_OVERHEAD + name.len() + help.len()
     }
 
     pub(crate) fn label(&self, name: &str) -> Option<&str> {
@@ -89,8 +89,8 @@ pub(crate) struct Series {
     /// The number of series that were inserted up to this one. Unlike `id`, it is never reused.
     pub(crate) serial: u64,
     /// How far back rules read the series, in milliseconds. See
-    /// [`Store::reach`](super::Store::reach).
-    pub(crate) reach: u32,
+    /// [`Store::lookback_ms`](super::Store::lookback_ms).
+    pub(crate) lookback_ms: u32,
     /// Whether the history keeps the series' labels allocated, because the engine does not have the
     /// series.
     pub(crate) owns_labels: bool,
@@ -109,7 +109,7 @@ pub(crate) struct Series {
     /// The engine's identifier for the series, which changes if the series expires and returns.
     pub(crate) identity: Identity,
     /// Whether the series is in the latest snapshot.
-    pub(crate) live: bool,
+    pub(crate) is_live: bool,
     /// The generation (sequence number) of the last snapshot that contained the series. Valid only
     /// once the series is no longer live.
     pub(crate) last_seen: u64,
@@ -122,7 +122,7 @@ pub(crate) struct Series {
 impl Series {
     /// Whether the series has ended, and is in no snapshot after `generation`.
     pub(super) fn has_ended_by(&self, generation: u64) -> bool {
-        !self.live && self.last_seen <= generation
+        !self.is_live && self.last_seen <= generation
     }
 
     /// The value of a histogram in the last row of `tier`, if the store still has that value as a

@@ -78,7 +78,7 @@ impl Store {
         }
         for (index, tier) in self.tiers.iter_mut().enumerate() {
             let max_count = if index == 0 { SLOWEST_OPERATIONS } else { COARSE_SLOWEST_OPERATIONS };
-            let on_axis = operations.iter().map(|operation| shifted(operation, self.axis.ahead));
+            let on_axis = operations.iter().map(|operation| shifted(operation, self.axis.ahead_ms));
             tier.slowest.offer(on_axis, max_count);
         }
     }

@@ -16,7 +16,7 @@
 //!
 //! Readers and the memory accounting include all of these rows.
 
-use crate::column::{ALLOCATION, histogram_bytes};
+use crate::column::{ALLOCATION_OVERHEAD, histogram_bytes};
 use crate::limits::HISTORY_STAGED_ROWS;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -66,7 +66,7 @@ pub(crate) struct Staged {
     /// The total number of rows that the tier has completed.
     pub(crate) end: u64,
     /// Each slot is flushed once in this many rows.
-    pub(crate) period: usize,
+    pub(crate) flush_period: usize,
     /// The histograms that changed in the last row, with their IDs.
     held: Vec<Option<(u32, Arc<HistogramSnapshot>)>>,
     /// The size of the held histograms in bytes, counting shared data in full.
@@ -90,7 +90,7 @@ impl Staged {
     }
 
     /// Returns the encoded state of a series that becomes idle now.
-    fn idle(&self) -> u32 {
+    fn idle_state(&self) -> u32 {
         IDLE | (self.end as u32 & IDLE_ROW)
     }
 
@@ -108,11 +108,11 @@ impl Staged {
     /// slot.
     pub(crate) fn set_follows(&mut self, id: u32, follows: bool) {
         debug_assert!(!matches!(self.state(id), State::Slot(_)));
-        self.states[id as usize] = if follows { self.idle() } else { STOPPED };
+        self.states[id as usize] = if follows { self.idle_state() } else { STOPPED };
     }
 
     /// Assigns a slot to an idle scalar series whose column is up to date.
-    pub(crate) fn activate(&mut self, id: u32) -> usize {
+    pub(crate) fn assign_slot(&mut self, id: u32) -> usize {
         let slot = self.free.pop().unwrap_or_else(|| {
             self.owners.push(FREE);
             self.next.push(0);
@@ -127,7 +127,7 @@ impl Staged {
     pub(crate) fn release(&mut self, id: u32) {
         let State::Slot(slot) = self.state(id) else { return };
         if self.take_held(id).is_none() {
-            self.states[id as usize] = self.idle();
+            self.states[id as usize] = self.idle_state();
             self.owners[slot] = FREE;
             self.free.push(slot as u32);
         }
@@ -139,11 +139,11 @@ impl Staged {
         self.next[slot] = value;
     }
 
-    /// Completes a row. The slots that were [due](Staged::due) after the previous row must have
-    /// been flushed.
-    pub(crate) fn push(&mut self) {
+    /// Completes a row. The slots that were [due](Staged::due_slots) after the previous row must
+    /// have been flushed.
+    pub(crate) fn complete_row(&mut self) {
         let mut row = Vec::new();
-        while self.rows.len() >= self.period.max(1) {
+        while self.rows.len() >= self.flush_period.max(1) {
             row = self.rows.pop_front().unwrap_or_default();
         }
         row.clear();
@@ -154,7 +154,7 @@ impl Staged {
     }
 
     /// The number of slots, including free ones.
-    pub(crate) fn slots(&self) -> usize {
+    pub(crate) fn slot_count(&self) -> usize {
         self.owners.len()
     }
 
@@ -164,18 +164,18 @@ impl Staged {
     }
 
     /// The slots to flush after the last row. The slots are grouped into cache lines, and each row
-    /// takes every `period`-th line, so that each slot is due once in `period` rows.
-    pub(crate) fn due(&self) -> impl Iterator<Item = usize> + use<> {
-        let (slots, period) = (self.slots(), self.period.max(1));
-        let first = (self.end % period as u64) as usize * SLOTS_PER_LINE;
-        let lines = (first..slots).step_by(period * SLOTS_PER_LINE);
+    /// takes every `flush_period`-th line, so that each slot is due once in `flush_period` rows.
+    pub(crate) fn due_slots(&self) -> impl Iterator<Item = usize> + use<> {
+        let (slots, flush_period) = (self.slot_count(), self.flush_period.max(1));
+        let first = (self.end % flush_period as u64) as usize * SLOTS_PER_LINE;
+        let lines = (first..slots).step_by(flush_period * SLOTS_PER_LINE);
         lines.flat_map(move |line| line..slots.min(line + SLOTS_PER_LINE))
     }
 
     /// Returns `true` if most slots are free, so that it is worth releasing and renumbering all of
     /// them.
     pub(crate) fn is_sparse(&self) -> bool {
-        self.free.len() > MAX_FREE_SLOTS.max(self.slots() / 2)
+        self.free.len() > MAX_FREE_SLOTS.max(self.slot_count() / 2)
     }
 
     /// Frees the memory of the slots, all of which must be free.
@@ -221,7 +221,7 @@ impl Staged {
     pub(crate) fn take_held(&mut self, id: u32) -> Option<Arc<HistogramSnapshot>> {
         let State::Slot(index) = self.state(id) else { return None };
         let (_, histogram) = self.held.get_mut(index)?.take_if(|held| held.0 == id)?;
-        self.states[id as usize] = self.idle();
+        self.states[id as usize] = self.idle_state();
         self.held_bytes -= histogram_bytes(&histogram);
         while self.held.pop_if(|held| held.is_none()).is_some() {}
         Some(histogram)
@@ -240,9 +240,9 @@ impl Staged {
     }
 
     /// Returns the memory use in bytes, excluding the state of each series.
-    pub(crate) fn heap(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let row_bytes = |row: &Vec<u64>| {
-            if row.is_empty() { 0 } else { size_of::<u64>() * row.capacity() + ALLOCATION }
+            if row.is_empty() { 0 } else { size_of::<u64>() * row.capacity() + ALLOCATION_OVERHEAD }
         };
         let rows: usize = self.rows.iter().chain([&self.next]).map(row_bytes).sum();
         rows + self.rows.capacity() * size_of::<Vec<u64>>()

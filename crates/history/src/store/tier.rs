@@ -2,7 +2,7 @@
 //! one time. Consecutive rows form *blocks*, of which only the newest is open. All series share the
 //! times of the rows.
 
-use crate::column::ALLOCATION;
+use crate::column::ALLOCATION_OVERHEAD;
 use crate::packing::numbers;
 use crate::store::slowest::Slowest;
 use crate::store::staged::{IdSet, Staged};
@@ -29,7 +29,7 @@ pub(crate) struct Tier {
     pub(crate) span: i64,
     /// Whether the columns of closed blocks are fully compressed. This is `false` for the finest of
     /// several tiers, whose columns expire soon and are read most often.
-    pub(crate) dense: bool,
+    pub(crate) is_dense: bool,
     /// The rows of each series.
     pub(crate) tracks: Tracks,
     /// Closed blocks.
@@ -49,7 +49,7 @@ pub(crate) struct Tier {
     /// The generation of the snapshot at which the last block closed.
     pub(crate) closed_generation: u64,
     /// The number of snapshots between the last two rows.
-    pub(crate) pace: u64,
+    pub(crate) snapshots_per_row: u64,
     /// Rows that have not yet been written to the columns of their series.
     pub(crate) staged: Staged,
     pub(crate) slowest: Slowest,
@@ -82,7 +82,7 @@ struct ClosedBlock {
 
 impl ClosedBlock {
     fn bytes(&self) -> usize {
-        size_of::<ClosedBlock>() + ALLOCATION + self.times.len()
+        size_of::<ClosedBlock>() + ALLOCATION_OVERHEAD + self.times.len()
     }
 
     fn times(&self) -> Arc<[i64]> {
@@ -102,7 +102,7 @@ pub(crate) struct RowPosition {
 
 /// One or more consecutive rows of a block.
 #[derive(Clone, Debug)]
-pub(crate) struct Span {
+pub(crate) struct BlockRows {
     pub(crate) block: u32,
     /// The index of the first row in the block.
     pub(crate) index: u16,
@@ -110,7 +110,7 @@ pub(crate) struct Span {
     pub(crate) rows: Range<u64>,
 }
 
-impl Span {
+impl BlockRows {
     pub(crate) fn len(&self) -> u16 {
         (self.rows.end - self.rows.start) as u16
     }
@@ -138,8 +138,8 @@ impl Part {
 }
 
 impl Tier {
-    pub(crate) fn new(step: i64, span: i64, is_coarse: bool, dense: bool) -> Self {
-        let mut tier = Tier { step, span, dense, pace: 1, ..Tier::default() };
+    pub(crate) fn new(step: i64, span: i64, is_coarse: bool, is_dense: bool) -> Self {
+        let mut tier = Tier { step, span, is_dense, snapshots_per_row: 1, ..Tier::default() };
         tier.tracks.is_coarse = is_coarse;
         tier
     }
@@ -168,25 +168,25 @@ impl Tier {
 
     /// The part of `rows` that is in `block`.
     #[inline]
-    pub(crate) fn span_in(&self, block: u32, rows: Range<u64>) -> Option<Span> {
+    pub(crate) fn rows_in_block(&self, block: u32, rows: Range<u64>) -> Option<BlockRows> {
         let all = match self.blocks.get(block.checked_sub(self.first_block)? as usize) {
             Some(closed) => closed.start..closed.start + closed.rows as u64,
             None if block == self.open_block() => self.rows - self.open.len() as u64..self.rows,
             None => return None,
         };
         let rows = rows.start.max(all.start)..rows.end.min(all.end);
-        (!rows.is_empty()).then(|| Span { block, index: (rows.start - all.start) as u16, rows })
+        (!rows.is_empty()).then(|| BlockRows { block, index: (rows.start - all.start) as u16, rows })
     }
 
     /// Finds the oldest retained block that overlaps `rows`, and returns the overlap.
     #[inline]
-    pub(crate) fn first_span(&self, rows: Range<u64>) -> Option<Span> {
+    pub(crate) fn first_block_rows(&self, rows: Range<u64>) -> Option<BlockRows> {
         if rows.is_empty() {
             return None;
         }
         let index =
             self.blocks.partition_point(|closed| closed.start + closed.rows as u64 <= rows.start);
-        self.span_in(self.first_block + index as u32, rows)
+        self.rows_in_block(self.first_block + index as u32, rows)
     }
 
     /// Returns `true` if the open block should be closed, given the store's memory limit.
@@ -197,7 +197,7 @@ impl Tier {
 
     /// Returns the number of rows in `block` if it is closed, and otherwise the maximum for a
     /// block.
-    pub(crate) fn rows_of(&self, block: u32) -> usize {
+    pub(crate) fn block_len(&self, block: u32) -> usize {
         let closed =
             block.checked_sub(self.first_block).and_then(|index| self.blocks.get(index as usize));
         closed.map_or(HISTORY_BLOCK_ROWS, |closed| closed.rows)
@@ -258,14 +258,14 @@ impl Tier {
 
     /// Returns the size in bytes of the times, the columns, the staged rows, the row ranges of
     /// [constant](super::constant) series and the slowest operations.
-    pub(crate) fn heap(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let spare_bytes = (self.blocks.capacity() - self.blocks.len()) * size_of::<ClosedBlock>();
         self.closed_bytes
             + size_of::<i64>() * self.open.capacity()
             + spare_bytes
-            + self.staged.heap()
+            + self.staged.heap_bytes()
             + self.tracks.bytes
-            + self.tracks.presences.heap()
+            + self.tracks.presences.heap_bytes()
             + self.slowest.bytes
     }
 
@@ -275,31 +275,31 @@ impl Tier {
     }
 
     /// The time of the oldest retained row.
-    pub(crate) fn oldest(&self) -> Option<i64> {
+    pub(crate) fn oldest_time(&self) -> Option<i64> {
         self.blocks.front().map(|closed| closed.first).or_else(|| self.open.first().copied())
     }
 
     /// The time of the newest row.
-    pub(crate) fn newest(&self) -> Option<i64> {
+    pub(crate) fn newest_time(&self) -> Option<i64> {
         self.open.last().copied().or_else(|| self.blocks.back().map(|closed| closed.last))
     }
 
     /// The time of the first row at or after `time`.
-    pub(crate) fn row_from(&self, time: i64) -> Option<i64> {
+    pub(crate) fn first_time_from(&self, time: i64) -> Option<i64> {
         let from = |times: &[i64]| times.get(times.partition_point(|&row| row < time)).copied();
         let index = self.blocks.partition_point(|closed| closed.last < time);
         self.blocks.get(index).map_or_else(|| from(&self.open), |closed| from(&closed.times()))
     }
 
     /// The earliest time, at or after `time`, at which both tiers have a row.
-    pub(crate) fn first_in_common(&self, coarser: &Tier, time: i64) -> Option<i64> {
-        let mut row = coarser.row_from(time)?;
+    pub(crate) fn first_common_time(&self, coarser: &Tier, time: i64) -> Option<i64> {
+        let mut row = coarser.first_time_from(time)?;
         loop {
-            let own_row = self.row_from(row)?;
+            let own_row = self.first_time_from(row)?;
             if own_row == row {
                 return Some(row);
             }
-            row = coarser.row_from(own_row)?;
+            row = coarser.first_time_from(own_row)?;
         }
     }
 

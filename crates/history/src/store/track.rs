@@ -56,12 +56,12 @@ pub(super) struct NextOrigin {
     origin: Option<Origin>,
     /// Whether `origin` is set only because all rows were dropped from memory. The log on disk
     /// still has the dropped rows, so the log must not record this origin.
-    cleared: bool,
+    is_due_to_clearing: bool,
 }
 
 impl NextOrigin {
     fn restart(origin: Origin) -> NextOrigin {
-        NextOrigin { origin: Some(origin), cleared: false }
+        NextOrigin { origin: Some(origin), is_due_to_clearing: false }
     }
 }
 
@@ -168,7 +168,7 @@ impl Tracks {
         let is_adjacent = number > 0 && self.end(id) == number;
         let default_origin = if is_adjacent { Origin::Continues } else { Origin::New };
         let next = self.all[id as usize].next_origin_mut();
-        let should_log = !std::mem::take(&mut next.cleared);
+        let should_log = !std::mem::take(&mut next.is_due_to_clearing);
         (next.origin.take().unwrap_or(default_origin), should_log)
     }
 
@@ -176,7 +176,7 @@ impl Tracks {
     /// pending restart replaces the logged `origin` only if that is [`Origin::Continues`].
     pub(crate) fn take_logged_origin(&mut self, id: u32, origin: Origin) -> Origin {
         let next = self.all[id as usize].next_origin_mut();
-        next.cleared = false;
+        next.is_due_to_clearing = false;
         next.origin.take().filter(|_| origin == Origin::Continues).unwrap_or(origin)
     }
 
@@ -218,9 +218,9 @@ impl Tracks {
     pub(super) fn clear(&mut self) -> u64 {
         let mut chunks = 0;
         for id in 0..self.all.len() as u32 {
-            let NextOrigin { origin, cleared } = *self.all[id as usize].next_origin_mut();
-            let cleared = cleared || origin.is_none();
-            let next = NextOrigin { origin: origin.or(Some(Origin::Unknown)), cleared };
+            let NextOrigin { origin, is_due_to_clearing } = *self.all[id as usize].next_origin_mut();
+            let is_due_to_clearing = is_due_to_clearing || origin.is_none();
+            let next = NextOrigin { origin: origin.or(Some(Origin::Unknown)), is_due_to_clearing };
             chunks += self.replace(id, Track::without_rows(next)).chunks();
         }
         self.presences = Presences::default();
@@ -238,7 +238,7 @@ impl Tracks {
                 Track::Columns { columns, .. } => {
                     assert_eq!(
                         columns.chunk_bytes,
-                        columns.chunks.iter().map(Chunk::heap).sum::<usize>()
+                        columns.chunks.iter().map(Chunk::heap_bytes).sum::<usize>()
                     );
                     recount.add(columns);
                 }
@@ -383,9 +383,9 @@ impl Tier {
         if let Some(open) = columns.open(block) {
             head = open.clone();
         }
-        if let Some(span) = self.span_in(block, columns.end..staged_end(self, class, state)) {
+        if let Some(block_rows) = self.rows_in_block(block, columns.end..staged_end(self, class, state)) {
             let is_read_only = true;
-            columns.extend(&mut head, self, &span, (class, state), is_read_only);
+            columns.extend(&mut head, self, &block_rows, (class, state), is_read_only);
         }
         // A *held* histogram has a cumulative value for the last row, but its increase in that row
         // has not been computed yet. Compute the increase for this copy.

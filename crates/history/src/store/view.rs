@@ -73,14 +73,14 @@ impl Series {
         if let Some(chunk) = columns.closed(block) {
             return Some(View::Closed(chunk));
         }
-        let span = tier.span_in(block, columns.end..staged_end(tier, self.class, state));
-        let values = match (state, &span) {
-            (State::Slot(slot), Some(span)) => {
-                Values::Staged { staged, slot, first_row: span.rows.start }
+        let block_rows = tier.rows_in_block(block, columns.end..staged_end(tier, self.class, state));
+        let values = match (state, &block_rows) {
+            (State::Slot(slot), Some(block_rows)) => {
+                Values::Staged { staged, slot, first_row: block_rows.rows.start }
             }
             _ => Values::Same(columns.value),
         };
-        let (start, rows) = span.map_or((0, 0), |span| (span.index, span.len()));
+        let (start, rows) = block_rows.map_or((0, 0), |block_rows| (block_rows.index, block_rows.len()));
         let head = columns.open(block);
         (head.is_some() || rows > 0)
             .then_some(View::Open(head, PendingRows { values, start, rows }))
@@ -113,12 +113,11 @@ impl Column for View<'_> {
         match self {
             View::Closed(chunk) => chunk.value(index),
             View::Constant { value, .. } => value,
-            // `runs.len()` is the number of rows in all runs, not the number of runs.
-            View::Open(Some(head), _) if index < head.runs.len() => head.value(index),
+            View::Open(Some(head), _) if index < head.runs.row_count() => head.value(index),
             View::Open(head, pending) => match pending.values {
                 Values::Same(value) => value,
                 Values::Staged { staged, slot, first_row } => {
-                    let written_rows = head.map_or(0, |head| head.runs.len());
+                    let written_rows = head.map_or(0, |head| head.runs.row_count());
                     staged.value(slot, first_row + (index - written_rows) as u64)
                 }
             },

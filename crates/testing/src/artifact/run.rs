@@ -4,7 +4,7 @@
 //! whose latency is measured. The writer limits how often it writes, but always writes the latest
 //! change eventually. The final status and panics are written by the calling thread.
 //!
-//! There are two locks: `state`, held briefly, and `write_lock`, held while the file is written.
+//! There are two locks: `contents`, held briefly, and `write_lock`, held while the file is written.
 //! `write_lock` is acquired before the contents are rendered, so that older contents never replace
 //! newer ones.
 
@@ -67,10 +67,10 @@ pub(super) struct LiveRun {
     /// The ID of the process that created the artifact.
     process_id: u32,
     /// The thread whose panic fails the run.
-    owner: ThreadId,
+    owner_thread: ThreadId,
     /// Whether panics of other threads are reported too.
     watches_process: bool,
-    state: Mutex<Contents>,
+    contents: Mutex<Contents>,
     /// Wakes the writer thread. The channel holds a message while there are unwritten changes.
     changed: Sender<()>,
     write_lock: Mutex<()>,
@@ -125,9 +125,9 @@ impl ArtifactBuilder {
         file::check_replaceable(&path)?;
         let clock = self.clock.unwrap_or_else(|| Arc::new(SystemClock::new()));
         let run_id = self.run_id.unwrap_or_else(random_id);
-        let mut state = Contents::new(self.name, run_id, self.seed, clock.now());
+        let mut contents = Contents::new(self.name, run_id, self.seed, clock.now());
         for (name, fact) in self.facts {
-            state.set_fact(name, fact);
+            contents.set_fact(name, fact);
         }
         // A run belongs to no engine. With the default `EngineHandle`, failed writes are only
         // logged.
@@ -138,9 +138,9 @@ impl ArtifactBuilder {
             path,
             clock,
             process_id: std::process::id(),
-            owner: std::thread::current().id(),
+            owner_thread: std::thread::current().id(),
             watches_process: self.watches_process,
-            state: Mutex::new(state),
+            contents: Mutex::new(contents),
             changed,
             write_lock: Mutex::default(),
             last_error: Mutex::default(),
@@ -188,33 +188,33 @@ impl Artifact {
 
     /// Records a measurement or setting of the run, replacing any earlier one with the same name.
     pub fn fact(&self, name: impl Into<String>, fact: impl Into<Fact>) {
-        self.shared.update(|state, _| state.set_fact(name.into(), fact.into()));
+        self.shared.update(|contents, _| contents.set_fact(name.into(), fact.into()));
     }
 
     /// Adds an event at the current time.
     pub fn event(&self, name: impl Into<String>, text: impl Into<String>) {
-        self.shared.update(|state, elapsed| state.add_event(elapsed, name.into(), text.into()));
+        self.shared.update(|contents, elapsed| contents.add_event(elapsed, name.into(), text.into()));
     }
 
     /// Adds a memory reading at the current time.
     pub fn memory(&self, memory: ProcessMemory) {
-        self.shared.update(|state, elapsed| state.add_reading(elapsed, memory));
+        self.shared.update(|contents, elapsed| contents.add_reading(elapsed, memory));
     }
 
     /// Sets the run's metrics, replacing the previous snapshot.
     pub fn metrics(&self, snapshot: &Arc<Snapshot>) {
-        self.shared.update(|state, _| state.metrics = Some(snapshot.clone()));
+        self.shared.update(|contents, _| contents.metrics = Some(snapshot.clone()));
     }
 
     /// Returns the number of panics, including caught ones, on the creating thread since the run
     /// started. With [`ArtifactBuilder::watch_process`], this covers all threads.
     pub fn panics(&self) -> u64 {
-        self.shared.state.lock().panics
+        self.shared.contents.lock().panics
     }
 
     /// Returns the duration of the run so far.
     pub fn elapsed(&self) -> Duration {
-        let started = self.shared.state.lock().started.elapsed;
+        let started = self.shared.contents.lock().started.elapsed;
         self.shared.clock.now().elapsed.saturating_sub(started)
     }
 
@@ -259,9 +259,9 @@ impl Artifact {
     /// Stops the writer and writes the final status. An earlier failure is never overwritten.
     fn end(mut self, status: Status, error: Option<String>) -> Result<(), Error> {
         self.stop_writer();
-        self.shared.update(|state, _| match error {
-            Some(error) => state.fail(error),
-            None if state.status == Status::Running => state.status = status,
+        self.shared.update(|contents, _| match error {
+            Some(error) => contents.fail(error),
+            None if contents.status == Status::Running => contents.status = status,
             None => {}
         });
         self.shared.write()
@@ -291,14 +291,14 @@ impl Drop for Artifact {
         }
         self.stop_writer();
         {
-            let mut state = self.shared.state.lock();
-            if state.status == Status::Running {
+            let mut contents = self.shared.contents.lock();
+            if contents.status == Status::Running {
                 let reason = if std::thread::panicking() {
                     "the thread that owned the artifact panicked"
                 } else {
                     "the artifact was dropped without a verdict"
                 };
-                state.fail(reason.to_owned());
+                contents.fail(reason.to_owned());
             }
         }
         // A destructor cannot return the error.
@@ -315,9 +315,9 @@ impl LiveRun {
     fn update(&self, apply: impl FnOnce(&mut Contents, Duration)) {
         let now = self.clock.now();
         {
-            let mut state = self.state.lock();
-            let at = now.elapsed.saturating_sub(state.started.elapsed);
-            apply(&mut state, at);
+            let mut contents = self.contents.lock();
+            let at = now.elapsed.saturating_sub(contents.started.elapsed);
+            apply(&mut contents, at);
         }
         self.request_write();
     }
@@ -345,7 +345,7 @@ impl LiveRun {
 
     fn write(&self) -> Result<(), Error> {
         let write_lock = self.write_lock.lock();
-        let json = self.state.lock().render(self.clock.now());
+        let json = self.contents.lock().render(self.clock.now());
         self.write_file(&json, write_lock)
     }
 
@@ -358,7 +358,7 @@ impl LiveRun {
         self.write_status.set(result.as_ref().err().map(Error::to_string));
         *self.last_error.lock() = result.clone().err();
         if result.is_err() {
-            self.state.lock().failed_writes += 1;
+            self.contents.lock().failed_writes += 1;
         }
         result
     }
@@ -366,23 +366,23 @@ impl LiveRun {
     /// Records a panic, on the panicking thread. That thread may hold one of this artifact's locks,
     /// so the locks are acquired with a timeout.
     pub(super) fn record_panic(&self, thread: ThreadId, text: &str) {
-        if self.is_in_forked_child() || (thread != self.owner && !self.watches_process) {
+        if self.is_in_forked_child() || (thread != self.owner_thread && !self.watches_process) {
             return;
         }
         let write_lock = panics::lock_with_timeout(&self.write_lock);
-        let Some(mut state) = panics::lock_with_timeout(&self.state) else { return };
+        let Some(mut contents) = panics::lock_with_timeout(&self.contents) else { return };
         let now = self.clock.now();
-        let at = now.elapsed.saturating_sub(state.started.elapsed);
-        state.panics += 1;
-        state.add_event(at, "panic".to_owned(), text.to_owned());
-        if thread == self.owner && state.status == Status::Running {
-            state.fail(text.to_owned());
+        let at = now.elapsed.saturating_sub(contents.started.elapsed);
+        contents.panics += 1;
+        contents.add_event(at, "panic".to_owned(), text.to_owned());
+        if thread == self.owner_thread && contents.status == Status::Running {
+            contents.fail(text.to_owned());
         }
         // If the write lock was not acquired, the panic reaches the file with the writer's next
         // write, or in `drop`.
         let Some(write_lock) = write_lock else { return };
-        let json = state.render(now);
-        drop(state);
+        let json = contents.render(now);
+        drop(contents);
         let _ = self.write_file(&json, write_lock);
     }
 }

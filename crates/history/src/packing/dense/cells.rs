@@ -1,10 +1,10 @@
 //! The bucket counts of a histogram's increase, as an array that is indexed by position.
 //!
-//! The array covers only certain *stretches*, which are groups of [`STRETCH`] adjacent buckets. A
-//! *cell* is the count of one bucket in the array. Outside the array, a bucket is an
+//! The array covers only certain *stretches*, which are groups of [`STRETCH_BUCKETS`] adjacent
+//! buckets. A *cell* is the count of one bucket in the array. Outside the array, a bucket is an
 //! `(ordinal, count)` pair, where the ordinal is the bucket's index in the whole histogram.
 
-use crate::packing::dense::{STRETCH, Stretches};
+use crate::packing::dense::{STRETCH_BUCKETS, Stretches};
 
 /// One count for each bucket of a list of [`Stretches`].
 #[derive(Debug)]
@@ -17,19 +17,19 @@ pub(super) struct Cells {
 impl Cells {
     pub(super) fn new(stretches: &Stretches) -> Cells {
         let len = stretches.0.len();
-        Cells { counts: vec![0; len * STRETCH], filled: vec![false; len] }
+        Cells { counts: vec![0; len * STRETCH_BUCKETS], filled: vec![false; len] }
     }
 
     /// Adds the `buckets` that lie in `stretches`, and returns the total of their counts.
     pub(super) fn add(&mut self, stretches: &Stretches, buckets: &[(u32, u64)]) -> u64 {
         let (mut index, mut total) = (0, 0);
         for &(ordinal, count) in buckets {
-            let stretch = ordinal / STRETCH as u32;
+            let stretch = ordinal / STRETCH_BUCKETS as u32;
             while stretches.0.get(index).is_some_and(|candidate| *candidate < stretch) {
                 index += 1;
             }
             if stretches.0.get(index) == Some(&stretch) {
-                self.counts[index * STRETCH + ordinal as usize % STRETCH] += count;
+                self.counts[index * STRETCH_BUCKETS + ordinal as usize % STRETCH_BUCKETS] += count;
                 self.filled[index] = true;
                 total += count;
             }
@@ -51,9 +51,9 @@ impl Cells {
             if !std::mem::take(filled) {
                 continue;
             }
-            let start = stretch * STRETCH;
-            let first_ordinal = stretches.0[stretch] * STRETCH as u32;
-            for (offset, cell) in self.counts[start..][..STRETCH].iter_mut().enumerate() {
+            let start = stretch * STRETCH_BUCKETS;
+            let first_ordinal = stretches.0[stretch] * STRETCH_BUCKETS as u32;
+            for (offset, cell) in self.counts[start..][..STRETCH_BUCKETS].iter_mut().enumerate() {
                 let count = std::mem::take(cell);
                 if count > 0 {
                     each(start + offset, count);

@@ -9,7 +9,7 @@ use crate::packing::dense::counts::{
 };
 use crate::packing::dense::range::{Coder, Probability};
 use crate::packing::dense::{
-    Cells, Header, MAX_BLOCK_VALUES, STRETCH, Share, Stretches, Sums, rows_per_segment,
+    Cells, Header, MAX_BLOCK_VALUES, STRETCH_BUCKETS, Share, Stretches, Sums, rows_per_segment,
 };
 use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
@@ -90,9 +90,9 @@ impl Model {
     }
 
     /// The heap memory used, in bytes.
-    pub(super) fn heap(&self) -> usize {
+    pub(super) fn heap_bytes(&self) -> usize {
         let weights = self.weights.capacity() + self.stretch_weights.capacity();
-        self.stretches.heap()
+        self.stretches.heap_bytes()
             + 8 * (self.cells.counts.capacity() + self.observed.capacity())
             + 4 * weights
             + self.cells.filled.capacity()
@@ -126,7 +126,7 @@ impl Model {
         for (weight, estimate) in self.weights.iter_mut().zip(estimates) {
             *weight = ((u128::from(estimate) * scale) >> 40).clamp(1, 1 << 24) as u32;
         }
-        for (sum, weights) in self.stretch_weights.iter_mut().zip(self.weights.chunks(STRETCH)) {
+        for (sum, weights) in self.stretch_weights.iter_mut().zip(self.weights.chunks(STRETCH_BUCKETS)) {
             *sum = weights.iter().sum();
         }
         self.total_weight = self.stretch_weights.iter().map(|&weight| u64::from(weight)).sum();
@@ -153,7 +153,7 @@ impl Model {
         let (mut values_left, mut weight_left) = (total, self.total_weight);
         let last_stretch = self.stretches.0.len().saturating_sub(1);
         let cells =
-            self.cells.counts.chunks_exact_mut(STRETCH).zip(self.weights.chunks_exact(STRETCH));
+            self.cells.counts.chunks_exact_mut(STRETCH_BUCKETS).zip(self.weights.chunks_exact(STRETCH_BUCKETS));
         for (stretch, (cells, weights)) in cells.enumerate() {
             if values_left == 0 {
                 break;
@@ -178,10 +178,10 @@ impl Model {
             let mut weight_in_stretch = stretch_weight;
             // Twelve classes are a factor of eight in the expected count.
             let density_class = (class(expected) / 12).min(3);
-            let observed = &self.observed[stretch * STRETCH..][..STRETCH];
+            let observed = &self.observed[stretch * STRETCH_BUCKETS..][..STRETCH_BUCKETS];
             for (index, (cell, &weight)) in cells.iter_mut().zip(weights).enumerate() {
                 let predicted = share.of(weight.into());
-                let is_last_bucket = index + 1 == STRETCH;
+                let is_last_bucket = index + 1 == STRETCH_BUCKETS;
                 let count = if is_last_bucket && stretch == last_stretch {
                     values_left
                 } else if is_empty_so_far {

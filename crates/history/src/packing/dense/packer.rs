@@ -108,7 +108,7 @@ impl Packer {
         let mut rows = Vec::new();
         while self.consumed_bytes < plain_rows.len() {
             let (mut rest, mut gain) = (&plain_rows[self.consumed_bytes..], Gain::default());
-            let row = self.last_row.wrapping_add(plain::take(&mut rest, &mut gain));
+            let row = self.last_row.wrapping_add(plain::take_next_row(&mut rest, &mut gain));
             if row >= end {
                 break;
             }
@@ -154,13 +154,13 @@ impl Packer {
     }
 
     /// The memory that the packer holds until it finishes, in bytes.
-    pub(crate) fn heap(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         let pieces: usize = self.pieces.iter().map(|(_, piece)| piece.capacity()).sum();
         size_of::<Packer>()
-            + self.stretches.heap()
-            + self.model.heap()
+            + self.stretches.heap_bytes()
+            + self.model.heap_bytes()
             + size_of::<(u32, Vec<u8>)>() * self.pieces.capacity()
             + pieces
-            + self.coder.heap()
+            + self.coder.heap_bytes()
     }
 }

@@ -114,7 +114,7 @@ impl RangeWriter {
     }
 
     /// The heap memory used, in bytes.
-    pub(crate) fn heap(&self) -> usize {
+    pub(crate) fn heap_bytes(&self) -> usize {
         self.out.capacity()
     }
 

@@ -12,7 +12,7 @@ use crate::packing::dense::counts::{
     Counts, FIRST_NON_EMPTY, MIN_UNFLAGGED_COUNT, NON_EMPTY, PHASES, RATIOS, class, phase,
 };
 use crate::packing::dense::range::{Coder, Numbers, Probability};
-use crate::packing::dense::{Cells, STRETCH, Share, Stretches, Sums};
+use crate::packing::dense::{Cells, STRETCH_BUCKETS, Share, Stretches, Sums};
 use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
 
@@ -54,7 +54,7 @@ impl<'a> Segment<'a> {
     ) -> Segment<'a> {
         let bucket_left = stretches.spread(&total.buckets);
         let stretch_left: Vec<u64> =
-            bucket_left.chunks_exact(STRETCH).map(|cells| cells.iter().sum()).collect();
+            bucket_left.chunks_exact(STRETCH_BUCKETS).map(|cells| cells.iter().sum()).collect();
         Segment {
             precision,
             stretches,
@@ -103,7 +103,7 @@ impl<'a> Segment<'a> {
         self.code_cells(coder, total);
         self.cells.drain(self.stretches, &mut gain.buckets, |index, count| {
             self.bucket_left[index] -= count;
-            self.stretch_left[index / STRETCH] -= count;
+            self.stretch_left[index / STRETCH_BUCKETS] -= count;
             self.all_left -= count;
         });
         if is_last_row {
@@ -147,8 +147,8 @@ impl<'a> Segment<'a> {
             let density_class = (class(expected) / 12).min(3);
             let mut left_in_stretch = stretch_total;
             let mut is_empty_so_far = has_flag;
-            let cells = self.cells.counts[index * STRETCH..][..STRETCH].iter_mut();
-            for (cell, &left) in cells.zip(&self.bucket_left[index * STRETCH..][..STRETCH]) {
+            let cells = self.cells.counts[index * STRETCH_BUCKETS..][..STRETCH_BUCKETS].iter_mut();
+            for (cell, &left) in cells.zip(&self.bucket_left[index * STRETCH_BUCKETS..][..STRETCH_BUCKETS]) {
                 if left == 0 {
                     continue;
                 }
