@@ -278,7 +278,8 @@ mod tests {
                 let mut all = list.iter();
                 for (at, &value) in model.iter().enumerate() {
                     prop_assert_eq!(all.len(), model.len() - at);
-                    prop_assert_eq!((all.next().unwrap().value_index, list[at].value_index), (value, value));
+                    let indexes = (all.next().unwrap().value_index, list[at].value_index);
+                    prop_assert_eq!(indexes, (value, value));
                 }
                 prop_assert_eq!((all.next().is_none(), list.len()), (true, model.len()));
                 for value in 0..150 {
